@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use support::agent::{Answer, Call};
 use support::cluster::Cluster;
 use support::node::{Node, Seen, own, run};
-use support::processes::await_titled;
+use support::processes::{await_titled, working_in};
 use support::rejoin::{
     Diverged, bindir_with, diverged, diverged_by, diverged_with, end_holding, expect_following, inserts_in, miss_wal,
     primary_and_standby, promote, write_segments,
@@ -49,6 +49,49 @@ fn a_recovery_after_a_rewind_that_outlasts_the_actions_is_neither_failed_nor_end
     assert!(shown, "nobody was told what the instance is doing");
     old.call("monitor").run().expect_code(0);
     expect_following(&old, &new);
+}
+
+/// Its control file says "shut down in recovery" then, and `pg_rewind` takes its last checkpoint for the end of its WAL.
+#[test]
+fn an_instance_that_was_stopped_in_its_crash_recovery_is_rewound_whole() {
+    let together = |old: &Node| {
+        old.sql("insert into rows select generate_series(1, 50000)");
+        old.sql("checkpoint");
+    };
+    let alone = |old: &Node| {
+        old.sql("checkpoint");
+        old.sql("delete from rows");
+    };
+    let settings = "wal_keep_size = '64MB'\nshared_buffers = '256kB'";
+    let Diverged { old, new, .. } = diverged_by(settings, together, alone);
+    old.configure(&format!("{settings}\nrestore_command = 'sleep 600'"));
+    old.write("standby.signal", "");
+    old.launch();
+    wait_until("it asks its archive", || {
+        working_in(&old.data).iter().any(|process| process.title.starts_with("sleep"))
+    });
+    old.stop_fast();
+    old.configure(settings);
+    // The number of the transaction that was lost is a committed one's there.
+    (0..3).for_each(|_| drop(new.sql("insert into rows values (0)")));
+    old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    expect_following(&old, &new);
+}
+
+/// As an archive recovery the run in single-user mode would make a timeline, of which `pg_rewind` would read a false history.
+#[test]
+fn the_recovery_before_a_rewind_makes_no_timeline_for_a_recovery_signal() {
+    let Diverged { old, new, .. } = diverged_with("restore_command = 'false'");
+    // `start` refuses the file, so it comes when the return is under way.
+    let script = format!(
+        "case \"$*\" in *pg_is_in_recovery*) test -e {0}/../once || touch {0}/../once {0}/recovery.signal ;; esac\nexec $real \"$@\"",
+        old.data.display()
+    );
+    let programs = bindir_with(&old, "psql", &script);
+    old.call("start").parameter("bindir", programs.to_str().unwrap()).timeout(60_000).run_to_the_end().expect_code(0);
+    assert!(old.data.with_file_name("once").exists());
+    expect_following(&old, &new);
+    assert!(!old.kept_aside()[0].join("pg_wal/00000002.history").exists());
 }
 
 /// Nobody has written since its last segment was ended. Its own next record comes after 15 s, or never.

@@ -89,10 +89,12 @@ impl ControlData {
         }
     }
 
-    /// Whether the instance was stopped cleanly, as a primary or as a standby.
+    /// Whether the instance was stopped cleanly, as a primary or as a standby. One that was stopped while it recovered from a crash
+    /// as a primary is "shut down in recovery", too, but has no minimum recovery point (`UpdateMinRecoveryPoint` in xlog.c): its files
+    /// may hold changes up to the end of its WAL.
     #[must_use]
     pub fn was_stopped_cleanly(&self) -> bool {
-        ["shut down", "shut down in recovery"].contains(&self.state.as_str())
+        self.state == "shut down" || (self.state == "shut down in recovery" && self.min_recovery.is_some())
     }
 
     /// Whether its last checkpoint is on an older timeline than what it has replayed. `pg_rewind` goes by that before version 16, and takes
@@ -206,10 +208,26 @@ mod tests {
             (data.system, data.redo, data.segment_size),
             (SystemId(7412345678901234567), Lsn(0x532_8398), 16 << 20)
         );
-        assert!(data.was_stopped_cleanly() && data.rewindable().is_ok());
+        assert!(data.rewindable().is_ok());
         let without = printed("in production").replace("version:           1", "version:           0");
         let data = ControlData::parse(&without).unwrap();
-        assert!(!data.was_stopped_cleanly() && data.rewindable().is_err());
+        assert!(data.rewindable().is_err());
+    }
+
+    #[test]
+    fn a_stop_within_a_crash_recovery_is_no_clean_one() {
+        for (state, end, timeline, is_clean) in [
+            ("shut down", "0/0", 0, true),
+            ("shut down in recovery", "0/5328410", 3, true),
+            ("shut down in recovery", "0/0", 0, false),
+            ("in archive recovery", "0/5328410", 3, false),
+            ("in production", "0/0", 0, false),
+        ] {
+            let needed =
+                format!("Minimum recovery ending location: {end}\nMin recovery ending loc's timeline: {timeline}\n");
+            let data = ControlData::parse(&(printed(state) + &needed)).unwrap();
+            assert_eq!(data.was_stopped_cleanly(), is_clean, "{state} at {end}");
+        }
     }
 
     #[test]
