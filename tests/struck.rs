@@ -442,6 +442,22 @@ fn a_node_that_boots_alone_is_not_promoted_by_itself() {
     assert_eq!(cluster.attributes.scores(), "srv2=1");
 }
 
+/// The same where srv1 has booted as well, and its Pacemaker waits for a volume: it has brought no configuration.
+#[test]
+fn a_node_that_runs_corosync_alone_is_no_witness() {
+    let (cluster, primary, standbys) = replicating(&["srv2"]);
+    for node in [&standbys[0], &primary] {
+        node.crash();
+        cluster.attributes.lose_all_of(&node.name);
+    }
+    cluster.take_address_away();
+    cluster.attributes.set_promoted(&[]);
+    cluster.attributes.set_pending("srv1");
+    standbys[0].call("start").run().expect_code(0);
+    assert_eq!(cluster.attributes.scores(), format!("srv2={NEVER}"));
+    expect_refused(&standbys[0], &["srv2"]);
+}
+
 /// What the last primary left when it was stopped is as old as the rest of that configuration. It knows itself that the other one
 /// may have taken its place.
 #[test]

@@ -43,13 +43,14 @@ impl Cluster {
         Ok(text.lines().filter_map(|line| line.split_whitespace().nth(1)?.parse().ok()).collect())
     }
 
-    /// The nodes that are in the cluster now, this one included.
+    /// The nodes that are in the cluster now, this one included. Corosync's members (`crm_node -p`) may be more: one whose
+    /// Pacemaker does not run is pending, is neither fenced nor waited for (`determine_online_status_fencing` in unpack.c), and has
+    /// brought no configuration.
     ///
     /// # Errors
     /// When the cluster does not answer.
     pub fn present(&self, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
-        let text = Program::new("crm_node").arg("-p").run(bounded(deadline))?;
-        Ok(text.split_whitespace().filter_map(|word| word.parse().ok()).collect())
+        Ok(present(&parsed(&status(deadline)?)?))
     }
 
     /// Whether the nodes that are here may decide for the cluster.
@@ -144,6 +145,23 @@ fn parsed(xml: &str) -> Result<Document<'_>, ClusterError> {
     Document::parse(xml).map_err(|_| ClusterError::Output("crm_mon"))
 }
 
+/// Remote nodes and guests have no configuration, and no vote.
+fn present(document: &Document<'_>) -> Vec<NodeName> {
+    let lists = document.root_element().children().filter(|element| element.has_tag_name("nodes"));
+    let has_joined = |node: &Node<'_, '_>| {
+        says(node, "online")
+            && !says(node, "pending")
+            && !says(node, "unclean")
+            && node.attribute("type") != Some("remote")
+    };
+    let nodes = lists.flat_map(|list| list.children()).filter(has_joined);
+    nodes.filter_map(|node| node.attribute("name")?.parse().ok()).collect()
+}
+
+fn says(element: &Node<'_, '_>, what: &str) -> bool {
+    element.attribute(what) == Some("true")
+}
+
 /// The value of a node attribute on each node that has it.
 fn values(document: &Document<'_>, attribute: &str) -> BTreeMap<NodeName, String> {
     let lists = document.descendants().filter(|element| element.has_tag_name("node_attributes"));
@@ -156,7 +174,6 @@ fn values(document: &Document<'_>, attribute: &str) -> BTreeMap<NodeName, String
 }
 
 fn is_in_maintenance(document: &Document<'_>, resource: &str, own: &NodeName) -> bool {
-    let says = |element: &Node<'_, '_>, what: &str| element.attribute(what) == Some("true");
     let is_node = |element: Node<'_, '_>| {
         let is_own = element.has_tag_name("node") && element.attribute("name") == Some(own.as_str());
         says(&element, "maintenance-mode") || (is_own && says(&element, "maintenance"))
@@ -233,6 +250,20 @@ mod tests {
             let found: Vec<_> = ["srv1", "srv2"].into_iter().filter(is_in).collect();
             assert_eq!(found.join(" "), expected, "{xml}");
         }
+    }
+
+    /// From version 2.1.5, shortened.
+    #[test]
+    fn present_is_whose_pacemaker_has_joined() {
+        let xml = r#"<pacemaker-result><nodes>
+            <node name="srv1" online="true" standby="true" pending="false" unclean="false" type="member"/>
+            <node name="srv2" online="false" pending="true" unclean="false" type="member"/>
+            <node name="srv3" online="true" pending="true" unclean="false" type="member"/>
+            <node name="srv4" online="true" pending="false" unclean="true" type="member"/>
+            <node name="srv5" online="false" pending="false" unclean="false" type="member"/>
+            <node name="guest" online="true" pending="false" unclean="false" type="remote"/>
+            </nodes></pacemaker-result>"#;
+        assert_eq!(present(&parsed(xml).unwrap()), ["srv1".parse().unwrap()]);
     }
 
     #[test]

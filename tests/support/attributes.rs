@@ -143,6 +143,11 @@ impl Attributes {
         fs::write(self.store.join("present"), names.join(" ")).unwrap();
     }
 
+    /// Of those that are there, the one on which Corosync runs and Pacemaker does not.
+    pub(crate) fn set_pending(&self, name: &str) {
+        fs::write(self.store.join("pending"), name).unwrap();
+    }
+
     /// This node was lost: its attributes are gone, and `crm_node -l` says so.
     pub(crate) fn lose(&self, node: &str) {
         self.lose_all_of(node);

@@ -60,14 +60,18 @@ case $1 in
     -l)
         if [ -e "$store/nonsense" ]; then cat "$store/nonsense"; exit 0; fi
         while read -r member; do printf '%s\n' "$member"; done <"$store/members" ;;
-    -p) if [ -e "$store/present" ]; then cat "$store/present"; else echo $(cut -d' ' -f2 "$store/members"); fi ;;
     *) echo "unknown option: $1" >&2; exit 64 ;;
 esac
 "#;
 
 const CRM_MON: &str = r#"
 if [ -e "$store/nonsense" ]; then cat "$store/nonsense"; exit 0; fi
-echo '<pacemaker-result><resources><clone id="clone">'
+echo '<pacemaker-result><nodes>'
+for node in $(cat "$store/present" 2>/dev/null || cut -d' ' -f2 "$store/members"); do
+    if grep -qxs "$node" "$store/pending"; then online=false pending=true; else online=true pending=false; fi
+    echo "<node name=\"$node\" online=\"$online\" pending=\"$pending\" unclean=\"false\" type=\"member\"/>"
+done
+echo '</nodes><resources><clone id="clone">'
 while read -r node; do
     echo "<resource id=\"@RESOURCE@\" role=\"Promoted\"><node name=\"$node\"/></resource>"
 done <"$store/promoted"
