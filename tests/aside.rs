@@ -217,7 +217,9 @@ fn look(data: &Path, names: &[&str]) -> Vec<(String, u32, i64, u32, String)> {
 
 #[test]
 fn what_belongs_to_the_node_is_the_same_after_a_rewind_and_a_clone() {
-    const OWN: [&str; 10] = [
+    const OWN: [&str; 11] = [
+        // A kept directory has a text of the agent's by that name.
+        "README.txt",
         // Not PostgreSQL's, whatever its name begins with.
         "pg_archive/1",
         "conf.d/own.conf",
@@ -240,6 +242,7 @@ fn what_belongs_to_the_node_is_the_same_after_a_rewind_and_a_clone() {
         }
     }
     for (name, mode) in [
+        ("README.txt", 0o644),
         ("pg_archive/1", 0o600),
         ("conf.d/own.conf", 0o640),
         (".pgpass", 0o600),

@@ -302,6 +302,7 @@ impl Clone<'_> {
                 fs::remove_file(copy.join(&name)).map_err(|e| format!("{failed}: {}: {e}", name.display()))?;
             }
             own_files::bring(&own, &from, copy).map_err(|e| format!("{failed}: {e}"))?;
+            keep_aside::restore_own_list(copy).map_err(|e| format!("{failed}: {e}"))?;
         }
         if marker.host.is_some() || (marker.kept.is_none() && !self.configuration_names(&marker.node, copy)) {
             self.source.name_primary(copy).map_err(|e| format!("cannot write primary_conninfo: {e}"))?;

@@ -20,6 +20,8 @@ use crate::types::{Gather, Lsn, Timeline};
 
 /// The text that tells a directory which the agent made from all others.
 pub(super) const LIST: &str = "README.txt";
+/// What a file of the node's own by that name is called in a data directory that was kept.
+const OWN_LIST: &str = "README.txt.of-the-node";
 const FIRST_LINE: &str = "Kept aside by pgbaton";
 const NUMBER: &str = "Number: ";
 /// Room that is left on the volume besides.
@@ -197,6 +199,19 @@ pub(super) fn write_list(kept: &Path, data: &Path, list: &str) -> io::Result<()>
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(kept.join(LIST))?;
     file.write_all(format!("{FIRST_LINE}\n{NUMBER}{number}\n\n{list}\n").as_bytes())?;
     file.sync_all()
+}
+
+/// Makes room for that text in a data directory. An empty file is what a loss of power has left of the text.
+pub(super) fn spare_own_list(data: &Path) -> io::Result<()> {
+    let list = data.join(LIST);
+    let is_own = fs::symlink_metadata(&list).is_ok_and(|found| !found.is_dir() && found.len() > 0) && !is_list(&list);
+    if is_own { fs::rename(list, data.join(OWN_LIST)) } else { Ok(()) }
+}
+
+/// Gives what was spared its name back.
+pub(super) fn restore_own_list(data: &Path) -> io::Result<()> {
+    let spared = data.join(OWN_LIST);
+    if fs::symlink_metadata(&spared).is_ok() { fs::rename(spared, data.join(LIST)) } else { Ok(()) }
 }
 
 /// Whether this file is the text of a directory that the agent has made.

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use nix::unistd::{AccessFlags, User, access};
 use serde::{Deserialize, Serialize};
 
-use super::keep_aside::{LIST, write_list};
+use super::keep_aside::{LIST, restore_own_list, spare_own_list, write_list};
 use super::nursery;
 use crate::instance::files::{beside, read_bytes, sync_parent};
 use crate::instance::unarchived::ASIDE;
@@ -345,9 +345,10 @@ impl Move<'_> {
 
     fn rename_data(&self) -> io::Result<()> {
         let Some(kept) = self.kept else { return Ok(()) };
+        spare_own_list(self.data)?;
         write_list(self.data, self.data, self.list)?;
         if let Err(error) = fs::rename(self.data, kept) {
-            let _ = fs::remove_file(self.data.join(LIST));
+            let _ = fs::remove_file(self.data.join(LIST)).and_then(|()| restore_own_list(self.data));
             return Err(error);
         }
         sync_parent(self.data)
