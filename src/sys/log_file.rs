@@ -5,27 +5,33 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use nix::fcntl::{OFlag, openat};
 use nix::libc;
+use nix::sys::stat::Mode;
 use nix::unistd::geteuid;
+
+use super::ownership::{Ownership, follow};
 
 /// A file that is larger is cut.
 const LARGEST: u64 = 10 << 20;
 /// So much of its end is kept: all of it, unless the owner has made it longer than it is.
 const END: u64 = LARGEST + (1 << 20);
 
-/// Opens the file for reading and appending. One that has become large is cut before. Links are not followed.
+/// Opens the file for reading and appending. One that has become large is cut before. It may be no link, and its directory only one
+/// that root or that directory's owner has made: whoever writes the file could else have it made where root obeys it.
 ///
 /// # Errors
 /// When it cannot be opened.
 pub fn open_log_file(path: &Path) -> io::Result<File> {
-    if let Some(directory) = path.parent() {
-        DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
-    }
+    let (place, name) = path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
+    DirBuilder::new().recursive(true).mode(0o755).create(place)?;
+    let (directory, Ownership::Of(_)) = follow(place)? else {
+        return Err(io::Error::other(format!("{} is behind another user's link; remove that", place.display())));
+    };
     // That it cannot be cut starts no server later.
     let _ = cut_log_file(path);
-    let mut options = OpenOptions::new();
-    options.read(true).append(true).create(true).mode(0o640).custom_flags(libc::O_NOFOLLOW);
-    options.open(path)
+    let flags = OFlag::O_RDWR | OFlag::O_APPEND | OFlag::O_CREAT | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+    Ok(openat(&directory, name, flags, Mode::from_bits_truncate(0o640))?.into())
 }
 
 /// Empties a file that has become large; its end is in `<file>.1` then. Those who have it open append to it, and go on. They may
@@ -93,6 +99,19 @@ mod tests {
         writer.set_len(LARGEST + 1).unwrap();
         open_log_file(&log).unwrap();
         assert_eq!(length(&log), 0);
+    }
+
+    /// On Ubuntu the group `syslog` may write in `/var/log`.
+    #[test]
+    fn the_directory_may_be_a_link_of_roots_and_of_nobody_else() {
+        let home = tempfile::tempdir().unwrap();
+        let (directory, elsewhere) = (home.path().join("pgbaton"), home.path().join("logrotate.d"));
+        fs::create_dir(&elsewhere).unwrap();
+        symlink(&elsewhere, &directory).unwrap();
+        open_log_file(&directory.join("first.log")).unwrap();
+        std::os::unix::fs::lchown(&directory, Some(4711), None).unwrap();
+        assert!(open_log_file(&directory.join("second.log")).is_err());
+        assert!(elsewhere.join("first.log").exists() && !elsewhere.join("second.log").exists());
     }
 
     #[test]

@@ -27,11 +27,12 @@ impl Ownership {
     /// of its name meanwhile.
     #[must_use]
     pub fn of(path: &Path) -> Ownership {
-        follow(path).unwrap_or(Ownership::Unknown)
+        follow(path).map_or(Ownership::Unknown, |(_, ownership)| ownership)
     }
 }
 
-fn follow(path: &Path) -> io::Result<Ownership> {
+/// Where the path leads, held for `openat`, and whose that is.
+pub(super) fn follow(path: &Path) -> io::Result<(File, Ownership)> {
     let reversed = |path: &Path| path.iter().rev().map(ToOwned::to_owned).collect::<Vec<_>>();
     let held = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
     let mut at = File::from(openat(AT_FDCWD, ".", held, Mode::empty())?);
@@ -52,7 +53,7 @@ fn follow(path: &Path) -> io::Result<Ownership> {
     }
     let owner = at.metadata()?.uid();
     let is_led = makers.iter().all(|maker| [0, owner].contains(maker));
-    Ok(if is_led { Ownership::Of(owner) } else { Ownership::Misled })
+    Ok((at, if is_led { Ownership::Of(owner) } else { Ownership::Misled }))
 }
 
 #[cfg(test)]
