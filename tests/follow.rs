@@ -94,6 +94,32 @@ fn after_a_promotion_a_standby_follows_the_new_primary_at_once_and_only_the_host
     assert!(answer.elapsed.as_secs() < 3, "{answer:?}");
 }
 
+/// No address keeps the others with their primary, and Pacemaker shows both as promoted until it has demoted one.
+#[test]
+fn nobody_follows_what_a_person_has_promoted() {
+    let (cluster, primary, second, third) = without_virtual_address();
+    call(&primary, "monitor").run().expect_code(8);
+    let told = || (cluster.attributes.scores(), cluster.attributes.record(), setting(&third));
+    let before = told();
+    // The checkpoint that follows its promotion would remove the last one that both have.
+    second.sql("alter system set wal_keep_size = '64MB'");
+    second.sql("select pg_reload_conf()");
+    second.sql("select pg_promote()");
+    cluster.attributes.set_promoted(&["srv1", "srv2"]);
+    for _ in 0..2 {
+        call(&second, "monitor").run().expect_code(8);
+        notify(&third, ("post", "start"), " ").run().expect_code(0);
+    }
+    assert_eq!(told(), before);
+    call(&second, "demote").run().expect_code(0);
+    cluster.attributes.set_promoted(&["srv1"]);
+    for action in ["stop", "start"] {
+        call(&second, action).timeout(60_000).run_to_the_end().expect_code(0);
+    }
+    primary.await_streaming("srv2");
+    assert_eq!(second.kept_aside().len(), 1);
+}
+
 #[test]
 fn what_is_right_already_is_not_written_again() {
     let (_cluster, _old, _new, standby) = fail_over();
