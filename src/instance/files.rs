@@ -28,7 +28,8 @@ pub(super) fn read_bytes(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     if !file.metadata()?.is_file() {
         return Err(ErrorKind::InvalidInput.into());
     }
-    let mut bytes = Vec::new();
+    // Into no room at all it would be read 32 bytes first.
+    let mut bytes = Vec::with_capacity(LIMIT as usize);
     file.take(limit).read_to_end(&mut bytes)?;
     Ok(bytes)
 }

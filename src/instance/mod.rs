@@ -72,6 +72,7 @@ const LOST_AND_FOUND: &str = "lost+found";
 pub struct Instance {
     parameters: Parameters,
     log_file: PathBuf,
+    last_look: processes::LastLook,
 }
 
 impl Instance {
@@ -79,7 +80,7 @@ impl Instance {
     #[must_use]
     pub fn new(parameters: &Parameters, resource: &str) -> Self {
         let log_file = Path::new("/var/log/pgbaton").join(format!("{resource}.log"));
-        Instance { parameters: parameters.clone(), log_file }
+        Instance { parameters: parameters.clone(), log_file, last_look: Default::default() }
     }
 
     /// The data directory.

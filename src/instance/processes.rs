@@ -9,13 +9,14 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use nix::libc;
 use nix::sys::signal::Signal;
 
 use super::Instance;
 use super::files::read_small;
-use crate::sys::{Owner, Ownership, ProcessHandle, is_on_another_server, runs_as, take_out_of_sessions};
+use crate::sys::{Owner, Ownership, ProcessHandle, is_on_another_server, read_text, runs_as, take_out_of_sessions};
 
 /// Identifies the processes of one data directory.
 #[derive(Clone, Debug)]
@@ -28,10 +29,20 @@ pub(super) struct Processes {
     system_user: String,
 }
 
+/// The last look at the data directory.
+pub(super) type LastLook = Arc<Mutex<Option<Processes>>>;
+
 impl Instance {
-    /// The server processes of the data directory.
+    /// The server processes of the data directory. The way to it takes 30 system calls, and is gone again only when it leads to
+    /// another directory, or owner, than before.
     pub(super) fn processes(&self) -> Processes {
-        Processes::of(self.data_directory(), &self.parameters.system_user)
+        let last_look = || self.last_look.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = last_look().clone();
+        known.filter(Processes::is_current).unwrap_or_else(|| {
+            let found = Processes::of(self.data_directory(), &self.parameters.system_user);
+            *last_look() = Some(found.clone());
+            found
+        })
     }
 
     /// A server that was started in a shell would be ended with that login when the node is shut down, before Pacemaker has handed its
@@ -69,6 +80,20 @@ impl Processes {
         let path = fs::canonicalize(data_directory).unwrap_or_else(|_| data_directory.to_owned());
         let (name, ownership) = (data_directory.to_owned(), Ownership::of(data_directory));
         Processes { path, name, identity, ownership, system_user: system_user.to_owned() }
+    }
+
+    fn is_current(&self) -> bool {
+        let is_same =
+            |now: fs::Metadata| self.identity == Some((now.dev(), now.ino())) && self.owner() == Some(now.uid());
+        fs::metadata(&self.name).is_ok_and(is_same)
+    }
+
+    /// Whose the directory is, unless another user's link leads to it.
+    pub(super) fn owner(&self) -> Option<u32> {
+        match self.ownership {
+            Ownership::Of(uid) => Some(uid),
+            Ownership::Misled | Ownership::Unknown => None,
+        }
     }
 
     /// Whether this process is alive and one of the server's. A zombie is not: it holds nothing.
@@ -161,8 +186,7 @@ pub(super) fn postmaster_among(pids: &[i32]) -> Option<i32> {
 
 /// How the process shows itself: a server's children have rewritten that. Version 12 puts several blanks between some words.
 pub(super) fn title(pid: i32) -> String {
-    let bytes = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes).replace('\0', " ");
+    let text = read_text(format!("/proc/{pid}/cmdline")).unwrap_or_default().replace('\0', " ");
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -188,7 +212,7 @@ pub(super) fn is_alive(process: &Path) -> bool {
 
 /// The state is the first field after the command's closing parenthesis (proc(5)).
 fn state(process: &Path) -> Option<char> {
-    let stat = fs::read_to_string(process.join("stat")).ok()?;
+    let stat = read_text(process.join("stat")).ok()?;
     let (_, rest) = stat.rsplit_once(')')?;
     rest.trim_start().chars().next()
 }

@@ -15,7 +15,7 @@ use super::Instance;
 use super::login::Login;
 use crate::policy::address::Place;
 use crate::policy::settings::Settings;
-use crate::sys::{Deadline, Ownership};
+use crate::sys::Deadline;
 use crate::types::Gather;
 
 /// How long a server may take for its first words after a connection has failed. The deadline may be used up.
@@ -72,10 +72,7 @@ impl Instance {
         }
         let owner = self.owner().map_err(|e| SqlError::Broken(e.to_string()))?;
         // By the directory, too: a slip in `system_user` hides no server.
-        let of_directory = match Ownership::of(self.data_directory()) {
-            Ownership::Of(uid) => Some(uid),
-            Ownership::Misled | Ownership::Unknown => None,
-        };
+        let of_directory = self.processes().owner();
         let login = Login {
             host: host.clone(),
             port: *port,

@@ -7,6 +7,8 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::read_text;
+
 /// Below this are the logins.
 const SESSIONS: &str = "/user.slice/";
 
@@ -16,11 +18,11 @@ const SESSIONS: &str = "/user.slice/";
 /// # Errors
 /// When the system refuses.
 pub fn take_out_of_sessions(pids: &[i32]) -> io::Result<bool> {
-    let own = fs::read_to_string("/proc/self/cgroup")?;
+    let own = read_text("/proc/self/cgroup")?;
     let mut moved = false;
     for pid in pids {
         // One that has ended is in no group.
-        let theirs = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
+        let theirs = read_text(format!("/proc/{pid}/cgroup")).unwrap_or_default();
         for group in moves(&own, &theirs) {
             enter(&group, *pid)?;
             moved = true;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use nix::libc;
 use nix::unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid};
 
-use super::Ownership;
+use super::{Ownership, read_text};
 
 /// The operating system user that owns the instance, with all its groups: a server with a TLS key
 /// readable by Debian's group `ssl-cert` does not start without them.
@@ -191,7 +191,7 @@ impl Owner {
 /// Whether a process is a user's: by its real or its saved id.
 #[must_use]
 pub fn runs_as(pid: i32, uid: u32) -> bool {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    let status = read_text(format!("/proc/{pid}/status")).unwrap_or_default();
     is_of(&status, uid)
 }
 

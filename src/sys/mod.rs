@@ -13,6 +13,7 @@ mod notes;
 mod ownership;
 mod process_handle;
 mod program;
+mod small_file;
 mod utc;
 mod volume;
 
@@ -31,5 +32,6 @@ pub use notes::{
 pub use ownership::Ownership;
 pub use process_handle::ProcessHandle;
 pub use program::{Output, Program, ProgramError, Running};
+pub use small_file::read_text;
 pub use utc::utc_now;
 pub use volume::{sync_filesystem_of, sync_tells_errors};

@@ -9,11 +9,12 @@ use std::fs;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ms_since_boot, read_object};
+use super::{ms_since_boot, read_object, read_text};
 
 /// A server, and the end of its WAL on disk.
 type SeenWal = ((i32, u64), u64);
@@ -299,8 +300,16 @@ impl Notes {
     /// Reads the notes; missing or damaged notes are empty ones.
     #[must_use]
     pub fn load(path: &Path) -> Notes {
-        let text = fs::read_to_string(path).unwrap_or_default();
-        read_object(&text).unwrap_or_default()
+        // A monitor asks a dozen times.
+        static LAST: Mutex<Option<(String, Notes)>> = Mutex::new(None);
+        let text = read_text(path).unwrap_or_default();
+        let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+        last.take_if(|(before, _)| *before != text);
+        let parse = || {
+            let notes = read_object(&text).unwrap_or_default();
+            (text, notes)
+        };
+        last.get_or_insert_with(parse).1.clone()
     }
 
     /// Writes the notes when they differ from `before`; a failure is logged and changes nothing else.
