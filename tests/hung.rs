@@ -393,6 +393,36 @@ fn a_primary_whose_recovery_gets_nowhere_is_given_up_where_another_node_has_ever
     drop(standbys);
 }
 
+/// After a crash PostgreSQL brings each file to disk before it reads any WAL. Here that are 200 million, as long as the
+/// directory that is returned is there: the links among the tablespaces all lead to it.
+fn with_very_many_files(node: &Node) -> PathBuf {
+    node.configure("fsync = on");
+    let many = node.directory_beside("many");
+    (0..10_000).for_each(|number| fs::write(many.join(number.to_string()), "").unwrap());
+    let link = |number| std::os::unix::fs::symlink(&many, node.data.join(format!("pg_tblspc/link-{number}"))).unwrap();
+    (0..20_000).for_each(link);
+    many
+}
+
+/// A promotion would run out of time, and the restart after that would begin with the first file again.
+#[test]
+fn a_candidate_that_syncs_its_files_for_long_is_promoted_when_that_is_done() {
+    let cluster = Cluster::new();
+    let node = crashed_standby(&cluster, "create table late as select 1 as row");
+    let many = with_very_many_files(&node);
+    node.call("start").timeout(60_000).run().expect_code(0);
+    let promotion = Promotion::new(&node, &["srv1"]).timeout(60_000);
+    let answers = promotion.announce(&[&node]);
+    assert_eq!(answers[0].logged("srv1 is still at its recovery, with little WAL to replay"), 1, "{answers:#?}");
+    assert_eq!(cluster.attributes.scores(), "srv1=-1000000");
+    fs::remove_dir_all(many).unwrap();
+    node.await_seen(Seen::Standby);
+    node.call("monitor").run().expect_code(0);
+    assert_eq!(cluster.attributes.scores(), "srv1=1");
+    promotion.announce(&[&node]);
+    promotion.promote().expect_code(0);
+}
+
 /// Nothing is gained by not promoting it: what is left is replayed in a moment.
 #[test]
 fn a_candidate_that_replays_much_in_a_moment_is_promoted_at_once() {

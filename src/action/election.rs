@@ -24,7 +24,7 @@ use crate::policy::election::{
 };
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::policy::patience::{Noted, begin, is_over, is_waited_for, voters};
-use crate::policy::progress::takes_long;
+use crate::policy::progress::{LONG_START, takes_long};
 use crate::policy::promote::{is_done, stand_ins};
 use crate::policy::vote::{Source, source};
 use crate::sys::{Notes, Pace, ms_since_boot};
@@ -249,9 +249,38 @@ impl Agent {
             let (vote, may_change) = self.own_vote(&mut session);
             if !may_change || !pace.step(deadline) {
                 let look_again = || self.own_vote(&mut None).0;
+                let vote = if session.is_none() { self.with_slow_start(vote) } else { vote };
                 return self.with_room(self.with_replay(vote, session.as_ref(), look_again));
             }
         }
+    }
+
+    /// A node that has little to replay, and whose recovery has been at work for long all the same, says so.
+    fn with_slow_start(&self, vote: Vote) -> Vote {
+        let Some(reach) = vote.reach().filter(|reach| reach.to_replay <= REPLAY_TOLERANCE).cloned() else {
+            return vote;
+        };
+        if self.is_candidate() {
+            self.await_short_start();
+        }
+        let is_long = self.instance.starts_for().is_some_and(|time| time >= LONG_START) && !self.is_done_but_shut();
+        let replaying = is_long && self.instance.is_replaying(None, self.deadline.at_most(REPLAY));
+        Vote::At(Reach { replaying, ..reach })
+    }
+
+    /// Until it is over, or long, or gets nowhere. The promotion would wait for it as well.
+    fn await_short_start(&self) {
+        let is_short = || self.instance.starts_for().is_some_and(|time| time < LONG_START);
+        if !is_short() {
+            return;
+        }
+        let patience = self.deadline.at_most(self.deadline.remaining() / 2);
+        let (mut pace, mut watch) = (Pace::up_to(Duration::from_millis(25)), self.instance.watch_startup());
+        while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
+    }
+
+    fn is_candidate(&self) -> bool {
+        self.own_name().is_ok_and(|own| self.request.notification.promote.contains(&own))
     }
 
     /// A node that has no room for the promotion says so.
@@ -271,8 +300,7 @@ impl Agent {
             return vote;
         };
         // A promotion would end them as well, and find out only then how much there is to replay.
-        let is_candidate = self.own_name().is_ok_and(|own| self.request.notification.promote.contains(&own));
-        if is_candidate
+        if self.is_candidate()
             && self.instance.end_clients_in_the_way(session, self.deadline.at_most(REPLAY)).is_ok_and(|ended| ended > 0)
         {
             log::warn!("the connections of clients whose queries hold up the replay of this candidate are ended");
@@ -286,7 +314,9 @@ impl Agent {
         match look_again() {
             Vote::At(reach) => {
                 let replayed = before.saturating_sub(reach.to_replay);
-                Vote::At(Reach { replaying: takes_long(reach.to_replay, replayed, begin.elapsed()), ..reach })
+                let replaying =
+                    reach.to_replay > REPLAY_TOLERANCE && takes_long(reach.to_replay, replayed, begin.elapsed());
+                Vote::At(Reach { replaying, ..reach })
             }
             _ => vote,
         }
@@ -590,6 +620,11 @@ fn in_words(
         Verdict::Wait { others } => {
             format!("the position of {} is not known; waiting for it up to election_timeout", named(others))
         }
+        Verdict::Replays { other, to_replay } if *to_replay <= REPLAY_TOLERANCE => format!(
+            "{} is still at its recovery, with little WAL to replay; that is waited for; after a crash PostgreSQL syncs each \
+             file first, which recovery_init_sync_method = syncfs (14 and newer) makes quicker",
+            other.as_ref().unwrap_or(candidate)
+        ),
         Verdict::Replays { other: None, to_replay } => format!(
             "{candidate} has {} MB of WAL to replay before it can take writes, and is at it; it stands for election again when \
              that is done",

@@ -1,13 +1,12 @@
 //! Watching whether server processes get anywhere, by what `/proc` counts of their work.
 
-use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::processes::{is_alive, is_client, is_suspended, postmaster_among, title};
-use super::{Instance, Session};
-use crate::policy::progress::{Work, Works, has_worked};
-use crate::sys::{Deadline, Pace, ms_since_boot};
+use super::{Instance, PostmasterStatus, Session};
+use crate::policy::progress::{Work, Works, has_worked, note_waits};
+use crate::sys::{Deadline, Pace, ms_since_boot, read_text};
 use crate::types::Gather;
 
 /// Between one look and the next.
@@ -48,6 +47,8 @@ impl Watch {
             let now = self.whom.works();
             if has_worked(&self.mark, &now) {
                 (self.mark, self.worked) = (now, self.looked);
+            } else {
+                note_waits(&mut self.mark, &now);
             }
         }
         self.worked.elapsed()
@@ -142,6 +143,13 @@ impl Instance {
     pub fn fetches_for(&self) -> Option<Duration> {
         let waiting = self.titled(&["startup"]).into_iter().filter(|pid| !is_suspended(*pid));
         waiting.flat_map(children).filter_map(age).max()
+    }
+
+    /// For how long the startup process of a server that lets nobody in yet has been alive, unless it waits for its archive.
+    #[must_use]
+    pub fn starts_for(&self) -> Option<Duration> {
+        self.pid_file().filter(|file| file.status == PostmasterStatus::Starting)?;
+        self.titled(&["startup"]).into_iter().filter(|pid| children(*pid).is_empty()).find_map(age)
     }
 
     /// For how long the postmaster has been alive.
@@ -241,7 +249,7 @@ fn family(pid: i32) -> Vec<i32> {
 }
 
 fn children(pid: i32) -> Vec<i32> {
-    let text = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
+    let text = read_text(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
     text.split_whitespace().filter_map(|pid| pid.parse().ok()).collect()
 }
 
@@ -265,20 +273,20 @@ fn work(pid: i32) -> Option<Work> {
 
 /// How often the process has waited for something (proc(5)).
 fn waits(pid: i32) -> Option<u64> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let status = read_text(format!("/proc/{pid}/status")).ok()?;
     status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))?.trim().parse().ok()
 }
 
 /// The fields that follow the command: the first is the state, the third of proc(5).
 fn stat(pid: i32) -> Option<Vec<String>> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let stat = read_text(format!("/proc/{pid}/stat")).ok()?;
     let (_, rest) = stat.rsplit_once(')')?;
     Some(rest.split_whitespace().map(str::to_owned).collect())
 }
 
 /// All that went through read and write calls, pages in memory included. A kernel without the count has no such file.
 fn bytes(pid: i32) -> Option<u64> {
-    let text = fs::read_to_string(format!("/proc/{pid}/io")).ok()?;
+    let text = read_text(format!("/proc/{pid}/io")).ok()?;
     let value = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());
     Some(value("rchar:")?.saturating_add(value("wchar:")?))
 }

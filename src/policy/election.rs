@@ -60,13 +60,16 @@ pub fn insists(picked: u32, theirs: Position, ours: &Vote) -> bool {
 }
 
 /// Whether the candidate wrote beyond the point where the line of the last primary, whose timeline another node is on, left its own.
-/// Nothing of that line can be fetched then. Where the record does not tell, it is tried.
+/// Nothing of that line can be fetched then. Where the record does not tell, it is tried. What a standby has received and not replayed
+/// keeps it from no timeline (`rescanLatestTimeLine` in xlogrecovery.c): a primary that is lost often leaves a part of a record there.
 #[must_use]
 pub fn has_diverged(own: &Vote, votes: &[(NodeName, Vote)], record: Option<&History>) -> bool {
     let (Vote::At(ours), Some(record)) = (own, record) else { return false };
     let is_younger = |timeline: Timeline| timeline > ours.position.timeline;
     let fork = record.stretches().iter().find(|stretch| is_younger(stretch.timeline));
-    fork.is_some_and(|fork| ours.end() > fork.begin)
+    // Of one that does not serve, what is left to replay is an estimate.
+    let unreplayed = if ours.serves { ours.to_replay } else { 0 };
+    fork.is_some_and(|fork| ours.end().bytes_beyond(fork.begin) > unreplayed)
         && votes.iter().filter_map(|(_, vote)| vote.at_least()).any(|theirs| is_younger(theirs.timeline))
 }
 
@@ -203,24 +206,19 @@ pub fn decide(ballot: &Ballot<'_>) -> Verdict {
 /// Who is waited for that replays, where nothing else is to be waited for.
 fn who_replays_first<'a>(verdict: &Verdict, ballot: &Ballot<'a>) -> Option<(Option<&'a NodeName>, &'a Reach)> {
     let best = best(ballot.votes).filter(|(_, theirs)| beats(theirs.position, ballot));
-    if let Some((node, theirs)) = best.filter(|(_, theirs)| has_far_to_go(theirs) && !theirs.serves) {
+    if let Some((node, theirs)) = best.filter(|(_, theirs)| theirs.replaying && !theirs.serves) {
         return Some((Some(node), theirs));
     }
-    let ours = ballot.own.reach().filter(|ours| has_far_to_go(ours)).map(|ours| (None, ours));
+    let ours = ballot.own.reach().filter(|ours| ours.replaying).map(|ours| (None, ours));
     match verdict {
         // Who is behind could not fetch the rest.
         Verdict::Yield { theirs, .. } if ours.is_some_and(|(_, ours)| !ours.serves && *theirs < ours.position) => ours,
         Verdict::Yield { to, .. } => {
             let there = known(ballot.votes).find(|(node, _)| *node == to);
-            there.filter(|(_, reach)| has_far_to_go(reach)).map(|(node, reach)| (Some(node), reach))
+            there.filter(|(_, reach)| reach.replaying).map(|(node, reach)| (Some(node), reach))
         }
         _ => ours,
     }
-}
-
-/// Whether a promotion would only wait, and for long.
-fn has_far_to_go(reach: &Reach) -> bool {
-    reach.replaying && reach.to_replay > REPLAY_TOLERANCE
 }
 
 fn compare(ballot: &Ballot<'_>) -> Verdict {
@@ -662,6 +660,7 @@ mod tests {
     #[test]
     fn who_wrote_beyond_the_fork_fetches_nothing_of_the_younger_line() {
         let record: History = "1@0/0 3@0/64".parse().unwrap();
+        let received = |to_replay, serves| Vote::At(Reach { to_replay, serves, ..position(1, 150).into() });
         for (own, votes, expected) in [
             (at(1, 101), &[("a", at(3, 200))][..], true),
             (
@@ -670,6 +669,9 @@ mod tests {
                 true,
             ),
             (at(1, 100), &[("a", at(3, 200))], false),
+            (received(50, true), &[("a", at(3, 200))], false),
+            (received(49, true), &[("a", at(3, 200))], true),
+            (received(50, false), &[("a", at(3, 200))], true),
             (at(2, 101), &[("a", at(3, 200))], true),
             (at(3, 150), &[("a", at(3, 200))], false),
             // The younger line is not there, or younger than the record.
@@ -754,7 +756,8 @@ mod tests {
             // The only one left.
             assert_eq!(verdict(&far, &[], &[], false), replays(None, 129));
             assert_eq!(verdict_of_insisted(&far, &[("a", at(1, 100))], true), replays(None, 129));
-            assert_eq!(verdict(&at_it(100, 128, serves), &[], &[], false), PROMOTE);
+            // One that syncs its files after a crash may have little WAL to replay, and minutes to go.
+            assert_eq!(verdict(&at_it(100, 1, serves), &[], &[], false), replays(None, 1));
             // Who has as much and is done is promoted at once, whoever is picked.
             assert_eq!(yielded_to(&verdict(&far, &[("a", at(1, 100)), ("b", far.clone())], &[], false)), "a");
             assert_eq!(verdict(&at(1, 100), &[("b", far.clone())], &[], false), PROMOTE);

@@ -28,6 +28,11 @@ const TICKS: u64 = 5;
 /// A replay that takes longer is not part of a promotion: half of what its action usually may take is left for surprises.
 pub const LONG_REPLAY: Duration = Duration::from_secs(30);
 
+/// A recovery may take minutes with little WAL, and nothing tells how many: after a crash PostgreSQL syncs each file first
+/// (`SyncDataDirectory` in fd.c), and each table that was dropped costs a look at all buffers. One that has taken so long is no part
+/// of a promotion either.
+pub const LONG_START: Duration = Duration::from_secs(15);
+
 /// Whether a replay takes long, by the bytes that are left, and those that it has replayed within some time.
 #[must_use]
 pub fn takes_long(left: u64, replayed: u64, within: Duration) -> bool {
@@ -52,6 +57,14 @@ pub type Works = BTreeMap<i32, Work>;
 #[must_use]
 pub fn has_worked(before: &Works, now: &Works) -> bool {
     before.len() != now.len() || now.iter().any(|(pid, work)| before.get(pid).is_none_or(|before| more(before, work)))
+}
+
+/// For a look that has seen no work: a process that did not wait for its disk at the mark is measured from the first look at which
+/// it does.
+pub fn note_waits(mark: &mut Works, now: &Works) {
+    for (pid, work) in mark {
+        work.waits = work.waits.or_else(|| now.get(pid)?.waits);
+    }
 }
 
 fn more(before: &Work, now: &Work) -> bool {
@@ -111,5 +124,16 @@ mod tests {
         let unknown = Works::from([(1, Work { bytes: None, ticks: 0, waits: None })]);
         assert!(has_worked(&before, &unknown) && has_worked(&unknown, &unknown) && has_worked(&unknown, &before));
         assert!(!has_worked(&Works::new(), &Works::new()));
+    }
+
+    #[test]
+    fn who_is_served_by_its_disk_works_though_it_was_computing_at_the_mark() {
+        let look = |waits| Works::from([(1, Work { bytes: Some(0), ticks: 0, waits })]);
+        let mut mark = look(None);
+        for now in [look(Some(5)), look(None), look(Some(5))] {
+            assert!(!has_worked(&mark, &now));
+            note_waits(&mut mark, &now);
+        }
+        assert!(has_worked(&mark, &look(Some(6))));
     }
 }

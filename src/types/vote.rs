@@ -12,7 +12,7 @@ pub struct Reach {
     /// Whether another node could fetch all of it now. A standby sends what it has replayed, or has received since its
     /// start (`GetStandbyFlushRecPtr` in PostgreSQL's walsender.c), and not what lies in its files beyond that.
     pub serves: bool,
-    /// Whether it was seen to replay, and will be at it for longer than a promotion should take, which would only wait for that.
+    /// Whether it was seen at work on its recovery, and will be at it for longer than a promotion should take, which would only wait for that.
     pub replaying: bool,
     /// Why it should not be promoted itself, where there is a reason.
     pub unfit: Option<String>,
