@@ -189,6 +189,40 @@ fn a_timeline_that_a_person_made_is_not_mixed_with_another_one_of_its_number() {
     assert_eq!(second.kept_aside().len(), 1);
 }
 
+/// A person and Pacemaker promote at the same moment, and Pacemaker's primary hands over before its first monitor has put its promotion on
+/// record. The history of the next one leads through a timeline that looks like the person's.
+#[test]
+fn a_timeline_that_a_person_made_is_not_taken_for_the_parent_of_the_primarys() {
+    at_once(&[true, false], |was_seen| {
+        let (cluster, primary, second, third) = in_service();
+        lose_power(&cluster, &[&primary]);
+        let promote = |among: &[&str], to: &[&Node]| {
+            let promotion = Promotion::new(&third, among);
+            promotion.announce(to);
+            promotion.promote().expect_code(0);
+        };
+        promote(&["srv2", "srv3"], &[&second, &third]);
+        second.sql("select pg_promote()");
+        second.sql("insert into rows values (2)");
+        if *was_seen {
+            second.call("monitor").run().expect_code(8);
+        }
+        second.crash();
+        third.sql("insert into rows select generate_series(1, 1000)");
+        if *was_seen {
+            // Nothing tells any more which promotion it was.
+            lose_common_wal(&third);
+        }
+        third.call("demote").run().expect_code(0);
+        promote(&["srv3"], &[&third]);
+        cluster.move_address_to(&third);
+        cluster.attributes.set_promoted(&["srv3"]);
+        third.call("monitor").run().expect_code(8);
+        let refused = second.call("start").timeout(60_000).run_to_the_end().expect_code(1);
+        assert_eq!(refused.logged("both wrote timelines of the same number"), 1, "{refused:#?}");
+    });
+}
+
 /// With PostgreSQL's default `wal_keep_size` the checkpoint of the demotion removes what a rewind needs.
 #[test]
 fn what_a_person_promoted_comes_back_without_the_wal_that_a_rewind_needs() {

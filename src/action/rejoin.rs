@@ -13,7 +13,7 @@ use crate::ocf::{ExitCode, Failure, Follow};
 use crate::policy::condition::Condition;
 use crate::policy::follow::address;
 use crate::policy::makeshift::Makeshift;
-use crate::policy::rejoin::{OwnWal, Remedy, Standing, Trouble, remedy, standing};
+use crate::policy::rejoin::{OwnWal, Remedy, Standing, Trouble, remedy, standing_with};
 use crate::policy::start::RETURN;
 use crate::policy::stop::budget;
 use crate::sys::{Deadline, Notes, Pace};
@@ -455,15 +455,19 @@ impl Agent {
         })
     }
 
+    fn standing_to(&self, own: &OwnWal, primary: &Record) -> Standing {
+        standing_with(own, &primary.reference(), self.instance.timeline_by_hand())
+    }
+
     fn compare_stopped(&self, primary: &Record) -> Result<Option<Trouble>, String> {
         let control = self.instance.control_data(self.deadline).map_err(|e| e.to_string())?;
         let own = self.instance.own_wal(&control, self.deadline).map_err(|e| e.to_string())?;
-        let mut found = standing(&own, &primary.reference());
+        let mut found = self.standing_to(&own, primary);
         if found == Standing::NeedsEnd {
             let mut own = self.instance.whole_wal(&control, self.deadline)?;
             // Its files hold changes up to there, whatever became of that WAL.
             own.end = own.end.max(control.min_recovery.map(|needed| needed.end));
-            found = standing(&own, &primary.reference());
+            found = self.standing_to(&own, primary);
         }
         Ok(trouble(found, &control))
     }
@@ -566,7 +570,7 @@ impl Agent {
         let history = self.instance.history_of(position.timeline, control.segment_size, deadline);
         let history = history.map_err(|e| failed(e.to_string()))?;
         let own = OwnWal { system: control.system, history, end: Some(position.end) };
-        let found = match trouble(standing(&own, &primary.reference()), &control) {
+        let found = match trouble(self.standing_to(&own, primary), &control) {
             // A part of a record may have been received last, which nobody else has; the files tell where the last whole one ends.
             Some(Trouble::Diverged(..)) => self.compare_stopped(primary).map_err(failed)?,
             found => found,

@@ -9,7 +9,7 @@ use super::wal_end::leads_on_from;
 use super::{ControlData, ControlError, Instance};
 use crate::policy::rejoin::OwnWal;
 use crate::sys::{Deadline, IdentityError, Program, ProgramError};
-use crate::types::{Gather, History, Lsn, ParsePositionError, PromotionId, Timeline};
+use crate::types::{Gather, History, Lsn, ParsePositionError, PromotionId, Stretch, Timeline};
 
 /// A history file has some 50 bytes for each promotion.
 const LONGEST_HISTORY: u64 = 1 << 20;
@@ -48,8 +48,21 @@ impl Instance {
     /// When its file is missing or damaged.
     pub fn history_of(&self, timeline: Timeline, segment_size: u64, deadline: Deadline) -> Result<History, WalError> {
         let history = read_history(&self.data_directory().join("pg_wal"), timeline)?;
-        let id = self.promotion_id(&history, segment_size, deadline);
+        let id = self.promotion_id(timeline, history.last().begin, segment_size, deadline);
         Ok(history.with_last_id(id))
+    }
+
+    /// The history with the ids of the timelines that are younger than the record's, as far as the WAL still has them. A primary that had
+    /// no monitor has put none on record, and a person may have made another timeline of its number at the same fork.
+    #[must_use]
+    pub fn with_ids_since(&self, history: History, record: &History, segment_size: u64, deadline: Deadline) -> History {
+        let (since, youngest) = (record.last().timeline, history.last().timeline);
+        let identified = |stretch: &Stretch| {
+            let file = self.timeline_of_file(stretch.timeline, youngest, stretch.begin, segment_size);
+            History::of_stretch(*stretch).with_last_id(self.promotion_id(file, stretch.begin, segment_size, deadline))
+        };
+        let unrecorded = history.stretches().iter().filter(|stretch| stretch.id.is_none() && stretch.timeline > since);
+        unrecorded.map(identified).fold(history.clone(), |history, known| history.with_ids_of(&known))
     }
 
     /// The same without that id, from the file alone.
@@ -60,14 +73,13 @@ impl Instance {
         read_history(&self.data_directory().join("pg_wal"), timeline)
     }
 
-    /// The first record of the timeline; it is gone when its segment was recycled.
-    fn promotion_id(&self, history: &History, segment_size: u64, deadline: Deadline) -> Option<PromotionId> {
-        let last = history.last();
-        let segment = segment_name(last.timeline, last.begin, segment_size)?;
-        if last.begin == Lsn(0) || !self.data_directory().join("pg_wal").join(segment).exists() {
+    /// The first record of a timeline, in the file of this one; it is gone when its segment was recycled.
+    fn promotion_id(&self, file: Timeline, begin: Lsn, segment_size: u64, deadline: Deadline) -> Option<PromotionId> {
+        let segment = segment_name(file, begin, segment_size)?;
+        if begin == Lsn(0) || !self.data_directory().join("pg_wal").join(segment).exists() {
             return None;
         }
-        let line = self.waldump_record(last.timeline, last.begin, segment_size).ok()?.last_line(deadline).ok()?;
+        let line = self.waldump_record(file, begin, segment_size).ok()?.last_line(deadline).ok()?;
         promotion_id(&line)
     }
 

@@ -19,7 +19,7 @@
 
 use std::fmt;
 
-use crate::types::{Common, History, Lsn, SystemId, Timeline};
+use crate::types::{Common, History, Lsn, Stretch, SystemId, Timeline};
 
 /// The value of the parameter `rejoin`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,10 +97,24 @@ impl fmt::Display for Divergence {
 /// Compares. Without the end of the own WAL it says whether that is needed.
 #[must_use]
 pub fn standing(own: &OwnWal, reference: &Reference) -> Standing {
+    standing_with(own, reference, None)
+}
+
+/// The same where a person was seen to make a timeline of this instance. While it is on that very one, a timeline of the primary's with
+/// the same number and fork is another, unless its promotion is known to be the same.
+#[must_use]
+pub fn standing_with(own: &OwnWal, reference: &Reference, by_hand: Option<Stretch>) -> Standing {
     if own.system != reference.system {
         return Standing::Foreign { ours: own.system, theirs: reference.system };
     }
-    let fork = match own.history.common(&reference.history) {
+    let by_hand = by_hand.filter(|made| made.id.is_some() && *made == own.history.last());
+    let apart = by_hand.filter(|made| !reference.history.stretches().contains(made)).map(|made| made.begin);
+    let common = match (own.history.common(&reference.history), apart) {
+        (Common::All, Some(begin)) => Common::Until(begin),
+        (Common::Until(fork), Some(begin)) => Common::Until(fork.min(begin)),
+        (common, _) => common,
+    };
+    let fork = match common {
         Common::All => return Standing::CanFollow,
         Common::Until(fork) => fork,
         Common::Nothing => Lsn(0),
@@ -354,6 +368,26 @@ mod tests {
             };
             let follows = standing(&own("1@0/0", Some(end)), &reference) == Standing::CanFollow;
             prop_assert_eq!(follows, end <= fork);
+        }
+    }
+
+    #[test]
+    fn a_timeline_that_a_person_made_is_none_of_the_primarys_unless_that_is_known() {
+        let history = |text: &str| text.parse::<History>().unwrap();
+        let apart =
+            Standing::Diverged(Divergence { fork: Lsn(0x50), timeline: Timeline(2), end: Lsn(0x60), hidden: true });
+        for (own, made, theirs, expected) in [
+            ("1@0/0 2@0/50#a", "2@0/50#a", "1@0/0 2@0/50 3@0/90#c", apart),
+            ("1@0/0 2@0/50#a", "2@0/50#a", "1@0/0 2@0/50", apart),
+            // A person has said that it is the one to keep.
+            ("1@0/0 2@0/50#a", "2@0/50#a", "1@0/0 2@0/50#a 3@0/90#c", Standing::CanFollow),
+            // A person has put a copy of the primary in its place.
+            ("1@0/0 2@0/50#b", "2@0/50#a", "1@0/0 2@0/50 3@0/90#c", Standing::CanFollow),
+            ("1@0/0 2@0/50", "2@0/50#a", "1@0/0 2@0/50 3@0/90#c", Standing::CanFollow),
+        ] {
+            let own = OwnWal { system: SystemId(1), history: history(own), end: Some(Lsn(0x60)) };
+            let reference = Reference { system: SystemId(1), history: history(theirs) };
+            assert_eq!(standing_with(&own, &reference, Some(history(made).last())), expected, "{own:?} {theirs}");
         }
     }
 }
