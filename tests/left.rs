@@ -260,6 +260,32 @@ fn what_a_node_left_binds_while_it_cannot_tell_its_position() {
     assert_eq!(standby.seen(), Seen::Standby);
 }
 
+/// The disk that made it crash fails again, before its first vote or after that.
+#[test]
+fn a_node_that_cannot_tell_any_more_takes_back_nothing_that_it_has_told() {
+    for has_voted in [false, true] {
+        let (cluster, primary, standby) = primary_and_lagging_standby();
+        primary.crash();
+        cluster.take_address_away();
+        restart_planned(&primary).run().expect_code(0);
+        primary.call("stop").run().expect_code(0);
+        standby.run_as_standby();
+        let promotion = Promotion::new(&standby, &["srv1", "srv2"]).election_timeout("1");
+        if has_voted {
+            promotion.announce(&[&primary]);
+        }
+        let programs = bindir_with(&primary, "pg_controldata", "exit 1");
+        let notify = promotion.told(primary.call("notify")).parameter("bindir", programs.to_str().unwrap());
+        notify.meta("notify_type", "pre").meta("notify_operation", "promote").run().expect_code(0);
+        assert!(cluster.attributes.paper("srv1").starts_with("unknown"));
+        wait_until("the election's timeout", || {
+            promotion.announce(&[&standby]);
+            promotion.promote().expect_code(1).reason().contains("(it cannot tell its position); fetching")
+        });
+        assert_eq!(standby.seen(), Seen::Standby);
+    }
+}
+
 #[test]
 fn a_stopped_primary_that_is_started_again_takes_back_what_it_left_and_wins() {
     let (cluster, primary, standby) = stopped_primary_and_lagging_standby();

@@ -23,6 +23,7 @@ use crate::policy::election::{
     Ballot, REPLAY_TOLERANCE, Reach, Verdict, Vote, binding, electorate, has_diverged, insists, judge, missing_bytes,
 };
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
+use crate::policy::leaving::end_after;
 use crate::policy::patience::{Noted, begin, is_over, is_waited_for, voters};
 use crate::policy::progress::{LONG_START, takes_long};
 use crate::policy::promote::{is_done, stand_ins};
@@ -78,6 +79,7 @@ impl Agent {
         let scores = if picked > 1 { self.scores_before() } else { Scores::new() };
         let (vote, durable) = self.while_reading_durable(|| self.await_own_vote());
         let vote = durable.as_ref().map_or(vote.clone(), |durable| self.in_line(vote, durable));
+        let vote = self.with_what_was_told(vote, &own, durable.as_ref().ok())?;
         self.cluster.publish(&Paper::Vote(among.clone(), vote), self.deadline).map_err(failed)?;
         let papers = self.cluster.papers(self.deadline).map_err(failed)?;
         let complete = among.iter().all(|node| matches!(paper_of(node, &papers), Some(Paper::Vote(..))));
@@ -95,6 +97,22 @@ impl Agent {
         }
         log::info!("election of {candidate}: {}", self.in_words(&verdict, candidate));
         self.correct_scores(candidate, &scores, &verdict)
+    }
+
+    /// A vote takes the place of this node's last word. That it cannot tell now takes back nothing of that.
+    fn with_what_was_told(&self, vote: Vote, own: &NodeName, durable: Option<&Durable>) -> Result<Vote, Failure> {
+        let Vote::Unknown { why, at_least } = vote else { return Ok(vote) };
+        let papers = self.cluster.papers(self.deadline).map_err(failed)?;
+        let told = match paper_of(own, &papers) {
+            Some(Paper::Vote(_, before)) => before.at_least(),
+            Some(Paper::Left(at, system)) => {
+                let counts = |durable: &Durable| durable.is_of_this(*system, None) && !durable.is_given_up(own, *at);
+                let is_void = durable.is_some_and(|durable| durable.record.is_some() && !counts(durable));
+                (!is_void).then(|| end_after(*at))
+            }
+            None => None,
+        };
+        Ok(Vote::Unknown { why, at_least: at_least.max(told) })
     }
 
     /// The scores that Pacemaker picked the candidate by: whoever decides this election corrects them after this node has voted.

@@ -50,14 +50,9 @@ impl Agent {
         let history = self.instance.history_of(timeline, control.segment_size, deadline).map_err(|e| failed(&e))?;
         let written = self.cluster.record(deadline).map_err(|e| failed(&e))?;
         let known = written.as_ref().filter(|record| record.system == control.system);
-        let history = known.map_or(history.clone(), |record| {
-            self.instance.with_ids_since(
-                history.with_ids_of(&record.history),
-                &record.history,
-                control.segment_size,
-                deadline,
-            )
-        });
+        let history = known.map_or(history.clone(), |record| history.with_ids_of(&record.history));
+        let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
+        let history = self.instance.with_ids_since(history, since, control.segment_size, deadline);
         let record = Record { system: control.system, primary: self.own_name()?, history };
         let publishing = self.cluster.begin_publishing_primary(Some(&record)).map_err(|e| failed(&e))?;
         if written.as_ref() != Some(&record) {

@@ -1,7 +1,7 @@
 //! What WAL an instance has: its timelines and their history.
 
 use std::fs::{self, File};
-use std::io::Read;
+use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 use super::files::read_up_to;
@@ -52,11 +52,11 @@ impl Instance {
         Ok(history.with_last_id(id))
     }
 
-    /// The history with the ids of the timelines that are younger than the record's, as far as the WAL still has them. A primary that had
+    /// The history with the ids of the timelines that are younger than that one, as far as the WAL still has them. A primary that had
     /// no monitor has put none on record, and a person may have made another timeline of its number at the same fork.
     #[must_use]
-    pub fn with_ids_since(&self, history: History, record: &History, segment_size: u64, deadline: Deadline) -> History {
-        let (since, youngest) = (record.last().timeline, history.last().timeline);
+    pub fn with_ids_since(&self, history: History, since: Timeline, segment_size: u64, deadline: Deadline) -> History {
+        let youngest = history.last().timeline;
         let identified = |stretch: &Stretch| {
             let file = self.timeline_of_file(stretch.timeline, youngest, stretch.begin, segment_size);
             History::of_stretch(*stretch).with_last_id(self.promotion_id(file, stretch.begin, segment_size, deadline))
@@ -192,12 +192,16 @@ fn promotion_id(line: &str) -> Option<PromotionId> {
 }
 
 /// Segments are made in advance: of zeros, or of old ones, which have the address that they were written for
-/// (`XLogPageHeaderData` in xlog_internal.h: magic, info, timeline, address).
+/// (`XLogPageHeaderData` in xlog_internal.h: magic, info, timeline, address). One that cannot be read may be written: it is not to be
+/// removed, nor left out of what is kept.
 pub(super) fn is_written(path: &Path, number: u64, segment_size: u64) -> bool {
     let mut header = [0; 16];
     let read = File::open(path).and_then(|mut file| file.read_exact(&mut header));
     let address = header.last_chunk().map(|bytes| u64::from_ne_bytes(*bytes));
-    read.is_ok() && address.is_some() && address == number.checked_mul(segment_size)
+    match read {
+        Ok(()) => address.is_some() && address == number.checked_mul(segment_size),
+        Err(error) => !matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::NotFound),
+    }
 }
 
 #[cfg(test)]
@@ -241,5 +245,14 @@ mod tests {
             let _ = promotion_id(&text);
             let _ = parse_segment_name(&text, size);
         }
+    }
+
+    #[test]
+    fn a_segment_that_cannot_be_read_may_be_written() {
+        let home = tempfile::tempdir().unwrap();
+        fs::write(home.path().join("short"), "x").unwrap();
+        fs::create_dir(home.path().join("unreadable")).unwrap();
+        let found = ["gone", "short", "unreadable"].map(|name| is_written(&home.path().join(name), 3, 16 << 20));
+        assert_eq!(found, [false, false, true]);
     }
 }

@@ -103,6 +103,12 @@ pub fn last_before(end: Position) -> Position {
     Position { end: Lsn(end.end.0.saturating_sub(1)), ..end }
 }
 
+/// Where the WAL of a node ends at least that has left this.
+#[must_use]
+pub fn end_after(left: Position) -> Position {
+    Position { end: Lsn(left.end.0.saturating_add(1)), ..left }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
