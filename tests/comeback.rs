@@ -315,14 +315,29 @@ fn what_is_diverged_and_too_far_behind_is_cloned_at_once_where_that_is_allowed()
     expect_following(&old, &new);
 }
 
+const AS_IT_IS: &str = "exec $real \"$@\"";
+
+/// The instance is rewound or cloned, and nobody has started its server: the start is killed while the program waits to run this script.
+fn return_without_server(old: &Node, start: Call, program: &str, script: &str) {
+    let gate = old.data.with_file_name("gate");
+    let waits = format!("mkdir {0} 2>/dev/null; until test -e {0}/open; do sleep 0.05; done", gate.display());
+    let bin = bindir_with(old, program, &format!("{waits}\n{script}"));
+    let start = start.parameter("bindir", bin.to_str().unwrap()).timeout(60_000).spawn();
+    wait_until("the program waits", || gate.exists());
+    start.kill();
+    fs::write(gate.join("open"), "").unwrap();
+    wait_until("the work is done", || marker(old).is_some_and(|text| text.contains("\"Done\"")));
+    assert_eq!(old.seen(), Seen::Down);
+    fs::remove_dir_all(gate).unwrap();
+}
+
 /// Under PostgreSQL's defaults the primary's next checkpoints would remove what comes after the copy.
 #[test]
 fn the_primary_keeps_the_wal_that_a_node_needs_next_until_it_streams() {
     for (settings, rejoin) in [("", "rewind"), ("wal_log_hints = off", "clone")] {
         let Diverged { old, new, .. } = diverged_with(&format!("{KEEPS_NO_WAL}\n{settings}"));
-        old.call("start").parameter("rejoin", rejoin).timeout(700).spawn().end();
-        wait_until("the work is done", || marker(&old).is_some_and(|text| text.contains("\"Done\"")));
-        assert_eq!(old.seen(), Seen::Down);
+        let program = if rejoin == "clone" { "pg_basebackup" } else { "pg_rewind" };
+        return_without_server(&old, old.call("start").parameter("rejoin", rejoin), program, AS_IT_IS);
         for _ in 0..4 {
             write_segments(&new, 1);
             new.sql("checkpoint");
@@ -336,9 +351,7 @@ fn the_primary_keeps_the_wal_that_a_node_needs_next_until_it_streams() {
 /// The primary has removed what the rewound instance needs next, between the rewind and the start of the server.
 fn rewound_and_left_behind(settings: &str) -> Diverged {
     let Diverged { cluster, old, new } = diverged_with(&format!("{KEEPS_NO_WAL}\n{settings}"));
-    old.call("start").timeout(700).spawn().end();
-    wait_until("it is rewound", || marker(&old).is_some_and(|text| text.contains("\"Done\"")));
-    assert_eq!(old.seen(), Seen::Down);
+    return_without_server(&old, old.call("start"), "pg_rewind", AS_IT_IS);
     for entry in fs::read_dir(old.data.join("pg_wal")).unwrap().flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
         if name.len() == 24 && &name[8..] >= "0000000000000003" {
@@ -771,13 +784,9 @@ fn rewind_without_end(old: &Node, new: &Node, segments: usize, follow: &str) {
         old.data.display(),
         segments + 1
     );
-    let bin = bindir_with(old, "pg_rewind", &cut);
     new.sql("select pg_switch_wal()");
     new.sql("insert into fresh values (0, 0)");
-    let start = old.call("start").parameter("bindir", bin.to_str().unwrap()).parameter("follow", follow);
-    let start = start.timeout(700).run();
-    wait_until("it is rewound", || marker(old).is_some_and(|text| text.contains("\"Done\"")));
-    assert_eq!(old.seen(), Seen::Down, "{start:#?}");
+    return_without_server(old, old.call("start").parameter("follow", follow), "pg_rewind", &cut);
 }
 
 /// Its server recovers, and the source is lost: the third node has the beginning of the second segment.

@@ -122,16 +122,6 @@ impl Flight {
         self.child.wait().unwrap();
     }
 
-    /// Waits for its end, and ends it at the timeout: on a busy machine either may come first.
-    pub(crate) fn end(mut self) {
-        while self.child.try_wait().unwrap().is_none() {
-            if self.begin.elapsed() > self.call.timeout {
-                return self.kill_group();
-            }
-            std::thread::sleep(Duration::from_millis(1));
-        }
-    }
-
     /// Waits for the answer, which has to be there before the timeout.
     pub(crate) fn finish(mut self) -> Answer {
         let status = loop {
