@@ -99,14 +99,14 @@ pub(crate) const ALL: &[Scenario] = &[
         "cold_start_without_the_old_primary",
         cold_start_after_power_loss_of_all::cold_start_without_the_old_primary,
     ),
-    scenario(
+    long_scenario(
         "switchover_with_a_large_dirty_buffer",
         switchover_with_a_large_dirty_buffer::switchover_with_a_large_dirty_buffer,
     ),
     scenario("switchover_to_a_lagging_standby", switchover_to_a_lagging_standby::switchover_to_a_lagging_standby),
     scenario("standby_mode_of_the_primarys_node", standby_mode_of_the_primarys_node::standby_mode_of_the_primarys_node),
     scenario("standby_mode_right_after_a_crash", standby_mode_of_the_primarys_node::standby_mode_right_after_a_crash),
-    scenario(
+    long_scenario(
         "power_loss_while_a_standby_is_behind",
         power_loss_while_a_standby_is_behind::power_loss_while_a_standby_is_behind,
     ),
@@ -115,11 +115,11 @@ pub(crate) const ALL: &[Scenario] = &[
         power_loss_while_a_standby_is_behind::power_loss_while_restarted_standbys_differ,
     ),
     scenario("best_node_is_banned", best_may_not_be_promoted::best_node_is_banned),
-    scenario("best_node_is_excluded_by_a_rule", best_may_not_be_promoted::best_node_is_excluded_by_a_rule),
-    scenario("best_node_delays_its_replay", best_may_not_be_promoted::best_node_delays_its_replay),
+    long_scenario("best_node_is_excluded_by_a_rule", best_may_not_be_promoted::best_node_is_excluded_by_a_rule),
+    long_scenario("best_node_delays_its_replay", best_may_not_be_promoted::best_node_delays_its_replay),
     scenario("power_loss_right_after_promotion", power_loss_right_after_promotion::power_loss_right_after_promotion),
     scenario("both_standbys_nodes_lost", two_of_three_nodes_lost::both_standbys_nodes_lost),
-    scenario("primarys_and_a_standbys_node_lost", two_of_three_nodes_lost::primarys_and_a_standbys_node_lost),
+    long_scenario("primarys_and_a_standbys_node_lost", two_of_three_nodes_lost::primarys_and_a_standbys_node_lost),
     scenario(
         "sigkill_of_the_primarys_postmaster",
         sigkill_of_the_primarys_postmaster::sigkill_of_the_primarys_postmaster,
@@ -128,13 +128,13 @@ pub(crate) const ALL: &[Scenario] = &[
         "crash_while_a_standbys_node_is_cut",
         crash_while_a_standbys_node_is_cut::crash_while_a_standbys_node_is_cut,
     ),
-    scenario("sigkill_of_a_standbys_processes", sigkill_of_a_standbys_processes::sigkill_of_a_standbys_processes),
-    scenario("power_loss_of_a_standbys_node", power_loss_of_a_standbys_node::power_loss_of_a_standbys_node),
+    long_scenario("sigkill_of_a_standbys_processes", sigkill_of_a_standbys_processes::sigkill_of_a_standbys_processes),
+    long_scenario("power_loss_of_a_standbys_node", power_loss_of_a_standbys_node::power_loss_of_a_standbys_node),
     scenario(
         "primarys_node_cut_from_the_network",
         primarys_node_cut_from_the_network::primarys_node_cut_from_the_network,
     ),
-    scenario("primarys_node_frozen", primarys_node_frozen::primarys_node_frozen),
+    long_scenario("primarys_node_frozen", primarys_node_frozen::primarys_node_frozen),
     scenario("primarys_node_thawed_too_late", primarys_node_frozen::primarys_node_thawed_too_late),
     scenario(
         "sigstop_of_the_primarys_postmaster",
@@ -151,16 +151,16 @@ pub(crate) const ALL: &[Scenario] = &[
     ),
     scenario("primarys_data_cannot_be_written", process_that_hangs::primarys_data_cannot_be_written),
     long_scenario("primary_out_of_connections", primary_out_of_connections::primary_out_of_connections),
-    scenario("wal_volume_full", wal_volume_full::wal_volume_full),
+    long_scenario("wal_volume_full", wal_volume_full::wal_volume_full),
     scenario("wal_volume_full_where_most_wal_is", wal_volume_full::wal_volume_full_where_most_wal_is),
     long_scenario("wrong_application_name", wrong_application_name::wrong_application_name),
     scenario("sigkill_of_the_controller", sigkill_of_the_controller::sigkill_of_the_controller),
     scenario("sigkill_of_the_attribute_daemon", sigkill_of_the_attribute_daemon::sigkill_of_the_attribute_daemon),
     long_scenario("degraded_is_told", degraded_is_told::degraded_is_told),
-    scenario("agent_killed_in_start", agent_killed::agent_killed_in_start),
+    long_scenario("agent_killed_in_start", agent_killed::agent_killed_in_start),
     scenario("agent_killed_in_stop", agent_killed::agent_killed_in_stop),
     scenario("agent_killed_in_promote", agent_killed::agent_killed_in_promote),
-    scenario("agent_killed_in_demote", agent_killed::agent_killed_in_demote),
+    long_scenario("agent_killed_in_demote", agent_killed::agent_killed_in_demote),
     // Nodes that come back.
     Scenario { fresh: true, ..scenario("return_by_rewind", return_by_rewind::return_by_rewind) },
     Scenario {
@@ -168,7 +168,7 @@ pub(crate) const ALL: &[Scenario] = &[
         long: true,
         ..scenario("return_by_rewind_three_times", return_by_rewind::return_by_rewind_three_times)
     },
-    scenario("return_of_a_short_primary", return_of_a_short_primary::return_of_a_short_primary),
+    long_scenario("return_of_a_short_primary", return_of_a_short_primary::return_of_a_short_primary),
     scenario("rewind_interrupted_by_power_loss", rewind_interrupted_by_power_loss::rewind_interrupted_by_power_loss),
     long_scenario(
         "rewind_interrupted_by_power_loss_of_its_source",
@@ -183,15 +183,15 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("switchover_ten_times_round", switchover_ten_times_round::switchover_ten_times_round),
     scenario("wal_is_gone", wal_is_gone::wal_is_gone),
     long_scenario("wal_is_gone_and_no_clone_is_wanted", wal_is_gone::wal_is_gone_and_no_clone_is_wanted),
-    scenario("clone_interrupted_by_power_loss", clone_interrupted_by_power_loss::clone_interrupted_by_power_loss),
-    scenario("empty_data_directory", empty_data_directory::empty_data_directory),
+    long_scenario("clone_interrupted_by_power_loss", clone_interrupted_by_power_loss::clone_interrupted_by_power_loss),
+    long_scenario("empty_data_directory", empty_data_directory::empty_data_directory),
     long_scenario(
         "empty_data_directory_and_no_clone_is_wanted",
         empty_data_directory::empty_data_directory_and_no_clone_is_wanted,
     ),
-    scenario("directory_of_another_cluster", directory_of_another_cluster::directory_of_another_cluster),
+    long_scenario("directory_of_another_cluster", directory_of_another_cluster::directory_of_another_cluster),
     // Replication slots.
-    scenario("slot_keeps_wal_within_the_bound", slots_and_their_bound::slot_keeps_wal_within_the_bound),
+    long_scenario("slot_keeps_wal_within_the_bound", slots_and_their_bound::slot_keeps_wal_within_the_bound),
     long_scenario("slot_keeps_no_wal_beyond_the_bound", slots_and_their_bound::slot_keeps_no_wal_beyond_the_bound),
     scenario(
         "failover_while_a_standby_is_away_keeps_its_wal",
@@ -208,7 +208,7 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     Scenario {
         checksums: false,
-        ..scenario("rewind_impossible_is_cloned", rewind_impossible::rewind_impossible_is_cloned)
+        ..long_scenario("rewind_impossible_is_cloned", rewind_impossible::rewind_impossible_is_cloned)
     },
     // Clusters of their own.
     Scenario {
