@@ -204,10 +204,12 @@ fn wait_or_rebuild(lab: &Lab) -> Result<()> {
     })
 }
 
-/// A standby whose agent says that WAL which it needs is gone, from the primary or, for a rewind, from the node itself: `rejoin=rewind`
-/// leaves that to a person.
+/// A standby whose agent says that WAL which it needs is gone, from the primary or, for a rewind, from the node itself, or that `pg_rewind`
+/// cannot tell its timeline from the primary's: `rejoin=rewind` leaves that to a person.
 pub(crate) fn too_far_behind(state: &State) -> Option<String> {
-    let is_told = |words: &str| words.starts_with("too far behind") || words == NOT_REWOUND;
+    let is_told = |words: &str| {
+        ["too far behind", "diverged at"].iter().any(|told| words.starts_with(told)) || words == NOT_REWOUND
+    };
     let mut behind = state.words.iter().filter(|(_, words)| is_told(words));
     behind.next().map(|(node, _)| node.clone()).or_else(|| refused_as_diverged(state).next())
 }

@@ -11,6 +11,7 @@ use super::lab::Lab;
 use super::wal_bytes;
 use crate::cluster::node_shell::{check_on_within, run_on};
 use crate::error::{Doing, Error, Result, unexpected};
+use crate::run::Output;
 use crate::{paths, run};
 
 const PREFIX: &str = "main.kept-";
@@ -176,17 +177,28 @@ impl Lab {
 
     /// Where the last record beyond the fork ends; `None` when there is none, or it cannot be read.
     pub(crate) fn end_of_kept_wal(&self, kept: &Kept) -> Option<u64> {
-        let dump = self.dump_beyond_fork(kept).ok()?;
+        // To print a gigabyte of them takes a minute, and to read them two seconds.
+        let start = kept.start().ok()?;
+        let read = self.waldump(kept, &start, &["--quiet"]).ok()?;
+        let dump = self.dump_from(kept, last_good_record(&read.stderr).unwrap_or(&start)).ok()?;
         dump.lines().rev().find_map(end_of_record)
     }
 
-    /// `pg_waldump` ends with 1 at the end of WAL.
     fn dump_beyond_fork(&self, kept: &Kept) -> Result<String> {
+        self.dump_from(kept, &kept.start()?)
+    }
+
+    fn waldump(&self, kept: &Kept, start: &str, options: &[&str]) -> Result<Output> {
         let program = self.plan.bindir().join("pg_waldump").display().to_string();
         let wal = self.plan.volume().join(&kept.name).join("pg_wal");
         let path = format!("--path={}", wal.display());
-        let (timeline, start) = (format!("--timeline={}", kept.last_timeline()?), format!("--start={}", kept.start()?));
-        let output = run_on(&kept.node, &[&program, &path, &timeline, &start], DUMP_LIMIT)?;
+        let (timeline, start) = (format!("--timeline={}", kept.last_timeline()?), format!("--start={start}"));
+        run_on(&kept.node, &[&[&*program, &path, &timeline, &start], options].concat(), DUMP_LIMIT)
+    }
+
+    /// `pg_waldump` ends with 1 at the end of WAL.
+    fn dump_from(&self, kept: &Kept, start: &str) -> Result<String> {
+        let output = self.waldump(kept, start, &[])?;
         match output.stdout.is_empty() {
             false => Ok(output.stdout),
             true => unexpected(format!("pg_waldump reads nothing from {}: {}", kept.name, output.stderr.trim())),
@@ -300,6 +312,11 @@ fn count_committed(dump: &str, relation: &str) -> Result<usize> {
         false => Ok(inserts.into_iter().filter(|transaction| commits.contains(transaction)).count()),
         true => unexpected("pg_waldump shows no commit beyond the fork"),
     }
+}
+
+/// `error in WAL record at 0/5328398: invalid record length at 0/5328410`: the first is the last that was read.
+fn last_good_record(complaint: &str) -> Option<&str> {
+    Some(complaint.split_once("error in WAL record at ")?.1.split_once(':')?.0)
 }
 
 /// The number in `tx: 735,`.

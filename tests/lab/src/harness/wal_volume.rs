@@ -31,7 +31,8 @@ const MOVE_BACK: &str = "set -e; cd \"$1\"
 impl Lab {
     /// Puts the WAL of a standby on a small volume and makes it the primary. Gives back its name.
     pub(crate) fn make_primary_with_a_small_wal_volume(&self) -> Result<String> {
-        let node = self.a_standby()?;
+        // A profile may keep the last node from being promoted.
+        let node = self.standbys()?.into_iter().min().map_or_else(|| self.a_standby(), Ok)?;
         self.give_wal_a_small_volume(&node)?;
         self.wait_for_full_strength()?;
         self.switch_over_to(&node)?;
