@@ -11,7 +11,7 @@
 #   make lab-scenarios    every scenario of tests/lab (SHORT=1: without the long ones)
 #   make lab-faults       20 random faults of a fixed seed: a short campaign
 #   make campaign         random faults with clients and a checker: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES
-#   make bench            this agent beside two others, in the same cluster (half an hour)
+#   make bench            this agent beside two others, in the same cluster (half an hour); EARLIER=COMMIT: and beside that version
 #   make lab-down         removes every trace of the lab, except the cached root image
 
 PREFIX ?= /usr
@@ -85,8 +85,17 @@ lab-down: lab-build
 demo: lab-deps lab-build lab-stage
 	@status=0; $(LAB) demo --install $(STAGE) $(LAB_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
-bench: lab-deps lab-build lab-stage
-	$(LAB) bench --install $(STAGE)
+# EARLIER=COMMIT measures that version as well; BENCH_OPTIONS are those of `lab bench`.
+EARLIER_TREE = $(TARGET)/lab/earlier
+bench: lab-deps lab-build lab-stage $(if $(EARLIER),lab-earlier)
+	$(LAB) bench --install $(STAGE) $(if $(EARLIER),--earlier $(EARLIER_TREE)/install) $(BENCH_OPTIONS)
+
+.PHONY: lab-earlier
+lab-earlier:
+	rm -rf $(EARLIER_TREE) && mkdir -p $(EARLIER_TREE)
+	git archive $(EARLIER) | tar --extract --directory $(EARLIER_TREE)
+	$(MAKE) --directory $(EARLIER_TREE) build
+	$(MAKE) --directory $(EARLIER_TREE) install DESTDIR=install PREFIX=/usr
 
 # Random faults: FAULTS=20 or MINUTES=60; SEED repeats a run, and without one it is drawn and printed first.
 # AGENT=pgbaton, pgsqlms or pgsql. What the cluster is like: PROFILE=drawn (by the seed), plain, or choices like

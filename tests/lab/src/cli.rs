@@ -8,12 +8,12 @@ use clap::{Args, Parser, Subcommand};
 
 use crate::cluster::build::{self, Wish};
 use crate::cluster::node_shell::check_on;
-use crate::error::{Doing, Result};
+use crate::error::Result;
 use crate::harness::Lab;
 use crate::lock::Lock;
 use crate::plan::Plan;
 use crate::profile::Profile;
-use crate::{bench, campaign, demo, node, sandbox, scenario, switch};
+use crate::{bench, campaign, demo, node, paths, sandbox, scenario, switch};
 
 /// A real Pacemaker cluster on one machine: namespaces for nodes, a power switch for fencing.
 #[derive(Debug, Parser)]
@@ -98,6 +98,8 @@ pub(crate) enum Order {
     Campaign(campaign::CampaignArgs),
     /// The results of campaigns together: seeds joined, agents side by side
     CampaignReport(campaign::ReportArgs),
+    /// Enter campaigns among the long runs that the README tells of
+    CampaignLedger(campaign::LedgerArgs),
     /// Remove every trace of the lab except the root image
     Down,
     /// Run a command as root in a throw-away system on top of the root image
@@ -163,6 +165,7 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
             return campaign::run(&args);
         }
         Order::CampaignReport(args) => campaign::compare(&args)?,
+        Order::CampaignLedger(args) => campaign::enter(&args)?,
         Order::BenchAgent(args) => bench::measure_agent(&args)?,
         Order::BenchStub(args) => bench::become_agent(&args)?,
         Order::Down => down()?,
@@ -240,12 +243,11 @@ impl TryFrom<WishArgs> for Wish {
     fn try_from(args: WishArgs) -> Result<Self> {
         let count = if args.example.contains("two-nodes") { 2 } else { 3 };
         let names = || (1..=count).map(|number| format!("srv{number}")).collect();
-        let absolute = |dir: PathBuf| dir.canonicalize().doing(|| format!("find {}", dir.display()));
         Ok(Self {
             nodes: args.nodes.unwrap_or_else(names),
             example: args.example,
             agent: args.agent,
-            install: args.install.map(absolute).transpose()?,
+            install: paths::tree(args.install.as_deref())?,
             checksums: true,
             clocks: false,
             profile: args.profile,

@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::error::{Doing, Result};
+
 /// Sockets, process ids, and the nodes' root directories. A tmpfs while the lab is up.
 pub(crate) const RUN: &str = "/run/pgbaton-lab";
 /// Taken by every command that changes the lab as a whole.
@@ -18,6 +20,16 @@ pub(crate) const SELF: &str = "/proc/self/exe";
 pub(crate) fn repository() -> PathBuf {
     let member = Path::new(env!("CARGO_MANIFEST_DIR"));
     member.ancestors().nth(2).unwrap_or(member).to_path_buf()
+}
+
+/// The whole path of a tree made by `make install`, if one was named.
+pub(crate) fn tree(named: Option<&Path>) -> Result<Option<PathBuf>> {
+    named.map(|dir| dir.canonicalize().doing(|| format!("find {}", dir.display()))).transpose()
+}
+
+/// The agent in such a tree.
+pub(crate) fn binary_in(tree: &Path) -> PathBuf {
+    tree.join("usr/sbin/pgbaton")
 }
 
 pub(crate) fn lab() -> PathBuf {

@@ -1,4 +1,4 @@
-//! The three agents, and how each is brought into the same cluster.
+//! The three agents, an earlier version of this one, and how each is brought into the same cluster.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,6 +22,9 @@ const REPAIRED_CALL: &str = "if [ \"$1\" = -v ]; then ${HA_SBIN_DIR}/crm_attribu
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Contender {
     Pgbaton,
+    /// The version that `--earlier` names.
+    #[value(skip)]
+    Earlier,
     Paf,
     Shell,
 }
@@ -32,6 +35,7 @@ impl Contender {
     pub(super) fn title(self) -> &'static str {
         match self {
             Self::Pgbaton => "pgbaton",
+            Self::Earlier => "earlier pgbaton",
             Self::Paf => "PAF",
             Self::Shell => "shell agent",
         }
@@ -39,7 +43,7 @@ impl Contender {
 
     pub(super) fn agent(self) -> &'static str {
         match self {
-            Self::Pgbaton => "ocf:pgbaton:postgresql",
+            Self::Pgbaton | Self::Earlier => "ocf:pgbaton:postgresql",
             Self::Paf => "ocf:heartbeat:pgsqlms",
             Self::Shell => "ocf:heartbeat:pgsql",
         }
@@ -54,7 +58,7 @@ impl Contender {
 
     fn example(self) -> &'static str {
         match self {
-            Self::Pgbaton => "three-nodes-vip",
+            Self::Pgbaton | Self::Earlier => "three-nodes-vip",
             Self::Paf => "paf",
             Self::Shell => "shell-agent",
         }
@@ -63,7 +67,7 @@ impl Contender {
     /// Seconds between two monitors of the promoted instance, as in the definition that is run.
     pub(super) fn promoted_interval(self) -> u32 {
         match self {
-            Self::Pgbaton => 2,
+            Self::Pgbaton | Self::Earlier => 2,
             Self::Paf => 15,
             Self::Shell => 3,
         }
@@ -72,7 +76,7 @@ impl Contender {
     /// The same of an unpromoted instance.
     pub(super) fn unpromoted_interval(self) -> u32 {
         match self {
-            Self::Pgbaton => 10,
+            Self::Pgbaton | Self::Earlier => 10,
             Self::Paf => 16,
             Self::Shell => 4,
         }
@@ -82,7 +86,7 @@ impl Contender {
     pub(super) fn promotable_standbys(self, standbys: usize) -> usize {
         match self {
             Self::Shell => standbys.min(1),
-            Self::Pgbaton | Self::Paf => standbys,
+            Self::Pgbaton | Self::Earlier | Self::Paf => standbys,
         }
     }
 
@@ -93,13 +97,15 @@ impl Contender {
 
     /// The others' lost nodes need a fresh base backup.
     pub(super) fn takes_lost_node_back(self) -> bool {
-        self == Self::Pgbaton
+        matches!(self, Self::Pgbaton | Self::Earlier)
     }
 
     /// What was done for it that its users would have to do, or that the reader has to know.
     pub(super) fn remarks(self) -> &'static [&'static str] {
         match self {
-            Self::Pgbaton => &["asynchronous replication; monitors every 2 s (promoted) and 10 s (unpromoted)"],
+            Self::Pgbaton | Self::Earlier => {
+                &["asynchronous replication; monitors every 2 s (promoted) and 10 s (unpromoted)"]
+            }
             Self::Paf => &[
                 "asynchronous replication; monitors every 15 s (promoted) and 16 s (unpromoted), as its documentation \
                  advises",
@@ -120,7 +126,7 @@ impl Contender {
 
     pub(crate) fn wish(self, install: Option<&Path>) -> Result<Wish> {
         let install = match self {
-            Self::Pgbaton => install.map(Path::to_path_buf),
+            Self::Pgbaton | Self::Earlier => install.map(Path::to_path_buf),
             Self::Paf => None,
             Self::Shell => Some(repaired_shell_functions()?),
         };

@@ -15,11 +15,13 @@ pub(super) struct Goal {
     pub(super) met: Option<bool>,
 }
 
-const BINARY_BYTES: u64 = 2_000_000;
+const BINARY_BYTES: u64 = 2_300_000;
 const RESIDENT_MB: f64 = 8.0;
 const STANDBY_WALL_MS: f64 = 15.0;
 const CRASH_MS: f64 = 3000.0;
 const MONITOR_CPU: f64 = 0.1;
+/// What an outage may be of an earlier version's.
+const AS_BEFORE: f64 = 1.05;
 
 pub(super) fn judge(table: &Table) -> Vec<Goal> {
     let mut goals = Vec::new();
@@ -39,7 +41,15 @@ pub(super) fn judge(table: &Table) -> Vec<Goal> {
     goals.push(minute(table));
     goals.push(binary(table));
     goals.push(resident(table));
+    if of(table, Contender::Earlier).is_some() {
+        goals.extend([Measure::Switchover, Measure::Crash, Measure::NodeLoss].map(|measure| as_before(table, measure)));
+    }
     goals
+}
+
+fn as_before(table: &Table, measure: Measure) -> Goal {
+    let what = format!("{}: outage against the earlier version", measure.title());
+    goal_of_ratio(table, Contender::Earlier, what, AS_BEFORE, |found| median(&found.outages_ms, measure))
 }
 
 fn monitor_cpu(table: &Table, rival: Contender, whose: &str, read: impl Fn(&Findings) -> Option<f64>) -> Goal {

@@ -20,7 +20,8 @@ use serde::Serialize;
 pub(crate) use in_node::{AgentArgs, StubArgs, become_agent, measure_agent};
 
 use crate::cluster::build;
-use crate::error::{Doing, Result};
+use crate::error::Result;
+use crate::paths;
 use contender::Contender;
 use outage::Outcome;
 use report::{Findings, Table};
@@ -40,6 +41,9 @@ pub(crate) struct BenchArgs {
     /// A tree made by `make install DESTDIR=DIR`, copied into every node
     #[arg(long, value_name = "DIR")]
     install: Option<PathBuf>,
+    /// Such a tree of an earlier version, which is measured as well
+    #[arg(long, value_name = "DIR")]
+    earlier: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ValueEnum)]
@@ -76,15 +80,15 @@ impl Measure {
 
 /// Measures, prints the table, writes the JSON file after every step: a run that is broken off is not lost.
 pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
-    let agents = or_all(&args.agents, &Contender::ALL);
+    let mut agents = or_all(&args.agents, &Contender::ALL);
+    agents.extend(args.earlier.as_ref().map(|_| Contender::Earlier));
+    agents.sort();
     let measures = or_all(&args.only, &Measure::ALL);
-    let install = match &args.install {
-        Some(dir) => Some(dir.canonicalize().doing(|| format!("find {}", dir.display()))?),
-        None => None,
-    };
+    let (install, earlier) = (paths::tree(args.install.as_deref())?, paths::tree(args.earlier.as_deref())?);
     let mut table = Table::new(install.as_deref());
     for contender in agents {
-        let mut stage = Stage::new(contender, install.as_deref())?;
+        let tree = if contender == Contender::Earlier { &earlier } else { &install };
+        let mut stage = Stage::new(contender, tree.as_deref())?;
         for measure in &measures {
             measure_one(&mut stage, *measure, args.rounds, table.findings(contender));
             table.note_versions();

@@ -57,6 +57,7 @@ pub(super) fn crash(stage: &mut Stage, phase: f64) -> Result<Outcome> {
     let primary = lab.primary()?;
     let client = lab.writing_client()?;
     client.wait_for_rows(ROWS)?;
+    lab.wait_for_action(&primary, "monitor")?;
     thread::sleep(Duration::from_secs_f64(f64::from(stage.contender.promoted_interval()) * phase));
 
     lab.signal_server(&primary, "KILL")?;

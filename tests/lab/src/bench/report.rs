@@ -85,7 +85,7 @@ const ROWS: &[Row] = &[
 
 impl Table {
     pub(super) fn new(install: Option<&Path>) -> Self {
-        let binary = install.map(|tree| tree.join("usr/sbin/pgbaton"));
+        let binary = install.map(paths::binary_in);
         let binary_bytes = binary.and_then(|path| fs::metadata(path).ok()).map(|file| file.len());
         Self { agents: BTreeMap::new(), versions: Vec::new(), binary_bytes }
     }

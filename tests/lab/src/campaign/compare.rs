@@ -43,7 +43,7 @@ pub(crate) fn compare(args: &ReportArgs) -> Result<()> {
     Ok(())
 }
 
-fn read(dir: &Path) -> Result<Summary> {
+pub(super) fn read(dir: &Path) -> Result<Summary> {
     let record = dir.join(files::RECORD);
     if !record.exists() {
         return read_json(&dir.join(files::REPORT));
@@ -52,7 +52,7 @@ fn read(dir: &Path) -> Result<Summary> {
     Ok(Summary::of(&campaign, &checker::check(&campaign)))
 }
 
-fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T> {
+pub(super) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T> {
     let file = File::open(path).doing(|| format!("read {}", path.display()))?;
     serde_json::from_reader(BufReader::new(file)).doing(|| format!("read {}", path.display()))
 }

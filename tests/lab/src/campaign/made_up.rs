@@ -91,6 +91,7 @@ fn empty(survivor: &str) -> MadeUp {
     };
     let nodes = ["db1", "db2", "db3"].map(str::to_owned).to_vec();
     MadeUp(Campaign {
+        run: Default::default(),
         seed: 1,
         agent: "pgbaton".to_owned(),
         nodes,

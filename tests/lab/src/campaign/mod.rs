@@ -11,6 +11,7 @@ mod fault;
 mod files;
 mod hand;
 mod healing;
+mod ledger;
 mod line;
 mod load;
 #[cfg(test)]
@@ -29,6 +30,7 @@ mod watch;
 use std::time::Instant;
 
 pub(crate) use compare::{ReportArgs, compare};
+pub(crate) use ledger::{LedgerArgs, enter};
 pub(crate) use run::{CampaignArgs, run};
 
 use record::{Lsn, Micros};

@@ -25,7 +25,18 @@ pub(crate) struct Campaign {
     /// What the cluster was like.
     #[serde(default)]
     pub profile: Profile,
+    #[serde(default)]
+    pub run: Run,
     pub rounds: Vec<Round>,
+}
+
+/// When a campaign was made, and with what: long runs add up over days, and count for the build that they were made with.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Run {
+    /// Its beginning, as `2026-12-25 18:40` in UTC.
+    pub began: String,
+    /// The first digits of the SHA-256 of this agent's binary; empty for the other agents.
+    pub build: String,
 }
 
 /// One fault, or two that overlap, and what came of it.

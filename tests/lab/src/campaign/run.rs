@@ -2,8 +2,8 @@
 
 use std::fs::File;
 use std::io::Read;
-use std::path::PathBuf;
-use std::process::ExitCode;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum};
 use super::fault::{Fault, Kind};
 use super::files::{self, Files};
 use super::outage::outage_ms;
-use super::record::{Campaign, Finding, Round};
+use super::record::{Campaign, Finding, Round, Run};
 use super::report::Summary;
 use super::round::{self, Played};
 use super::{Clock, checker, draw, load, sequences};
@@ -19,8 +19,8 @@ use crate::bench::contender::Contender;
 use crate::cluster::build::Wish;
 use crate::error::{Doing, Result, unexpected};
 use crate::harness::{Lab, full_strength};
-use crate::paths;
 use crate::profile::{Commits, Nodes, Profile};
+use crate::{paths, run};
 
 const FAULTS: usize = 20;
 /// Rounds in a row that could not be played, or made no fault: then something else is wrong.
@@ -33,6 +33,8 @@ const ROUNDS_PER_TABLE: usize = 20;
 const LONG_OUTAGE_MS: u64 = 20_000;
 /// After the failures of a round were forgotten, Pacemaker looks at the resources anew.
 const FORGET_LIMIT: Duration = Duration::from_secs(60);
+const TOOL_LIMIT: Duration = Duration::from_secs(10);
+const BUILD_DIGITS: usize = 8;
 const TWO_NODES: &str = "two-nodes-qdevice";
 /// The clients' looks at their rows, and the aftermath's, would read the whole table without it.
 const INDEX: &str = "create index if not exists rows_by_client on lab.rows(client, n)";
@@ -157,7 +159,7 @@ pub(crate) fn run(args: &CampaignArgs) -> Result<ExitCode> {
     let mut runner = Runner {
         clock: Clock::start(),
         lab: None,
-        campaign: empty(args, seed, &wish),
+        campaign: empty(args, seed, &wish)?,
         wish,
         findings: Vec::new(),
         files: Files::create(&dir)?,
@@ -168,9 +170,17 @@ pub(crate) fn run(args: &CampaignArgs) -> Result<ExitCode> {
     Ok(if runner.findings.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn empty(args: &CampaignArgs, seed: u64, wish: &Wish) -> Campaign {
+fn empty(args: &CampaignArgs, seed: u64, wish: &Wish) -> Result<Campaign> {
     let (agent, profile, nodes) = (args.agent.name().to_owned(), wish.profile, wish.nodes.clone());
-    Campaign { seed, agent, nodes, synchronous: profile.is_synchronous(), profile, rounds: Vec::new() }
+    let run = this_run(wish.install.as_deref().filter(|_| args.agent == Agent::Pgbaton))?;
+    Ok(Campaign { seed, agent, nodes, synchronous: profile.is_synchronous(), profile, run, rounds: Vec::new() })
+}
+
+fn this_run(install: Option<&Path>) -> Result<Run> {
+    let began = run::check(Command::new("date").args(["--utc", "+%F %R"]), TOOL_LIMIT)?;
+    let sum = |tree| run::check(Command::new("sha256sum").arg(paths::binary_in(tree)), TOOL_LIMIT);
+    let sum = install.map(sum).transpose()?.unwrap_or_default();
+    Ok(Run { began: began.trim().to_owned(), build: sum.chars().take(BUILD_DIGITS).collect() })
 }
 
 /// Only this agent has parameters for all of them: the others' definitions are for three plain nodes.
@@ -209,10 +219,7 @@ fn draw_seed() -> Result<u64> {
 }
 
 fn wish(args: &CampaignArgs, profile: Profile) -> Result<Wish> {
-    let install = match &args.install {
-        Some(dir) => Some(dir.canonicalize().doing(|| format!("find {}", dir.display()))?),
-        None => None,
-    };
+    let install = paths::tree(args.install.as_deref())?;
     let mut wish = args.agent.contender().wish(install.as_deref())?;
     wish.nodes = (1..=profile.nodes.count()).map(|number| format!("srv{number}")).collect();
     if profile.nodes == Nodes::Two {
@@ -320,9 +327,9 @@ impl Runner {
     }
 
     fn alone(&self, round: Round) -> Campaign {
-        let Campaign { seed, agent, nodes, synchronous, profile, .. } = &self.campaign;
-        let (agent, nodes) = (agent.clone(), nodes.clone());
-        Campaign { seed: *seed, agent, nodes, synchronous: *synchronous, profile: *profile, rounds: vec![round] }
+        let Campaign { seed, agent, nodes, synchronous, profile, run, .. } = &self.campaign;
+        let (agent, nodes, run) = (agent.clone(), nodes.clone(), run.clone());
+        Campaign { seed: *seed, agent, nodes, synchronous: *synchronous, profile: *profile, run, rounds: vec![round] }
     }
 
     /// Checks the whole, and writes everything.

@@ -54,12 +54,28 @@ struct Prey {
 impl Lab {
     /// The next time that the agent runs this action on that node, it is killed by SIGKILL.
     pub(crate) fn ambush(&self, node: &str, action: &str, moment: Moment) -> Result<Ambush> {
-        let (program, arguments) = how_it_is_called(&self.plan.agent, action);
-        let (group, data, action) = (switch::group(node)?, paths::data(node), action.to_owned());
-        let prey = Prey { group, data, program, arguments, action, moment };
+        let prey = self.prey(node, action, moment)?;
         let give_up = Arc::new(AtomicBool::new(false));
         let told = Arc::clone(&give_up);
         Ok(Ambush { give_up, thread: Some(thread::spawn(move || prey.hunt(&told))) })
+    }
+
+    /// Waits until the agent is seen in this action on that node, and leaves it alone.
+    pub(crate) fn wait_for_action(&self, node: &str, action: &str) -> Result<()> {
+        let (prey, start) = (self.prey(node, action, Moment::AtOnce)?, Instant::now());
+        while !prey.is_ripe()? {
+            if start.elapsed() > LIMIT {
+                return unexpected(format!("no agent was seen in {action} on {node} within {LIMIT:?}"));
+            }
+            thread::sleep(STEP);
+        }
+        Ok(())
+    }
+
+    fn prey(&self, node: &str, action: &str, moment: Moment) -> Result<Prey> {
+        let (program, arguments) = how_it_is_called(&self.plan.agent, action);
+        let (group, data, action) = (switch::group(node)?, paths::data(node), action.to_owned());
+        Ok(Prey { group, data, program, arguments, action, moment })
     }
 }
 

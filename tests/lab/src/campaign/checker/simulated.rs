@@ -11,7 +11,6 @@ use crate::campaign::record::{
     Aftermath, Campaign, Finding, KeptAside, Lsn, Micros, Outcome, Promotion, Read, Round, Sight, Strike, Verdict,
     Write,
 };
-use crate::profile::Profile;
 
 const NODES: [&str; 3] = ["db1", "db2", "db3"];
 const SECOND: Micros = 1_000_000;
@@ -63,7 +62,8 @@ fn campaign(seed: u64) -> Campaign {
     let rounds = draw(seed, 3).take(12).enumerate();
     let rounds = rounds.map(|(number, faults)| world.round(number, faults)).collect();
     let nodes = NODES.map(str::to_owned).to_vec();
-    Campaign { seed, agent: "simulated".to_owned(), nodes, synchronous: false, profile: Profile::default(), rounds }
+    let (profile, run) = Default::default();
+    Campaign { seed, agent: "simulated".to_owned(), nodes, synchronous: false, profile, run, rounds }
 }
 
 impl World {

@@ -21,7 +21,12 @@ const NONE: &str = "–";
 
 /// One agent's table, and what was found.
 pub(super) fn table(summary: &Summary) -> String {
-    let mut text = format!("{}\n\n{HEAD}", heading(summary));
+    format!("{}\n\n{}", heading(summary), by_kind(summary))
+}
+
+/// The same without a heading.
+pub(super) fn by_kind(summary: &Summary) -> String {
+    let mut text = HEAD.to_owned();
     for (kind, line) in summary.lines() {
         text += &row(title(kind), &line);
     }
@@ -116,10 +121,7 @@ type Total = (&'static str, fn(&Summary) -> String);
 
 const TOTALS: [Total; 6] = [
     ("faults, rounds", |summary| format!("{}, {}", summary.faults.len(), summary.rounds)),
-    ("outage of a round: median / 95th percentile / worst", |summary| {
-        let three = |spread: Spread| [spread.median, spread.percentile_95, spread.worst].map(seconds).join(" / ");
-        summary.all_rounds().outage_ms.map_or(NONE.to_owned(), three)
-    }),
+    ("outage of a round: median / 95th percentile / worst", outages),
     ("rows lost", |summary| summary.all_rounds().rows_lost.to_string()),
     ("manual steps", |summary| summary.all_rounds().manual_steps.to_string()),
     ("rounds with findings", |summary| {
@@ -143,7 +145,13 @@ fn cell(line: &Line) -> String {
     text
 }
 
-fn verdicts(summary: &Summary) -> String {
+/// Median, 95th percentile and worst of all rounds.
+pub(super) fn outages(summary: &Summary) -> String {
+    let three = |spread: Spread| [spread.median, spread.percentile_95, spread.worst].map(seconds).join(" / ");
+    summary.all_rounds().outage_ms.map_or(NONE.to_owned(), three)
+}
+
+pub(super) fn verdicts(summary: &Summary) -> String {
     let mut counts: BTreeMap<Verdict, usize> = BTreeMap::new();
     summary.findings.iter().for_each(|found| *counts.entry(found.finding.verdict).or_default() += 1);
     let words: Vec<String> = counts.iter().map(|(verdict, count)| format!("{count} {}", word(*verdict))).collect();

@@ -4,6 +4,7 @@
 //! rounds counts every round once.
 
 mod did;
+mod ledger;
 mod markdown;
 mod spread;
 mod svg;
@@ -14,11 +15,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use self::did::{Did, did};
+pub(super) use self::ledger::Ledger;
 use self::spread::Spread;
 use super::checker::rows_lost;
 use super::fault::Kind;
 use super::outage::outage_ms;
-use super::record::{Campaign, Finding, Round};
+use super::record::{Campaign, Finding, Round, Run};
 use crate::error::{Doing, Result};
 
 /// What the reports are made of; campaigns of the same agent and cluster can be joined.
@@ -32,6 +34,9 @@ pub(crate) struct Summary {
     /// What the cluster was like, by seed.
     #[serde(default)]
     pub profiles: BTreeMap<u64, String>,
+    /// When, and with which build, by seed.
+    #[serde(default)]
+    pub runs: BTreeMap<u64, Run>,
     /// How many rounds there were, those included in which no fault could be made.
     pub rounds: usize,
     pub faults: Vec<Made>,
@@ -97,6 +102,7 @@ impl Summary {
             synchronous: campaign.synchronous,
             seeds: vec![campaign.seed],
             profiles: BTreeMap::from([(campaign.seed, campaign.profile.to_string())]),
+            runs: BTreeMap::from([(campaign.seed, campaign.run.clone())]),
             rounds: campaign.rounds.len(),
             faults: campaign.rounds.iter().flat_map(|round| faults_of(campaign, round)).collect(),
             not_made,
@@ -104,11 +110,12 @@ impl Summary {
         }
     }
 
-    /// Both together, when they are of the same agent and of clusters alike. Their seeds must differ: a round is told by its
+    /// Both together; agent, nodes and commits are told as the first has them. Their seeds must differ: a round is told by its
     /// seed and its number.
     pub(crate) fn joined(mut self, other: Self) -> Self {
         self.seeds.extend(other.seeds);
         self.profiles.extend(other.profiles);
+        self.runs.extend(other.runs);
         self.rounds += other.rounds;
         self.faults.extend(other.faults);
         self.findings.extend(other.findings);
@@ -125,7 +132,7 @@ impl Summary {
 
     /// Outage by kind of fault, one dot per fault.
     pub(crate) fn svg(&self) -> String {
-        svg::picture(self)
+        svg::picture(self, &format!("{} nodes", self.nodes))
     }
 
     /// The summary, readable as such again, and the table's lines.

@@ -64,7 +64,7 @@ fn log(ms: u64) -> f64 {
     f64::from(u32::try_from(ms).unwrap_or(u32::MAX)).log10()
 }
 
-pub(super) fn picture(summary: &Summary) -> String {
+pub(super) fn picture(summary: &Summary, clusters: &str) -> String {
     let (axis, lines) = (Axis::of(summary), summary.lines());
     let mut marks = String::new();
     let mut y = TOP;
@@ -77,7 +77,7 @@ pub(super) fn picture(summary: &Summary) -> String {
         }
     }
     let height = y + ROW / 2.0 + BOTTOM;
-    let label = escaped(&format!("write outage by kind of fault, {} on {} nodes", summary.agent, summary.nodes));
+    let label = escaped(&format!("write outage by kind of fault, {} on {clusters}", summary.agent));
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {height}\" width=\"{WIDTH}\" \
          height=\"{height}\" role=\"img\" aria-label=\"{label}\">\n<style>{STYLE}</style>\n\
@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn the_picture_is_xml_and_has_a_dot_for_every_fault() {
         let summary = small("an <agent> & \"more\"");
-        let text = picture(&summary);
+        let text = summary.svg();
         let document = Document::parse(&text).unwrap();
         assert_eq!(dots(&document).len(), summary.faults.len());
         let label = document.root_element().attribute("aria-label").unwrap();
@@ -188,7 +188,7 @@ mod tests {
     fn dots_tell_pairs_losses_and_what_was_not_measured() {
         let mut summary = small("pgbaton");
         summary.faults[0].outage_ms = None;
-        let text = picture(&summary);
+        let text = summary.svg();
         let document = Document::parse(&text).unwrap();
         let mut classes: Vec<_> = dots(&document).iter().map(|dot| dot.attribute("class").unwrap()).collect();
         classes.sort_unstable();
@@ -210,6 +210,6 @@ mod tests {
     fn an_empty_summary_has_a_picture() {
         let mut summary = small("pgbaton");
         (summary.faults, summary.not_made) = (Vec::new(), [].into());
-        assert!(Document::parse(&picture(&summary)).is_ok());
+        assert!(Document::parse(&summary.svg()).is_ok());
     }
 }
