@@ -177,7 +177,7 @@ impl Lab {
 
     /// Where the last record beyond the fork ends; `None` when there is none, or it cannot be read.
     pub(crate) fn end_of_kept_wal(&self, kept: &Kept) -> Option<u64> {
-        // To print a gigabyte of them takes a minute, and to read them two seconds.
+        // Printing the records is what takes long: they are read in silence first, and only the last is printed.
         let start = kept.start().ok()?;
         let read = self.waldump(kept, &start, &["--quiet"]).ok()?;
         let dump = self.dump_from(kept, last_good_record(&read.stderr).unwrap_or(&start)).ok()?;
