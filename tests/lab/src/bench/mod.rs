@@ -32,6 +32,9 @@ pub(crate) struct BenchArgs {
     /// Rounds of each outage
     #[arg(long, default_value_t = 5)]
     rounds: usize,
+    /// How often all of it is measured, every other time in reverse order: a machine's speed drifts
+    #[arg(long, default_value_t = 1)]
+    passes: usize,
     /// Which agents, parted by commas
     #[arg(long, value_delimiter = ',', value_enum)]
     agents: Vec<Contender>,
@@ -86,7 +89,7 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
     let measures = or_all(&args.only, &Measure::ALL);
     let (install, earlier) = (paths::tree(args.install.as_deref())?, paths::tree(args.earlier.as_deref())?);
     let mut table = Table::new(install.as_deref());
-    for contender in agents {
+    for contender in in_turn(&agents, args.passes) {
         let tree = if contender == Contender::Earlier { &earlier } else { &install };
         let mut stage = Stage::new(contender, tree.as_deref())?;
         for measure in &measures {
@@ -100,6 +103,11 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+fn in_turn(agents: &[Contender], passes: usize) -> Vec<Contender> {
+    let there_and_back = agents.iter().chain(agents.iter().rev());
+    there_and_back.cycle().take(agents.len() * passes).copied().collect()
+}
+
 fn or_all<T: Copy + Ord>(asked: &[T], all: &[T]) -> Vec<T> {
     let mut chosen = if asked.is_empty() { all.to_vec() } else { asked.to_vec() };
     chosen.sort();
@@ -110,7 +118,7 @@ fn measure_one(stage: &mut Stage, measure: Measure, rounds: usize, findings: &mu
     let rounds = measure.rounds(stage.contender, rounds);
     if measure == Measure::Monitor {
         let costs = twice(stage, measure, "", findings, cost::measure);
-        findings.costs = costs;
+        findings.costs = costs.into_iter().chain(findings.costs.take()).reduce(cost::Costs::joined);
         return;
     }
     for round in 0..rounds {
