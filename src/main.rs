@@ -19,6 +19,9 @@ fn main() {
 fn exit_code() -> i32 {
     let mut arguments = std::env::args_os().skip(1);
     if arguments.next().is_some_and(|word| word == "ocf") {
+        // As the interpreter of the entry in `resource.d` it is told that file first (execve(2)).
+        let mut arguments = arguments.peekable();
+        arguments.next_if(|word| word.as_encoded_bytes().contains(&b'/'));
         let word = arguments.next().unwrap_or_default();
         return ocf(&word.to_string_lossy());
     }

@@ -39,6 +39,15 @@ fn output_of(command: &mut Command) -> (bool, String) {
 }
 
 #[test]
+fn the_entry_runs_by_itself_and_by_a_shell() {
+    install();
+    for command in [Command::new(AGENT).arg("methods"), Command::new("sh").args([AGENT, "methods"])] {
+        assert!(run(command).contains("promote"), "{command:?}");
+    }
+    assert_eq!(Command::new(AGENT).stderr(Stdio::null()).status().unwrap().code(), Some(3));
+}
+
+#[test]
 fn the_meta_data_passes_the_schemas_of_resource_agents_and_pcs() {
     let directory = public_directory();
     let file = directory.path().join("meta-data.xml");

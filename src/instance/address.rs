@@ -50,7 +50,7 @@ impl Instance {
         let directory =
             file.and_then(|file| file.socket_directory.as_deref()).map(|path| resolved(&path.to_string_lossy()));
         let port = file.and_then(|file| file.port);
-        let is_named = |pid| self.processes().is_server(pid);
+        let is_named = |pid| self.processes().is_postmaster(pid);
         let is_alive = file.and_then(|file| file.pid).is_some_and(is_named);
         let mut places = places((&host, self.parameters.pgport().ok()), (directory.as_deref(), port));
         // The path of a socket has to be short, and a password file knows it by the parameter's name.

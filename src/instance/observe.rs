@@ -30,7 +30,7 @@ impl Instance {
     pub fn observe(&self, deadline: Deadline) -> Observation {
         let processes = self.processes();
         let file = self.pid_file();
-        let named = file.as_ref().and_then(|file| file.pid).filter(|pid| processes.is_server(*pid));
+        let named = file.as_ref().and_then(|file| file.pid).filter(|pid| processes.is_postmaster(*pid));
         if let Some(pid) = named {
             return self.ask(pid, file.as_ref(), deadline);
         }
@@ -55,7 +55,7 @@ impl Instance {
     #[must_use]
     pub fn postmaster(&self) -> Option<i32> {
         let processes = self.processes();
-        let named = self.pid_file().and_then(|file| file.pid).filter(|pid| processes.is_server(*pid));
+        let named = self.pid_file().and_then(|file| file.pid).filter(|pid| processes.is_postmaster(*pid));
         named.or_else(|| postmaster_among(&processes.all()))
     }
 

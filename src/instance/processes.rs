@@ -27,6 +27,8 @@ pub(super) struct Processes {
     identity: Option<(u64, u64)>,
     ownership: Ownership,
     system_user: String,
+    /// The last one that was found to be the postmaster: see [`Processes::is_postmaster`].
+    postmaster: Arc<Mutex<Option<(i32, u64)>>>,
 }
 
 /// The last look at the data directory.
@@ -79,7 +81,7 @@ impl Processes {
         let identity = identity(data_directory);
         let path = fs::canonicalize(data_directory).unwrap_or_else(|_| data_directory.to_owned());
         let (name, ownership) = (data_directory.to_owned(), Ownership::of(data_directory));
-        Processes { path, name, identity, ownership, system_user: system_user.to_owned() }
+        Processes { path, name, identity, ownership, system_user: system_user.to_owned(), postmaster: Arc::default() }
     }
 
     fn is_current(&self) -> bool {
@@ -100,6 +102,17 @@ impl Processes {
     pub(super) fn is_server(&self, pid: i32) -> bool {
         let process = PathBuf::from(format!("/proc/{pid}"));
         is_postgres(&process) && is_alive(&process) && self.is_owners(pid) && self.works_here(&process)
+    }
+
+    /// The same of the process that `postmaster.pid` names, which an action asks again and again: a postmaster stays one for as long as
+    /// it lives.
+    pub(super) fn is_postmaster(&self, pid: i32) -> bool {
+        let known = || self.postmaster.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(now) = begin_of_live(pid).map(|begin| (pid, begin)) else { return false };
+        let is_known = *known() == Some(now);
+        let is_one = is_known || self.is_server(pid);
+        *known() = is_one.then_some(now);
+        is_one
     }
 
     /// Whether this process is alive and one of another data directory's server.
@@ -206,8 +219,19 @@ pub(super) fn is_client(title: &str) -> bool {
     words.clone().any(|word| word == "[local]" || has_port(word)) && words.all(|word| word != "walsender")
 }
 
+/// The states of a process that has ended.
+const ENDED: [char; 3] = ['Z', 'X', 'x'];
+
 pub(super) fn is_alive(process: &Path) -> bool {
-    state(process).is_some_and(|state| !matches!(state, 'Z' | 'X' | 'x'))
+    state(process).is_some_and(|state| !ENDED.contains(&state))
+}
+
+/// When a process began that is alive, in clock ticks since boot: no other one has that and its id.
+pub(super) fn begin_of_live(pid: i32) -> Option<u64> {
+    let stat = read_text(format!("/proc/{pid}/stat")).ok()?;
+    let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
+    fields.next().filter(|state| !state.starts_with(ENDED))?;
+    fields.nth(18)?.parse().ok()
 }
 
 /// The state is the first field after the command's closing parenthesis (proc(5)).

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::processes::{is_alive, is_client, is_suspended, postmaster_among, title};
+use super::processes::{begin_of_live, is_alive, is_client, is_suspended, postmaster_among, title};
 use super::{Instance, PostmasterStatus, Session};
 use crate::policy::progress::{Work, Works, has_worked, note_waits};
 use crate::sys::{Deadline, Pace, ms_since_boot, read_text};
@@ -226,7 +226,7 @@ impl Instance {
     #[must_use]
     pub fn postmaster_identity(&self) -> Option<(i32, u64)> {
         let pid = self.postmaster()?;
-        Some((pid, stat(pid)?.get(19)?.parse().ok()?))
+        Some((pid, begin_of_live(pid)?))
     }
 }
 
@@ -255,7 +255,7 @@ fn children(pid: i32) -> Vec<i32> {
 
 /// The kernel counts the beginning of a process in ticks since boot.
 fn age(pid: i32) -> Option<Duration> {
-    let begin: u64 = stat(pid)?.get(19)?.parse().ok()?;
+    let begin = begin_of_live(pid)?;
     Some(Duration::from_millis(ms_since_boot().saturating_sub(begin * MS_PER_TICK)))
 }
 

@@ -111,7 +111,7 @@ impl Instance {
         }
         let begin = Instant::now();
         let (mut archiving, mut is_last_file) = (self.watch_archiver(), false);
-        let mut pace = Pace::up_to(Duration::from_millis(20));
+        let mut pace = Pace::up_to(Duration::from_millis(10));
         while self.postmaster().is_some() {
             let held_up_for = begin.elapsed();
             decoding.retain(|sender| held_up_for < sender.patience() || self.end_decoding(sender.pid));

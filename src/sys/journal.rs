@@ -1,6 +1,7 @@
 //! The log: syslog, or stderr where there is none.
 
 use std::io::Write;
+use std::sync::OnceLock;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -10,8 +11,11 @@ use nix::unistd::getpgrp;
 use syslog::{Facility, Severity};
 
 /// Logging must not delay an action: a syslog daemon that hangs blocks its clients, so a thread of its
-/// own talks to it.
-struct Journal(Sender<Entry>);
+/// own talks to it. That begins with the first line: most monitors have none.
+struct Journal {
+    tag: String,
+    writer: OnceLock<Sender<Entry>>,
+}
 
 enum Entry {
     Line(Level, String),
@@ -20,12 +24,16 @@ enum Entry {
 
 /// Starts logging under `tag`, for instance `pgbaton(pgsql)`.
 pub fn start_log(tag: &str, level: LevelFilter) {
-    let (sender, receiver) = mpsc::channel();
-    let tag = tag.to_owned();
-    let started = std::thread::Builder::new().name("log".to_owned()).spawn(move || write_all(&tag, &receiver));
-    if started.is_ok() && log::set_boxed_logger(Box::new(Journal(sender))).is_ok() {
+    if log::set_boxed_logger(Box::new(Journal { tag: tag.to_owned(), writer: OnceLock::new() })).is_ok() {
         log::set_max_level(level);
     }
+}
+
+/// Where no thread can be made, nothing is logged.
+fn start_writer(tag: String) -> Sender<Entry> {
+    let (sender, receiver) = mpsc::channel();
+    let _ = std::thread::Builder::new().name("log".to_owned()).spawn(move || write_all(&tag, &receiver));
+    sender
 }
 
 /// Waits until what was logged has been written, 300 ms at most.
@@ -41,13 +49,13 @@ impl Log for Journal {
     fn log(&self, record: &Record) {
         if self.enabled(record.metadata()) {
             let line = one_line(&record.args().to_string());
-            let _ = self.0.send(Entry::Line(record.level(), line));
+            let _ = self.writer.get_or_init(|| start_writer(self.tag.clone())).send(Entry::Line(record.level(), line));
         }
     }
 
     fn flush(&self) {
         let (done, written) = mpsc::channel();
-        if self.0.send(Entry::Flush(done)).is_ok() {
+        if self.writer.get().is_some_and(|writer| writer.send(Entry::Flush(done)).is_ok()) {
             let _ = written.recv_timeout(Duration::from_millis(300));
         }
     }

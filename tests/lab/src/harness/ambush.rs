@@ -44,9 +44,8 @@ pub(crate) struct Ambush {
 struct Prey {
     group: Group,
     data: PathBuf,
-    /// How the path of the agent's program ends, and what follows it.
-    program: &'static [u8],
-    arguments: Vec<Vec<u8>>,
+    /// How the word before the action may end on the agent's command line.
+    before: &'static [&'static [u8]],
     action: String,
     moment: Moment,
 }
@@ -73,9 +72,9 @@ impl Lab {
     }
 
     fn prey(&self, node: &str, action: &str, moment: Moment) -> Result<Prey> {
-        let (program, arguments) = how_it_is_called(&self.plan.agent, action);
+        let before = how_it_is_called(&self.plan.agent);
         let (group, data, action) = (switch::group(node)?, paths::data(node), action.to_owned());
-        Ok(Prey { group, data, program, arguments, action, moment })
+        Ok(Prey { group, data, before, action, moment })
     }
 }
 
@@ -139,9 +138,9 @@ impl Prey {
         let words = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         let words: Vec<_> = words.split(|byte| *byte == 0).collect();
         // An interpreter's name may come first.
-        let place = words.iter().take(2).position(|word| word.ends_with(self.program));
-        let follows = |place: usize| words.get(place + 1..=place + self.arguments.len());
-        place.and_then(follows).is_some_and(|rest| rest == self.arguments) && is_for_first_database(pid)
+        let is_called =
+            |pair: &[&[u8]]| self.before.iter().any(|end| pair[0].ends_with(end)) && pair[1] == self.action.as_bytes();
+        words.windows(2).take(3).any(is_called) && is_for_first_database(pid)
     }
 
     fn is_halfway(&self) -> bool {
@@ -168,13 +167,12 @@ fn is_for_first_database(pid: i32) -> bool {
     resource.is_some_and(|name| name.split(|byte| *byte == b':').next() == Some(RESOURCE.as_bytes()))
 }
 
-/// How the agent's process shows itself: the end of its program's path, and what follows.
-fn how_it_is_called(agent: &str, action: &str) -> (&'static [u8], Vec<Vec<u8>>) {
-    let action = action.as_bytes().to_vec();
+/// How the agent's process shows itself: the end of the word before the action. An earlier version of this agent has no path there.
+fn how_it_is_called(agent: &str) -> &'static [&'static [u8]] {
     match agent {
-        "ocf:heartbeat:pgsqlms" => (b"/heartbeat/pgsqlms", vec![action]),
-        "ocf:heartbeat:pgsql" => (b"/heartbeat/pgsql", vec![action]),
-        _ => (b"/pgbaton", vec![b"ocf".to_vec(), action]),
+        "ocf:heartbeat:pgsqlms" => &[b"/heartbeat/pgsqlms"],
+        "ocf:heartbeat:pgsql" => &[b"/heartbeat/pgsql"],
+        _ => &[b"/pgbaton/postgresql", b"ocf"],
     }
 }
 
