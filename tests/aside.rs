@@ -139,6 +139,7 @@ fn nothing_is_moved_for_a_server_of_another_cluster_at_the_address() {
 fn a_rewind_that_falls_to_a_clone_keeps_what_it_had_kept() {
     let Diverged { old, new, .. } = diverged();
     let script = "case \"$*\" in *--dry-run*) exec \"$real\" \"$@\";; esac\n\
+                  echo 'pg_rewind: servers diverged at WAL location 0/2 on timeline 1' >&2\n\
                   echo 'pg_rewind: fatal: could not find previous WAL record at 0/1' >&2; exit 1";
     let programs = programs_with(&old, "pg_rewind", script);
     clone_with(&old, Some(&programs)).parameter("keep_aside", "1").run_to_the_end().expect_code(0);

@@ -28,6 +28,10 @@ const KEEPS_NO_WAL: &str = "wal_keep_size = 0";
 const INTERRUPTED: &str =
     "case \"$*\" in *--dry-run*) exec $real \"$@\" ;; esac\n$real \"$@\"; echo 'error: ended' >&2; exit 1";
 
+/// A `pg_rewind` that finds its source for the dry run only.
+const NEVER_BEGINS: &str =
+    "case \"$*\" in *--dry-run*) exec $real \"$@\" ;; esac\nexec $real \"$@\" --source-server host=/nowhere";
+
 /// A recovery that asks a slow archive first: each file costs it three seconds.
 const SLOW_RECOVERY: &str = "restore_command = 'sleep 3; false'";
 
@@ -652,13 +656,42 @@ fn an_instance_that_was_only_planned_to_be_rewound_takes_part_when_the_primary_i
     assert_eq!(old.sql("select count(*) from rows"), "1000");
 }
 
+/// The source is lost while the WAL is kept aside: this instance is all that is left of the database.
+#[test]
+fn an_instance_whose_rewind_never_began_takes_part_when_the_primary_is_lost() {
+    let Diverged { cluster, old, new } = diverged();
+    std::os::unix::fs::symlink("postgresql.conf", old.data.join("linked.conf")).unwrap();
+    let bin = bindir_with(&old, "pg_rewind", NEVER_BEGINS);
+    for _ in 0..2 {
+        old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(60_000).run_to_the_end().expect_code(0);
+        assert!(marker(&old).is_some_and(|text| text.contains("/nowhere")), "{:?}", marker(&old));
+    }
+    new.crash();
+    cluster.attributes.set_promoted(&[]);
+    old.call("monitor").run().expect_code(0);
+    assert_eq!((old.seen(), marker(&old)), (Seen::Standby, None));
+    assert_eq!(old.sql("select count(*) from rows"), "1000");
+    assert!(old.data.join("linked.conf").is_symlink() && old.kept_aside().is_empty(), "{:?}", old.kept_aside());
+}
+
+#[test]
+fn a_rewind_that_never_began_is_done_by_the_next_attempt() {
+    let Diverged { old, new, .. } = diverged();
+    let bin = bindir_with(&old, "pg_rewind", NEVER_BEGINS);
+    old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(60_000).run_to_the_end().expect_code(0);
+    old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    expect_following(&old, &new);
+    assert_eq!(old.kept_aside().len(), 1);
+}
+
 /// Its rewind hangs before it has changed anything, as on a source that has lost its power, and the source is lost.
 fn hangs_untouched() -> Diverged {
     let diverged = diverged();
-    let bin = bindir_with(&diverged.old, "pg_rewind", "exec sleep 600");
+    let reached = diverged.old.data.with_file_name("reached");
+    let bin = bindir_with(&diverged.old, "pg_rewind", &format!("touch {}; exec sleep 600", reached.display()));
     let start = diverged.old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(3_000);
     start.run().expect_code(0);
-    wait_until("the worker is at pg_rewind", || marker(&diverged.old).is_some_and(|text| text.contains("\"Saved\"")));
+    wait_until("the worker is at pg_rewind", || reached.exists());
     diverged.new.crash();
     diverged.cluster.attributes.set_promoted(&[]);
     diverged

@@ -237,6 +237,17 @@ fn a_new_tablespace_whose_place_is_taken_here_is_refused_with_the_place() {
     expect_following(&old, &new);
 }
 
+/// The copy would be covered with the old files at the next boot.
+#[test]
+fn an_instance_is_not_cloned_before_the_volume_of_its_tablespace_is_mounted() {
+    let Scene { cluster: _cluster, old, new: _new, space, .. } = scene_with(NO_REWIND);
+    fs::rename(&space, space.with_file_name("not-mounted")).unwrap();
+    old.directory_beside("space");
+    let start = old.call("start").parameter("rejoin", "clone").timeout(60_000).run_to_the_end().expect_code(0);
+    assert_eq!((start.logged("mount its volume"), old.seen()), (1, Seen::Down), "{start:#?}");
+    assert!(old.kept_aside().is_empty());
+}
+
 /// Its files would look as if the instance had none, and be removed or fetched to another volume.
 #[test]
 fn an_instance_is_not_rewound_before_the_volume_of_its_tablespace_is_mounted() {

@@ -87,6 +87,10 @@ impl Clone<'_> {
         let before: Vec<_> = marker.kept_before.iter().cloned().collect();
         let before: Vec<_> = before.iter().map(PathBuf::as_path).collect();
         if !self.moving(marker, &home, "").has_begun() {
+            // The copy would be made below the mount point, and be covered with the old files later.
+            if !marker.touched {
+                outside::refuse_missing_tablespace(data)?;
+            }
             marker.kept = nursery::is_in_use(&home).then(|| keep_aside::new_name(&home, self.timeline(), Lsn(0)));
             marker.outside = outside::find(data)?;
             if marker.kept.is_some() {

@@ -60,6 +60,12 @@ pub(super) fn add_own_files(data: &Path, kept: &Path, list: &str) -> Result<(), 
         .map_err(|e| format!("cannot keep the node's own files aside: {e}"))
 }
 
+/// Removes their copies: what a person removes from the data directory meanwhile would come back with them.
+pub(super) fn remove_own_files(kept: &Path) -> io::Result<()> {
+    let config = kept.join(CONFIG);
+    if config.is_dir() { fs::remove_dir_all(config) } else { Ok(()) }
+}
+
 /// Keeps the node's own files once more, as they are now, in the place of those that were kept. What is gone from the data
 /// directory goes beside them.
 ///

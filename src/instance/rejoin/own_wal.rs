@@ -9,7 +9,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use super::keep_aside::{add_own_files, refuse_without_room_beside};
+use super::keep_aside::{add_own_files, refuse_without_room_beside, remove_own_files};
 use super::{own_files, shape};
 use crate::instance::files::{beside, in_place_of, sync_directory, sync_parent};
 use crate::instance::unarchived;
@@ -70,6 +70,17 @@ pub(super) fn finish(data: &Path, name: &Path, list: &str) -> Result<(), String>
         sync_parent(name)
     };
     add().map_err(|e| format!("cannot keep the WAL aside in {}: {e}", name.display()))
+}
+
+/// Undoes [`finish`]: the next attempt needs the same WAL, and each would push an older kept directory out.
+///
+/// # Errors
+/// When it cannot be renamed, or what was added cannot be removed.
+pub(super) fn reopen(data: &Path, name: &Path) -> io::Result<()> {
+    let kept = unfinished(data);
+    fs::rename(name, &kept)?;
+    sync_parent(&kept)?;
+    remove_own_files(&kept)
 }
 
 /// Puts kept segments back that lie before the fork, so that they are common, and that the source had no longer.

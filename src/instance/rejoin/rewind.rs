@@ -19,7 +19,8 @@ use std::time::Duration;
 
 use super::hold::Hold;
 use super::keep_aside::{
-    NO_COMMIT, clear_way, new_name, remove_oldest, restore_after_rewind, restore_wal, room, take_away_of_source,
+    NO_COMMIT, clear_way, new_name, remove_oldest, restore_after_rewind, restore_own_files, restore_wal, room,
+    take_away_of_source,
 };
 use super::lock::Lock;
 use super::marker::identity;
@@ -79,6 +80,7 @@ impl Rewind<'_> {
         // The checkpoint removes the WAL from before it, where the timelines part, too.
         let hold = Hold::begin(&self.source, self.instance, &self.owner, marker.ticket, self.lock);
         self.await_checkpoint(Timeline(marker.timeline))?;
+        let mut intact = marker.is_untouched().then(|| marker.clone());
         match (marker.phase, &marker.kept) {
             (Phase::Waiting | Phase::Planned | Phase::Saved, _) | (_, None) => {
                 if !self.prepare(marker)? {
@@ -106,12 +108,29 @@ impl Rewind<'_> {
                 Way::of(marker).map_or(Ok(()), checked)?;
             }
         }
-        self.rewind_and_restore(marker)?;
+        let rewound = self.rewind_and_restore(marker, &mut intact);
+        if let Some(before) = intact {
+            self.take_back(marker, before).unwrap_or_else(|why| log::warn!("it counts as half rewound: {why}"));
+        }
+        rewound?;
         self.make_standby().map(|()| hold)
     }
 
-    /// From here on the directory is not the instance that it was.
-    fn rewind_and_restore(&self, marker: &mut Marker) -> Result<(), RewindError> {
+    /// `pg_rewind` has not begun, so that this is the instance that it was: all that is left of the data, should the source be lost.
+    fn take_back(&self, marker: &mut Marker, before: Marker) -> Result<(), String> {
+        let data = self.instance.data_directory();
+        let Some(kept) = marker.kept.clone() else { return Ok(()) };
+        restore_own_files(&kept, data)?;
+        own_wal::return_unarchived(&kept, data)?;
+        let untouched = Marker { phase: Phase::Saved, crowded: marker.crowded, ..before };
+        untouched.write(data).map_err(|e| format!("cannot write the marker: {e}"))?;
+        *marker = untouched;
+        own_wal::reopen(data, &kept).unwrap_or_else(|why| log::warn!("{} is left: {why}", kept.display()));
+        Ok(())
+    }
+
+    /// `intact` is the marker of the instance as it was, for as long as nothing of the source has come into it.
+    fn rewind_and_restore(&self, marker: &mut Marker, intact: &mut Option<Marker>) -> Result<(), RewindError> {
         let data = self.instance.data_directory();
         let note = |marker: &mut Marker, restored: bool| {
             marker.restored = restored;
@@ -127,7 +146,7 @@ impl Rewind<'_> {
         }
         // What a program for archives has fetched in advance for the dry run would change while it is removed.
         let _ = stranger_in_wal(data);
-        self.rewind_durably(marker)?;
+        self.rewind_durably(marker, intact)?;
         self.end_recovery_of_idle_source();
         let way = Way::of(marker);
         if let Some((own, fork)) = marker.first_fork() {
@@ -325,10 +344,14 @@ impl Rewind<'_> {
     }
 
     /// What it has written is on disk when this returns.
-    fn rewind_durably(&self, marker: &mut Marker) -> Result<(), RewindError> {
+    fn rewind_durably(&self, marker: &mut Marker, intact: &mut Option<Marker>) -> Result<(), RewindError> {
         let by_volume = sync_tells_errors();
         let (program, _lent) = self.pg_rewind(if by_volume { &["--no-sync"] } else { &[] });
-        let output = self.once_let_in(marker, || program.output(Deadline::after(LONG)))?;
+        let output = self.once_let_in(marker, || {
+            let output = program.output(Deadline::after(LONG));
+            intact.take_if(|_| !output.as_ref().is_ok_and(has_written_nothing));
+            output
+        })?;
         if !output.status.success() {
             let taken =
                 marker.kept.iter().try_for_each(|kept| take_away_of_source(kept, self.instance.data_directory()));
@@ -351,7 +374,7 @@ impl Rewind<'_> {
     fn once_let_in(
         &self,
         marker: &mut Marker,
-        run: impl Fn() -> Result<Output, ProgramError>,
+        mut run: impl FnMut() -> Result<Output, ProgramError>,
     ) -> Result<Output, RewindError> {
         let (patience, mut pace) = (Deadline::after(CROWDED), Pace::up_to(Duration::from_secs(1)));
         loop {
@@ -781,6 +804,11 @@ fn redo_in(line: &str) -> Option<Lsn> {
     let (_, rest) = line.split_once("desc: CHECKPOINT_")?;
     let (_, rest) = rest.split_once(" redo ")?;
     rest.split(';').next()?.trim().parse().ok()
+}
+
+/// `pg_rewind` has given up by itself before it has told of the fork, which it does before its first write (`main` in pg_rewind.c).
+fn has_written_nothing(output: &Output) -> bool {
+    output.status.code() == Some(1) && output.stderr.contains("pg_rewind: ") && !output.stderr.contains("diverged at")
 }
 
 /// Whether another attempt may help is told by what `pg_rewind` complains of. WAL that it lacks may be in the archive, which may be
