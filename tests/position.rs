@@ -13,7 +13,7 @@ use nix::sys::signal::Signal;
 use support::cluster::Cluster;
 use support::node::{Node, Seen, as_owner, own, run};
 use support::processes::{await_titled, signal};
-use support::rejoin::{expect_following, promote};
+use support::rejoin::{expect_following, promote, write_segments};
 use support::transition::Promotion;
 use support::wait_until;
 
@@ -89,6 +89,52 @@ fn a_standby_that_was_paused_while_idle_knows_its_position() {
     let promotion = Promotion::new(&standbys[0], &["srv2"]);
     promotion.announce(&[&standbys[0]]);
     promotion.promote().expect_code(0);
+}
+
+/// The primary is lost, and somebody has made room in `pg_wal` of srv2, whose replay is paused. srv3 lacks the last table, or not.
+fn with_a_gap(is_behind: bool) -> (Arc<Cluster>, Node, Node) {
+    let cluster = Cluster::new();
+    let (primary, mut standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
+    let (whole, gapped) = (standbys.pop().unwrap(), standbys.pop().unwrap());
+    gapped.sql("select pg_wal_replay_pause()");
+    primary.sql("create table rows (n int)");
+    write_segments(&primary, 2);
+    let missing = primary.sql("select pg_walfile_name(pg_current_wal_lsn() + 1)");
+    write_segments(&primary, 2);
+    primary.sql("insert into rows values (1)");
+    primary.await_streaming("srv3");
+    if is_behind {
+        whole.stop_fast();
+    }
+    primary.sql("create table late (n int)");
+    let flushed = "select bool_and(pg_current_wal_flush_lsn() = flush_lsn) from pg_stat_replication";
+    wait_until("all is received", || primary.sql(flushed) == "t");
+    primary.crash();
+    cluster.take_address_away();
+    fs::remove_file(gapped.data.join("pg_wal").join(missing)).unwrap();
+    (cluster, gapped, whole)
+}
+
+/// A promotion would end the recovery at the gap, and the other standby be rewound for what it has.
+#[test]
+fn a_standby_that_misses_a_segment_of_what_it_has_received_is_not_promoted() {
+    let (cluster, gapped, whole) = with_a_gap(false);
+    let answers = Promotion::new(&gapped, &["srv2", "srv3"]).election_timeout("1").announce(&[&gapped, &whole]);
+    assert!(cluster.attributes.paper("srv2").contains("is missing in its pg_wal"), "{answers:#?}");
+    assert_eq!(cluster.attributes.scores(), "srv2=1 srv3=1002", "{answers:#?}");
+}
+
+#[test]
+fn what_a_standby_has_beyond_a_missing_segment_is_fetched() {
+    let (cluster, gapped, behind) = with_a_gap(true);
+    behind.run_as_standby();
+    cluster.attributes.set_address("srv2", gapped.sockets.to_str().unwrap());
+    let promotion = Promotion::new(&behind, &["srv2", "srv3"]).election_timeout("1");
+    promotion.announce(&[&behind, &gapped]);
+    promotion.promote().expect_code(1).expect_reason("what it is known to have was fetched");
+    promotion.announce(&[&behind, &gapped]);
+    promotion.promote().expect_code(0);
+    behind.sql("select from late");
 }
 
 /// Its startup process sleeps, as one that waits for WAL does.
