@@ -75,6 +75,43 @@ fn lose_power(cluster: &Cluster, nodes: &[&Node]) {
     cluster.take_address_away();
 }
 
+/// srv2 was started without `standby.signal`: it writes on the primary's timeline, and more than that one. A monitor has seen it.
+fn started_as_a_primary() -> (Arc<Cluster>, Node, Node, Node) {
+    let (cluster, primary, second, third) = in_service();
+    second.stop_fast();
+    fs::remove_file(second.data.join("standby.signal")).unwrap();
+    second.run_as_primary();
+    second.sql("insert into rows select generate_series(1, 10000)");
+    second.call("monitor").run().expect_code(8);
+    second.call("stop").run().expect_code(0);
+    (cluster, primary, second, third)
+}
+
+#[test]
+fn an_instance_that_wrote_on_the_primarys_timeline_does_not_follow_and_is_kept_when_it_is_cloned() {
+    let (_cluster, primary, second, _third) = started_as_a_primary();
+    second.call("start").run().expect_code(1).expect_reason("it was started without standby.signal");
+    second.call("stop").run().expect_code(0);
+    second.call("start").parameter("rejoin", "clone").timeout(60_000).run_to_the_end().expect_code(0);
+    primary.await_streaming("srv2");
+    assert_eq!(second.sql("select count(*) from rows"), "0");
+    let text = fs::read_to_string(second.kept_aside()[0].join("README.txt")).unwrap();
+    assert!(!text.contains("The primary has all of it"), "{text}");
+    second.call("stop").run().expect_code(0);
+    second.call("start").run().expect_code(0);
+}
+
+#[test]
+fn an_instance_that_wrote_on_the_primarys_timeline_wins_no_election() {
+    let (cluster, primary, second, third) = started_as_a_primary();
+    lose_power(&cluster, &[&primary]);
+    second.call("start").run().expect_code(0);
+    let promotion = Promotion::new(&third, &["srv2", "srv3"]);
+    promotion.announce(&[&second, &third]);
+    assert!(cluster.attributes.paper("srv2").starts_with("fork "), "{}", cluster.attributes.paper("srv2"));
+    promotion.promote().expect_code(0);
+}
+
 /// It was ended before its first checkpoint, and started as a standby. With an archive, PostgreSQL has taken the last segment of the timeline
 /// before away (`CleanupAfterArchiveRecovery` in xlog.c), where `pg_rewind` looks for the last common checkpoint.
 #[test]

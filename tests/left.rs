@@ -91,6 +91,30 @@ fn what_a_stopped_primary_left_forbids_a_standby_that_lacks_it() {
     expect_promoted(&standby);
 }
 
+/// It boots into standby mode, or under a ban: Pacemaker neither starts nor stops its instance, and asks it for no vote.
+#[test]
+fn what_a_probe_finds_in_an_instance_that_is_down_forbids_a_standby_that_lacks_it() {
+    let (cluster, primary, standby) = primary_and_lagging_standby();
+    primary.crash();
+    cluster.attributes.lose_all_of("srv1");
+    cluster.take_address_away();
+    primary.call("monitor").meta("interval", "0").run().expect_code(7);
+    standby.run_as_standby();
+    let way_out = expect_refused(&standby);
+    cluster.attributes.set_permanent("srv1", "left", way_out.split('"').nth(1).unwrap());
+    expect_promoted(&standby);
+}
+
+/// Its node was in standby mode during a major upgrade, and got a copy of the new database.
+#[test]
+fn a_probe_takes_over_nothing_that_was_left_of_another_database() {
+    let (cluster, _primary, standby) = primary_and_lagging_standby();
+    cluster.attributes.set_paper("srv2", "left 5 9/0 4711");
+    standby.call("monitor").meta("interval", "0").run().expect_code(7);
+    let paper = cluster.attributes.paper("srv2");
+    assert!(paper.starts_with("left 1 0/"), "{paper}");
+}
+
 /// As after a major upgrade, whose new database begins with timeline 1 again.
 #[test]
 fn what_is_left_of_another_database_forbids_nothing() {

@@ -285,6 +285,48 @@ fn who_was_struck_off_stands_when_it_can_fetch_what_it_lacks_from_the_last_prima
     assert_eq!(standby.sql("select count(*) from late"), "1");
 }
 
+/// The last primary is lost, and the standby that has everything is there for reports only.
+#[test]
+fn who_was_struck_off_stands_when_it_can_fetch_what_it_lacks_from_another_standby() {
+    let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
+    let (struck, banned) = (&standbys[0], &standbys[1]);
+    go_on_without(&primary, struck);
+    wait_until("srv3 has it", || banned.sql("select count(*) from pg_class where relname = 'late'") == "1");
+    primary.crash();
+    cluster.take_address_away();
+    cluster.attributes.lose_all_of("srv1");
+    cluster.attributes.set_promoted(&[]);
+    cluster.attributes.set_address("srv3", banned.sockets.to_str().unwrap());
+    cluster.attributes.set_running(&["srv2", "srv3"]);
+    struck.run_as_standby();
+    monitored(struck, 3);
+    assert!(cluster.attributes.scores().starts_with("srv2=1 "), "{}", cluster.attributes.scores());
+    let promotion = Promotion::new(struck, &["srv2", "srv3"]);
+    for _ in 0..2 {
+        promotion.announce(&[struck, banned]);
+    }
+    promotion.promote().expect_code(0);
+    assert_eq!(struck.sql("select count(*) from late"), "1");
+}
+
+/// It was beyond `maxlag`, and streams from the old primary again before a monitor has missed the stream.
+#[test]
+fn who_was_struck_off_while_it_streamed_stands_after_a_demotion() {
+    let (cluster, primary, standbys) = replicating(&["srv2"]);
+    let standby = &standbys[0];
+    monitored(standby, 1);
+    cluster.attributes.set_permanent("srv2", "lacks", "1 1 0/3000000 20261124T080000Z it was beyond maxlag");
+    cluster.attributes.set_score("srv2", NEVER);
+    primary.call("demote").run().expect_code(0);
+    cluster.attributes.set_promoted(&[]);
+    cluster.attributes.set_running(&["srv1", "srv2"]);
+    standby.call("notify").meta("notify_type", "post").meta("notify_operation", "demote").run().expect_code(0);
+    let streams = "select count(*) from pg_stat_replication where application_name = 'srv2' and state = 'streaming'";
+    wait_until("it streams again", || primary.sql(streams) == "1");
+    monitored(standby, 3);
+    assert!(cluster.attributes.scores().ends_with("srv2=1"), "{}", cluster.attributes.scores());
+}
+
 /// The last primary is lost after the other one has stood for election.
 #[test]
 fn who_was_struck_off_and_stands_is_not_promoted_without_what_it_lacks() {

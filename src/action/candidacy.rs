@@ -335,7 +335,7 @@ impl Agent {
         let why = match self.what_speaks_against(&own, &durable, deadline)? {
             None => "nothing on record speaks against this node",
             Some(found) if self.may_fetch(&own, &found, &durable, deadline)? => {
-                "this node can fetch what it lacks from the last one, which runs as a standby"
+                "this node can fetch what it lacks from another standby"
             }
             Some(found) => return Ok(Standing::Refused(self.objection_in_words(&own, &found))),
         };
@@ -344,7 +344,7 @@ impl Agent {
         Ok(Standing::Stands)
     }
 
-    /// Whether this node can fetch what it lacks from the last primary: see [`may_fetch`].
+    /// Whether this node can fetch what it lacks from another standby: see [`may_fetch`].
     fn may_fetch(
         &self,
         own: &NodeName,
@@ -357,7 +357,9 @@ impl Agent {
         }
         let standbys = self.cluster.standbys(deadline).map_err(failed)?;
         let has_diverged = || durable.record.as_ref().is_none_or(|last| self.trouble_of_stopped(last).is_some());
-        Ok(may_fetch(own, found, &Self::on_record(durable), &standbys) && !has_diverged())
+        let older = if let Objection::LacksTimeline { ours, .. } = found { Some(*ours) } else { None };
+        let on_record = self.on_record_for(durable, older.into_iter()).map_err(failed)?;
+        Ok(may_fetch(own, found, &on_record, &standbys) && !has_diverged())
     }
 }
 

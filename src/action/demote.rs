@@ -11,6 +11,14 @@ use crate::policy::elsewhere::CLOSE;
 use crate::policy::stop::budget;
 use crate::sys::{Notes, Pace, PromotionNote, Running};
 
+/// The tools that withdraw what this node has told as a primary.
+struct Withdrawing {
+    /// Of the slots.
+    hold: Option<Running>,
+    /// Of its WAL.
+    published: Vec<Running>,
+}
+
 impl Agent {
     pub(super) fn demote(&self) -> Outcome {
         let time = self.deadline.remaining();
@@ -73,12 +81,12 @@ impl Agent {
 
     /// Most of the time is for the shutdown; the start that follows needs some of it, too.
     fn restart_as_standby(&self, session: Option<&Session>) -> Outcome {
-        let withdrawing = self.begin_withdrawing_hold();
         let time = self.deadline.remaining() * 6 / 10;
         let close = session.map(|session| self.close_standbys(session, CLOSE));
         let is_elsewhere = || self.has_it_elsewhere(close.as_deref()).is_some();
         let handed = session.map(|session| self.struck_and_connected(session)).unwrap_or_default();
         let decoding = session.and_then(|session| session.decoding(self.deadline.at_most(ONE_LOOK)).ok());
+        let withdrawing = self.begin_stepping_down();
         let ending = self.end(time, &decoding.unwrap_or_default(), &is_elsewhere)?;
         // A clean shutdown waits until all receivers have everything (`WalSndDone` in walsender.c).
         self.change_notes(|notes| notes.handed_to = if ending == Ending::Fast { handed } else { Vec::new() });
@@ -88,30 +96,33 @@ impl Agent {
     /// A promotion or a recovery that hangs, or a recovery that need not be waited for. Where this node is stopped in the same
     /// transition, starting the server in between would only delay whoever is promoted instead.
     fn restart_what_is_stuck(&self) -> Outcome {
-        let withdrawing = self.begin_withdrawing_hold();
+        let withdrawing = self.begin_stepping_down();
         self.change_notes(|notes| notes.handed_to.clear());
         log::warn!("stopping the server at once: {}", self.instance.startup_in_words());
         let ending = self.instance.end_by_force(budget(self.deadline.remaining() * 6 / 10));
         let ending = ending.map_err(|e| Failure::generic(e.to_string()))?;
         // That stop tells what this node has.
         if Notes::load(&self.notes_path()).stop_planned == Some(true) {
-            self.finish_withdrawing_hold(withdrawing);
+            self.finish_withdrawing_hold(withdrawing.hold);
             return self.gone();
         }
         self.start_after(ending, withdrawing)
     }
 
-    fn start_after(&self, ending: Ending, withdrawing: Option<Running>) -> Outcome {
+    /// What the cluster's tools do while the server ends or starts costs an outage no time.
+    fn begin_stepping_down(&self) -> Withdrawing {
+        Withdrawing { hold: self.begin_withdrawing_hold(), published: self.begin_withdrawing() }
+    }
+
+    fn start_after(&self, ending: Ending, withdrawing: Withdrawing) -> Outcome {
         if ending == Ending::Forced {
             log::warn!("this demotion is no clean hand-over; the election will see to it that nothing is lost");
         }
-        // What the cluster's tools do while the server starts costs an outage no time.
         let left = self.leave_checkpoint(ending);
-        let published = self.begin_withdrawing();
         let started = self.become_standby(Check::Nothing);
         self.finish_leaving(left);
-        self.finish_withdrawing(published);
-        self.finish_withdrawing_hold(withdrawing);
+        self.finish_withdrawing(withdrawing.published);
+        self.finish_withdrawing_hold(withdrawing.hold);
         started.map(|()| ExitCode::Success)
     }
 }

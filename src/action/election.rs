@@ -53,6 +53,8 @@ pub(super) struct Elected {
     voters: Vec<NodeName>,
     /// Who may be promoted as well.
     stand_ins: Vec<NodeName>,
+    /// The highest number of a timeline that is on record.
+    on_record: Option<Timeline>,
 }
 
 impl Agent {
@@ -106,9 +108,9 @@ impl Agent {
         let told = match paper_of(own, &papers) {
             Some(Paper::Vote(_, before)) => before.at_least(),
             Some(Paper::Left(at, system)) => {
-                let counts = |durable: &Durable| durable.is_of_this(*system, None) && !durable.is_given_up(own, *at);
-                let is_void = durable.is_some_and(|durable| durable.record.is_some() && !counts(durable));
-                (!is_void).then(|| end_after(*at))
+                let counts =
+                    |durable: &Durable| durable.record.is_none() || durable.counts(&(own.clone(), *at, *system), None);
+                durable.is_none_or(counts).then(|| end_after(*at))
             }
             None => None,
         };
@@ -184,10 +186,7 @@ impl Agent {
         let left: Vec<_> = private.chain(durable.left.iter().cloned()).collect();
         let system = || Some(self.instance.control_data(self.deadline).ok()?.system);
         let own = if left.is_empty() { None } else { system() };
-        let counts = |(node, at, system): &(NodeName, Position, _)| {
-            durable.is_of_this(*system, own) && !durable.is_given_up(node, *at)
-        };
-        left.into_iter().filter(counts).map(|(node, at, _)| (node, at)).collect()
+        left.into_iter().filter(|left| durable.counts(left, own)).map(|(node, at, _)| (node, at)).collect()
     }
 
     /// The verdict for the log and for the exit reason.
@@ -332,8 +331,7 @@ impl Agent {
         match look_again() {
             Vote::At(reach) => {
                 let replayed = before.saturating_sub(reach.to_replay);
-                let replaying =
-                    reach.to_replay > REPLAY_TOLERANCE && takes_long(reach.to_replay, replayed, begin.elapsed());
+                let replaying = takes_long(reach.to_replay, replayed, begin.elapsed());
                 Vote::At(Reach { replaying, ..reach })
             }
             _ => vote,
@@ -420,12 +418,13 @@ impl Agent {
         session: Option<&Session>,
         before: &'a mut Option<Elected>,
     ) -> Result<(&'a [NodeName], Reserved), Failure> {
-        let (elected, used) = std::thread::scope(|scope| {
-            let used = scope.spawn(|| self.used_timeline());
-            (before.take().map_or_else(|| self.elected(session), Ok), used.join())
+        let (elected, reserved) = std::thread::scope(|scope| {
+            let reserved = scope.spawn(|| self.cluster.reserved(self.deadline));
+            (before.take().map_or_else(|| self.elected(session), Ok), reserved.join())
         });
-        let Elected { timeline: own, voters, stand_ins } = before.insert(elected?);
-        let used = used.unwrap_or(Ok(None)).map_err(failed)?;
+        let Elected { timeline: own, voters, stand_ins, on_record } = before.insert(elected?);
+        // The last outlives the nodes, and a new primary that was lost before it was on record.
+        let used = reserved.unwrap_or(Ok(None)).map_err(failed)?.max(*on_record).max(self.instance.promised_timeline());
         let (discarded, reserved) = std::thread::scope(|scope| {
             let discarding = scope.spawn(|| self.cluster.discard_votes(voters, self.deadline).map_err(failed));
             let reserved = self.reserve_timeline(*own, used, voters);
@@ -482,7 +481,12 @@ impl Agent {
                     let followers = voters.iter().chain(last).filter(|node| **node != own).map(ToString::to_string);
                     self.change_notes(|notes| notes.followers = followers.collect());
                     let stand_ins = stand_ins(*position, &others_among(&own, &among, &papers));
-                    return Ok(Elected { timeline: position.timeline, voters, stand_ins });
+                    return Ok(Elected {
+                        timeline: position.timeline,
+                        voters,
+                        stand_ins,
+                        on_record: durable.highest_timeline(),
+                    });
                 }
                 (Verdict::CatchUp { from, theirs, .. }, _) => {
                     log::info!("election of {own}: {words}");

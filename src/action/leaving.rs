@@ -14,6 +14,9 @@ use crate::types::{Lsn, NodeName, Position, Role, Score, SystemId, Timeline};
 /// The last position of a primary, while the attribute daemon takes it.
 pub(super) type Leaving = (Position, Running);
 
+/// What a node has published of its position, and of which database, where that is told.
+type Told = (Position, Option<SystemId>);
+
 /// How long each step of it may take.
 const STEP: Duration = Duration::from_secs(1);
 
@@ -73,6 +76,19 @@ impl Agent {
         let (Ok(own), control) = (self.own_name(), self.control_of_stopped(Ended::Before, true)) else { return };
         if let Some((at, _)) = self.left_by(Ended::Before, control.as_ref(), &own, false) {
             self.leave_permanently(&own, at, control.map(|control| control.system));
+        }
+    }
+
+    /// For a probe that has found the server down. On a node in standby mode, or under a ban, neither a start nor a stop follows, and
+    /// nobody asks for its vote.
+    pub(super) fn leave_for_now(&self) {
+        let own = if self.in_cluster() && self.instance.missing().is_none() { self.own_name().ok() } else { None };
+        let Some((own, control)) = own.and_then(|own| Some((own, self.control_of_stopped(Ended::Before, false)?)))
+        else {
+            return;
+        };
+        if let Some((at, _)) = self.left_by(Ended::Before, Some(&control), &own, true) {
+            self.finish_leaving(self.begin_leaving(at, Some(control.system)));
         }
     }
 
@@ -142,12 +158,15 @@ impl Agent {
         // The end of a switchover, which clients wait for, asks nothing. Who was not seen as a primary may be another's.
         let asks = ended != Ended::Fast || checkpoint.is_none() || seen.is_none();
         let (told, durable) = if asks { self.told_and_on_record(own) } else { Default::default() };
+        // Another database may have been put into the directory since.
+        let is_of_this = |(_, of): &Told| of.zip(control).is_none_or(|(of, control)| of == control.system);
+        let told = told.filter(is_of_this).map(|(at, _)| at);
         let fork = checkpoint.and_then(|checkpoint| self.fork_of(checkpoint.timeline, &durable));
         let checkpoint = fork.map(last_before).or(checkpoint);
         let systems = durable.record.as_ref().zip(control).map(|(record, control)| (record.system, control.system));
         let is_foreign = systems.is_some_and(|(theirs, ours)| theirs != ours);
         let is_void = is_foreign || (ended == Ended::Before && self.holds_nothing());
-        let primary_elsewhere = role == Role::Standby && self.is_primary_elsewhere(own);
+        let primary_elsewhere = role == Role::Standby && !restarts && self.is_primary_elsewhere(own);
         let facts = Facts { role, checkpoint, told, primary_elsewhere, is_void };
         let position = match left(&facts) {
             Left::Nothing => return None,
@@ -165,10 +184,10 @@ impl Agent {
     }
 
     /// What is on record is nothing where the cluster does not answer.
-    fn told_and_on_record(&self, own: &NodeName) -> (Option<Position>, Durable) {
+    fn told_and_on_record(&self, own: &NodeName) -> (Option<Told>, Durable) {
         std::thread::scope(|scope| {
             let durable = scope.spawn(|| self.cluster.durable(self.deadline.at_most(STEP)));
-            (self.told(own).map(|(at, _)| at), durable.join().ok().and_then(Result::ok).unwrap_or_default())
+            (self.told(own), durable.join().ok().and_then(Result::ok).unwrap_or_default())
         })
     }
 
@@ -177,7 +196,7 @@ impl Agent {
     }
 
     /// What this node has published of its position since the last promotion.
-    fn told(&self, own: &NodeName) -> Option<(Position, Option<SystemId>)> {
+    fn told(&self, own: &NodeName) -> Option<Told> {
         let papers = self.cluster.papers(self.deadline.at_most(STEP));
         let papers = papers.map_err(|e| log::warn!("cannot see what this node has told of its position: {e}")).ok()?;
         papers.into_iter().find(|(node, _)| node == own).and_then(|(_, paper)| match paper {

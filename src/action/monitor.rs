@@ -22,6 +22,7 @@ impl Agent {
         }
         let answer = self.look();
         if self.request.meta.probe && answer.as_ref().is_ok_and(|code| *code == ExitCode::NotRunning) {
+            self.leave_for_now();
             self.judge_down_in_maintenance();
         }
         if !self.request.meta.probe && answer.as_ref().is_ok_and(|code| *code != ExitCode::NotRunning) {

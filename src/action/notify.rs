@@ -194,8 +194,8 @@ fn outdate(notes: &mut Notes, done: Operation) {
             notes.ignored.clear();
             notes.roster = None;
         }
-        Operation::Demote => notes.stop_planned = None,
-        // It may have been the primary: a stream from it is no sign of life any more.
+        // It was the primary, or may have been: a stream from it is no sign of life any more.
+        Operation::Demote => (notes.stop_planned, notes.fed_until_ms) = (None, 0),
         Operation::Stop => notes.fed_until_ms = 0,
     }
 }

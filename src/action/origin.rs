@@ -11,9 +11,9 @@ use crate::cluster::{Durable, Record};
 use crate::instance::Session;
 use crate::ocf::Failure;
 use crate::policy::condition::Condition;
-use crate::policy::origin::{Facts, Line, Origin, fork, goes_on, made_by_hand, origin};
+use crate::policy::origin::{Facts, Line, Origin, fork, goes_on, made_by_hand, origin, writes_beside};
 use crate::sys::{Deadline, Notes};
-use crate::types::{History, Position, Timeline, Vote};
+use crate::types::{History, Lsn, Position, Timeline, Vote};
 
 /// How long the questions may take.
 pub(super) const QUESTIONS: Duration = Duration::from_secs(4);
@@ -52,8 +52,10 @@ impl Agent {
         if found == Origin::Ours && by_hand {
             self.forget_timeline_by_hand();
         }
-        if let (Origin::ByHand, Some(theirs)) = (found, record.as_ref().or(primaries.first())) {
-            self.note_timeline_by_hand(timeline, &theirs.history, deadline);
+        match (found, record.as_ref().or(primaries.first())) {
+            (Origin::ByHand, Some(theirs)) => self.note_timeline_by_hand(timeline, &theirs.history, deadline),
+            (Origin::ByHand, None) => {}
+            (Origin::Ours, _) => self.note_wrote_on(None, deadline),
         }
         Ok(found)
     }
@@ -76,7 +78,11 @@ impl Agent {
     /// Noted durably: as a standby, this instance will be asked by the number of its timeline, which the cluster may have used.
     fn note_timeline_by_hand(&self, timeline: Timeline, record: &History, deadline: Deadline) {
         let noted = self.instance.timeline_by_hand();
-        let made = self.identified(timeline, deadline).and_then(|history| made_by_hand(&history, record));
+        let Some(history) = self.identified(timeline, deadline) else { return };
+        if writes_beside(&history, record) {
+            return self.note_wrote_on(Some(timeline), deadline);
+        }
+        let made = made_by_hand(&history, record);
         if made.is_none() || made == noted {
             return;
         }
@@ -84,6 +90,16 @@ impl Agent {
             self.log_refusal_once(&format!(
                 "cannot note beside the data directory that timeline {timeline} is made by hand: {error}"
             ));
+        }
+    }
+
+    /// Nothing in its WAL tells later where this instance began to write by itself.
+    fn note_wrote_on(&self, timeline: Option<Timeline>, deadline: Deadline) {
+        if self.instance.wrote_on() == timeline {
+            return;
+        }
+        if let Err(error) = self.instance.note_wrote_on(timeline, deadline) {
+            self.log_refusal_once(&format!("cannot note beside the data directory who has written in it: {error}"));
         }
     }
 
@@ -132,6 +148,10 @@ impl Agent {
     pub(super) fn fork_of(&self, timeline: Timeline, durable: &Durable) -> Option<Position> {
         let (record, noted) = (durable.record.as_ref()?, self.instance.timeline_by_hand());
         let (history, last) = (&record.history, record.history.last().timeline);
+        if self.instance.wrote_on() == Some(timeline) {
+            let end = self.instance.lineage_of(timeline).map_or(Lsn(0), |own| own.last().begin);
+            return Some(Position { timeline: history.timeline_at(end), end });
+        }
         let is_noted = noted.is_some_and(|noted| noted.timeline == timeline);
         if !is_noted && (timeline < last || timeline > last && self.is_promised(timeline, durable)) {
             return None;
@@ -188,8 +208,11 @@ impl Agent {
 
     /// After a promotion elsewhere: what it was about to use was reserved on this node.
     pub(super) fn promise_what_is_reserved(&self) {
-        let witnessed = self.own_name().ok().zip(self.cluster.witnessed(self.deadline.at_most(QUESTIONS)).ok());
-        let Some(timeline) = witnessed.and_then(|(own, witnessed)| witnessed.get(&own).copied()) else { return };
+        let Some(own) = self.own_name().ok().filter(|own| !self.request.notification.promote.contains(own)) else {
+            return;
+        };
+        let witnessed = self.cluster.witnessed(self.deadline.at_most(QUESTIONS)).unwrap_or_default();
+        let Some(timeline) = witnessed.get(&own).copied() else { return };
         if self.instance.promised_timeline() < Some(timeline) {
             self.promise(timeline, NOTIFIED);
         }

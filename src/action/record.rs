@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::{Agent, failed, finish};
-use crate::cluster::{ClusterError, Record};
+use crate::cluster::{Durable, Record};
 use crate::instance::{Sending, Session};
 use crate::ocf::Failure;
 use crate::sys::{Deadline, Notes, Running};
@@ -21,14 +21,14 @@ pub(super) struct Reserved {
 
 impl Agent {
     /// Publishes the timeline that this primary writes, once after each promotion. A failure is a warning,
-    /// and the next monitor tries again.
-    pub(super) fn publish_timeline(&self, timeline: Timeline, deadline: Deadline) {
+    /// and the next monitor tries again. `read` is what this monitor has found on record, if it has looked.
+    pub(super) fn publish_timeline(&self, timeline: Timeline, read: Option<Durable>, deadline: Deadline) {
         let path = self.notes_path();
         let before = Notes::load(&path);
         if before.published_timeline == Some(timeline.0) {
             return;
         }
-        match self.write_record(timeline, deadline) {
+        match self.write_record(timeline, read, deadline) {
             Ok(()) => {
                 Notes { published_timeline: Some(timeline.0), ..before.clone() }.save(&path, &before);
                 self.advice_on_order().iter().for_each(|text| log::warn!("{text}"));
@@ -39,7 +39,7 @@ impl Agent {
         }
     }
 
-    fn write_record(&self, timeline: Timeline, deadline: Deadline) -> Result<(), Failure> {
+    fn write_record(&self, timeline: Timeline, read: Option<Durable>, deadline: Deadline) -> Result<(), Failure> {
         let failed = |e: &dyn std::fmt::Display| Failure::generic(e.to_string());
         let control = self.instance.control_data(deadline).map_err(|e| failed(&e))?;
         if let Err(why) = control.rewindable() {
@@ -48,7 +48,8 @@ impl Agent {
             );
         }
         let history = self.instance.history_of(timeline, control.segment_size, deadline).map_err(|e| failed(&e))?;
-        let written = self.cluster.record(deadline).map_err(|e| failed(&e))?;
+        let written =
+            read.map_or_else(|| self.cluster.record(deadline), |read| Ok(read.record)).map_err(|e| failed(&e))?;
         let known = written.as_ref().filter(|record| record.system == control.system);
         let history = known.map_or(history.clone(), |record| history.with_ids_of(&record.history));
         let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
@@ -136,19 +137,6 @@ impl Agent {
                  directory from {directory} into a directory of the owner's"
             ))
         })
-    }
-
-    /// The highest number of a timeline that is known to be used, or about to be.
-    pub(super) fn used_timeline(&self) -> Result<Option<Timeline>, ClusterError> {
-        let (reserved, durable) = std::thread::scope(|scope| {
-            let reserved = scope.spawn(|| self.cluster.reserved(self.deadline));
-            let durable = self.cluster.durable(self.deadline);
-            (reserved.join().unwrap_or(Ok(None)), durable)
-        });
-        let durable = durable?;
-        let on_record = durable.record.map(|record| record.history.last().timeline);
-        // The last outlives the nodes, and a new primary that was lost before it was on record.
-        Ok(reserved?.max(durable.announced).max(on_record).max(self.instance.promised_timeline()))
     }
 
     /// Sees to it that the coming promotion uses a number that no other timeline has.

@@ -17,7 +17,7 @@ use crate::policy::rejoin::{OwnWal, Remedy, Standing, Trouble, remedy, standing_
 use crate::policy::start::RETURN;
 use crate::policy::stop::budget;
 use crate::sys::{Deadline, Notes, Pace};
-use crate::types::{Lsn, NodeName, State, Vote};
+use crate::types::{Lsn, NodeName, State, Timeline, Vote};
 
 /// How long a worker may take until it has its lock.
 const WORKER_BEGINS: Duration = Duration::from_secs(3);
@@ -469,7 +469,17 @@ impl Agent {
             own.end = own.end.max(control.min_recovery.map(|needed| needed.end));
             found = self.standing_to(&own, primary);
         }
-        Ok(trouble(found, &control))
+        Ok(self.trouble(found, own.history.last().timeline, &control))
+    }
+
+    /// What comes of the comparison of this instance, which is on that timeline.
+    fn trouble(&self, standing: Standing, timeline: Timeline, control: &ControlData) -> Option<Trouble> {
+        match standing {
+            Standing::Foreign { ours, theirs } => Some(Trouble::Foreign { ours, theirs }),
+            _ if self.instance.wrote_on() == Some(timeline) => Some(Trouble::Wrote(timeline)),
+            Standing::CanFollow | Standing::NeedsEnd => None,
+            Standing::Diverged(divergence) => Some(Trouble::Diverged(divergence, control.rewindable())),
+        }
     }
 
     /// The promoted instance of another node, by what it has published of itself. Of several, the youngest.
@@ -570,7 +580,7 @@ impl Agent {
         let history = self.instance.history_of(position.timeline, control.segment_size, deadline);
         let history = history.map_err(|e| failed(e.to_string()))?;
         let own = OwnWal { system: control.system, history, end: Some(position.end) };
-        let found = match trouble(self.standing_to(&own, primary), &control) {
+        let found = match self.trouble(self.standing_to(&own, primary), position.timeline, &control) {
             // A part of a record may have been received last, which nobody else has; the files tell where the last whole one ends.
             Some(Trouble::Diverged(..)) => self.compare_stopped(primary).map_err(failed)?,
             found => found,
@@ -621,14 +631,6 @@ fn cloned_in_vain(trouble: &Trouble, primary: &Record) -> String {
     )
 }
 
-fn trouble(standing: Standing, control: &ControlData) -> Option<Trouble> {
-    match standing {
-        Standing::CanFollow | Standing::NeedsEnd => None,
-        Standing::Diverged(divergence) => Some(Trouble::Diverged(divergence, control.rewindable())),
-        Standing::Foreign { ours, theirs } => Some(Trouble::Foreign { ours, theirs }),
-    }
-}
-
 pub(super) fn doing(task: Task) -> &'static str {
     match task {
         Task::Rewind => "rewinding",
@@ -666,6 +668,7 @@ fn condition_of(marker: &Marker) -> Condition {
 fn state_of(trouble: &Trouble) -> String {
     match trouble {
         Trouble::Diverged(divergence, _) => format!("diverged at {}", divergence.fork),
+        Trouble::Wrote(timeline) => format!("diverged on timeline {timeline}"),
         Trouble::TooFarBehind { .. } => "too far behind".to_owned(),
         Trouble::Empty => "empty".to_owned(),
         Trouble::Foreign { .. } => "another cluster".to_owned(),

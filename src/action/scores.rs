@@ -56,7 +56,7 @@ impl Agent {
         let mut notes = before.clone();
         notes.unflushed = self.unflushed(&sending, before.unflushed);
         notes.forget_election();
-        self.refresh_roster(&own, Some(sending.timeline), &mut notes, deadline);
+        let read = self.refresh_roster(&own, Some(sending.timeline), &mut notes, deadline);
         let Judgement { scores, connected, maxlag, away_for, strikes, plan } =
             self.look_at(&own, &sending, &mut notes, deadline)?;
         notes.scores = notes.scores.filter(|_| plan.changes.is_empty());
@@ -75,7 +75,7 @@ impl Agent {
         notes.waits_at_start = !wait_at_start.is_empty();
         notes.save(&path, &before);
         let written = self.write_scores(plan, deadline);
-        self.publish_timeline(sending.timeline, deadline);
+        self.publish_timeline(sending.timeline, read, deadline);
         let is_there = |node: &&NodeName, wanted: fn(&str) -> bool| {
             connected.iter().any(|standby| standby.name == **node && wanted(&standby.state))
         };

@@ -66,31 +66,29 @@ impl Agent {
 
     /// The nodes and who of them is struck off, from the notes while that is fresh: a person may take a node back. What a person
     /// has done to the record, by restoring an old configuration for instance, is seen in the same look, and undone by
-    /// [`Self::publish_timeline`].
+    /// [`Self::publish_timeline`]. Returns what was read, if anything.
     pub(super) fn refresh_roster(
         &self,
         own: &NodeName,
         timeline: Option<Timeline>,
         notes: &mut Notes,
         deadline: Deadline,
-    ) {
+    ) -> Option<Durable> {
         if notes.roster.as_ref().is_some_and(Roster::is_fresh) {
-            return;
+            return None;
         }
-        match self.cluster.durable(deadline) {
-            Ok(durable) => {
-                let is_old = |timeline| self.is_out_of_date(&durable, own, timeline, deadline);
-                if notes.published_timeline.is_some() && timeline.is_some_and(is_old) {
-                    log::warn!("the record in the cluster configuration is out of date: it is written again");
-                    notes.published_timeline = None;
-                }
-                self.forget_announced(&durable, deadline);
-                let struck = durable.lacks.keys().map(ToString::to_string).collect();
-                let nodes = durable.nodes.iter().map(ToString::to_string).collect();
-                notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, struck });
-            }
-            Err(error) => log::warn!("cannot see which nodes are struck off: {error}"),
+        let durable = self.cluster.durable(deadline);
+        let durable = durable.map_err(|error| log::warn!("cannot see which nodes are struck off: {error}")).ok()?;
+        let is_old = |timeline| self.is_out_of_date(&durable, own, timeline, deadline);
+        if notes.published_timeline.is_some() && timeline.is_some_and(is_old) {
+            log::warn!("the record in the cluster configuration is out of date: it is written again");
+            notes.published_timeline = None;
         }
+        self.forget_announced(&durable, deadline);
+        let struck = durable.lacks.keys().map(ToString::to_string).collect();
+        let nodes = durable.nodes.iter().map(ToString::to_string).collect();
+        notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, struck });
+        Some(durable)
     }
 
     fn forget_announced(&self, durable: &Durable, deadline: Deadline) {

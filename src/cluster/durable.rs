@@ -61,10 +61,22 @@ impl Durable {
         left.is_none() || left == own.or(self.record.as_ref().map(|record| record.system))
     }
 
+    /// Whether what a node left counts: it is of this database, and nobody has given it up.
+    #[must_use]
+    pub fn counts(&self, (node, at, system): &(NodeName, Position, Option<SystemId>), own: Option<SystemId>) -> bool {
+        self.is_of_this(*system, own) && !self.is_given_up(node, *at)
+    }
+
     /// Whether something is on record of what this node left.
     #[must_use]
     pub fn tells_of(&self, node: &NodeName) -> bool {
         self.given_up.contains_key(node) || self.left.iter().any(|(of, ..)| of == node)
+    }
+
+    /// The highest number of a timeline that is known to be used, or was about to be.
+    #[must_use]
+    pub fn highest_timeline(&self) -> Option<Timeline> {
+        self.record.as_ref().map(|record| record.history.last().timeline).max(self.announced)
     }
 
     /// Whether the record says what was announced, or more: what was announced tells nothing any more.

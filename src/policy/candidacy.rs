@@ -10,7 +10,7 @@
 //! | any of these, and a node against which nothing speaks has told that it has no more | yes: the comparison says all |
 //! | was struck off, and received what the last primary wrote when that was stopped cleanly | yes: that primary has taken it back |
 //!
-//! One that may not be promoted stands for election where it can fetch what it lacks from the last primary ([`may_fetch`]).
+//! One that may not be promoted stands for election where it can fetch what it lacks from a node that may ([`may_fetch`]).
 //!
 //! *No* is until the cause is gone, or a person gives up what the node lacks. Restarts of agents, nodes and the whole cluster
 //! change nothing.
@@ -106,14 +106,22 @@ pub fn confirm(
     if trusted.any(|(_, at)| at <= position) { Ok(()) } else { Err(found) }
 }
 
-/// Whether a node stands for election all the same: what it lacks the last primary has, which runs as a standby, and against
-/// which nothing speaks. It is promoted if need be, where a ban keeps that one from it, when it has fetched all of that: the election
+/// Whether a node stands for election all the same: what it lacks a standby has against which nothing speaks, the last primary
+/// or another one. It is promoted if need be, where a ban keeps that one from it, when it has fetched all of that: the election
 /// sees to it ([`confirm`]).
 #[must_use]
 pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, standbys: &[NodeName]) -> bool {
-    let Some((last, _)) = &on_record.last else { return false };
-    let is_there = last != node && standbys.contains(last) && !on_record.lacks.contains_key(last);
-    is_there && matches!(against, Objection::StruckOff(_) | Objection::LacksTimeline { .. })
+    // The last primary itself waits for all: see [`takes_itself_back`].
+    let Some((last, timeline)) = on_record.last.as_ref().filter(|(last, _)| last != node) else { return false };
+    let mut others = standbys.iter().filter(|other| *other != node && !on_record.lacks.contains_key(other));
+    match against {
+        Objection::StruckOff(_) => others.next().is_some(),
+        // Those that were away as well would stand because of each other.
+        Objection::LacksTimeline { .. } => {
+            others.any(|other| other == last || on_record.witnessed.get(other) >= Some(timeline))
+        }
+        Objection::MadeByHand { .. } => false,
+    }
 }
 
 /// Whether another node may have gone on without this one, which has just come back, and nobody is there who would know.
@@ -266,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn who_can_fetch_what_it_lacks_from_the_last_primary_stands() {
+    fn who_can_fetch_what_it_lacks_stands() {
         let lacks_timeline = Objection::LacksTimeline { ours: Timeline(1), theirs: Timeline(2), primary: node("srv1") };
         let struck_off = Objection::StruckOff(lacks());
         let by_hand = Objection::MadeByHand { until: at(1, 50) };
@@ -274,15 +282,19 @@ mod tests {
             ("srv2", &struck_off, &["srv2"][..], &["srv1", "srv2"][..], true),
             ("srv2", &lacks_timeline, &[], &["srv1", "srv2"], true),
             ("srv2", &by_hand, &[], &["srv1", "srv2"], false),
-            // It is away, or lacks something as well.
-            ("srv2", &struck_off, &["srv2"], &["srv2", "srv3"], false),
+            // The last primary is away; srv3 has seen its election, and srv4 has not.
+            ("srv2", &struck_off, &["srv2"], &["srv2", "srv4"], true),
+            ("srv2", &lacks_timeline, &[], &["srv2", "srv3"], true),
+            ("srv2", &lacks_timeline, &[], &["srv2", "srv4"], false),
+            // The other one lacks something as well.
+            ("srv2", &struck_off, &["srv2", "srv3"], &["srv2", "srv3"], false),
             ("srv2", &struck_off, &["srv1", "srv2"], &["srv1", "srv2"], false),
             ("srv2", &lacks_timeline, &["srv1"], &["srv1", "srv2"], false),
             // It is the node itself.
             ("srv1", &struck_off, &["srv1"], &["srv1", "srv2"], false),
         ] {
             let standbys: Vec<_> = standbys.iter().map(|name| node(name)).collect();
-            let may = may_fetch(&node(own), against, &on_record(struck, &[]), &standbys);
+            let may = may_fetch(&node(own), against, &on_record(struck, &["srv3"]), &standbys);
             assert_eq!(may, expected, "{own} {against:?} {struck:?} {standbys:?}");
         }
         assert!(!may_fetch(&node("srv2"), &struck_off, &OnRecord::default(), &[node("srv1"), node("srv2")]));

@@ -16,7 +16,7 @@
 //! transition: a crash costs no failover, and binds nobody for longer than the start takes. When it does not (the start has
 //! failed, or the node had its `migration-threshold`), permanently, because the node may leave the cluster next. What a standby
 //! of a primary leaves is with the attribute daemon as well: it is overtaken in a moment, and when the node leaves, it is one
-//! that was lost.
+//! that was lost. The same goes for an instance that a probe finds down, after a boot above all: it may never be started.
 //!
 //! What is left is withdrawn when the primary on record has it, which is this node, or one that this node follows on its timeline
 //! ([`is_overtaken`]), and by nothing else that the agent does: an instance that cannot be started still has its data, and one

@@ -98,6 +98,13 @@ pub fn made_by_hand(history: &History, record: &History) -> Option<Stretch> {
     (!record.stretches().iter().any(|stretch| stretch.is_same(&last))).then_some(last)
 }
 
+/// Whether a primary that a person has made writes on the very timeline of the cluster's: it was started without `standby.signal`,
+/// which makes none. On an older one it goes beyond the fork, which shows.
+#[must_use]
+pub fn writes_beside(history: &History, record: &History) -> bool {
+    history.last().is_same(&record.last())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

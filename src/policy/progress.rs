@@ -16,6 +16,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::election::REPLAY_TOLERANCE;
+
 /// How long processes that do nothing are waited for where somebody else can go on instead.
 pub const STALLED: Duration = Duration::from_secs(10);
 
@@ -36,7 +38,7 @@ pub const LONG_START: Duration = Duration::from_secs(15);
 /// Whether a replay takes long, by the bytes that are left, and those that it has replayed within some time.
 #[must_use]
 pub fn takes_long(left: u64, replayed: u64, within: Duration) -> bool {
-    u128::from(left) * within.as_millis() > u128::from(replayed) * LONG_REPLAY.as_millis()
+    left > REPLAY_TOLERANCE && u128::from(left) * within.as_millis() > u128::from(replayed) * LONG_REPLAY.as_millis()
 }
 
 /// What a process has done since it began.
@@ -85,9 +87,9 @@ mod tests {
     fn a_replay_is_long_by_its_pace() {
         let s = Duration::from_secs(2);
         for (left, replayed, is_long) in
-            [(1500, 100, false), (1501, 100, true), (1, 0, true), (0, 0, false), (u64::MAX, u64::MAX, false)]
+            [(1500, 100, false), (1501, 100, true), (129, 0, true), (128, 0, false), (u64::MAX, u64::MAX, false)]
         {
-            assert_eq!(takes_long(left, replayed, s), is_long, "{left} {replayed}");
+            assert_eq!(takes_long(left << 20, replayed << 20, s), is_long, "{left} {replayed} MB");
         }
     }
 

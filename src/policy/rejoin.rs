@@ -142,6 +142,8 @@ fn is_hidden_from_pg_rewind(own: &OwnWal, reference: &Reference, fork: Lsn) -> b
 pub enum Trouble {
     /// The instance has diverged, and whether its pages can be rewound: `Err` has the reason why not.
     Diverged(Divergence, Result<(), String>),
+    /// The instance has taken writes on this timeline of another node's. Where that began nobody can tell.
+    Wrote(Timeline),
     /// The WAL that the instance needs next is gone from the primary.
     TooFarBehind {
         /// The end of the instance's WAL.
@@ -164,6 +166,11 @@ impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Trouble::Diverged(divergence, _) => divergence.fmt(f),
+            Trouble::Wrote(timeline) => write!(
+                f,
+                "it has diverged: it was started without standby.signal, and took writes on timeline {timeline} of another node's, \
+                 which no rewind undoes"
+            ),
             Trouble::TooFarBehind { end, oldest } => {
                 write!(f, "it is too far behind: it has WAL up to {end}, and the primary's oldest is {oldest}")
             }
@@ -210,7 +217,7 @@ pub fn remedy(trouble: &Trouble, rejoin: Rejoin) -> Remedy {
         (Trouble::Diverged(_, Err(why)), _) => {
             return Remedy::Refuse(format!("{trouble}; it cannot be rewound: {why}; {ASIDE}"));
         }
-        (Trouble::Diverged(..), _) => ASIDE,
+        (Trouble::Diverged(..) | Trouble::Wrote(_), _) => ASIDE,
         (Trouble::TooFarBehind { .. } | Trouble::Empty, _) => CLONE,
     };
     Remedy::Refuse(format!("{trouble}; {cure}"))

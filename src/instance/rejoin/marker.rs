@@ -176,7 +176,7 @@ pub enum Found {
 
 /// What tells an instance from another one that has its path later: a directory that PostgreSQL makes once, and that no rewind
 /// makes anew. Its number may be used again when it is removed, hence the time of its birth, where the file system has that.
-pub(super) fn identity(data: &Path) -> Option<String> {
+pub(crate) fn identity(data: &Path) -> Option<String> {
     let found = fs::metadata(data.join("global")).ok()?;
     let born = found.created().ok().and_then(|born| born.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
     Some(format!("{} {}", found.ino(), born.as_nanos()))

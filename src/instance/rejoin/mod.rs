@@ -29,11 +29,9 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 pub use abandon::was_abandoned;
-pub(crate) use marker::marker_path;
 pub use marker::{Found, Marker, Phase, Task};
+pub(crate) use marker::{identity, marker_path};
 pub use worker::work;
-
-use marker::identity;
 
 use super::as_owner::AsOwnerError;
 use super::{Instance, LaunchError};
