@@ -41,16 +41,6 @@ pub(super) struct Costs {
 }
 
 impl Costs {
-    /// With the runs of another pass.
-    pub(super) fn joined(mut self, other: Costs) -> Costs {
-        for (all, more) in [(&mut self.standby, other.standby), (&mut self.primary, other.primary)] {
-            all.wall_ms.values.extend(more.wall_ms.values);
-            all.cpu_ms.values.extend(more.cpu_ms.values);
-            all.resident_kb = all.resident_kb.max(more.resident_kb);
-        }
-        self
-    }
-
     /// CPU of all monitors of a three-node cluster in one minute.
     pub(super) fn cpu_ms_per_minute(&self, contender: Contender) -> Option<f64> {
         let per_minute = |interval: u32| 60.0 / f64::from(interval);

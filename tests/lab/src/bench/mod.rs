@@ -10,7 +10,7 @@ mod series;
 mod stage;
 mod trace;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -32,9 +32,6 @@ pub(crate) struct BenchArgs {
     /// Rounds of each outage
     #[arg(long, default_value_t = 5)]
     rounds: usize,
-    /// How often all of it is measured, every other time in reverse order: a machine's speed drifts
-    #[arg(long, default_value_t = 1)]
-    passes: usize,
     /// Which agents, parted by commas
     #[arg(long, value_delimiter = ',', value_enum)]
     agents: Vec<Contender>,
@@ -72,9 +69,10 @@ impl Measure {
         }
     }
 
-    /// The shell agent's cold start is long and even: three rounds of it have to do.
+    /// The shell agent's cold start is long and even: three rounds of it have to do. Monitors have many runs in one round.
     fn rounds(self, contender: Contender, asked: usize) -> usize {
         match (self, contender) {
+            (Self::Monitor, _) => 1,
             (Self::ColdStart, Contender::Shell) => asked.min(3),
             _ => asked,
         }
@@ -83,17 +81,17 @@ impl Measure {
 
 /// Measures, prints the table, writes the JSON file after every step: a run that is broken off is not lost.
 pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
-    let mut agents = or_all(&args.agents, &Contender::ALL);
-    agents.extend(args.earlier.as_ref().map(|_| Contender::Earlier));
-    agents.sort();
     let measures = or_all(&args.only, &Measure::ALL);
     let (install, earlier) = (paths::tree(args.install.as_deref())?, paths::tree(args.earlier.as_deref())?);
     let mut table = Table::new(install.as_deref());
-    for contender in in_turn(&agents, args.passes) {
-        let tree = if contender == Contender::Earlier { &earlier } else { &install };
-        let mut stage = Stage::new(contender, tree.as_deref())?;
+    for contender in or_all(&args.agents, &Contender::ALL) {
+        let mut stage = Stage::new(contender, install.as_deref())?;
+        let mut versions = vec![(contender, install.as_deref())];
+        if contender == Contender::Pgbaton && earlier.is_some() {
+            versions.push((Contender::Earlier, earlier.as_deref()));
+        }
         for measure in &measures {
-            measure_one(&mut stage, *measure, args.rounds, table.findings(contender));
+            measure_in_turn(&mut stage, &mut versions, *measure, measure.rounds(contender, args.rounds), &mut table)?;
             table.note_versions();
             table.save()?;
         }
@@ -103,37 +101,47 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn in_turn(agents: &[Contender], passes: usize) -> Vec<Contender> {
-    let there_and_back = agents.iter().chain(agents.iter().rev());
-    there_and_back.cycle().take(agents.len() * passes).copied().collect()
-}
-
 fn or_all<T: Copy + Ord>(asked: &[T], all: &[T]) -> Vec<T> {
     let mut chosen = if asked.is_empty() { all.to_vec() } else { asked.to_vec() };
     chosen.sort();
     chosen
 }
 
-fn measure_one(stage: &mut Stage, measure: Measure, rounds: usize, findings: &mut Findings) {
-    let rounds = measure.rounds(stage.contender, rounds);
+/// Two versions take turns in one cluster, each first in every other round: this machine's speed drifts by more within minutes than they
+/// differ.
+fn measure_in_turn(
+    stage: &mut Stage,
+    versions: &mut [(Contender, Option<&Path>)],
+    measure: Measure,
+    rounds: usize,
+    table: &mut Table,
+) -> Result<()> {
+    for round in 0..rounds {
+        for (version, tree) in versions.iter() {
+            stage.change_to(*version, *tree)?;
+            measure_one(stage, measure, (round, rounds), table.findings(*version));
+        }
+        versions.reverse();
+    }
+    Ok(())
+}
+
+fn measure_one(stage: &mut Stage, measure: Measure, (round, rounds): (usize, usize), findings: &mut Findings) {
     if measure == Measure::Monitor {
         let costs = twice(stage, measure, "", findings, cost::measure);
-        findings.costs = costs.into_iter().chain(findings.costs.take()).reduce(cost::Costs::joined);
+        findings.costs = costs;
         return;
     }
-    for round in 0..rounds {
-        let phase = fraction(round, rounds);
-        let name = format!(" {}/{rounds}", round + 1);
-        let outcome = twice(stage, measure, &name, findings, |stage| match measure {
-            Measure::Switchover => outage::switchover(stage),
-            Measure::ColdStart => outage::cold_start(stage),
-            Measure::Crash => outage::crash(stage, phase),
-            Measure::NodeLoss | Measure::Monitor => outage::node_loss(stage),
-        });
-        if let Some(outcome) = outcome {
-            println!("    {}{name}: {}", measure.title(), told(&outcome));
-            findings.add(measure, &outcome);
-        }
+    let name = format!(" {}/{rounds}", round + 1);
+    let outcome = twice(stage, measure, &name, findings, |stage| match measure {
+        Measure::Switchover => outage::switchover(stage),
+        Measure::ColdStart => outage::cold_start(stage),
+        Measure::Crash => outage::crash(stage, fraction(round, rounds)),
+        Measure::NodeLoss | Measure::Monitor => outage::node_loss(stage),
+    });
+    if let Some(outcome) = outcome {
+        println!("    {}{name}: {}", measure.title(), told(&outcome));
+        findings.add(measure, &outcome);
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::contender::Contender;
 use super::cost;
 use crate::cluster::build::{self, Wish};
-use crate::cluster::node_shell::{check_on, run_on, sql_on};
+use crate::cluster::node_shell::{check_on, replace_on, run_on, sql_on};
 use crate::cluster::state::State;
 use crate::error::Result;
 use crate::harness::Lab;
@@ -17,6 +17,7 @@ const FIRST_LIMIT: Duration = Duration::from_secs(90);
 /// How long a used cluster may take to recover before it is built anew.
 const PATIENCE: Duration = Duration::from_secs(25);
 const COMMAND_LIMIT: Duration = Duration::from_secs(20);
+const BINARY: &str = "/usr/sbin/pgbaton";
 const LOCK_OF_SHELL_AGENT: &str = "/var/lib/postgresql/agent/PGSQL.lock";
 
 #[derive(Debug)]
@@ -42,6 +43,22 @@ impl Stage {
         self.wait_until_ready(&lab, FIRST_LIMIT)?;
         self.lab = Some(lab.clone());
         Ok(lab)
+    }
+
+    /// Goes on with another version of this agent, in the cluster that is up.
+    pub(super) fn change_to(&mut self, version: Contender, tree: Option<&Path>) -> Result<()> {
+        let Some(tree) = tree.filter(|_| version != self.contender) else { return Ok(()) };
+        let lab = self.lab()?;
+        let mut files = [BINARY.to_owned(), version.program()];
+        // A program understands the entry of an earlier version, and not that of a later one.
+        if version == Contender::Earlier {
+            files.reverse();
+        }
+        for node in lab.nodes() {
+            files.iter().try_for_each(|file| replace_on(&node, &tree.join(file.trim_start_matches('/')), file))?;
+        }
+        (self.contender, self.wish.install) = (version, Some(tree.to_owned()));
+        Ok(())
     }
 
     /// The next round begins with a new cluster.

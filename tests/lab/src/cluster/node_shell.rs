@@ -1,10 +1,12 @@
 //! Programs and SQL on a node, from outside, with a bound on the time.
 
+use std::fs::File;
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use super::database::Database;
-use crate::error::{Error, Result};
+use crate::error::{Doing, Error, Result};
 use crate::paths;
 use crate::run::{self, Output};
 
@@ -31,6 +33,16 @@ pub(crate) fn check_on_within(node: &str, command: &[&str], limit: Duration) -> 
             code: code.to_string(),
             said: format!("{} {}", output.stdout.trim(), output.stderr.trim()),
         }),
+    }
+}
+
+/// Puts a program of this machine in the place of one on a node, where its name never stands for half a file.
+pub(crate) fn replace_on(node: &str, program: &Path, place: &str) -> Result<()> {
+    let mut install = exec(node, &["sh", "-c", r#"cat >"$0.new" && chmod 755 "$0.new" && mv "$0.new" "$0""#, place]);
+    let status = File::open(program).and_then(|file| install.stdin(file).status());
+    match status.doing(|| format!("bring {} to {node}", program.display()))? {
+        status if status.success() => Ok(()),
+        status => Err(Error::Unexpected(format!("{place} is not replaced on {node}: {status}"))),
     }
 }
 
