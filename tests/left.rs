@@ -98,7 +98,8 @@ fn what_a_probe_finds_in_an_instance_that_is_down_forbids_a_standby_that_lacks_i
     primary.crash();
     cluster.attributes.lose_all_of("srv1");
     cluster.take_address_away();
-    primary.call("monitor").meta("interval", "0").run().expect_code(7);
+    let cold = bindir_with(&primary, "pg_controldata", "sleep 1.2; exec $real \"$@\"");
+    primary.call("monitor").meta("interval", "0").parameter("bindir", cold.to_str().unwrap()).run().expect_code(7);
     standby.run_as_standby();
     let way_out = expect_refused(&standby);
     cluster.attributes.set_permanent("srv1", "left", way_out.split('"').nth(1).unwrap());

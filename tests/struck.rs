@@ -500,6 +500,27 @@ fn a_node_that_runs_corosync_alone_is_no_witness() {
     expect_refused(&standbys[0], &["srv2"]);
 }
 
+/// The primary and srv3 lose their power together. srv3 boots, gives srv2 quorum by its Corosync, and is fenced before its Pacemaker
+/// has joined.
+#[test]
+fn the_one_node_of_three_that_is_left_is_not_promoted_by_itself() {
+    let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
+    monitored(&standbys[0], 1);
+    for node in [&standbys[1], &primary] {
+        node.crash();
+        cluster.attributes.lose_all_of(&node.name);
+    }
+    cluster.take_address_away();
+    cluster.attributes.set_promoted(&[]);
+    cluster.attributes.set_present(&["srv2"]);
+    let reason = expect_refused(&standbys[0], &["srv2"]);
+    assert!(reason.contains("is among fewer than half of the nodes"), "{reason}");
+    cluster.attributes.set_permanent("srv2", "lacks", "");
+    let promotion = Promotion::new(&standbys[0], &["srv2"]);
+    promotion.announce(&[&standbys[0]]);
+    promotion.promote().expect_code(0);
+}
+
 /// What the last primary left when it was stopped is as old as the rest of that configuration. It knows itself that the other one
 /// may have taken its place.
 #[test]

@@ -7,8 +7,8 @@ use super::{Agent, failed, finish};
 use crate::cluster::{ClusterError, Durable};
 use crate::ocf::Failure;
 use crate::policy::candidacy::{
-    CAME_BACK_ALONE, Lacks, Objection, OnRecord, may_fetch, may_have_been_passed_over, objection, score_at_start,
-    stands_again, struck_itself_off, takes_itself_back,
+    CAME_BACK_ALONE, Lacks, Objection, OnRecord, are_too_few, may_fetch, may_have_been_passed_over, objection,
+    score_at_start, stands_again, struck_itself_off, takes_itself_back,
 };
 use crate::policy::election::{REPLAY_TOLERANCE, Vote};
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
@@ -131,7 +131,7 @@ impl Agent {
         let mut on_record = self.on_record_for(durable, timeline.into_iter()).map_err(failed)?;
         let is_judged = !on_record.lacks.contains_key(own);
         if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
-            let lacks = self.strike_itself_off(own, &on_record, deadline)?;
+            let lacks = self.strike_itself_off(own, came_back(own, &on_record), &on_record, deadline)?;
             // Once: a person may take that back.
             self.cluster.note_here(deadline).map_err(failed)?;
             on_record.lacks.insert(own.clone(), lacks);
@@ -210,17 +210,38 @@ impl Agent {
         Ok(may_have_been_passed_over(own, &durable.nodes, &present, on_record))
     }
 
-    fn strike_itself_off(&self, own: &NodeName, on_record: &OnRecord, deadline: Deadline) -> Result<Lacks, Failure> {
-        let last = on_record.last.as_ref().map_or(own, |(primary, _)| primary);
-        let why = match last == own {
-            true => format!("{own} {CAME_BACK_ALONE}"),
-            false => format!(
-                "{own} came back without more than half of the nodes: {last}, the last primary that it knows, or another one may have gone \
-                 on without it"
-            ),
+    /// For a node that votes among these: see [`are_too_few`].
+    pub(super) fn doubt_minority(
+        &self,
+        own: &NodeName,
+        among: &[NodeName],
+        mut durable: Durable,
+    ) -> Result<Durable, Failure> {
+        let on_record = Self::on_record(&durable);
+        let is_judged = || {
+            let last = on_record.last.as_ref().map(|(_, timeline)| timeline.0);
+            on_record.lacks.contains_key(own) || Notes::load(&self.notes_path()).doubted_timeline == last
         };
+        if !are_too_few(&durable.nodes, among, &on_record) || is_judged() {
+            return Ok(durable);
+        }
+        if are_too_few(&durable.nodes, &self.cluster.present(self.deadline).map_err(failed)?, &on_record) {
+            let why = format!("{own} is among fewer than half of the nodes, and a standby that is away may have more");
+            durable.lacks.insert(own.clone(), self.strike_itself_off(own, why, &on_record, self.deadline)?);
+        }
+        Ok(durable)
+    }
+
+    fn strike_itself_off(
+        &self,
+        own: &NodeName,
+        why: String,
+        on_record: &OnRecord,
+        deadline: Deadline,
+    ) -> Result<Lacks, Failure> {
         let lacks = Lacks { from: None, since: utc_now(), why };
         finish(self.cluster.begin_striking_off(own, Some(&lacks)), deadline).map_err(Failure::generic)?;
+        self.change_notes(|notes| notes.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
         Ok(lacks)
     }
 
@@ -365,4 +386,15 @@ impl Agent {
 
 pub(super) fn has_replayed(vote: &Vote) -> bool {
     vote.reach().is_some_and(|reach| reach.to_replay <= REPLAY_TOLERANCE)
+}
+
+/// Why a node strikes itself off that may have been passed over.
+fn came_back(own: &NodeName, on_record: &OnRecord) -> String {
+    match on_record.last.as_ref().map(|(last, _)| last).filter(|last| *last != own) {
+        None => format!("{own} {CAME_BACK_ALONE}"),
+        Some(last) => format!(
+            "{own} came back without more than half of the nodes: {last}, the last primary that it knows, or another one may have gone \
+             on without it"
+        ),
+    }
 }

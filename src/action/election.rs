@@ -80,6 +80,7 @@ impl Agent {
         let picked = self.note_election(candidate, own == *candidate, &among);
         let scores = if picked > 1 { self.scores_before() } else { Scores::new() };
         let (vote, durable) = self.while_reading_durable(|| self.await_own_vote());
+        let durable = durable.and_then(|durable| self.doubt_minority(&own, &among, durable));
         let vote = durable.as_ref().map_or(vote.clone(), |durable| self.in_line(vote, durable));
         let vote = self.with_what_was_told(vote, &own, durable.as_ref().ok())?;
         self.cluster.publish(&Paper::Vote(among.clone(), vote), self.deadline).map_err(failed)?;
@@ -452,7 +453,7 @@ impl Agent {
             };
             let mut among = electorate(papers.iter().filter_map(electors));
             among.retain(|node| !lost.contains(node));
-            let durable = durable?;
+            let durable = self.doubt_minority(&own, &among, durable?)?;
             let vote = self.in_line(self.await_own_position(session)?, &durable);
             // Whatever becomes of this action, whoever is promoted next has to have what was fetched.
             if std::mem::take(&mut has_fetched) {

@@ -83,9 +83,10 @@ impl Agent {
     /// nobody asks for its vote.
     pub(super) fn leave_for_now(&self) {
         let own = if self.in_cluster() && self.instance.missing().is_none() { self.own_name().ok() } else { None };
-        let Some((own, control)) = own.and_then(|own| Some((own, self.control_of_stopped(Ended::Before, false)?)))
-        else {
-            return;
+        let Some(own) = own else { return };
+        let control = match self.instance.control_data(self.deadline.at_most(self.time_for_wal())) {
+            Ok(control) => control,
+            Err(error) => return log::warn!("{error}; what this instance has binds no election before it is started"),
         };
         if let Some((at, _)) = self.left_by(Ended::Before, Some(&control), &own, true) {
             self.finish_leaving(self.begin_leaving(at, Some(control.system)));
@@ -134,9 +135,13 @@ impl Agent {
         Some(last_before(Position { timeline: Timeline(timeline), end: Lsn(end) }))
     }
 
+    fn time_for_wal(&self) -> Duration {
+        self.deadline.remaining().saturating_sub(REST).max(LOOK)
+    }
+
     /// All of the time, but where another node has what this one had.
     fn time_for_disk(&self) -> Duration {
-        let all = self.deadline.remaining().saturating_sub(REST).max(LOOK);
+        let all = self.time_for_wal();
         if self.has_it_elsewhere(None).is_some() { all.min(STALLED) } else { all }
     }
 
@@ -216,8 +221,7 @@ impl Agent {
     fn end_of_stopped(&self, control: &ControlData, seen: Option<Position>, durable: &Durable) -> Position {
         let checkpoint = Position { timeline: control.timeline, end: control.checkpoint };
         let known = seen.map_or(checkpoint, |seen| seen.max(checkpoint));
-        let time = self.deadline.remaining().saturating_sub(REST).max(LOOK);
-        let found = self.instance.reach_by_files(self.deadline.at_most(time));
+        let found = self.instance.reach_by_files(self.deadline.at_most(self.time_for_wal()));
         // What is on a timeline that a person made counts up to where that forked off.
         if let Vote::Fork(until) = self.in_line(found.clone(), durable) {
             return last_before(until);

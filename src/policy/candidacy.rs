@@ -4,7 +4,8 @@
 //! |---|---|
 //! | was struck off: the last primary went on without it | no |
 //! | came back alone, and another may have gone on without it meanwhile | no; it strikes itself off |
-//! | the same, was the last primary, and all others are back as standbys | yes: nobody is away who could have more, and the election compares |
+//! | votes among fewer than half of the nodes, and the last primary and a standby that may have more are away | no; it strikes itself off |
+//! | came back alone, was the last primary, and all others are back as standbys | yes: nobody is away who could have more, and the election compares |
 //! | lacks the timeline of the last primary, and has been in the cluster since that was made | yes: nobody had received it |
 //! | lacks that timeline, and was away since | no |
 //! | any of these, and a node against which nothing speaks has told that it has no more | yes: the comparison says all |
@@ -143,6 +144,16 @@ pub fn may_have_been_passed_over(
     // this node has: they are told not to start it alone then.
     let absent = nodes.iter().filter(|node| *node != own && !present.contains(node));
     absent.filter(|node| !on_record.lacks.contains_key(node)).count() > 0
+}
+
+/// Whether so few nodes are present that a standby which is away may have commits that none of them has. They have quorum all the same
+/// by the vote of a node that boots: Pacemaker fences that one, and promotes before Corosync has missed it.
+#[must_use]
+pub fn are_too_few(nodes: &[NodeName], present: &[NodeName], on_record: &OnRecord) -> bool {
+    let Some((last, _)) = &on_record.last else { return false };
+    let may_have_more =
+        |node: &NodeName| node != last && !present.contains(node) && !on_record.lacks.contains_key(node);
+    present.len() * 2 < nodes.len() && !present.contains(last) && nodes.iter().any(may_have_more)
 }
 
 /// Whether the last primary, which struck itself off since it came back alone, may take that back.
@@ -333,6 +344,25 @@ mod tests {
             );
         }
         assert!(!may_have_been_passed_over(&node("srv2"), &[node("srv1"), node("srv2")], &[], &OnRecord::default()));
+    }
+
+    #[test]
+    fn a_minority_may_lack_what_a_standby_has_that_is_away() {
+        let nodes = ["srv1", "srv2", "srv3", "srv4", "srv5"].map(node);
+        for (count, present, struck, expected) in [
+            (2, &["srv2"][..], &[][..], false),
+            (3, &["srv2"], &[], true),
+            (3, &["srv2"], &["srv3"], false),
+            (3, &["srv1"], &[], false),
+            (3, &["srv2", "srv3"], &[], false),
+            (4, &["srv2", "srv3"], &[], false),
+            (5, &["srv2", "srv3"], &["srv4"], true),
+            (5, &["srv1", "srv3"], &[], false),
+        ] {
+            let present: Vec<_> = present.iter().map(|name| node(name)).collect();
+            let found = are_too_few(&nodes[..count], &present, &on_record(struck, &[]));
+            assert_eq!(found, expected, "{present:?} of {count}, {struck:?}");
+        }
     }
 
     #[test]

@@ -76,6 +76,8 @@ pub struct Notes {
     pub unseen: bool,
     /// When this instance was stopped without quorum, in milliseconds since boot. It has neither followed nor served since.
     pub cut_off_ms: Option<u64>,
+    /// The last primary's timeline when this node struck itself off for want of others. Once for each: a person may take that back.
+    pub doubted_timeline: Option<u32>,
     /// It is noted in the cluster that this node is in it, with an instance that follows or serves, and nothing is on record there
     /// that it left when it was stopped.
     pub here: bool,
