@@ -78,13 +78,32 @@ fn lose_power(cluster: &Cluster, nodes: &[&Node]) {
 /// srv2 was started without `standby.signal`: it writes on the primary's timeline, and more than that one. A monitor has seen it.
 fn started_as_a_primary() -> (Arc<Cluster>, Node, Node, Node) {
     let (cluster, primary, second, third) = in_service();
+    start_as_a_primary(&second);
+    (cluster, primary, second, third)
+}
+
+fn start_as_a_primary(second: &Node) {
     second.stop_fast();
     fs::remove_file(second.data.join("standby.signal")).unwrap();
     second.run_as_primary();
     second.sql("insert into rows select generate_series(1, 10000)");
     second.call("monitor").run().expect_code(8);
     second.call("stop").run().expect_code(0);
-    (cluster, primary, second, third)
+}
+
+#[test]
+fn what_an_instance_had_received_before_it_wrote_on_the_primarys_timeline_counts() {
+    let (cluster, primary, second, third) = in_service();
+    third.stop_fast();
+    primary.sql("create table late (n int)");
+    primary.await_streaming("srv2");
+    lose_power(&cluster, &[&primary]);
+    start_as_a_primary(&second);
+    second.call("start").run().expect_code(0);
+    third.run_as_standby();
+    let promotion = Promotion::new(&third, &["srv2", "srv3"]);
+    promotion.announce(&[&second, &third]);
+    promotion.promote().expect_code(1).expect_reason("which srv3 lacks");
 }
 
 #[test]
@@ -764,6 +783,24 @@ fn who_is_promoted_after_the_last_primary_was_given_up_uses_another_timeline() {
     alone.announce(&[&primary]);
     alone.promote().expect_code(0);
     assert_eq!(primary.sql("select left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)"), "00000003");
+}
+
+/// srv3 is far behind when srv2 is promoted, and when that is lost, too, srv1 is being rewound: nobody present has the rows.
+#[test]
+fn a_witness_that_has_not_reached_the_fork_is_not_promoted_while_the_old_primary_holds_nothing() {
+    let (cluster, primary, second, third) = in_service();
+    third.stop_fast();
+    primary.sql("create table late (n int)");
+    primary.await_streaming("srv2");
+    cluster.take_address_away();
+    third.run_as_standby();
+    lose_two_primaries(&cluster, &primary, &second, &third);
+    let promotion = Promotion::new(&third, &["srv1", "srv3"]);
+    cluster.attributes.set_paper("srv1", "void srv1,srv3");
+    promotion.announce(&[&third]);
+    let refused = promotion.promote().expect_code(1).expect_reason("start srv2 again, or give its data up");
+    cluster.attributes.set_permanent("srv2", "left", refused.reason().split('"').nth(1).unwrap());
+    promotion.promote().expect_code(0);
 }
 
 /// With a node against which nothing speaks the comparison says all.

@@ -521,6 +521,18 @@ fn start_interrupted(old: &Node) -> Answer {
 }
 
 #[test]
+fn a_server_that_a_person_starts_on_a_half_rewound_directory_is_no_standby() {
+    let Diverged { old, new: _new, .. } = diverged();
+    let bin = bindir_with(&old, "pg_rewind", "case \"$*\" in *--dry-run*) exec $real \"$@\" ;; esac; kill -9 $$");
+    old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(60_000).run_to_the_end().expect_code(0);
+    old.call("stop").run().expect_code(0);
+    old.run_as_standby();
+    old.call("monitor").meta("interval", "0").run().expect_code(1).expect_reason("is half rewound");
+    old.call("stop").run().expect_code(0);
+    old.call("start").run().expect_code(1).expect_reason("move it away before, and make it anew");
+}
+
+#[test]
 fn a_half_rewound_directory_that_is_too_far_behind_is_cloned_with_the_nodes_own_configuration() {
     let Diverged { old, new, .. } = diverged_with(KEEPS_NO_WAL);
     start_interrupted(&old);

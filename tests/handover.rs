@@ -13,6 +13,8 @@ use support::agent::Call;
 use support::cluster::Cluster;
 use support::node::{Node, Seen};
 use support::processes::signal;
+use support::rejoin::promote;
+use support::transition::Promotion;
 use support::wait_until;
 
 const WARNING: &str = "may stay on this node";
@@ -147,4 +149,43 @@ fn nobody_is_waited_for_when_nobody_is_to_be_promoted() {
     for promote in [" ", "srv1"] {
         ends_without_a_wait(&primary, promote);
     }
+}
+
+/// srv2 was promoted by the agent and hands over to srv3; srv1 is gone. Returns how often the demotion, and how often the election,
+/// have asked the cluster configuration, and the scores after that.
+fn hand_over(is_behind: bool) -> (usize, usize, String) {
+    let cluster = Cluster::new();
+    cluster.attributes.set_members(&["srv2", "srv3"]);
+    let (first, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
+    let (primary, successor) = (&standbys[0], &standbys[1]);
+    first.stop_fast();
+    promote(&cluster, primary, &["srv2"]);
+    primary.await_streaming("srv3");
+    successor.call("monitor").run().expect_code(0);
+    let questions = || cluster.attributes.take_calls().iter().filter(|call| call.contains("cibadmin")).count();
+    cluster.take_address_away();
+    if is_behind {
+        primary.sql("select pg_terminate_backend(pid) from pg_stat_replication");
+        wait_until("its sender's end", || primary.sql("select count(*) from pg_stat_replication") == "0");
+    }
+    questions();
+    primary.call("demote").meta("notify_promoted_uname", "srv2").run().expect_code(0);
+    let (demoted, promotion) = (questions(), Promotion::new(successor, &["srv2", "srv3"]));
+    for node in [primary, successor] {
+        let notify = node.call("notify").meta("notify_type", "pre").meta("notify_operation", "promote");
+        promotion.told(notify).meta("notify_demote_uname", "srv2").run().expect_code(0);
+    }
+    (demoted, questions(), cluster.attributes.scores())
+}
+
+#[test]
+fn a_switchover_that_goes_well_asks_nothing_of_what_is_on_record_before_the_promotion() {
+    let (of_demotion, of_election, scores) = hand_over(false);
+    assert_eq!((of_demotion, of_election), (0, 0), "{scores}");
+}
+
+#[test]
+fn a_successor_that_lacks_something_is_found_all_the_same() {
+    let (.., scores) = hand_over(true);
+    assert!(scores.contains("srv2=1002") && scores.ends_with("srv3=1"), "{scores}");
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::start::{Check, ONE_LOOK};
+use super::start::{Check, Launching, ONE_LOOK};
 use super::{Agent, Outcome};
 use crate::instance::{Ending, Session};
 use crate::ocf::{ExitCode, Failure};
@@ -86,11 +86,21 @@ impl Agent {
         let is_elsewhere = || self.has_it_elsewhere(close.as_deref()).is_some();
         let handed = session.map(|session| self.struck_and_connected(session)).unwrap_or_default();
         let decoding = session.and_then(|session| session.decoding(self.deadline.at_most(ONE_LOOK)).ok());
+        let is_last = self.is_the_clusters_primary();
         let withdrawing = self.begin_stepping_down();
         let ending = self.end(time, &decoding.unwrap_or_default(), &is_elsewhere)?;
         // A clean shutdown waits until all receivers have everything (`WalSndDone` in walsender.c).
         self.change_notes(|notes| notes.handed_to = if ending == Ending::Fast { handed } else { Vec::new() });
-        self.start_after(ending, withdrawing)
+        let is_handed_over = is_last && ending == Ending::Fast;
+        let launching = if is_handed_over { Launching::after_handing_over() } else { Launching::as_noted(self) };
+        self.start_after(ending, launching, withdrawing)
+    }
+
+    /// The agent has promoted this very server, that is on record, and Pacemaker knows of no other.
+    fn is_the_clusters_primary(&self) -> bool {
+        let notes = Notes::load(&self.notes_path());
+        let is_ours = notes.promoted_server.is_some() && notes.promoted_server == self.instance.postmaster_identity();
+        is_ours && notes.published_timeline.is_some() && self.own_name().is_ok_and(|own| self.is_the_only_primary(&own))
     }
 
     /// A promotion or a recovery that hangs, or a recovery that need not be waited for. Where this node is stopped in the same
@@ -106,7 +116,7 @@ impl Agent {
             self.finish_withdrawing_hold(withdrawing.hold);
             return self.gone();
         }
-        self.start_after(ending, withdrawing)
+        self.start_after(ending, Launching::as_noted(self), withdrawing)
     }
 
     /// What the cluster's tools do while the server ends or starts costs an outage no time.
@@ -114,12 +124,12 @@ impl Agent {
         Withdrawing { hold: self.begin_withdrawing_hold(), published: self.begin_withdrawing() }
     }
 
-    fn start_after(&self, ending: Ending, withdrawing: Withdrawing) -> Outcome {
+    fn start_after(&self, ending: Ending, launching: Launching, withdrawing: Withdrawing) -> Outcome {
         if ending == Ending::Forced {
             log::warn!("this demotion is no clean hand-over; the election will see to it that nothing is lost");
         }
         let left = self.leave_checkpoint(ending);
-        let started = self.become_standby(Check::Nothing);
+        let started = self.launch_standby(Check::Nothing, launching);
         self.finish_leaving(left);
         self.finish_withdrawing(withdrawing.published);
         self.finish_withdrawing_hold(withdrawing.hold);

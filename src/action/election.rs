@@ -23,7 +23,7 @@ use crate::policy::election::{
     Ballot, REPLAY_TOLERANCE, Reach, Verdict, Vote, binding, electorate, has_diverged, insists, judge, missing_bytes,
 };
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
-use crate::policy::leaving::end_after;
+use crate::policy::leaving::{end_after, had_at_fork};
 use crate::policy::patience::{Noted, begin, is_over, is_waited_for, voters};
 use crate::policy::progress::{LONG_START, takes_long};
 use crate::policy::promote::{is_done, stand_ins};
@@ -79,19 +79,24 @@ impl Agent {
         self.judge_unwatched();
         let picked = self.note_election(candidate, own == *candidate, &among);
         let scores = if picked > 1 { self.scores_before() } else { Scores::new() };
-        let (vote, durable) = self.while_reading_durable(|| self.await_own_vote());
-        let durable = durable.and_then(|durable| self.doubt_minority(&own, &among, durable));
-        let vote = durable.as_ref().map_or(vote.clone(), |durable| self.in_line(vote, durable));
-        let vote = self.with_what_was_told(vote, &own, durable.as_ref().ok())?;
-        self.cluster.publish(&Paper::Vote(among.clone(), vote), self.deadline).map_err(failed)?;
+        let durable = self.cast_vote(&own, &among)?;
         let papers = self.cluster.papers(self.deadline).map_err(failed)?;
         let complete = among.iter().all(|node| matches!(paper_of(node, &papers), Some(Paper::Vote(..))));
         if !complete {
             return Ok(());
         }
-        let durable = durable?;
         let own_vote = vote_of(candidate, &papers);
-        let judge = |insists| self.judge(candidate, &own_vote, &among, (&papers, &durable), insists);
+        let judge_by =
+            |durable: &Durable, insists| self.judge(candidate, &own_vote, &among, (&papers, durable), insists);
+        // Nothing on record has more than the primary that hands over; `promote` asks all the same.
+        if durable.is_none() {
+            if let verdict @ Verdict::Promote { .. } = judge_by(&Durable::default(), false)? {
+                log::info!("election of {candidate}: {}", self.in_words(&verdict, candidate));
+                return Ok(());
+            }
+        }
+        let durable = durable.unwrap_or_else(|| self.cluster.durable(self.deadline).map_err(failed))?;
+        let judge = |insists| judge_by(&durable, insists);
         let mut verdict = judge(false)?;
         if let Verdict::Yield { to, theirs, ours } = &verdict {
             if insists(picked, *theirs, ours) && are_corrected(&scores, candidate, to) {
@@ -100,6 +105,26 @@ impl Agent {
         }
         log::info!("election of {candidate}: {}", self.in_words(&verdict, candidate));
         self.correct_scores(candidate, &scores, &verdict)
+    }
+
+    /// Publishes this node's vote. Returns what is on record, unless that has no bearing on it: each question costs a switchover
+    /// some percent of its outage.
+    fn cast_vote(&self, own: &NodeName, among: &[NodeName]) -> Result<Option<Result<Durable, Failure>>, Failure> {
+        let publish = |vote| self.cluster.publish(&Paper::Vote(among.to_vec(), vote), self.deadline).map_err(failed);
+        let is_handed_over = self.request.notification.demote.iter().any(|primary| among.contains(primary));
+        let (vote, durable) = match is_handed_over.then(|| self.timeline_in_line()).flatten() {
+            None => self.while_reading_durable(|| self.await_own_vote()),
+            Some(timeline) => match self.await_own_vote() {
+                Vote::At(reach) if reach.position.timeline == timeline => {
+                    return publish(Vote::At(reach)).map(|()| None);
+                }
+                vote => self.while_reading_durable(|| vote),
+            },
+        };
+        let durable = durable.and_then(|durable| self.doubt_minority(own, among, durable));
+        let vote = durable.as_ref().map_or(vote.clone(), |durable| self.in_line(vote, durable));
+        publish(self.with_what_was_told(vote, own, durable.as_ref().ok())?)?;
+        Ok(Some(durable))
     }
 
     /// A vote takes the place of this node's last word. That it cannot tell now takes back nothing of that.
@@ -167,7 +192,9 @@ impl Agent {
         insists: bool,
     ) -> Result<Verdict, Failure> {
         let votes = others_among(candidate, among, papers);
-        let left = binding(&self.left(papers, durable), candidate, &votes);
+        let mut left = self.left(papers, durable);
+        left.extend(at_fork(durable, &votes));
+        let left = binding(&left, candidate, &votes);
         let timed_out = self.election_timed_out(&votes);
         let is_reloadable = self.instance.major_version().is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
         let record = durable.record.as_ref().map(|record| &record.history);
@@ -494,7 +521,8 @@ impl Agent {
                     let fetched = self.fetch(from, *theirs, session);
                     has_fetched = true;
                     hidden = matches!(vote_of(from, &papers), Vote::Unknown { .. }).then(|| from.clone());
-                    if !fetched.map_err(|why| Failure::generic(format!("{words}: {why}")))? {
+                    let hint = unsent_in_words(from, &papers);
+                    if !fetched.map_err(|why| Failure::generic(format!("{words}: {hint}{why}")))? {
                         lost = self.lost_with(from)?;
                         if !lost.contains(from) {
                             let why = format!("{from} is in the cluster, and its position is no longer told");
@@ -583,6 +611,13 @@ impl Agent {
             }
         }
     }
+}
+
+/// What the last primary had at its promotion, where that binds the election and nobody has given it up: see [`had_at_fork`].
+fn at_fork(durable: &Durable, votes: &[(NodeName, Vote)]) -> Option<(NodeName, Position)> {
+    let last = durable.record.as_ref()?;
+    let had = had_at_fork(&last.history, votes).filter(|had| !durable.is_given_up(&last.primary, *had))?;
+    Some((last.primary.clone(), had))
 }
 
 /// Whether the scores preferred the better node already: then something stronger than they are is against it.
@@ -678,6 +713,18 @@ fn in_words(
             format!("{node} takes writes as a primary; stop it before another one is promoted")
         }
         Verdict::Barred { objection } => against(objection),
+    }
+}
+
+/// What goes before the reason of a fetch in vain.
+fn unsent_in_words(from: &NodeName, papers: &Papers) -> String {
+    match vote_of(from, papers).reach() {
+        Some(reach) if !reach.serves => {
+            format!(
+                "{from} sends no more than it has replayed since its start: end its recovery_min_apply_delay or its pause; "
+            )
+        }
+        _ => String::new(),
     }
 }
 

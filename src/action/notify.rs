@@ -135,7 +135,7 @@ impl Agent {
     }
 
     /// As far as Pacemaker knows. Of several, the scores as they are say who stays.
-    fn is_the_only_primary(&self, own: &NodeName) -> bool {
+    pub(super) fn is_the_only_primary(&self, own: &NodeName) -> bool {
         matches!(&self.request.notification.promoted[..], [one] if one == own)
     }
 

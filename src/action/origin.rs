@@ -13,7 +13,7 @@ use crate::ocf::Failure;
 use crate::policy::condition::Condition;
 use crate::policy::origin::{Facts, Line, Origin, fork, goes_on, made_by_hand, origin, writes_beside};
 use crate::sys::{Deadline, Notes};
-use crate::types::{History, Lsn, Position, Timeline, Vote};
+use crate::types::{History, Position, Timeline, Vote};
 
 /// How long the questions may take.
 pub(super) const QUESTIONS: Duration = Duration::from_secs(4);
@@ -53,7 +53,7 @@ impl Agent {
             self.forget_timeline_by_hand();
         }
         match (found, record.as_ref().or(primaries.first())) {
-            (Origin::ByHand, Some(theirs)) => self.note_timeline_by_hand(timeline, &theirs.history, deadline),
+            (Origin::ByHand, Some(theirs)) => self.note_timeline_by_hand(session, timeline, &theirs.history, deadline),
             (Origin::ByHand, None) => {}
             (Origin::Ours, _) => self.note_wrote_on(None, deadline),
         }
@@ -76,11 +76,13 @@ impl Agent {
     }
 
     /// Noted durably: as a standby, this instance will be asked by the number of its timeline, which the cluster may have used.
-    fn note_timeline_by_hand(&self, timeline: Timeline, record: &History, deadline: Deadline) {
+    fn note_timeline_by_hand(&self, session: &Session, timeline: Timeline, record: &History, deadline: Deadline) {
         let noted = self.instance.timeline_by_hand();
         let Some(history) = self.identified(timeline, deadline) else { return };
         if writes_beside(&history, record) {
-            return self.note_wrote_on(Some(timeline), deadline);
+            let first = self.instance.wrote_on().filter(|from| from.timeline == timeline);
+            let end = || session.began_to_write(deadline).unwrap_or(history.last().begin);
+            return self.note_wrote_on(first.or_else(|| Some(Position { timeline, end: end() })), deadline);
         }
         let made = made_by_hand(&history, record);
         if made.is_none() || made == noted {
@@ -94,11 +96,11 @@ impl Agent {
     }
 
     /// Nothing in its WAL tells later where this instance began to write by itself.
-    fn note_wrote_on(&self, timeline: Option<Timeline>, deadline: Deadline) {
-        if self.instance.wrote_on() == timeline {
+    fn note_wrote_on(&self, from: Option<Position>, deadline: Deadline) {
+        if self.instance.wrote_on() == from {
             return;
         }
-        if let Err(error) = self.instance.note_wrote_on(timeline, deadline) {
+        if let Err(error) = self.instance.note_wrote_on(from, deadline) {
             self.log_refusal_once(&format!("cannot note beside the data directory who has written in it: {error}"));
         }
     }
@@ -144,13 +146,20 @@ impl Agent {
         timeline.and_then(|timeline| self.fork_of(timeline, durable)).map_or(vote, Vote::Fork)
     }
 
+    /// The timeline that this node knows to be the cluster's without a question: it has made it, or followed it, and no person
+    /// was seen at work.
+    pub(super) fn timeline_in_line(&self) -> Option<Timeline> {
+        let followed = Notes::load(&self.notes_path()).followed_timeline.map(Timeline);
+        let is_untouched = self.instance.timeline_by_hand().is_none() && self.instance.wrote_on().is_none();
+        followed.max(self.instance.own_timeline()).filter(|_| is_untouched)
+    }
+
     /// Where this timeline of this node has left the record's, if nobody but a person made it.
     pub(super) fn fork_of(&self, timeline: Timeline, durable: &Durable) -> Option<Position> {
         let (record, noted) = (durable.record.as_ref()?, self.instance.timeline_by_hand());
         let (history, last) = (&record.history, record.history.last().timeline);
-        if self.instance.wrote_on() == Some(timeline) {
-            let end = self.instance.lineage_of(timeline).map_or(Lsn(0), |own| own.last().begin);
-            return Some(Position { timeline: history.timeline_at(end), end });
+        if let Some(from) = self.instance.wrote_on().filter(|from| from.timeline == timeline) {
+            return Some(from);
         }
         let is_noted = noted.is_some_and(|noted| noted.timeline == timeline);
         if !is_noted && (timeline < last || timeline > last && self.is_promised(timeline, durable)) {

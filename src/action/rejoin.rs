@@ -7,7 +7,7 @@ use super::candidacy::has_replayed;
 use super::start::Check;
 use super::waiting::WAITING;
 use crate::cluster::{Durable, Record};
-use crate::instance::rejoin::{Marker, Phase, Rejoining, Task};
+use crate::instance::rejoin::{Found, Marker, Phase, Rejoining, Task};
 use crate::instance::{ControlData, Session};
 use crate::ocf::{ExitCode, Failure, Follow};
 use crate::policy::condition::Condition;
@@ -136,6 +136,7 @@ impl Agent {
         if self.instance.is_running() && !is_under_way(&rejoining) {
             return match rejoining {
                 Ok(Rejoining::Done(marker)) => self.monitor_recovery(&marker).map(Ok),
+                Ok(Rejoining::Interrupted(marker)) => self.refuse_half_rewound(&marker).map(Err),
                 _ => None,
             };
         }
@@ -163,6 +164,14 @@ impl Agent {
             }),
             Ok(Rejoining::No) => None,
         }
+    }
+
+    /// Of a server that runs. It shows pages of two timelines.
+    fn refuse_half_rewound(&self, marker: &Marker) -> Option<Failure> {
+        let is_half = marker.task == Task::Rewind && !marker.is_untouched();
+        let why = "is half rewound, unless a backup was restored there, and somebody has started its server; it is to be stopped";
+        (is_half && marker.find(self.instance.data_directory()) == Found::Same)
+            .then(|| Failure::generic(format!("{} {why}", self.data())))
     }
 
     /// A worker may hang for hours on a source that has lost its power.
@@ -476,7 +485,9 @@ impl Agent {
     fn trouble(&self, standing: Standing, timeline: Timeline, control: &ControlData) -> Option<Trouble> {
         match standing {
             Standing::Foreign { ours, theirs } => Some(Trouble::Foreign { ours, theirs }),
-            _ if self.instance.wrote_on() == Some(timeline) => Some(Trouble::Wrote(timeline)),
+            _ if self.instance.wrote_on().is_some_and(|from| from.timeline == timeline) => {
+                Some(Trouble::Wrote(timeline))
+            }
             Standing::CanFollow | Standing::NeedsEnd => None,
             Standing::Diverged(divergence) => Some(Trouble::Diverged(divergence, control.rewindable())),
         }

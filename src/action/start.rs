@@ -40,9 +40,16 @@ pub(super) struct Launching {
     without_upstream: bool,
     /// Settings that are lower than the primary's: it gets the primary's.
     raised: Vec<Lower>,
+    /// It was the cluster's only primary a moment ago, and was stopped cleanly: there is nobody to compare it with.
+    handed_over: bool,
 }
 
 impl Launching {
+    /// For the demotion of such a one.
+    pub(super) fn after_handing_over() -> Launching {
+        Launching { handed_over: true, ..Launching::default() }
+    }
+
     /// For a promotion, which has no primary to compare with.
     pub(super) fn begin_without_primary(&mut self, agent: &Agent) {
         if self.server.is_none() && agent.in_cluster() {
@@ -145,6 +152,7 @@ impl Agent {
         self.change_notes(|notes| {
             (notes.state_seen, notes.state_shown, notes.looks_without_stream) = (None, None, 0);
             notes.handed_to.clear();
+            notes.followed_timeline = None;
             (notes.by_hand, notes.cloned_behind, notes.here, notes.fed_until_ms) = (false, false, false, 0);
         });
         let stands = self.has_instance();
@@ -182,7 +190,7 @@ impl Agent {
             let found = self.instance.observe(self.deadline.at_most(ONE_LOOK));
             let step = start::next(&found.state);
             let is_down = matches!(step, Step::Launch | Step::RefuseAbsent(_));
-            if is_down && launched.server.is_none() {
+            if is_down && launched.server.is_none() && !launched.handed_over {
                 self.refuse_unfinished_restore(check)?;
                 match self.way_in()? {
                     WayIn::UnderWay => return Ok(()),

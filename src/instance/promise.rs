@@ -4,8 +4,8 @@
 //! The record in the cluster configuration is written by the new primary's first monitor, and what is reserved goes with the nodes.
 //! Should all of them lose their power before that, this file tells the timeline from one that a person made. It lies beside
 //! the data directory: `<data directory>.timeline`, with the text `1 <timeline or -> [own=<timeline>]
-//! [byhand=<timeline>@<lsn>[#<id>]] [wrote=<timeline>,<directory>]`, in which 1 is the version of the text, `own` what a promotion
-//! of this very node was to make, and `wrote` another node's timeline on which that directory was seen to take writes. A version before one of these words passes it over, and drops it when it writes the file.
+//! [byhand=<timeline>@<lsn>[#<id>]] [wrote=<timeline>,<lsn>,<directory>]`, in which 1 is the version of the text, `own` what a promotion
+//! of this very node was to make, and `wrote` from where on another node's timeline that directory was seen to take writes. A version before one of these words passes it over, and drops it when it writes the file.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use super::as_owner::AsOwnerError;
 use super::files::{beside, read_small, replace};
 use super::rejoin::identity;
 use crate::sys::Deadline;
-use crate::types::{History, Stretch, Timeline};
+use crate::types::{History, Position, Stretch, Timeline};
 
 /// What the file says. What is not there, or not understood, says nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,7 +26,7 @@ struct Promise {
     timeline: Option<Timeline>,
     own: Option<Timeline>,
     by_hand: Option<History>,
-    wrote: Option<(Timeline, String)>,
+    wrote: Option<(Position, String)>,
 }
 
 impl Instance {
@@ -48,20 +48,20 @@ impl Instance {
         read(self.data_directory()).by_hand.map(|history| history.last())
     }
 
-    /// The timeline of another node's on which this instance was seen to take writes. A copy that is made in its place has not.
+    /// From where on a timeline of another node's this instance was seen to take writes. A copy that is made in its place has not.
     #[must_use]
-    pub fn wrote_on(&self) -> Option<Timeline> {
-        let (timeline, of) = read(self.data_directory()).wrote?;
-        (of == directory(self.data_directory())?).then_some(timeline)
+    pub fn wrote_on(&self) -> Option<Position> {
+        let (from, of) = read(self.data_directory()).wrote?;
+        (of == directory(self.data_directory())?).then_some(from)
     }
 
     /// Notes that, or forgets it.
     ///
     /// # Errors
     /// As [`Self::promise_timeline`].
-    pub fn note_wrote_on(&self, timeline: Option<Timeline>, deadline: Deadline) -> Result<(), AsOwnerError> {
+    pub fn note_wrote_on(&self, from: Option<Position>, deadline: Deadline) -> Result<(), AsOwnerError> {
         let data = self.data_directory().to_owned();
-        self.change_promise(move |promise| promise.wrote = timeline.zip(directory(&data)), deadline)
+        self.change_promise(move |promise| promise.wrote = from.zip(directory(&data)), deadline)
     }
 
     /// Notes a timeline of the cluster's, durably and never half.
@@ -133,7 +133,8 @@ fn write(data: &Path, promise: &Promise) -> io::Result<()> {
     let timeline = promise.timeline.map_or_else(|| "-".to_owned(), |timeline| timeline.to_string());
     let own = promise.own.map_or_else(String::new, |own| format!(" own={own}"));
     let by_hand = promise.by_hand.as_ref().map_or_else(String::new, |made| format!(" byhand={made}"));
-    let wrote = promise.wrote.as_ref().map_or_else(String::new, |(timeline, of)| format!(" wrote={timeline},{of}"));
+    let wrote =
+        promise.wrote.as_ref().map_or_else(String::new, |(at, of)| format!(" wrote={},{},{of}", at.timeline, at.end));
     let text = format!("1 {timeline}{own}{by_hand}{wrote}\n");
     replace(&promise_path(data), &beside(data, ".timeline.new"), 0o600, text.as_bytes())
 }
@@ -146,8 +147,11 @@ fn parse(text: &str) -> Promise {
     }
     let timeline = words.next().and_then(|word| word.parse().ok());
     let own = words.clone().find_map(|word| word.strip_prefix("own=")?.parse().ok());
-    let wrote = words.clone().find_map(|word| word.strip_prefix("wrote=")?.split_once(','));
-    let wrote = wrote.and_then(|(timeline, of)| Some((timeline.parse().ok()?, of.to_owned())));
+    let wrote = words.clone().find_map(|word| {
+        let mut parts = word.strip_prefix("wrote=")?.split(',');
+        let from = Position { timeline: parts.next()?.parse().ok()?, end: parts.next()?.parse().ok()? };
+        Some((from, parts.next()?.to_owned()))
+    });
     let by_hand = words.find_map(|word| word.strip_prefix("byhand=")?.parse().ok());
     Promise { timeline, own, by_hand, wrote }
 }

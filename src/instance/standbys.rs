@@ -69,6 +69,17 @@ impl Session {
         sending.ok_or_else(|| SqlError::Broken("the primary did not tell the end of its WAL".to_owned()))
     }
 
+    /// Where this primary began to write: at the end of its recovery. One that has had none since it was started began no later than
+    /// where it is now.
+    ///
+    /// # Errors
+    /// When the server does not answer.
+    pub fn began_to_write(&self, deadline: Deadline) -> Result<Lsn, SqlError> {
+        let rows = self.query("select coalesce(pg_last_wal_replay_lsn(), pg_current_wal_flush_lsn())", deadline)?;
+        let begin = rows.first().and_then(|row| lsn(row, 0));
+        begin.ok_or_else(|| SqlError::Broken("the primary did not tell the end of its recovery".to_owned()))
+    }
+
     /// Whether this primary's control file still has the timeline of before the promotion.
     ///
     /// # Errors

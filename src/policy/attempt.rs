@@ -104,7 +104,8 @@ pub fn next(facts: &Facts) -> Attempt {
         Progress::Replaced => {
             return Attempt::Refuse(
                 "another directory is in the place of the half rewound one, and is left as it is: to have it started, end this return \
-                 with 'pgbaton abandon <data directory>'"
+                 with 'pgbaton abandon <data directory>'; if it is the half rewound one, and a server was started there, move it away \
+                 before, and make it anew"
                     .to_owned(),
             );
         }

@@ -26,7 +26,7 @@
 //! A person gives up what a node left: that is on record in place of it, until it would be withdrawn. Whatever starts in vain, or
 //! is stopped again, leaves no more than was given up ([`is_given_up`]), and nothing is left then.
 
-use crate::types::{Lsn, NodeName, Position, Role, Timeline};
+use crate::types::{History, Lsn, NodeName, Position, Role, Timeline, Vote};
 
 /// More than the record of a checkpoint takes, with the header of a page in it. Where a primary was stopped cleanly, that is the
 /// last one: what was left is where it begins, and what the same instance leaves after a start as a standby is where it ends.
@@ -94,6 +94,15 @@ pub fn is_overtaken(
         let is_alive = there.iter().any(|(node, on)| node == primary && *on == last);
         is_alive && timeline == last && (primary == own) == (role == Role::Primary)
     })
+}
+
+/// What the last primary had when it was promoted, as if it had left that, while a voter holds nothing that counts: the primary before
+/// it may have been the only other one to have that, and is being rewound. Who is on the last timeline has more.
+#[must_use]
+pub fn had_at_fork(record: &History, votes: &[(NodeName, Vote)]) -> Option<Position> {
+    let end = record.last().begin;
+    let is_at_stake = votes.iter().any(|(_, vote)| *vote == Vote::Void);
+    is_at_stake.then(|| last_before(Position { timeline: record.timeline_at(end), end }))
 }
 
 /// The last byte before an end of WAL. What is left is the position of something that the node has: whoever ends there, or
@@ -194,6 +203,14 @@ mod tests {
             let on_record = on_record.map(|(node, last)| (node, Timeline(last)));
             let found = is_overtaken((&a, role, Timeline(timeline)), on_record, &there);
             assert_eq!(found, expected, "{role:?} {timeline} {on_record:?} {there:?}");
+        }
+    }
+
+    #[test]
+    fn the_fork_binds_while_a_voter_is_made_anew() {
+        let record: History = "1@0/0 2@0/64".parse().unwrap();
+        for (vote, expected) in [(Vote::Void, Some(at(99))), (Vote::At(at(50).into()), None), (Vote::Silent, None)] {
+            assert_eq!(had_at_fork(&record, &[("a".parse().unwrap(), vote)]), expected);
         }
     }
 

@@ -142,7 +142,7 @@ fn is_hidden_from_pg_rewind(own: &OwnWal, reference: &Reference, fork: Lsn) -> b
 pub enum Trouble {
     /// The instance has diverged, and whether its pages can be rewound: `Err` has the reason why not.
     Diverged(Divergence, Result<(), String>),
-    /// The instance has taken writes on this timeline of another node's. Where that began nobody can tell.
+    /// The instance has taken writes on this timeline of another node's.
     Wrote(Timeline),
     /// The WAL that the instance needs next is gone from the primary.
     TooFarBehind {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, SystemTime};
 
+use super::contender::Contender;
 use super::in_node::milliseconds;
 use super::stage::{Stage, best_standby};
 use crate::cluster::state::State;
@@ -35,6 +36,9 @@ pub(super) struct Outcome {
 
 pub(super) fn switchover(stage: &mut Stage) -> Result<Outcome> {
     let lab = stage.lab()?;
+    if matches!(stage.contender, Contender::Pgbaton | Contender::Earlier) {
+        await_monitors_of_standbys(&lab)?;
+    }
     let target = best_standby(&lab)?;
     let client = lab.writing_client()?;
     client.wait_for_rows(ROWS)?;
@@ -49,6 +53,15 @@ pub(super) fn switchover(stage: &mut Stage) -> Result<Outcome> {
     lab.clear_moves()?;
     let report = client.stop()?;
     Ok(Outcome { whole: outage_of(&report)?, part: None, missing: report.missing.len() })
+}
+
+/// A cluster that has run for a while: each standby has been looked at since it follows the primary.
+fn await_monitors_of_standbys(lab: &Lab) -> Result<()> {
+    let standbys = lab.state()?.unpromoted;
+    thread::scope(|scope| {
+        let looks: Vec<_> = standbys.iter().map(|node| scope.spawn(|| lab.wait_for_action(node, "monitor"))).collect();
+        looks.into_iter().try_for_each(|look| look.join().unwrap_or_else(|_| unexpected("a look has panicked")))
+    })
 }
 
 /// `phase` says how far within the monitor's interval the crash happens: a fixed one would measure only itself.
