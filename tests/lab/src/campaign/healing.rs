@@ -46,10 +46,12 @@ pub(super) fn wait(lab: &Lab, clock: Clock, strikes: &[Strike], clients: &Client
         whole_since = shortfall.is_none().then(|| whole_since.unwrap_or_else(|| (now, clients.served())));
         if let Some((since, served)) = whole_since.as_ref().filter(|(since, _)| clock.now() - since >= micros(HOLD)) {
             load.end();
-            return match clients.wait_for_rows_since(served, ROWS).and_then(|()| clients.wait_for_rows(1)) {
-                Ok(()) => hand.healing(Some(since.saturating_sub(last_end)), None),
-                Err(error) => hand.healing(None, Some(format!("Pacemaker shows full strength, but: {error}"))),
-            };
+            match clients.wait_for_rows_since(served, ROWS).and_then(|()| clients.wait_for_rows(1)) {
+                Ok(()) => return hand.healing(Some(since.saturating_sub(last_end)), None),
+                // After a cut both ends hold a stream for alive until TCP tries again.
+                Err(_) if full_strength::missing(lab).is_ok_and(|missing| missing.is_some()) => whole_since = None,
+                Err(error) => return hand.healing(None, Some(format!("Pacemaker shows full strength, but: {error}"))),
+            }
         }
         if let Some(missing) = shortfall {
             let limit = if hand.is_at_work() { LIMIT_WITH_A_HAND } else { LIMIT };
