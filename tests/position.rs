@@ -6,6 +6,8 @@
 mod support;
 
 use std::fs;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::sync::Arc;
 
 use nix::sys::signal::Signal;
@@ -93,6 +95,16 @@ fn a_standby_that_was_paused_while_idle_knows_its_position() {
 
 /// The primary is lost, and somebody has made room in `pg_wal` of srv2, whose replay is paused. srv3 lacks the last table, or not.
 fn with_a_gap(is_behind: bool) -> (Arc<Cluster>, Node, Node) {
+    with_a_break(is_behind, |segment| fs::remove_file(segment).unwrap())
+}
+
+/// Some bytes of the first record that begins there.
+fn damage(segment: &Path) {
+    fs::OpenOptions::new().write(true).open(segment).unwrap().write_all_at(b"damaged", 50).unwrap();
+}
+
+/// The same, and something else has happened to the third segment that is not replayed.
+fn with_a_break(is_behind: bool, harm: fn(&Path)) -> (Arc<Cluster>, Node, Node) {
     let cluster = Cluster::new();
     let (primary, mut standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
     let (whole, gapped) = (standbys.pop().unwrap(), standbys.pop().unwrap());
@@ -111,7 +123,7 @@ fn with_a_gap(is_behind: bool) -> (Arc<Cluster>, Node, Node) {
     wait_until("all is received", || primary.sql(flushed) == "t");
     primary.crash();
     cluster.take_address_away();
-    fs::remove_file(gapped.data.join("pg_wal").join(missing)).unwrap();
+    harm(&gapped.data.join("pg_wal").join(missing));
     (cluster, gapped, whole)
 }
 
@@ -120,8 +132,30 @@ fn with_a_gap(is_behind: bool) -> (Arc<Cluster>, Node, Node) {
 fn a_standby_that_misses_a_segment_of_what_it_has_received_is_not_promoted() {
     let (cluster, gapped, whole) = with_a_gap(false);
     let answers = Promotion::new(&gapped, &["srv2", "srv3"]).election_timeout("1").announce(&[&gapped, &whole]);
-    assert!(cluster.attributes.paper("srv2").contains("is missing in its pg_wal"), "{answers:#?}");
+    assert!(cluster.attributes.paper("srv2").contains("missing in its pg_wal"), "{answers:#?}");
     assert_eq!(cluster.attributes.scores(), "srv2=1 srv3=1002", "{answers:#?}");
+}
+
+#[test]
+fn a_standby_whose_replay_waits_at_a_damaged_record_is_not_promoted() {
+    let (cluster, damaged, whole) = with_a_break(false, damage);
+    damaged.sql("select pg_wal_replay_resume()");
+    let waits = "select wait_event like 'RecoveryRetrieve%' or wait_event like 'RecoveryWal%' from pg_stat_activity \
+        where backend_type = 'startup'";
+    wait_until("the replay is at the damage", || damaged.sql(waits) == "t");
+    let answers = Promotion::new(&damaged, &["srv2", "srv3"]).election_timeout("1").announce(&[&damaged, &whole]);
+    assert!(cluster.attributes.paper("srv2").contains("is damaged or missing"), "{answers:#?}");
+    assert_eq!(cluster.attributes.scores(), "srv2=1 srv3=1002", "{answers:#?}");
+}
+
+/// A vote reads only what is replayed next.
+#[test]
+fn a_promotion_reads_all_that_it_has_to_replay_first() {
+    let (_cluster, damaged, whole) = with_a_break(false, damage);
+    let promotion = Promotion::new(&damaged, &["srv2", "srv3"]);
+    promotion.announce(&[&damaged, &whole]);
+    promotion.promote().expect_code(1).expect_reason("a promotion would not reach");
+    assert_eq!(damaged.sql("select pg_is_in_recovery()"), "t");
 }
 
 #[test]

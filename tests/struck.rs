@@ -555,19 +555,27 @@ fn who_boots_alone_is_not_promoted_for_what_was_on_record_long_ago() {
 
 #[test]
 fn the_last_primary_that_boots_alone_may_have_been_replaced() {
-    for struck in [false, true] {
+    for (struck, is_cut_off) in [(false, false), (true, false), (true, true)] {
         let (cluster, primary, standbys) = replicating(&["srv2"]);
         if struck {
             go_on_without(&primary, &standbys[0]);
         }
+        // Then the strike may be in this node's configuration only, and the other one has been promoted.
+        if is_cut_off {
+            cluster.lose_quorum();
+        }
+        primary.call("monitor").run().expect_code(8);
         primary.crash();
+        if is_cut_off {
+            cluster.regain_quorum();
+        }
         for node in ["srv1", "srv2"] {
             cluster.attributes.lose_all_of(node);
         }
         cluster.attributes.set_present(&["srv1"]);
         primary.call("start").run().expect_code(0);
-        let expected = if struck { "srv1=1".to_owned() } else { format!("srv1={NEVER}") };
-        assert_eq!(cluster.attributes.scores(), expected, "srv2 struck off: {struck}");
+        let expected = if struck && !is_cut_off { "srv1=1".to_owned() } else { format!("srv1={NEVER}") };
+        assert_eq!(cluster.attributes.scores(), expected, "srv2 struck off: {struck}, cut off: {is_cut_off}");
     }
 }
 

@@ -501,7 +501,8 @@ impl Agent {
             let verdict = self.judge(&own, &vote, &among, (&papers, &durable), true)?;
             let words = self.in_words(&verdict, &own);
             match (&verdict, &vote) {
-                (Verdict::Promote { .. }, Vote::At(Reach { position, .. })) => {
+                (Verdict::Promote { .. }, Vote::At(Reach { position, to_replay, .. })) => {
+                    self.read_unreplayed(*position, *to_replay)?;
                     log::info!("election of {own}: {words}");
                     let voters = papers.iter().filter(|(_, paper)| matches!(paper, Paper::Vote(..)));
                     let voters: Vec<_> = voters.map(|(node, _)| node.clone()).collect();
@@ -535,6 +536,12 @@ impl Agent {
                 _ => return Err(Failure::generic(words)),
             }
         }
+    }
+
+    /// What is not read in a quarter of the time is not replayed in the rest of it.
+    fn read_unreplayed(&self, until: Position, to_replay: u64) -> Result<(), Failure> {
+        let why = self.instance.why_short_of(until, to_replay, self.deadline.at_most(self.deadline.remaining() / 4));
+        why.map_or(Ok(()), |why| Err(Failure::generic(format!("a promotion would not reach {until}: {why}"))))
     }
 
     /// Waits a moment for nodes that did not vote, as long as there is time for the promotion after that.

@@ -56,6 +56,8 @@ impl Agent {
         let mut struck = parsed(&roster.struck);
         for (node, is_struck) in self.write_lacks(look, plan.strike, &plan.take_back, deadline) {
             if is_struck {
+                // The next monitor finds it unconfirmed.
+                roster.expire();
                 struck.insert(node)
             } else {
                 struck.remove(&node)
@@ -85,10 +87,25 @@ impl Agent {
             notes.published_timeline = None;
         }
         self.forget_announced(&durable, deadline);
+        self.confirm_strikes(&durable, deadline);
         let struck = durable.lacks.keys().map(ToString::to_string).collect();
         let nodes = durable.nodes.iter().map(ToString::to_string).collect();
         notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, struck });
         Some(durable)
+    }
+
+    /// Quorum is asked for after they were read: see [`Lacks::confirmed`].
+    fn confirm_strikes(&self, durable: &Durable, deadline: Deadline) {
+        let strikes = durable.lacks.iter().filter_map(|(node, lacks)| Some((node, lacks.confirmed()?)));
+        let mut strikes = strikes.peekable();
+        if strikes.peek().is_none() || !self.cluster.has_quorum(deadline.at_most(WRITE)).unwrap_or(false) {
+            return;
+        }
+        for (node, lacks) in strikes {
+            if let Err(error) = finish(self.cluster.begin_striking_off(node, Some(&lacks)), deadline.at_most(WRITE)) {
+                return log::warn!("it is not confirmed yet that {node} is struck off: {error}");
+            }
+        }
     }
 
     fn forget_announced(&self, durable: &Durable, deadline: Deadline) {
@@ -143,7 +160,7 @@ impl Agent {
         deadline: Deadline,
     ) -> Vec<(NodeName, bool)> {
         let from = look.at;
-        let lacks = strike.into_iter().map(|(node, why)| (node, Some(Lacks { from, since: utc_now(), why })));
+        let lacks = strike.into_iter().map(|(node, why)| (node, Some(Lacks::unconfirmed(from, utc_now(), &why))));
         let changes = lacks.chain(take_back.iter().map(|node| (node.clone(), None)));
         let begun: Vec<_> = changes
             .map(|(node, lacks)| {

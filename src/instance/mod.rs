@@ -36,6 +36,7 @@ mod unarchived;
 mod upstream;
 mod volume;
 mod wal;
+mod wal_break;
 mod wal_end;
 mod wal_page;
 mod wal_records;

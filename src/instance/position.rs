@@ -5,21 +5,18 @@
 //!
 //! - the startup process waits for WAL: it has replayed everything that is there;
 //! - more was received than replayed: the receiver starts only when all local WAL has been replayed, so
-//!   what it flushed since is the end, however long the replay still takes. Unless somebody has removed a segment in between, and no
-//!   archive brings it: a promotion would end the recovery there.
+//!   what it flushed since is the end, however long the replay still takes.
 //!
 //! In all others, while it replays what it had at its start, delays or pauses that, or waits for queries to end, the end is
-//! read from the files, which takes no longer when there is more of them.
-
-use std::fs;
+//! read from the files, which takes no longer when there is more of them. Either is no position where the replay cannot get there
+//! ([`super::wal_break`]).
 
 use super::reach::timeline_of_segment;
 use super::session::Row;
-use super::wal::parse_segment_name;
 use super::wal_page::Kind;
 use super::{Instance, Session, SqlError};
 use crate::sys::Deadline;
-use crate::types::{Gather, Lsn, Position, Reach, Timeline, Vote};
+use crate::types::{Lsn, Position, Reach, Timeline, Vote};
 
 /// Two statements, the first of which tells what the startup process waits on: one that waits for WAL has replayed everything
 /// that is there, and so counts whatever is read later as replayed. The other way round it might replay the rest in between, and the
@@ -54,41 +51,15 @@ impl Instance {
         let facts = session.facts(deadline)?;
         let known = known(&facts, |end| self.timeline_of_segment(end, facts.segment_size));
         let vote = match known {
-            Known::Vote(Vote::At(reach)) => self.unless_gap(reach, &facts, session, deadline)?,
             Known::Vote(vote) => vote,
             Known::AtLeast(position) => self.vote_by_files(position, &facts, deadline),
             Known::Nothing => self.reach_by_files(deadline),
         };
-        Ok(self.with_reason_against(vote, &facts))
-    }
-
-    /// A node that cannot replay what it has received is not to be promoted, and nobody is without what it has beyond the gap.
-    fn unless_gap(&self, reach: Reach, facts: &Facts, session: &Session, deadline: Deadline) -> Result<Vote, SqlError> {
-        let Some(gap) = self.first_missing(facts) else { return Ok(Vote::At(reach)) };
-        // It may have been replayed since, and recycled.
-        let is_past = session.facts(deadline)?.replayed > Some(gap);
-        if is_past || session.settings(&["restore_command"], deadline)?.values().any(|command| !command.is_empty()) {
-            return Ok(Vote::At(reach));
-        }
-        let why =
-            format!("the segment at {gap} is missing in its pg_wal and not replayed; copy it there from another node");
-        Ok(Vote::Unknown { why, at_least: Some(reach.position) })
-    }
-
-    /// Where the first segment begins that is yet to be opened by the replay, and is not there.
-    fn first_missing(&self, facts: &Facts) -> Option<Lsn> {
-        let size = facts.segment_size;
-        let waiting = facts.replayed?.0.div_ceil(size)..facts.received?.0.div_ceil(size);
-        let mut waiting = Some(waiting).filter(|waiting| !waiting.is_empty())?;
-        let entries = fs::read_dir(self.data_directory().join("pg_wal")).ok()?.collect::<Result<Vec<_>, _>>().ok()?;
-        let there = entries.iter().filter_map(|entry| parse_segment_name(entry.file_name().to_str()?, size));
-        let there = there.map(|(_, number)| number).into_set();
-        waiting.find(|number| !there.contains(number)).map(|number| Lsn(number * size))
+        Ok(self.with_reason_against(self.unless_broken(vote, facts.replayed, facts.kind(), deadline), &facts))
     }
 
     fn vote_by_files(&self, at_least: Position, facts: &Facts, deadline: Deadline) -> Vote {
-        let kind = Kind { segment_size: facts.segment_size, system: None };
-        match self.end_from(at_least, kind, deadline) {
+        match self.end_from(at_least, facts.kind(), deadline) {
             Ok(position) => Vote::At(facts.reach(position)),
             Err(why) => Vote::Unknown { why, at_least: Some(at_least) },
         }
@@ -156,6 +127,10 @@ enum Known {
 }
 
 impl Facts {
+    fn kind(&self) -> Kind {
+        Kind { segment_size: self.segment_size, system: None }
+    }
+
     /// What is sent to others: `GetStandbyFlushRecPtr` in PostgreSQL's walsender.c.
     fn sent(&self) -> Lsn {
         self.received.max(self.replayed).unwrap_or(Lsn(0))

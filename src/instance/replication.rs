@@ -40,18 +40,13 @@ impl Instance {
         let kind = Kind::of(&control);
         match self.end_from(sent, kind, deadline) {
             Ok(position) => {
-                let to_replay = self.to_replay_by_title(position.end, control.segment_size);
-                Vote::At(Reach { to_replay, serves: sent.end >= position.end, ..position.into() })
+                let segment = self.segment_by_title(control.segment_size);
+                let to_replay = to_replay(position.end, segment, control.segment_size);
+                let reach = Reach { to_replay, serves: sent.end >= position.end, ..position.into() };
+                self.unless_broken(Vote::At(reach), segment, kind, deadline)
             }
             Err(why) => unknown(why),
         }
-    }
-
-    /// The title names the segment that is being replayed: in the last one it is nothing worth mentioning.
-    fn to_replay_by_title(&self, end: Lsn, segment_size: u64) -> u64 {
-        let begin = self.segment_by_title(segment_size);
-        let replays = begin.filter(|begin| end.segment(segment_size) > begin.0 / segment_size.max(1));
-        replays.map_or(0, |begin| end.bytes_beyond(begin))
     }
 
     fn identify_system(&self, deadline: Deadline) -> Result<Position, String> {
@@ -71,6 +66,12 @@ impl Instance {
             false => Err("the server that answers is another instance's; correct pghost or pgport".to_owned()),
         }
     }
+}
+
+/// By the segment that is being replayed: in the last one it is nothing worth mentioning.
+fn to_replay(end: Lsn, segment: Option<Lsn>, segment_size: u64) -> u64 {
+    let replays = segment.filter(|begin| end.segment(segment_size) > begin.0 / segment_size.max(1));
+    replays.map_or(0, |begin| end.bytes_beyond(begin))
 }
 
 /// `systemid timeline xlogpos dbname`

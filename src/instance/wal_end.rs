@@ -62,6 +62,23 @@ pub(super) fn end_of_files(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Resul
     Ok(best)
 }
 
+/// Reads in the files of the line that leads to this timeline.
+///
+/// # Errors
+/// When the directory, the timeline's history or a segment cannot be read.
+pub(super) fn with_files<T>(
+    pg_wal: &Path,
+    timeline: Timeline,
+    kind: Kind,
+    read: impl FnOnce(&mut dyn Pages) -> T,
+) -> io::Result<T> {
+    let segments = segments(pg_wal, kind.segment_size)?;
+    let history = read_history(pg_wal, timeline).map_err(io::Error::other)?;
+    let mut files = Files::new(pg_wal, &segments, &history, kind);
+    let found = read(&mut files);
+    files.checked(found)
+}
+
 /// The file of the segment in which the youngest timeline begins, where its WAL ends before that, and the one of the timeline
 /// before reaches as far. A receiver asks for that segment from its beginning, into a file of zeros. Recovery prefers it
 /// (`XLogFileReadAnyTLI`), and where it ends cannot go on on the timeline before ("previous recovered WAL file came from
@@ -169,7 +186,7 @@ impl<'a> Files<'a> {
     /// The last of the segments that follow each other from `first` on whose first page is right.
     fn last_segment(&mut self, first: u64) -> Option<u64> {
         let mut missing = first;
-        while self.file_of(missing).is_some() {
+        while self.has_segment(missing) {
             missing += 1;
         }
         let size = self.kind.segment_size;
@@ -192,7 +209,8 @@ impl<'a> Files<'a> {
         if number == first {
             return self.end_from(begin.at);
         }
-        let begin = first_record(self, number * self.kind.segment_size)?;
+        let segment = number * self.kind.segment_size;
+        let begin = first_record(self, segment)?;
         end_of_records(self, begin)
     }
 
@@ -239,6 +257,10 @@ impl Pages for Files<'_> {
             }
         }
         self.last.clone()
+    }
+
+    fn has_segment(&self, number: u64) -> bool {
+        self.file_of(number).is_some()
     }
 
     fn segment_size(&self) -> u64 {

@@ -1,6 +1,7 @@
 //! Made-up WAL: a writer that follows PostgreSQL's format, and what a crash, a recycling or a fork makes of its files.
 
 use super::super::crc32c::crc32c;
+use super::super::wal_break::{Unreplayed, first_break};
 use super::super::wal_page::{LONG_PAGE_HEADER, PAGE_HEADER};
 use super::*;
 use crate::types::SystemId;
@@ -126,6 +127,13 @@ impl Writer {
     /// The end as it is found from the first record on.
     fn found(&self) -> Option<(u32, u64)> {
         self.found_from(1, 4 * self.size)
+    }
+
+    /// Where a replay from here to there would stop, when so many bytes are read.
+    fn break_between(&self, from: u64, until: u64, bytes: u64) -> Option<u64> {
+        let (kind, timeline) = (Kind { segment_size: self.size, system: None }, Timeline(self.timeline));
+        let wal = Unreplayed { from: Lsn(from), until: Position { timeline, end: Lsn(until) }, kind };
+        with_files(self.home.path(), timeline, kind, |files| first_break(files, wal, bytes)).unwrap().map(|at| at.0)
     }
 
     fn assert_ends(&self, timeline: u32, end: u64) {
@@ -395,4 +403,54 @@ fn a_timeline_that_leaves_the_line_of_what_was_replayed_is_not_gone_on_to() {
     ] {
         assert_eq!(writer.found_after(1, begin, replayed), Some(expected), "{replayed:?}");
     }
+}
+
+#[test]
+fn what_is_received_in_part_is_no_break() {
+    let mut writer = Writer::new(MB);
+    writer.fill(5 * MB - 3 * PAGE);
+    let (replayed, last) = (writer.record(200), writer.record(9 * PAGE));
+    for received in [5 * MB - PAGE, 5 * MB, 5 * MB + PAGE].into_iter().rev() {
+        writer.put(received, &[0; 8 * PAGE as usize]);
+        for from in [4 * MB, replayed, last] {
+            assert_eq!(writer.break_between(from, received, u64::MAX), None, "{from:X} to {received:X}");
+        }
+    }
+    assert_eq!(writer.break_between(replayed, 5 * MB, u64::MAX), Some(last));
+}
+
+#[test]
+fn a_replay_goes_on_over_a_switch_and_a_fork() {
+    let mut writer = Writer::new(MB);
+    writer.fill(4 * MB + MB / 2);
+    writer.switch();
+    assert_eq!(writer.break_between(4 * MB, 5 * MB - 4 * PAGE, u64::MAX), None);
+    writer.fill(5 * MB + MB / 2);
+    writer.fork(2);
+    writer.fill(7 * MB + PAGE);
+    for (from, bytes) in [(4 * MB, u64::MAX), (4 * MB, MB / 3), (5 * MB, u64::MAX), (6 * MB, 1), (writer.before, MB)] {
+        assert_eq!(writer.break_between(from, writer.at, bytes), None, "{bytes} from {from:X}");
+    }
+}
+
+#[test]
+fn a_damaged_record_is_found_as_far_as_is_read_and_a_missing_segment_anywhere() {
+    let mut writer = Writer::new(MB);
+    writer.fill(5 * MB + MB / 2);
+    let damaged = writer.record(200);
+    writer.fill(8 * MB + PAGE);
+    writer.put(damaged + 100, &[0]);
+    for (from, bytes, expected) in [(4 * MB, u64::MAX, Some(damaged)), (damaged, MB, Some(damaged)), (4 * MB, MB, None)]
+    {
+        assert_eq!(writer.break_between(from, writer.at, bytes), expected, "{bytes} from {from:X}");
+    }
+    fs::remove_file(writer.path(7)).unwrap();
+    assert_eq!(writer.break_between(4 * MB, writer.at, MB), Some(7 * MB));
+}
+
+#[test]
+fn wal_that_only_the_server_can_read_has_no_break() {
+    let writer = Writer::new(MB);
+    writer.put(4 * MB, &[7; MB as usize]);
+    assert_eq!(writer.break_between(4 * MB + 800, 4 * MB + PAGE, u64::MAX), None);
 }

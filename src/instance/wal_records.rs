@@ -18,6 +18,7 @@ const SWITCH: u8 = 0x40;
 /// Where pages come from: `None` when there is none with a right header at that address.
 pub(super) trait Pages {
     fn page(&mut self, address: u64) -> Option<Rc<Page>>;
+    fn has_segment(&self, number: u64) -> bool;
     fn segment_size(&self) -> u64;
 }
 
@@ -37,7 +38,7 @@ enum Broken {
 }
 
 /// Where the first record begins that begins on this page or a later one.
-pub(super) fn first_record(pages: &mut impl Pages, address: u64) -> Option<u64> {
+pub(super) fn first_record(pages: &mut dyn Pages, address: u64) -> Option<u64> {
     let mut page = pages.page(address)?;
     while let Some(rest) = page.continued {
         let begin = page.begin(pages.segment_size());
@@ -57,7 +58,7 @@ fn content_at(position: u64, segment_size: u64) -> u64 {
 }
 
 /// The end of the last whole record of those that follow each other from `begin` on. `None` when there is none.
-pub(super) fn end_of_records(pages: &mut impl Pages, begin: u64) -> Option<u64> {
+pub(super) fn end_of_records(pages: &mut dyn Pages, begin: u64) -> Option<u64> {
     let (mut at, mut before, mut end, mut timeline) = (begin, None, None, Timeline(1));
     loop {
         match record(pages, at, &mut timeline) {
@@ -77,7 +78,7 @@ pub(super) fn end_of_records(pages: &mut impl Pages, begin: u64) -> Option<u64> 
 }
 
 /// Reads one record; the timeline of its pages must not go backwards.
-fn record(pages: &mut impl Pages, begin: u64, timeline: &mut Timeline) -> Result<Record, Broken> {
+fn record(pages: &mut dyn Pages, begin: u64, timeline: &mut Timeline) -> Result<Record, Broken> {
     let (bytes, end) = bytes_of_record(pages, begin, timeline)?;
     let header = bytes.get(..RECORD_HEADER).ok_or(Broken::End)?;
     let prev = u64::from_ne_bytes(at(header, 8).ok_or(Broken::End)?);
@@ -90,7 +91,7 @@ fn record(pages: &mut impl Pages, begin: u64, timeline: &mut Timeline) -> Result
 }
 
 /// Collects the bytes of a record over its pages, and where it ends.
-fn bytes_of_record(pages: &mut impl Pages, begin: u64, timeline: &mut Timeline) -> Result<(Vec<u8>, u64), Broken> {
+fn bytes_of_record(pages: &mut dyn Pages, begin: u64, timeline: &mut Timeline) -> Result<(Vec<u8>, u64), Broken> {
     let mut page = next_page(pages, begin - begin % PAGE, timeline)?;
     // A record that begins where another one goes on is none.
     if page.continued.is_some() && begin == page.begin(pages.segment_size()) {
@@ -123,7 +124,7 @@ fn bytes_of_record(pages: &mut impl Pages, begin: u64, timeline: &mut Timeline) 
     }
 }
 
-fn next_page(pages: &mut impl Pages, address: u64, timeline: &mut Timeline) -> Result<Rc<Page>, Broken> {
+fn next_page(pages: &mut dyn Pages, address: u64, timeline: &mut Timeline) -> Result<Rc<Page>, Broken> {
     let page = pages.page(address).filter(|page| page.timeline >= *timeline).ok_or(Broken::End)?;
     *timeline = page.timeline;
     Ok(page)

@@ -37,6 +37,24 @@ pub struct Lacks {
     pub why: String,
 }
 
+/// How the reason of a strike ends that the node itself may not have heard of.
+const UNCONFIRMED: &str = " (unconfirmed)";
+
+impl Lacks {
+    /// A strike by a primary, which may be cut off at this moment and not know it yet: then it is in no configuration but its own,
+    /// and the node is promoted all the same.
+    #[must_use]
+    pub fn unconfirmed(from: Option<Position>, since: String, why: &str) -> Lacks {
+        Lacks { from, since, why: format!("{why}{UNCONFIRMED}") }
+    }
+
+    /// What an unconfirmed strike becomes when a primary has quorum after it: either the node has it, too, or is on the side that lost.
+    #[must_use]
+    pub fn confirmed(&self) -> Option<Lacks> {
+        self.why.strip_suffix(UNCONFIRMED).map(|why| Lacks { why: why.to_owned(), ..self.clone() })
+    }
+}
+
 impl fmt::Display for Lacks {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Lacks { from, since, why } = self;
@@ -142,8 +160,8 @@ pub fn may_have_been_passed_over(
     }
     // The last primary that this node knows may have been away as long. Who was struck off was not promoted, unless a person gave up what
     // this node has: they are told not to start it alone then.
-    let absent = nodes.iter().filter(|node| *node != own && !present.contains(node));
-    absent.filter(|node| !on_record.lacks.contains_key(node)).count() > 0
+    let was_kept_out = |node| on_record.lacks.get(node).is_some_and(|lacks| lacks.confirmed().is_none());
+    nodes.iter().any(|node| node != own && !present.contains(node) && !was_kept_out(node))
 }
 
 /// Whether so few nodes are present that a standby which is away may have commits that none of them has. They have quorum all the same
@@ -344,6 +362,16 @@ mod tests {
             );
         }
         assert!(!may_have_been_passed_over(&node("srv2"), &[node("srv1"), node("srv2")], &[], &OnRecord::default()));
+    }
+
+    #[test]
+    fn a_strike_shows_that_nobody_went_on_only_when_it_is_confirmed() {
+        let (nodes, first) =
+            (["srv1", "srv2"].map(node), Lacks::unconfirmed(lacks().from, lacks().since, &lacks().why));
+        assert_eq!((first.confirmed(), lacks().confirmed()), (Some(lacks()), None));
+        let on_record = OnRecord { lacks: [(node("srv2"), first)].into(), ..on_record(&[], &[]) };
+        assert!(may_have_been_passed_over(&nodes[0], &nodes, &nodes[..1], &on_record));
+        assert!(objection(&nodes[1], None, &on_record).is_some());
     }
 
     #[test]

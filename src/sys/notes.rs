@@ -235,6 +235,11 @@ impl Roster {
     pub fn is_fresh(&self) -> bool {
         ms_since_boot().checked_sub(self.read_ms).is_some_and(|ms| Duration::from_millis(ms) < Self::BELIEVED)
     }
+
+    /// Has the next monitor read it anew.
+    pub fn expire(&mut self) {
+        self.read_ms = u64::MAX;
+    }
 }
 
 /// What one monitor leaves for the next about the replication slots. Times are milliseconds since boot; those with a sign

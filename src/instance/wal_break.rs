@@ -1,0 +1,111 @@
+//! Whether an instance can replay the WAL that it has.
+//!
+//! A segment that somebody has removed, or a record that the disk has damaged, holds up a standby until its primary sends that
+//! again. Without a primary it waits there, and a promotion ends the recovery there (`ReadRecord` in xlogrecovery.c), with all that
+//! comes later given up.
+
+use std::rc::Rc;
+
+use super::Instance;
+use super::wal_end::with_files;
+use super::wal_page::{Kind, PAGE, Page};
+use super::wal_records::{Pages, end_of_records, first_record};
+use crate::sys::Deadline;
+use crate::types::{Lsn, Position, Vote};
+
+/// So much of what is to be replayed next is read for a vote, which must not take longer when there is more.
+const NEXT: u64 = 16 << 20;
+
+/// In so much of a segment a record ends, as a rule.
+const SAMPLE: u64 = 1 << 20;
+
+/// The WAL that an instance has not replayed yet.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Unreplayed {
+    /// A record ends here, or a page begins.
+    pub from: Lsn,
+    pub until: Position,
+    pub kind: Kind,
+}
+
+impl Instance {
+    /// A node that cannot replay what it has is not to be promoted, and nobody is without what it has beyond the break.
+    pub(super) fn unless_broken(&self, vote: Vote, replayed: Option<Lsn>, kind: Kind, deadline: Deadline) -> Vote {
+        let Some((reach, from)) = vote.reach().zip(replayed) else { return vote };
+        let until = reach.position;
+        let found = self.why_broken(Unreplayed { from, until, kind }, NEXT, deadline);
+        found.map_or(vote, |why| Vote::Unknown { why, at_least: Some(until) })
+    }
+
+    /// Why a promotion would not reach this end, of which so many bytes are to be replayed. All of them are read, if there is time.
+    #[must_use]
+    pub fn why_short_of(&self, until: Position, to_replay: u64, deadline: Deadline) -> Option<String> {
+        if to_replay <= NEXT {
+            return None;
+        }
+        let kind = Kind::of(&self.control_data(deadline).ok()?);
+        let from = Lsn(until.end.0.saturating_sub(to_replay));
+        self.why_broken(Unreplayed { from, until, kind }, u64::MAX, deadline)
+    }
+
+    /// What cannot be looked at counts as whole: the server has said that it is there.
+    fn why_broken(&self, wal: Unreplayed, bytes: u64, deadline: Deadline) -> Option<String> {
+        if wal.from >= wal.until.end {
+            return None;
+        }
+        let pg_wal = self.data_directory().join("pg_wal");
+        let find = move || with_files(&pg_wal, wal.until.timeline, wal.kind, |files| first_break(files, wal, bytes));
+        let found = self.as_owner(find, deadline);
+        let at = found.map_err(|e| log::warn!("cannot see whether its WAL can be replayed: {e}")).ok()??;
+        Some(format!(
+            "its WAL after {at} is not replayed, and is damaged or missing in its pg_wal; copy that segment from another node"
+        ))
+    }
+}
+
+/// Where a replay would stop short. Records are read for so many bytes; of the segments after them it is asked whether they are there.
+pub(super) fn first_break(pages: &mut dyn Pages, wal: Unreplayed, bytes: u64) -> Option<Lsn> {
+    let (from, end, size) = (wal.from.0, wal.until.end.0, pages.segment_size().max(PAGE));
+    let damaged = stop_between(pages, from, end.min(from.saturating_add(bytes)));
+    let damaged = damaged.filter(|at| *at > from || !is_unreadable(pages, from.saturating_sub(1) / size * size));
+    let missing = || (from.div_ceil(size)..end.div_ceil(size)).find(|number| !pages.has_segment(*number));
+    damaged.or_else(|| missing().map(|number| number * size)).map(Lsn)
+}
+
+/// Whether a segment that the server has read makes no sense here: some builds encrypt their WAL, or have other pages.
+fn is_unreadable(pages: &mut dyn Pages, segment: u64) -> bool {
+    pages.has_segment(segment / pages.segment_size().max(PAGE))
+        && stop_between(pages, segment, segment + SAMPLE) == Some(segment)
+}
+
+/// Where the whole records end, if that is before `until`. One that goes on beyond it is only not received yet: a sender stops at the
+/// end of a record or of a page (`XLogSendPhysical` in walsender.c).
+fn stop_between(pages: &mut dyn Pages, from: u64, until: u64) -> Option<u64> {
+    let mut pages = Before { pages, until, was_passed: false };
+    let begin = if from % PAGE == 0 { first_record(&mut pages, from) } else { Some(from) };
+    let end = begin.and_then(|begin| end_of_records(&mut pages, begin)).unwrap_or(from);
+    (end < until && !pages.was_passed).then_some(end)
+}
+
+/// The pages that begin before an address.
+struct Before<'a> {
+    pages: &'a mut dyn Pages,
+    until: u64,
+    /// A later one was asked for.
+    was_passed: bool,
+}
+
+impl Pages for Before<'_> {
+    fn page(&mut self, address: u64) -> Option<Rc<Page>> {
+        self.was_passed |= address >= self.until;
+        if self.was_passed { None } else { self.pages.page(address) }
+    }
+
+    fn has_segment(&self, number: u64) -> bool {
+        self.pages.has_segment(number)
+    }
+
+    fn segment_size(&self) -> u64 {
+        self.pages.segment_size()
+    }
+}
