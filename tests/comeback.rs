@@ -6,6 +6,7 @@ mod support;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -228,6 +229,12 @@ fn left_behind() -> Diverged {
     diverged
 }
 
+fn archive_and_remove_wal(primary: &Node, archive: &Path) {
+    let last = primary.sql("select pg_walfile_name(pg_switch_wal())");
+    wait_until("it is archived", || archive.join(&last).exists());
+    primary.sql("checkpoint");
+}
+
 /// Many a command refuses a file that is in the archive, and holds up all that come after it.
 #[test]
 fn what_a_rewind_has_fetched_from_the_archive_is_not_archived_again() {
@@ -241,9 +248,7 @@ fn what_a_rewind_has_fetched_from_the_archive_is_not_archived_again() {
     let alone = |old: &Node| {
         for _ in 0..3 {
             write_segments(old, 1);
-            let last = old.sql("select pg_walfile_name(pg_switch_wal())");
-            wait_until("it is archived", || archive.path().join(&last).exists());
-            old.sql("checkpoint");
+            archive_and_remove_wal(old, archive.path());
         }
     };
     let Diverged { old, new, .. } = diverged_by(&settings, |old| write_segments(old, 2), alone);
@@ -255,6 +260,31 @@ fn what_a_rewind_has_fetched_from_the_archive_is_not_archived_again() {
         .filter(|name| name.strip_suffix(".ready").is_some_and(|name| archive.path().join(name).exists()))
         .collect();
     assert!(again.is_empty(), "{again:?}");
+}
+
+#[test]
+fn what_only_the_archive_has_of_the_wal_beyond_the_fork_is_kept_too() {
+    let archive = tempfile::tempdir().unwrap();
+    own(archive.path());
+    let place = archive.path().display();
+    let settings = format!("archive_mode = on\narchive_command = 'cp %p {place}/%f'");
+    let alone = |old: &Node| {
+        old.sql(&format!("alter system set {KEEPS_NO_WAL}"));
+        old.sql("select pg_reload_conf()");
+        write_segments(old, 4);
+        archive_and_remove_wal(old, archive.path());
+    };
+    let Diverged { old, new, .. } = diverged_by(&settings, |_| {}, alone);
+    old.configure(&format!("restore_command = 'cp {place}/%f %p'"));
+    old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    expect_following(&old, &new);
+    let text = fs::read_to_string(old.kept_aside()[0].join("README.txt")).unwrap();
+    assert!(text.contains("Transaction/COMMIT  "), "{text}");
+    let kept = fs::read_dir(old.kept_aside()[0].join("pg_wal")).unwrap().flatten();
+    let number = |entry: fs::DirEntry| u64::from_str_radix(entry.file_name().to_str()?.get(16..)?, 16).ok();
+    let numbers: Vec<_> = kept.filter_map(number).collect();
+    let (first, last) = (numbers.iter().min().unwrap(), numbers.iter().max().unwrap());
+    assert_eq!(numbers.len() as u64, last - first + 1, "{numbers:?}");
 }
 
 #[test]
@@ -819,6 +849,48 @@ fn a_half_rewound_directory_is_rewound_to_the_primary_that_is_there_then() {
     assert_eq!(start.logged("rewinding from srv3 now, and no longer from srv2"), 1, "{start:#?}");
     assert_eq!(old.seen(), Seen::Standby, "{start:#?} {:?}", marker(&old));
     expect_same(&old, &third);
+}
+
+/// The third node lacks a table that the first source had, from before the last checkpoint that those two had in common.
+#[test]
+fn what_only_a_half_rewound_directory_has_before_its_first_fork_is_kept() {
+    let cluster = Cluster::new();
+    cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);
+    let (old, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
+    let [new, third] = <[Node; 2]>::try_from(standbys).expect("two standbys");
+    old.sql("alter system set wal_keep_size = '512MB'");
+    old.sql("select pg_reload_conf()");
+    old.sql("create table rows (n int)");
+    old.await_streaming("srv3");
+    third.stop_fast();
+    write_segments(&old, 1);
+    old.sql("create table between_the_forks (n int)");
+    let segment = old.sql("select pg_walfile_name(pg_current_wal_lsn())");
+    write_segments(&old, 1);
+    old.sql("checkpoint");
+    old.await_streaming("srv2");
+    leave_alone(&old, &[&new]);
+    old.sql("checkpoint");
+    old.crash();
+    promote(&cluster, &new, &["srv2"]);
+    // It ends when it has said what it will do.
+    let script = "case \"$*\" in *--dry-run*) exec $real \"$@\" ;; esac; kill -9 $$";
+    let bin = bindir_with(&old, "pg_rewind", script);
+    old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(60_000).run_to_the_end().expect_code(0);
+    old.call("stop").run().expect_code(0);
+    lose(&cluster, &new, &third);
+    // A person gives up what srv2 had.
+    cluster.attributes.set_record("");
+    cluster.attributes.set_permanent("srv3", "lacks", "");
+    cluster.attributes.set_reserved("srv3", 2);
+    cluster.attributes.lose_all_of("srv2");
+    promote(&cluster, &third, &["srv3"]);
+    let start = old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    assert_eq!(old.seen(), Seen::Standby, "{start:#?}");
+    let kept = &old.kept_aside()[0];
+    assert!(kept.join("earlier").join(segment).exists());
+    let text = fs::read_to_string(kept.join("README.txt")).unwrap();
+    assert!(text.contains("rewound to srv3 in the end") && !text.contains("No transaction was committed"), "{text}");
 }
 
 /// It is rewound, and has only so many segments of the WAL up to where its source was then.

@@ -421,6 +421,16 @@ fn a_standby_whose_disk_is_gone_leaves_what_it_has_told() {
     assert!(left.starts_with("1 1 0/EFFFFFF"), "'{left}', and {}", cluster.attributes.paper("srv2"));
 }
 
+#[test]
+fn a_busy_standby_leaves_its_position() {
+    let cluster = Cluster::new();
+    let (_primary, standbys) = cluster.replicating("srv1", &["srv2"]);
+    let busy = bindir_with(&standbys[0], "pg_controldata", "sleep 1.2; exec $real \"$@\"");
+    standbys[0].call("stop").parameter("bindir", busy.to_str().unwrap()).run().expect_code(0);
+    let left = cluster.attributes.paper("srv2") + &cluster.attributes.permanent("srv2", "left");
+    assert!(left.contains("1 0/"), "{left}");
+}
+
 /// The disk that made it crash is slow.
 #[test]
 fn the_end_of_the_wal_is_looked_for_as_long_as_a_stop_has_time() {

@@ -350,6 +350,43 @@ fn a_standby_that_has_not_reached_the_timeline_it_heads_for_is_promoted_on_its_o
     assert_eq!(old.sql("select to_regclass('row')"), "");
 }
 
+/// A node was promoted and lost at once, and the archive has what its promotion made. The next primary finds that only when it is promoted itself.
+#[test]
+fn what_a_primary_archived_that_was_lost_at_once_holds_up_neither_the_archive_nor_a_standby() {
+    let cluster = Cluster::new();
+    cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);
+    let archive = empty_archive(&cluster, "archive");
+    let (old, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
+    let [new, behind] = <[Node; 2]>::try_from(standbys).expect("two standbys");
+    behind.stop_fast();
+    new.stop_fast();
+    new.configure(&format!("{}\n{}", archive_into(archive.to_str().unwrap()), restore_from(&archive)));
+    new.run_as_standby();
+    old.sql("create table row (n int)");
+    old.await_streaming("srv2");
+    let segment = old.sql("select pg_walfile_name(pg_current_wal_lsn())");
+    let later = old.sql("select pg_current_wal_lsn() + 80000");
+    fs::write(archive.join("00000002.history"), format!("1\t{later}\tno recovery target specified\n")).unwrap();
+    fs::write(archive.join(format!("{segment}.partial")), "").unwrap();
+    cluster.attributes.set_reserved("srv2", 2);
+    // Its receiver is still connected, as one to a node without power is.
+    promote_alone(&new);
+    old.crash();
+    let history = fs::read_to_string(new.data.join("pg_wal/00000003.history")).unwrap();
+    assert_eq!(history.lines().filter(|line| !line.is_empty()).count(), 2, "{history}");
+    cluster.attributes.set_score("srv3", "1");
+    cluster.move_address_to(&new);
+    behind.configure(&restore_from(&archive));
+    behind.run_as_standby();
+    wait_until("the standby has the table", || {
+        new.call("monitor").run().expect_code(8);
+        // The archiver would wait for a minute.
+        new.sql("select pg_reload_conf()");
+        behind.sql("select to_regclass('row')") == "\"row\""
+    });
+    new.await_streaming("srv3");
+}
+
 /// The agent was killed before it could note that the server was promoted.
 #[test]
 fn a_server_that_was_promoted_on_its_own_timeline_is_not_started_for_that_once_more() {

@@ -498,9 +498,27 @@ fn a_primary_that_cannot_see_its_standbys_strikes_off_who_is_not_in_the_cluster(
     call(&primary, "monitor").run().expect_code(8);
     assert_eq!(cluster.attributes.permanent("srv2", "lacks"), "", "one look is not enough");
     long_ago(&primary, "/missing/srv2");
+    for end in ["for 20 s (unconfirmed)", "had been connected to srv1 for 20 s"] {
+        call(&primary, "monitor").run().expect_code(8);
+        let lacks = cluster.attributes.permanent("srv2", "lacks");
+        assert!(lacks.starts_with("1 - - ") && lacks.ends_with(end), "{lacks}");
+    }
+}
+
+/// After its next boot it would take the other node for the last primary, and itself for one that was passed over.
+#[test]
+fn a_node_that_is_promoted_while_it_refuses_the_agent_is_on_record() {
+    let (cluster, primary, standby) = pair();
     call(&primary, "monitor").run().expect_code(8);
-    let lacks = cluster.attributes.permanent("srv2", "lacks");
-    assert!(lacks.starts_with("1 - - ") && lacks.ends_with("had been connected to srv1 for 20 s"), "{lacks}");
+    let_in(&standby, "reject");
+    primary.crash();
+    cluster.take_address_away();
+    let promotion = Promotion::new(&standby, &["srv2"]);
+    let notify = promotion.told(call(&standby, "notify"));
+    notify.meta("notify_type", "pre").meta("notify_operation", "promote").run().expect_code(0);
+    promotion.told(call(&standby, "promote")).run().expect_code(0);
+    call(&standby, "monitor").run().expect_code(8);
+    assert!(cluster.attributes.record().contains(" srv2 1@0/0 2@"), "{}", cluster.attributes.record());
 }
 
 /// The postmaster is well, and no session can begin: not in another database either.

@@ -44,7 +44,7 @@ impl Agent {
         finish(self.cluster.begin_telling_blind(&ms_since_boot().to_string()), deadline).map_err(Failure::generic)?;
         self.keep_own_score(&own, deadline)?;
         let mut notes = before.clone();
-        self.refresh_roster(&own, None, &mut notes, deadline);
+        let read = self.refresh_roster(&own, None, &mut notes, deadline);
         let present = self.cluster.present(deadline).map_err(failed)?;
         // Who is there may be connected.
         let connected: Vec<_> = present.into_iter().map(unseen).collect();
@@ -54,6 +54,9 @@ impl Agent {
         let (strikes, _) = self.judge_strikes(&look, &notes);
         self.write_strikes(&look, strikes, &mut notes, deadline);
         notes.save(&path, &before);
+        if let Some(timeline) = notes.published_timeline.is_none().then(|| self.own_timeline(deadline)).flatten() {
+            self.publish_timeline(timeline, read, deadline);
+        }
         Ok(())
     }
 

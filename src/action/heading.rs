@@ -50,7 +50,7 @@ impl Agent {
         let younger = self.instance.younger_timelines(own.timeline);
         // It does not go for one that began before, but for one whose fork it has streamed past since its last connection: that cannot be
         // told from the many that it never went for.
-        let elsewhere = younger.into_iter().find(|begin| begin.begin > own.end)?.timeline;
+        let elsewhere = younger.into_iter().find(|begin| begin.begin >= own.end)?.timeline;
         if self.instance.keeps_to(own.timeline) {
             return None;
         }

@@ -102,12 +102,13 @@ impl Agent {
         }
     }
 
-    /// The disk of a crashed primary is waited for where that holds up no start.
+    /// The disk of a crashed primary is waited for, and a busy standby for a moment, where that holds up no start.
     fn control_of_stopped(&self, ended: Ended, waits: bool) -> Option<ControlData> {
         let was_primary = self.seen_as_primary().is_some();
         let read = |time| self.instance.control_data(self.deadline.at_most(time));
         let control = match read(STEP) {
             Err(_) if was_primary && waits => read(self.time_for_disk()),
+            Err(_) if waits => read(2 * LOOK),
             control => control,
         };
         let control = match control {

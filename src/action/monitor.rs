@@ -231,6 +231,7 @@ impl Agent {
             }
         };
         self.keep_slots(role, session);
+        self.archive_past_partial(session);
         if role == Role::Primary {
             self.archive_planted(session);
             self.look_after_unarchived(session, role, false);

@@ -39,6 +39,20 @@ impl Agent {
         }
     }
 
+    /// Sees to it that the rest of a timeline, which the archive refuses, holds up nothing else.
+    pub(super) fn archive_past_partial(&self, session: &Session) {
+        let (ready, deadline) = (self.instance.ready_partials(), self.deadline.at_most(LOOK));
+        let refused = if ready.is_empty() { None } else { session.refused_by_archive(deadline).ok().flatten() };
+        let Some(name) = refused.filter(|name| ready.contains(name)) else { return };
+        match self.instance.leave_partial_to_archive(&name, deadline) {
+            Ok(()) => log::warn!(
+                "the archive does not take {name}, and may have another file by that name; it is archived no longer: the first \
+                 segment of the next timeline has all of it"
+            ),
+            Err(error) => self.log_refusal_once(&format!("{name} holds up the archiver: {error}")),
+        }
+    }
+
     fn archive_next(&self, session: &Session, role: Role) {
         let path = self.notes_path();
         let before = Notes::load(&path);

@@ -128,6 +128,15 @@ impl Agent {
         }
     }
 
+    /// A server may find the history of a lost primary's timeline in its archive while it is promoted, and name that as the parent. Its
+    /// sender then looks for the rest of the timeline before in a file that nobody has (`WalSndSegmentOpen` in walsender.c). Who lacks
+    /// some of that gets it from the archive, with this timeline's first segment.
+    pub(super) fn archive_what_cannot_be_sent(&self, session: &Session, timeline: Timeline, deadline: Deadline) {
+        if self.instance.has_unreached_parent(timeline) && session.archiving(deadline).is_ok_and(|found| found.is_on) {
+            self.leave_first_segment(session, timeline, deadline);
+        }
+    }
+
     fn announce(&self, timeline: Timeline) -> Result<(), Failure> {
         self.cluster.announce(timeline, self.deadline).map_err(|error| {
             let directory = self.instance.data_directory().parent().unwrap_or(Path::new("/")).display();

@@ -82,6 +82,7 @@ impl Agent {
         // Who is not connected may have to be mended. The connection of a node that was lost while it began lasts for hours.
         if !others.iter().all(|node| is_there(node, |state| state != "startup")) {
             self.publish_oldest(session, &sending, deadline);
+            self.archive_what_cannot_be_sent(session, sending.timeline, deadline);
         }
         // For one that runs, and not for what is left of a lost node.
         if before.waits_at_start && !wait_at_start.is_empty() {

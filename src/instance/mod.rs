@@ -16,6 +16,7 @@ mod login;
 mod makeshift;
 mod misleading;
 mod observe;
+mod partial;
 mod pidfile;
 mod planted;
 mod position;

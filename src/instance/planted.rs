@@ -108,7 +108,7 @@ impl Instance {
     /// # Errors
     /// When that cannot be written.
     pub fn set_history_aside(&self, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
-        self.rename_status(number, "ready", "aside", deadline)
+        self.rename_status(&format!("{number:08X}.history"), "ready", "aside", deadline)
     }
 
     /// Tells the archiver that it need not archive a history file.
@@ -116,12 +116,18 @@ impl Instance {
     /// # Errors
     /// When that cannot be written.
     pub fn leave_history_to_archive(&self, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
-        self.rename_status(number, "aside", "done", deadline)
+        self.rename_status(&format!("{number:08X}.history"), "aside", "done", deadline)
     }
 
-    fn rename_status(&self, number: u32, from: &str, to: &str, deadline: Deadline) -> Result<(), AsOwnerError> {
+    pub(super) fn rename_status(
+        &self,
+        name: &str,
+        from: &str,
+        to: &str,
+        deadline: Deadline,
+    ) -> Result<(), AsOwnerError> {
         let status = self.data_directory().join("pg_wal/archive_status");
-        let [from, to] = [from, to].map(|what| status.join(format!("{number:08X}.history.{what}")));
+        let [from, to] = [from, to].map(|what| status.join(format!("{name}.{what}")));
         self.as_owner(move || fs::rename(&from, &to), deadline)
     }
 }

@@ -24,6 +24,9 @@ use crate::types::{Gather, Position};
 
 pub(super) const ASIDE: &str = "unarchived";
 const STATUS: &str = "archive_status";
+/// Where `restore_command` is to put a file, as for the server.
+const BROUGHT: &str = "pg_wal/RECOVERYXLOG";
+
 /// Why the last file was not archived, below the directory.
 const FAILURE: &str = "failure.txt";
 /// The longest that one file may take, in seconds. Nobody waits for it.
@@ -156,10 +159,18 @@ impl Instance {
 
     /// Whether `restore_command` brings this file in time.
     pub(super) fn is_in_archive(&self, owner: &Owner, name: &str, longest: Duration) -> bool {
-        const BROUGHT: &str = "pg_wal/RECOVERYXLOG";
+        self.restore(owner, name, &format!("rm {BROUGHT}"), longest)
+    }
+
+    /// Brings a segment back into `pg_wal`, for an instance that does not run. False when the archive does not give it in time.
+    pub(super) fn restore_segment(&self, owner: &Owner, name: &str, longest: Duration) -> bool {
+        self.restore(owner, name, &format!("mv {BROUGHT} pg_wal/{name}"), longest)
+    }
+
+    fn restore(&self, owner: &Owner, name: &str, afterwards: &str, longest: Duration) -> bool {
         let command = self.setting("restore_command", Deadline::after(PAUSE)).unwrap_or_default();
         let command = command_for(&command.replace("%r", name), BROUGHT, name);
-        let command = format!("(\n{command}\n) && rm {BROUGHT}");
+        let command = format!("(\n{command}\n) && {afterwards}");
         let seconds = longest.as_secs().to_string();
         // What reads a volume that hangs may obey no signal.
         let limit = Deadline::after(longest + Duration::from_secs(1));

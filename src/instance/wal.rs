@@ -73,6 +73,13 @@ impl Instance {
         read_history(&self.data_directory().join("pg_wal"), timeline)
     }
 
+    /// Whether this timeline was made by a server that went for another one at that moment: see [`History::of_file`].
+    #[must_use]
+    pub fn has_unreached_parent(&self, timeline: Timeline) -> bool {
+        let written = read_history_by(History::as_written, &self.data_directory().join("pg_wal"), timeline);
+        written.is_ok_and(|history| history.names_unreached_parent())
+    }
+
     /// The first record of a timeline, in the file of this one; it is gone when its segment was recycled.
     fn promotion_id(&self, file: Timeline, begin: Lsn, segment_size: u64, deadline: Deadline) -> Option<PromotionId> {
         let segment = segment_name(file, begin, segment_size)?;

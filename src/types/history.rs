@@ -109,6 +109,12 @@ impl History {
         Ok(History(stretches))
     }
 
+    /// Whether the parent of the last timeline, as it is written, is one that its server never came to.
+    #[must_use]
+    pub fn names_unreached_parent(&self) -> bool {
+        matches!(self.0.as_slice(), [.., parent, last] if parent.begin >= last.begin)
+    }
+
     /// The history of a timeline that has no history file, the first one.
     #[must_use]
     pub fn of_first(timeline: Timeline) -> History {

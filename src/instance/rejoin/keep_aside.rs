@@ -14,7 +14,7 @@ use nix::sys::statvfs::statvfs;
 
 use super::outside::{is_there, links, moved_with, resolve};
 use super::own_files::{self, copy_durably};
-use crate::instance::files::{beside, sync_directory, sync_parent};
+use crate::instance::files::{beside, replace, sync_directory, sync_parent};
 use crate::sys::utc_now;
 use crate::types::{Gather, Lsn, Timeline};
 
@@ -205,6 +205,14 @@ pub(super) fn write_list(kept: &Path, data: &Path, list: &str) -> io::Result<()>
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(kept.join(LIST))?;
     file.write_all(format!("{FIRST_LINE}\n{NUMBER}{number}\n\n{list}\n").as_bytes())?;
     file.sync_all()
+}
+
+/// Adds to that text, once, that there is more in the directory than it has counted.
+pub(super) fn add_commits_to_list(kept: &Path, words: &str) -> io::Result<()> {
+    let list = kept.join(LIST);
+    let Some(text) = text_of(&list) else { return Ok(()) };
+    let lines: Vec<_> = text.lines().filter(|line| *line != NO_COMMIT && *line != words).chain([words, ""]).collect();
+    replace(&list, &beside(&list, ".new"), 0o600, lines.join("\n").as_bytes())
 }
 
 /// Makes room for that text in a data directory. An empty file is what a loss of power has left of the text.

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -18,6 +19,9 @@ use crate::types::{Gather, History, Lsn, Timeline};
 
 /// What the recovery has overwritten is kept below this name.
 const BEFORE_RECOVERY: &str = "before-recovery";
+
+/// WAL that was common with the first source, and is not with a later one.
+pub(super) const EARLIER: &str = "earlier";
 
 /// The common WAL that is in no archive yet, until the rewind is done.
 const UNARCHIVED: &str = "unarchived";
@@ -53,6 +57,19 @@ pub(super) fn save(data: &Path, first: u64, segment_size: u64) -> Result<(), Str
     refuse_without_room_beside(data, size.sum())?;
     let copied = new.iter().try_for_each(|name| save_one(data, &kept, name)).and_then(|()| sync_all(&kept));
     copied.map_err(|e| format!("cannot keep the WAL aside in {}: {e}", kept.display()))
+}
+
+/// Adds the segments of these numbers to what was kept, where it has them not. All of it is on disk when this returns.
+///
+/// # Errors
+/// When there is not enough room, with the sizes, or a file cannot be copied.
+pub(super) fn save_earlier(data: &Path, kept: &Path, numbers: Range<u64>, segment_size: u64) -> Result<(), String> {
+    let mut new = wanted(data, numbers.start, segment_size).map_err(|e| format!("cannot list the WAL: {e}"))?;
+    new.retain(|name| parse_segment_name(name, segment_size).is_some_and(|(_, number)| numbers.contains(&number)));
+    new.retain(|name| !["pg_wal", EARLIER].iter().any(|place| kept.join(place).join(name).exists()));
+    refuse_without_room_beside(data, new.iter().map(|_| segment_size).sum())?;
+    let copied = new.iter().try_for_each(|name| copy(&data.join("pg_wal").join(name), &kept.join(EARLIER).join(name)));
+    copied.and_then(|()| sync_all(kept)).map_err(|e| format!("cannot keep the WAL aside in {}: {e}", kept.display()))
 }
 
 /// Adds the rest, and gives all of it its real name.
@@ -253,7 +270,7 @@ fn make_directory(path: &Path) -> io::Result<()> {
 
 fn sync_all(kept: &Path) -> io::Result<()> {
     make_directory(&kept.join("pg_wal"))?;
-    for directory in ["pg_wal", BEFORE_RECOVERY, ""] {
+    for directory in ["pg_wal", BEFORE_RECOVERY, EARLIER, ""] {
         match File::open(kept.join(directory)) {
             Ok(directory) => directory.sync_all()?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}

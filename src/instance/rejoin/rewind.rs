@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use super::hold::Hold;
 use super::keep_aside::{
-    NO_COMMIT, clear_way, new_name, remove_oldest, restore_after_rewind, restore_own_files, restore_wal, room,
-    take_away_of_source,
+    NO_COMMIT, add_commits_to_list, clear_way, new_name, remove_oldest, restore_after_rewind, restore_own_files,
+    restore_wal, room, take_away_of_source,
 };
 use super::lock::Lock;
 use super::marker::identity;
@@ -35,7 +35,7 @@ use crate::instance::wal::{name_of_segment, parse_segment_name, read_history_by}
 use crate::instance::{ControlData, Instance, LOST_AND_FOUND, signal_file, unarchived, words};
 use crate::policy::attempt::first_gap;
 use crate::sys::{Deadline, Output, Owner, Pace, Program, ProgramError, sync_filesystem_of, sync_tells_errors};
-use crate::types::{Gather, History, Lsn, ParsePositionError, SlotName, Timeline};
+use crate::types::{Common, Gather, History, Lsn, ParsePositionError, SlotName, Timeline};
 
 /// A copy of any size must be able to end; the worker's end is the agent's business.
 const LONG: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -62,6 +62,10 @@ impl From<String> for RewindError {
     fn from(reason: String) -> Self {
         RewindError::Now(reason)
     }
+}
+
+fn unreadable_history(error: ParsePositionError) -> String {
+    format!("the source's history cannot be read: {error}")
 }
 
 /// Everything that a rewind works with.
@@ -100,6 +104,7 @@ impl Rewind<'_> {
                 restore_wal(kept, data).map_err(|e| format!("cannot put the WAL back from {}: {e}", kept.display()))?;
                 shape::put_back(kept, data).map_err(|e| format!("cannot put the files back as they were: {e}"))?;
                 let size = self.control_data()?.segment_size.max(1);
+                self.keep_from_earlier_fork(marker, kept, size)?;
                 let checked = |way: Way| {
                     // One that was done in vain has got it back.
                     self.keep_unarchived((way.fork, Timeline(0)), kept)?;
@@ -433,7 +438,35 @@ impl Rewind<'_> {
         (marker.phase, marker.touched) = (Phase::Kept, true);
         marker.identity = identity(self.instance.data_directory());
         marker.write(self.instance.data_directory()).map_err(|e| format!("cannot write the marker: {e}"))?;
+        // Not before: an attempt that ends meanwhile would be followed by one that pushes out another.
+        let (data, kept) = (self.instance.data_directory(), marker.kept.as_deref());
+        let removed = remove_oldest(data, marker.keep, kept.as_slice(), &marker.worked_in);
+        removed.unwrap_or_else(|error| log::warn!("cannot remove old kept-aside directories: {error}"));
         Ok(true)
+    }
+
+    /// The next primary may have forked off before the first source did: what lies between the two is this instance's alone now.
+    fn keep_from_earlier_fork(&self, marker: &Marker, kept: &Path, size: u64) -> Result<(), RewindError> {
+        let Some((own, first)) = marker.first_fork() else { return Ok(()) };
+        let theirs = History::of_file(Timeline(marker.timeline), &self.history_of_source(marker)?);
+        let Common::Until(fork) = own.common(&theirs.map_err(unreadable_history)?) else { return Ok(()) };
+        if fork >= first {
+            return Ok(());
+        }
+        own_wal::save_earlier(self.instance.data_directory(), kept, fork.0 / size..first.0 / size, size)?;
+        let words = format!(
+            "It was rewound to {} in the end, which forked off at {fork}: what was written after that counts, too. Where pg_wal does \
+             not reach back so far, the rest is in {}.",
+            marker.primary,
+            own_wal::EARLIER
+        );
+        Ok(add_commits_to_list(kept, &words).map_err(|e| format!("cannot write in {}: {e}", kept.display()))?)
+    }
+
+    fn history_of_source(&self, marker: &Marker) -> Result<String, RewindError> {
+        let file = format!("pg_wal/{:08X}.history", marker.timeline);
+        let sql = format!("select encode(pg_read_binary_file('{file}', 0, 1000000, true), 'escape')");
+        self.source.ask(self.instance, &self.owner, &sql, Deadline::after(SHORT)).map_err(refused)
     }
 
     /// A standby that delays or has paused its replay. `pg_rewind` goes by what was replayed, and would find nothing to rewind.
@@ -460,15 +493,11 @@ impl Rewind<'_> {
     /// beyond the true fork.
     fn refuse_other_fork(&self, marker: &Marker, control: &ControlData) -> Result<(), RewindError> {
         let (own, theirs) = (self.instance.youngest_timeline(control), Timeline(marker.timeline));
-        let sql = format!(
-            "select encode(pg_read_binary_file('pg_wal/{:08X}.history', 0, 1000000, true), 'escape')",
-            theirs.0
-        );
-        let text = self.source.ask(self.instance, &self.owner, &sql, Deadline::after(SHORT)).map_err(refused)?;
+        let text = self.history_of_source(marker)?;
         let wal = self.instance.data_directory().join("pg_wal");
         let fork = |read: fn(Timeline, &str) -> Result<History, ParsePositionError>| {
             let own = read_history_by(read, &wal, own).map_err(|e| e.to_string())?;
-            let theirs = read(theirs, &text).map_err(|e| format!("the source's history cannot be read: {e}"))?;
+            let theirs = read(theirs, &text).map_err(unreadable_history)?;
             Ok::<_, String>(own.common(&theirs))
         };
         match fork(History::of_file)? == fork(History::as_written)? {
@@ -590,6 +619,8 @@ impl Rewind<'_> {
         if marker.phase != Phase::Saved {
             own_wal::begin(data)?;
         }
+        self.restore_own_wal(&own.history, (plan.fork, end), size)
+            .map_err(|e| RewindError::ByHand(format!("cannot complete the WAL: {e}")))?;
         own_wal::save(data, redo.0 / size, size)?;
         self.refuse_gap_at_first(way, plan, timeline, size)?;
         self.keep_unarchived((plan.fork, plan.common), &own_wal::unfinished(data))?;
@@ -598,11 +629,28 @@ impl Rewind<'_> {
         let kept = new_name(data, timeline, plan.fork);
         own_wal::finish(data, &kept, &self.list(marker, timeline, (plan.fork, end), size))?;
         log::info!("the WAL from {redo} to {end} is kept in {}", kept.display());
-        if let Err(error) = remove_oldest(data, marker.keep, &[&kept], &marker.worked_in) {
-            log::warn!("cannot remove old kept-aside directories: {error}");
-        }
         (marker.own, marker.fork) = (Some(own.history.to_string()), Some(plan.fork.to_string()));
         (marker.redo, marker.kept) = (Some(redo.to_string()), Some(kept));
+        Ok(())
+    }
+
+    /// What the instance's checkpoints have removed of its WAL beyond the fork. `pg_rewind` would fetch it from the archive as well, after
+    /// the rest is kept.
+    fn restore_own_wal(&self, own: &History, (fork, end): (Lsn, Lsn), size: u64) -> io::Result<()> {
+        let wal = self.instance.data_directory().join("pg_wal");
+        let there = own_wal::numbers(&wal, size)?;
+        let mut gone = (fork.0 / size..end.0 / size).filter(|number| !there.contains(number)).peekable();
+        if gone.peek().is_none() || !self.has_archive() {
+            return Ok(());
+        }
+        for name in gone.filter_map(|number| name_of_segment(own.timeline_at(Lsn((number + 1) * size)), number, size)) {
+            if !self.instance.restore_segment(&self.owner, &name, SHORT) {
+                return Err(io::Error::other(format!(
+                    "{name} is gone from pg_wal, and restore_command does not bring it"
+                )));
+            }
+            unarchived::mark_done(&wal, &name)?;
+        }
         Ok(())
     }
 
