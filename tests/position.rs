@@ -151,11 +151,50 @@ fn a_standby_whose_replay_waits_at_a_damaged_record_is_not_promoted() {
 /// A vote reads only what is replayed next.
 #[test]
 fn a_promotion_reads_all_that_it_has_to_replay_first() {
-    let (_cluster, damaged, whole) = with_a_break(false, damage);
+    let (cluster, damaged, whole) = with_a_break(false, damage);
     let promotion = Promotion::new(&damaged, &["srv2", "srv3"]);
     promotion.announce(&[&damaged, &whole]);
     promotion.promote().expect_code(1).expect_reason("a promotion would not reach");
     assert_eq!(damaged.sql("select pg_is_in_recovery()"), "t");
+    // Pacemaker restarts it for that, and it no longer knows what it had received.
+    for action in ["stop", "start"] {
+        damaged.call(action).run().expect_code(0);
+    }
+    let answers = Promotion::new(&damaged, &["srv2"]).announce(&[&damaged]);
+    assert!(cluster.attributes.paper("srv2").contains("is damaged or missing"), "{answers:#?}");
+}
+
+#[test]
+fn what_lies_beyond_a_missing_segment_counts_after_a_crash_until_a_person_moves_it_away() {
+    let (cluster, gapped, _whole) = with_a_gap(false);
+    let received = gapped.sql("select pg_last_wal_receive_lsn()");
+    gapped.crash();
+    let promotion = Promotion::new(&gapped, &["srv2"]);
+    promotion.announce(&[&gapped]);
+    let paper = cluster.attributes.paper("srv2");
+    assert!(paper.contains("is damaged or missing") && paper.contains(&received), "{paper}: {received}");
+    let gap = paper.split("its WAL at 0/").nth(1).unwrap().split(' ').next().unwrap();
+    let gap = format!("0000000100000000{:08X}", u64::from_str_radix(gap, 16).unwrap() >> 24);
+    for entry in fs::read_dir(gapped.data.join("pg_wal")).unwrap().flatten() {
+        if entry.file_name().to_str().is_some_and(|name| name.len() == gap.len() && *name > *gap) {
+            fs::remove_file(entry.path()).unwrap();
+        }
+    }
+    gapped.call("start").run().expect_code(0);
+    promotion.announce(&[&gapped]);
+    promotion.promote().expect_code(0);
+}
+
+#[test]
+fn a_standby_whose_archive_has_the_missing_segment_is_promoted_with_all() {
+    let archive = |segment: &Path| fs::rename(segment, segment.with_extension("archived")).unwrap();
+    let (_cluster, gapped, _whole) = with_a_break(false, archive);
+    gapped.sql("alter system set restore_command = 'cp pg_wal/%f.archived %p'");
+    gapped.sql("select pg_reload_conf()");
+    let promotion = Promotion::new(&gapped, &["srv2"]);
+    promotion.announce(&[&gapped]);
+    promotion.promote().expect_code(0);
+    gapped.sql("select from late");
 }
 
 #[test]

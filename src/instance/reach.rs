@@ -59,7 +59,8 @@ impl Instance {
         }
         let segment = self.segment_by_title(control.segment_size);
         let to_replay = to_replay(position.end, segment, control.redo, control.segment_size);
-        Ok(Vote::At(Reach { to_replay, serves: false, ..position.into() }))
+        let vote = Vote::At(Reach { to_replay, serves: false, ..position.into() });
+        Ok(self.unless_broken(vote, None, Kind::of(&control), deadline))
     }
 
     /// Where the WAL ends with which this instance, which does not run, would recover. `None` when it has none.

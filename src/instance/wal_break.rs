@@ -4,20 +4,27 @@
 //! again. Without a primary it waits there, and a promotion ends the recovery there (`ReadRecord` in xlogrecovery.c), with all that
 //! comes later given up.
 
+use std::io;
+use std::path::Path;
 use std::rc::Rc;
+use std::time::Duration;
 
 use super::Instance;
+use super::wal::{name_of_segment, read_history};
 use super::wal_end::with_files;
 use super::wal_page::{Kind, PAGE, Page};
 use super::wal_records::{Pages, end_of_records, first_record};
 use crate::sys::Deadline;
-use crate::types::{Lsn, Position, Vote};
+use crate::types::{Lsn, Position, Reach, Timeline, Vote};
 
 /// So much of what is to be replayed next is read for a vote, which must not take longer when there is more.
 const NEXT: u64 = 16 << 20;
 
 /// In so much of a segment a record ends, as a rule.
 const SAMPLE: u64 = 1 << 20;
+
+/// How long an archive may take for a segment.
+const ARCHIVE: Duration = Duration::from_secs(5);
 
 /// The WAL that an instance has not replayed yet.
 #[derive(Clone, Copy, Debug)]
@@ -28,13 +35,39 @@ pub(super) struct Unreplayed {
     pub kind: Kind,
 }
 
+/// What keeps a replay from the end of the WAL.
+struct Break {
+    at: Lsn,
+    /// The end, beyond it.
+    until: Position,
+    /// Its archive has that segment, where a replay looks first.
+    is_archived: bool,
+}
+
+impl Break {
+    fn in_words(&self) -> String {
+        format!(
+            "its WAL at {} is not replayed, and is damaged or missing in its pg_wal; copy that segment from another node, or give up \
+             all that follows: move the later segments away, and restart the resource there",
+            self.at
+        )
+    }
+}
+
 impl Instance {
-    /// A node that cannot replay what it has is not to be promoted, and nobody is without what it has beyond the break.
+    /// A node that cannot replay what it has is not to be promoted, and nobody is without what it has beyond the break. The WAL up to
+    /// `replayed` is not looked at.
     pub(super) fn unless_broken(&self, vote: Vote, replayed: Option<Lsn>, kind: Kind, deadline: Deadline) -> Vote {
-        let Some((reach, from)) = vote.reach().zip(replayed) else { return vote };
-        let until = reach.position;
-        let found = self.why_broken(Unreplayed { from, until, kind }, NEXT, deadline);
-        found.map_or(vote, |why| Vote::Unknown { why, at_least: Some(until) })
+        let Vote::At(reach) = vote else { return vote };
+        let wal = Unreplayed { from: replayed.unwrap_or(reach.end()), until: reach.position, kind };
+        match self.find_break(wal, NEXT, deadline) {
+            Some(found) if !found.is_archived => Vote::Unknown { why: found.in_words(), at_least: Some(found.until) },
+            Some(Break { until, .. }) if until > reach.position => {
+                let to_replay = reach.to_replay + until.end.bytes_beyond(reach.end());
+                Vote::At(Reach { position: until, to_replay, serves: false, ..reach })
+            }
+            _ => Vote::At(reach),
+        }
     }
 
     /// Why a promotion would not reach this end, of which so many bytes are to be replayed. All of them are read, if there is time.
@@ -45,31 +78,41 @@ impl Instance {
         }
         let kind = Kind::of(&self.control_data(deadline).ok()?);
         let from = Lsn(until.end.0.saturating_sub(to_replay));
-        self.why_broken(Unreplayed { from, until, kind }, u64::MAX, deadline)
+        let found = self.find_break(Unreplayed { from, until, kind }, u64::MAX, deadline)?;
+        (!found.is_archived).then(|| found.in_words())
     }
 
     /// What cannot be looked at counts as whole: the server has said that it is there.
-    fn why_broken(&self, wal: Unreplayed, bytes: u64, deadline: Deadline) -> Option<String> {
-        if wal.from >= wal.until.end {
-            return None;
-        }
+    fn find_break(&self, wal: Unreplayed, bytes: u64, deadline: Deadline) -> Option<Break> {
         let pg_wal = self.data_directory().join("pg_wal");
-        let find = move || with_files(&pg_wal, wal.until.timeline, wal.kind, |files| first_break(files, wal, bytes));
-        let found = self.as_owner(find, deadline);
-        let at = found.map_err(|e| log::warn!("cannot see whether its WAL can be replayed: {e}")).ok()??;
-        Some(format!(
-            "its WAL after {at} is not replayed, and is damaged or missing in its pg_wal; copy that segment from another node"
-        ))
+        let found = self.as_owner(move || break_in(&pg_wal, wal, bytes), deadline);
+        let (at, until) = found.map_err(|e| log::warn!("cannot see whether its WAL can be replayed: {e}")).ok()??;
+        Some(Break { at, until, is_archived: self.has_archived(at, until.timeline, wal.kind.segment_size, deadline) })
+    }
+
+    fn has_archived(&self, at: Lsn, line: Timeline, size: u64, deadline: Deadline) -> bool {
+        let (Ok(history), number) = (self.lineage_of(line), at.0 / size) else { return false };
+        let name = name_of_segment(history.timeline_at(Lsn((number + 1) * size)), number, size);
+        name.is_some_and(|name| self.archive_brings(&name, ARCHIVE.min(deadline.remaining())))
     }
 }
 
-/// Where a replay would stop short. Records are read for so many bytes; of the segments after them it is asked whether they are there.
-pub(super) fn first_break(pages: &mut dyn Pages, wal: Unreplayed, bytes: u64) -> Option<Lsn> {
-    let (from, end, size) = (wal.from.0, wal.until.end.0, pages.segment_size().max(PAGE));
-    let damaged = stop_between(pages, from, end.min(from.saturating_add(bytes)));
-    let damaged = damaged.filter(|at| *at > from || !is_unreadable(pages, from.saturating_sub(1) / size * size));
-    let missing = || (from.div_ceil(size)..end.div_ceil(size)).find(|number| !pages.has_segment(*number));
-    damaged.or_else(|| missing().map(|number| number * size)).map(Lsn)
+/// Where the replay would stop, and where the WAL ends beyond that. A server that was started since it received that knows nothing of it.
+pub(super) fn break_in(pg_wal: &Path, wal: Unreplayed, bytes: u64) -> io::Result<Option<(Lsn, Position)>> {
+    let history = read_history(pg_wal, wal.until.timeline).map_err(io::Error::other)?;
+    with_files(pg_wal, &history, wal.kind, |files| {
+        let until = Position { end: files.end_beyond(wal.until.end)?.unwrap_or(wal.until.end), ..wal.until };
+        Ok(first_break(files, wal.from.0, until.end.0, bytes).map(|at| (Lsn(at), until)))
+    })
+}
+
+/// Records are read for so many bytes; of the segments after them it is asked whether they are there.
+fn first_break(pages: &mut dyn Pages, from: u64, end: u64, bytes: u64) -> Option<u64> {
+    let size = pages.segment_size().max(PAGE);
+    let missing = (from.div_ceil(size)..end.div_ceil(size)).find(|number| !pages.has_segment(*number));
+    let missing = missing.map(|number| number * size);
+    let damaged = stop_between(pages, from, missing.unwrap_or(end).min(from.saturating_add(bytes)));
+    damaged.filter(|at| *at > from || !is_unreadable(pages, from.saturating_sub(1) / size * size)).or(missing)
 }
 
 /// Whether a segment that the server has read makes no sense here: some builds encrypt their WAL, or have other pages.
@@ -81,9 +124,11 @@ fn is_unreadable(pages: &mut dyn Pages, segment: u64) -> bool {
 /// Where the whole records end, if that is before `until`. One that goes on beyond it is only not received yet: a sender stops at the
 /// end of a record or of a page (`XLogSendPhysical` in walsender.c).
 fn stop_between(pages: &mut dyn Pages, from: u64, until: u64) -> Option<u64> {
-    let mut pages = Before { pages, until, was_passed: false };
+    let mut pages = Before { pages, until, was_passed: from >= until };
     let begin = if from % PAGE == 0 { first_record(&mut pages, from) } else { Some(from) };
-    let end = begin.and_then(|begin| end_of_records(&mut pages, begin)).unwrap_or(from);
+    let end = begin
+        .and_then(|begin| end_of_records(&mut pages, begin).or(Some(begin).filter(|begin| *begin >= until)))
+        .unwrap_or(from);
     (end < until && !pages.was_passed).then_some(end)
 }
 

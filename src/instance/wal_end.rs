@@ -62,20 +62,19 @@ pub(super) fn end_of_files(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Resul
     Ok(best)
 }
 
-/// Reads in the files of the line that leads to this timeline.
+/// Reads in the files of one line of timelines.
 ///
 /// # Errors
-/// When the directory, the timeline's history or a segment cannot be read.
+/// When the directory or a segment cannot be read.
 pub(super) fn with_files<T>(
     pg_wal: &Path,
-    timeline: Timeline,
+    history: &History,
     kind: Kind,
-    read: impl FnOnce(&mut dyn Pages) -> T,
+    read: impl FnOnce(&mut Files<'_>) -> io::Result<T>,
 ) -> io::Result<T> {
     let segments = segments(pg_wal, kind.segment_size)?;
-    let history = read_history(pg_wal, timeline).map_err(io::Error::other)?;
-    let mut files = Files::new(pg_wal, &segments, &history, kind);
-    let found = read(&mut files);
+    let mut files = Files::new(pg_wal, &segments, history, kind);
+    let found = read(&mut files)?;
     files.checked(found)
 }
 
@@ -140,7 +139,7 @@ fn timelines(pg_wal: &Path, segments: &Segments, begin: Begin, segment_size: u64
 }
 
 /// The files of one line of timelines.
-struct Files<'a> {
+pub(super) struct Files<'a> {
     pg_wal: &'a Path,
     segments: &'a Segments,
     history: &'a History,
@@ -176,6 +175,16 @@ impl<'a> Files<'a> {
         let end = end.or_else(|| self.end_from(begin.at));
         self.sync(last.saturating_sub(1)..=last)?;
         self.checked(end.map(Lsn))
+    }
+
+    /// The end of whole records in later segments than this end. A loss of power tears the last segment only, so these show that
+    /// something is missing in between. The next one may be what is damaged.
+    pub(super) fn end_beyond(&mut self, end: Lsn) -> io::Result<Option<Lsn>> {
+        let size = self.kind.segment_size.max(PAGE);
+        let later = self.segments.range(end.0 / size + 1..).map(|(number, _)| *number);
+        let later: Vec<_> = later.filter(|number| self.has_segment(*number)).take(2).collect();
+        let Some(at) = later.into_iter().find_map(|number| first_record(self, number * size)) else { return Ok(None) };
+        self.end(Begin { timeline: self.history.last().timeline, at: Lsn(at), replayed: None })
     }
 
     /// What could not be read is not the end of the WAL.

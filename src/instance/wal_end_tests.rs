@@ -1,7 +1,7 @@
 //! Made-up WAL: a writer that follows PostgreSQL's format, and what a crash, a recycling or a fork makes of its files.
 
 use super::super::crc32c::crc32c;
-use super::super::wal_break::{Unreplayed, first_break};
+use super::super::wal_break::{Unreplayed, break_in};
 use super::super::wal_page::{LONG_PAGE_HEADER, PAGE_HEADER};
 use super::*;
 use crate::types::SystemId;
@@ -133,7 +133,7 @@ impl Writer {
     fn break_between(&self, from: u64, until: u64, bytes: u64) -> Option<u64> {
         let (kind, timeline) = (Kind { segment_size: self.size, system: None }, Timeline(self.timeline));
         let wal = Unreplayed { from: Lsn(from), until: Position { timeline, end: Lsn(until) }, kind };
-        with_files(self.home.path(), timeline, kind, |files| first_break(files, wal, bytes)).unwrap().map(|at| at.0)
+        break_in(self.home.path(), wal, bytes).unwrap().map(|(at, _)| at.0)
     }
 
     fn assert_ends(&self, timeline: u32, end: u64) {
@@ -453,4 +453,34 @@ fn wal_that_only_the_server_can_read_has_no_break() {
     let writer = Writer::new(MB);
     writer.put(4 * MB, &[7; MB as usize]);
     assert_eq!(writer.break_between(4 * MB + 800, 4 * MB + PAGE, u64::MAX), None);
+}
+
+#[test]
+fn a_last_record_that_began_in_the_segment_before_is_no_break() {
+    let mut writer = Writer::new(MB);
+    writer.fill(5 * MB - PAGE);
+    writer.record(2 * PAGE);
+    assert_eq!(writer.break_between(5 * MB, writer.at, MB), None);
+}
+
+/// A server that was started anew holds the break for the end.
+#[test]
+fn whole_records_in_a_later_segment_show_that_the_end_is_none() {
+    let mut writer = Writer::new(MB);
+    writer.fill(5 * MB + MB / 2);
+    let damaged = writer.record(200);
+    writer.fill(8 * MB + MB / 2);
+    let torn = writer.record(200);
+    writer.fill(8 * MB + 3 * MB / 4);
+    recycle(&writer, 4, 9);
+    assert_eq!(writer.break_between(damaged, damaged, MB), None, "it was received meanwhile");
+    writer.put(torn + 100, &[0]);
+    assert_eq!(writer.break_between(torn, torn, MB), None);
+    writer.put(damaged + 100, &[0]);
+    let (kind, at) = (Kind { segment_size: MB, system: None }, |end| Position { timeline: Timeline(1), end: Lsn(end) });
+    let found =
+        || break_in(writer.home.path(), Unreplayed { from: Lsn(damaged), until: at(damaged), kind }, MB).unwrap();
+    assert_eq!(found(), Some((Lsn(damaged), at(torn))));
+    fs::remove_file(writer.path(6)).unwrap();
+    assert_eq!(found(), Some((Lsn(damaged), at(torn))));
 }

@@ -25,7 +25,7 @@ pub use identity::{IdentityError, Owner, runs_as};
 pub use journal::{flush_log, start_log};
 pub use json::read_object;
 pub use log_file::{cut_log_file, open_log_file};
-pub use mounts::{has_mount_point, is_mount_point, is_on_another_server};
+pub use mounts::{has_mount_point, is_mount_point, is_on_another_server, served_below};
 pub use notes::{
     ArchiveNote, Notes, PromotionNote, RecoveryNote, RelaunchNote, Roster, ScoreMemory, SlotNotes, UnfedNote,
 };

@@ -2,7 +2,7 @@
 //! away.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// How the types of file systems begin that are on another machine, or in another process.
 const SERVED: [&str; 8] = ["nfs", "cifs", "smb", "ceph", "fuse", "9p", "afs", "gluster"];
@@ -11,20 +11,34 @@ const SERVED: [&str; 8] = ["nfs", "cifs", "smb", "ceph", "fuse", "9p", "afs", "g
 #[must_use]
 pub fn is_mount_point(path: &Path) -> bool {
     let path = escaped(path);
-    mount_points().contains(&path)
+    places(&own_mounts()).any(|place| place == path)
 }
 
 /// Whether something is mounted there or below: whoever renames the directory takes the mount with it, until the next boot.
 #[must_use]
 pub fn has_mount_point(path: &Path) -> bool {
     let path = escaped(path);
-    mount_points().iter().any(|place| Path::new(place).starts_with(&path))
+    places(&own_mounts()).any(|place| Path::new(place).starts_with(&path))
+}
+
+/// A place below this directory where a file server's volume is mounted, which other machines may use, too.
+#[must_use]
+pub fn served_below(directory: &Path) -> Option<PathBuf> {
+    served_in(&own_mounts(), directory)
+}
+
+fn served_in(mounts: &str, directory: &Path) -> Option<PathBuf> {
+    let places = places(mounts).map(|place| PathBuf::from(place.replace("\\040", " ")));
+    places.filter(|place| place.starts_with(directory)).find(|place| is_on_another_server(mounts, place, directory))
+}
+
+fn own_mounts() -> String {
+    fs::read_to_string("/proc/self/mountinfo").unwrap_or_default()
 }
 
 /// The fifth field of each line.
-fn mount_points() -> Vec<String> {
-    let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
-    mounts.lines().filter_map(|line| line.split(' ').nth(4).map(str::to_owned)).collect()
+fn places(mounts: &str) -> impl Iterator<Item = &str> {
+    mounts.lines().filter_map(|line| line.split(' ').nth(4))
 }
 
 /// Whether a process with these mounts has the first path on a file server, and the second path not on the same one: whoever looks there
@@ -75,6 +89,10 @@ mod tests {
         let is_elsewhere = |one, other| is_on_another_server(mounts, Path::new(one), Path::new(other));
         assert!(is_elsewhere("/srv/away/main", "/srv/main") && !is_elsewhere("/srv/away/main", "/srv/away/other"));
         assert!(!is_elsewhere("/srv/main", "/srv/away/main") && !is_elsewhere("/srv/over/main", "/srv/main"));
+        assert_eq!(served_in(mounts, Path::new("/srv")), Some("/srv/away".into()));
+        for directory in ["/srv/away", "/srv/over", "/srv/main", "/with blank"] {
+            assert_eq!(served_in(mounts, Path::new(directory)), None, "{directory}");
+        }
     }
 
     #[test]

@@ -19,12 +19,14 @@ use std::time::Duration;
 
 use super::hold::Hold;
 use super::keep_aside::{
-    NO_COMMIT, add_commits_to_list, clear_way, new_name, remove_oldest, restore_after_rewind, restore_own_files,
-    restore_wal, room, take_away_of_source,
+    NO_COMMIT, add_commits_to_list, clear_way, new_name, refuse_without_room, remove_oldest, restore_after_rewind,
+    restore_own_files, restore_wal, room, take_away_of_source,
 };
 use super::lock::Lock;
 use super::marker::identity;
-use super::outside::{links, refuse_encrypted, refuse_missing_tablespace, stranger_in_tablespaces, stranger_in_wal};
+use super::outside::{
+    links, refuse_encrypted, refuse_missing_tablespace, resolve, stranger_in_tablespaces, stranger_in_wal,
+};
 use super::source::Source;
 use super::target_archive::{self, Lent};
 use super::{Marker, Phase, own_files, own_wal, shape};
@@ -34,7 +36,9 @@ use crate::instance::standbys::WRITE_A_RECORD;
 use crate::instance::wal::{name_of_segment, parse_segment_name, read_history_by};
 use crate::instance::{ControlData, Instance, LOST_AND_FOUND, signal_file, unarchived, words};
 use crate::policy::attempt::first_gap;
-use crate::sys::{Deadline, Output, Owner, Pace, Program, ProgramError, sync_filesystem_of, sync_tells_errors};
+use crate::sys::{
+    Deadline, Output, Owner, Pace, Program, ProgramError, served_below, sync_filesystem_of, sync_tells_errors,
+};
 use crate::types::{Common, Gather, History, Lsn, ParsePositionError, SlotName, Timeline};
 
 /// A copy of any size must be able to end; the worker's end is the agent's business.
@@ -619,8 +623,7 @@ impl Rewind<'_> {
         if marker.phase != Phase::Saved {
             own_wal::begin(data)?;
         }
-        self.restore_own_wal(&own.history, (plan.fork, end), size)
-            .map_err(|e| RewindError::ByHand(format!("cannot complete the WAL: {e}")))?;
+        self.restore_own_wal(&own.history, (plan.fork, end), size).map_err(RewindError::ByHand)?;
         own_wal::save(data, redo.0 / size, size)?;
         self.refuse_gap_at_first(way, plan, timeline, size)?;
         self.keep_unarchived((plan.fork, plan.common), &own_wal::unfinished(data))?;
@@ -636,20 +639,20 @@ impl Rewind<'_> {
 
     /// What the instance's checkpoints have removed of its WAL beyond the fork. `pg_rewind` would fetch it from the archive as well, after
     /// the rest is kept.
-    fn restore_own_wal(&self, own: &History, (fork, end): (Lsn, Lsn), size: u64) -> io::Result<()> {
+    fn restore_own_wal(&self, own: &History, (fork, end): (Lsn, Lsn), size: u64) -> Result<(), String> {
         let wal = self.instance.data_directory().join("pg_wal");
-        let there = own_wal::numbers(&wal, size)?;
-        let mut gone = (fork.0 / size..end.0 / size).filter(|number| !there.contains(number)).peekable();
-        if gone.peek().is_none() || !self.has_archive() {
+        let there = own_wal::numbers(&wal, size).map_err(|e| format!("cannot list the WAL: {e}"))?;
+        let gone: Vec<_> = (fork.0 / size..end.0 / size).filter(|number| !there.contains(number)).collect();
+        if gone.is_empty() || !self.has_archive() {
             return Ok(());
         }
-        for name in gone.filter_map(|number| name_of_segment(own.timeline_at(Lsn((number + 1) * size)), number, size)) {
+        refuse_without_room(&wal, gone.iter().map(|_| size).sum())?;
+        let name_of = |number: &u64| name_of_segment(own.timeline_at(Lsn((number + 1) * size)), *number, size);
+        for name in gone.iter().filter_map(name_of) {
             if !self.instance.restore_segment(&self.owner, &name, SHORT) {
-                return Err(io::Error::other(format!(
-                    "{name} is gone from pg_wal, and restore_command does not bring it"
-                )));
+                return Err(format!("{name} is gone from pg_wal, and restore_command does not bring it"));
             }
-            unarchived::mark_done(&wal, &name)?;
+            unarchived::mark_done(&wal, &name).map_err(|e| format!("cannot note what is in the archive: {e}"))?;
         }
         Ok(())
     }
@@ -757,7 +760,10 @@ fn refuse_closed_files(data: &Path, owner: &str) -> Result<(), RewindError> {
 fn refuse_strangers(data: &Path) -> Result<(), RewindError> {
     let is_closed = |place: &PathBuf| fs::read_dir(place).is_err_and(|e| e.kind() == io::ErrorKind::PermissionDenied);
     let lost_and_found = Some(data.join(LOST_AND_FOUND)).filter(is_closed);
-    match stranger_in_tablespaces(data).into_iter().chain(stranger_in_wal(data)).chain(lost_and_found).next() {
+    // An archive that all nodes have mounted there would pass for this node's own files; `pg_wal` may be a volume.
+    let home = resolve(data);
+    let shared = served_below(&home).filter(|place| *place != home.join("pg_wal"));
+    match stranger_in_tablespaces(data).or_else(|| stranger_in_wal(data)).or(lost_and_found).or(shared) {
         Some(place) => Err(RewindError::ByHand(format!(
             "{} is not this instance's, and pg_rewind would stumble over it or remove it: see what it is, and move it elsewhere",
             place.display()
