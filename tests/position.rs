@@ -185,16 +185,22 @@ fn what_lies_beyond_a_missing_segment_counts_after_a_crash_until_a_person_moves_
     promotion.promote().expect_code(0);
 }
 
+/// It is not left as it is for that.
 #[test]
-fn a_standby_whose_archive_has_the_missing_segment_is_promoted_with_all() {
-    let archive = |segment: &Path| fs::rename(segment, segment.with_extension("archived")).unwrap();
-    let (_cluster, gapped, _whole) = with_a_break(false, archive);
-    gapped.sql("alter system set restore_command = 'cp pg_wal/%f.archived %p'");
-    gapped.sql("select pg_reload_conf()");
-    let promotion = Promotion::new(&gapped, &["srv2"]);
-    promotion.announce(&[&gapped]);
-    promotion.promote().expect_code(0);
-    gapped.sql("select from late");
+fn a_standby_with_a_gap_that_its_primary_cannot_fill_is_too_far_behind() {
+    let (cluster, gapped, whole) = with_a_gap(false);
+    gapped.stop_fast();
+    promote(&cluster, &whole, &["srv3"]);
+    whole.sql("alter system set wal_keep_size = 0");
+    whole.sql("select pg_reload_conf()");
+    write_segments(&whole, 1);
+    whole.sql("checkpoint");
+    cluster.attributes.set_score("srv2", "1");
+    gapped.run_as_standby();
+    wait_until("it is found too far behind", || {
+        whole.call("monitor").run().expect_code(8);
+        gapped.call("monitor").run().logged("too far behind") > 0
+    });
 }
 
 #[test]

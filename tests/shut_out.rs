@@ -490,6 +490,7 @@ fn a_primary_that_cannot_see_its_standbys_strikes_off_who_is_not_in_the_cluster(
     let (cluster, primary, standby) = pair();
     call(&primary, "monitor").run().expect_code(8);
     let_in(&primary, "reject");
+    cluster.attributes.set_running(&["srv1", "srv2"]);
     standby.crash();
     call(&primary, "monitor").run().expect_code(8);
     assert!(notes(&primary)["missing"].as_object().unwrap().is_empty(), "it may stream");
@@ -503,6 +504,20 @@ fn a_primary_that_cannot_see_its_standbys_strikes_off_who_is_not_in_the_cluster(
         let lacks = cluster.attributes.permanent("srv2", "lacks");
         assert!(lacks.starts_with("1 - - ") && lacks.ends_with(end), "{lacks}");
     }
+}
+
+/// Its node is in standby mode, and no monitor runs there.
+#[test]
+fn a_primary_that_cannot_see_its_standbys_strikes_off_who_is_stopped() {
+    let (cluster, primary, standby) = pair();
+    call(&primary, "monitor").run().expect_code(8);
+    let_in(&primary, "reject");
+    call(&standby, "stop").run().expect_code(0);
+    cluster.attributes.set_running(&["srv1"]);
+    call(&primary, "monitor").run().expect_code(8);
+    long_ago(&primary, "/missing/srv2");
+    call(&primary, "monitor").run().expect_code(8);
+    assert_ne!(cluster.attributes.permanent("srv2", "lacks"), "");
 }
 
 /// After its next boot it would take the other node for the last primary, and itself for one that was passed over.

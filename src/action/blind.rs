@@ -1,4 +1,4 @@
-//! A primary whose server refuses the agent cannot see who follows it, so that it strikes off only who is not in the cluster. It
+//! A primary whose server refuses the agent cannot see who follows it, so that it strikes off only who is not in the cluster, or is stopped. It
 //! says that it is alive, and a standby that does not stream strikes itself off by that.
 
 use std::collections::BTreeMap;
@@ -45,8 +45,10 @@ impl Agent {
         self.keep_own_score(&own, deadline)?;
         let mut notes = before.clone();
         let read = self.refresh_roster(&own, None, &mut notes, deadline);
-        let present = self.cluster.present(deadline).map_err(failed)?;
-        // Who is there may be connected.
+        // Who is there, and has an instance that runs, may be connected.
+        let mut present = self.cluster.present(deadline).map_err(failed)?;
+        let standbys = self.cluster.standbys(deadline).map_err(failed)?;
+        present.retain(|node| standbys.contains(node));
         let connected: Vec<_> = present.into_iter().map(unseen).collect();
         let (away_for, scores) = (away_for(&notes), BTreeMap::new());
         let (own, away_for) = (&own, &away_for);

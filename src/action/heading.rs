@@ -12,7 +12,7 @@ use crate::instance::Session;
 use crate::ocf::Failure;
 use crate::policy::condition::Condition;
 use crate::sys::{Notes, Pace};
-use crate::types::{Position, Reach, Timeline, Vote};
+use crate::types::{Position, Timeline};
 
 /// So many monitors in a row find a standby without a stream before it is started anew: a primary that recovers in place is back by then.
 const LOOKS: u32 = 6;
@@ -73,9 +73,6 @@ impl Agent {
     }
 
     pub(super) fn whereabouts(&self, session: &Session) -> Option<Position> {
-        match self.instance.position(session, self.deadline.at_most(ONE_LOOK)) {
-            Ok(Vote::At(Reach { position, .. })) => Some(position),
-            _ => None,
-        }
+        self.instance.whereabouts(session, self.deadline.at_most(ONE_LOOK))
     }
 }

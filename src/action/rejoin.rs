@@ -17,7 +17,7 @@ use crate::policy::rejoin::{OwnWal, Remedy, Standing, Trouble, remedy, standing_
 use crate::policy::start::RETURN;
 use crate::policy::stop::budget;
 use crate::sys::{Deadline, Notes, Pace};
-use crate::types::{Lsn, NodeName, State, Timeline, Vote};
+use crate::types::{Lsn, NodeName, State, Timeline};
 
 /// How long a worker may take until it has its lock.
 const WORKER_BEGINS: Duration = Duration::from_secs(3);
@@ -585,8 +585,7 @@ impl Agent {
     ) -> Result<Option<Trouble>, Failure> {
         let failed =
             |why: String| Failure::generic(format!("cannot compare this instance with {}: {why}", primary.primary));
-        let Ok(Vote::At(reach)) = self.instance.position(session, deadline) else { return Ok(None) };
-        let position = reach.position;
+        let Some(position) = self.instance.whereabouts(session, deadline) else { return Ok(None) };
         let control = self.instance.control_data(deadline).map_err(|e| failed(e.to_string()))?;
         let history = self.instance.history_of(position.timeline, control.segment_size, deadline);
         let history = history.map_err(|e| failed(e.to_string()))?;

@@ -49,13 +49,23 @@ impl Instance {
     /// When the server does not answer.
     pub fn position(&self, session: &Session, deadline: Deadline) -> Result<Vote, SqlError> {
         let facts = session.facts(deadline)?;
-        let known = known(&facts, |end| self.timeline_of_segment(end, facts.segment_size));
-        let vote = match known {
+        let vote = self.unless_broken(self.vote_by(&facts, deadline), facts.replayed, facts.kind(), deadline);
+        Ok(self.with_reason_against(vote, &facts))
+    }
+
+    /// Where the running standby's WAL ends, as far as its server knows, and whether or not it can replay that: a primary may mend it.
+    #[must_use]
+    pub fn whereabouts(&self, session: &Session, deadline: Deadline) -> Option<Position> {
+        let facts = session.facts(deadline).ok()?;
+        self.vote_by(&facts, deadline).reach().map(|reach| reach.position)
+    }
+
+    fn vote_by(&self, facts: &Facts, deadline: Deadline) -> Vote {
+        match known(facts, |end| self.timeline_of_segment(end, facts.segment_size)) {
             Known::Vote(vote) => vote,
-            Known::AtLeast(position) => self.vote_by_files(position, &facts, deadline),
+            Known::AtLeast(position) => self.vote_by_files(position, facts, deadline),
             Known::Nothing => self.reach_by_files(deadline),
-        };
-        Ok(self.with_reason_against(self.unless_broken(vote, facts.replayed, facts.kind(), deadline), &facts))
+        }
     }
 
     fn vote_by_files(&self, at_least: Position, facts: &Facts, deadline: Deadline) -> Vote {

@@ -26,8 +26,6 @@ pub(super) const ASIDE: &str = "unarchived";
 const STATUS: &str = "archive_status";
 /// Where `restore_command` is to put a file, as for the server.
 const BROUGHT: &str = "pg_wal/RECOVERYXLOG";
-/// The same while the server may use that. It removes what is left by such a name (`RemoveTempXlogFiles` in xlog.c).
-const TRIED: &str = "pg_wal/xlogtemp.pgbaton";
 /// Why the last file was not archived, below the directory.
 const FAILURE: &str = "failure.txt";
 /// The longest that one file may take, in seconds. Nobody waits for it.
@@ -160,27 +158,19 @@ impl Instance {
 
     /// Whether `restore_command` brings this file in time.
     pub(super) fn is_in_archive(&self, owner: &Owner, name: &str, longest: Duration) -> bool {
-        self.restore(owner, name, BROUGHT, None, longest)
-    }
-
-    /// The same beside a server that may be restoring, too.
-    pub(super) fn archive_brings(&self, name: &str, longest: Duration) -> bool {
-        let has_archive = self.setting("restore_command", Deadline::after(longest)).is_some();
-        has_archive && self.owner().is_ok_and(|owner| self.restore(&owner, name, TRIED, None, longest))
+        self.restore(owner, name, &format!("rm {BROUGHT}"), longest)
     }
 
     /// Brings a segment back into `pg_wal`, for an instance that does not run. False when the archive does not give it in time.
     pub(super) fn restore_segment(&self, owner: &Owner, name: &str, longest: Duration) -> bool {
-        self.restore(owner, name, BROUGHT, Some(&format!("pg_wal/{name}")), longest)
+        self.restore(owner, name, &format!("mv {BROUGHT} pg_wal/{name}"), longest)
     }
 
-    /// The file is brought to one place, and then moved to the other, or removed.
-    fn restore(&self, owner: &Owner, name: &str, place: &str, to: Option<&str>, longest: Duration) -> bool {
+    fn restore(&self, owner: &Owner, name: &str, afterwards: &str, longest: Duration) -> bool {
         let command = self.setting("restore_command", Deadline::after(PAUSE)).unwrap_or_default();
-        let command = command_for(&command.replace("%r", name), place, name);
-        let afterwards = to.map_or_else(|| format!("rm {place}"), |to| format!("mv {place} {to}"));
+        let command = command_for(&command.replace("%r", name), BROUGHT, name);
         let command = format!("(\n{command}\n) && {afterwards}");
-        let seconds = longest.as_secs().max(1).to_string();
+        let seconds = longest.as_secs().to_string();
         // What reads a volume that hangs may obey no signal.
         let limit = Deadline::after(longest + Duration::from_secs(1));
         let brought = self.as_server_would(owner, &command, &seconds).run(limit);

@@ -2,29 +2,25 @@
 //!
 //! A segment that somebody has removed, or a record that the disk has damaged, holds up a standby until its primary sends that
 //! again. Without a primary it waits there, and a promotion ends the recovery there (`ReadRecord` in xlogrecovery.c), with all that
-//! comes later given up.
+//! comes later given up. That an archive has the segment is no excuse: it may lack the next one, or be too slow for the promotion.
 
 use std::io;
 use std::path::Path;
 use std::rc::Rc;
-use std::time::Duration;
 
 use super::Instance;
-use super::wal::{name_of_segment, read_history};
+use super::wal::read_history;
 use super::wal_end::with_files;
 use super::wal_page::{Kind, PAGE, Page};
 use super::wal_records::{Pages, end_of_records, first_record};
 use crate::sys::Deadline;
-use crate::types::{Lsn, Position, Reach, Timeline, Vote};
+use crate::types::{Lsn, Position, Vote};
 
 /// So much of what is to be replayed next is read for a vote, which must not take longer when there is more.
 const NEXT: u64 = 16 << 20;
 
 /// In so much of a segment a record ends, as a rule.
 const SAMPLE: u64 = 1 << 20;
-
-/// How long an archive may take for a segment.
-const ARCHIVE: Duration = Duration::from_secs(5);
 
 /// The WAL that an instance has not replayed yet.
 #[derive(Clone, Copy, Debug)]
@@ -35,39 +31,13 @@ pub(super) struct Unreplayed {
     pub kind: Kind,
 }
 
-/// What keeps a replay from the end of the WAL.
-struct Break {
-    at: Lsn,
-    /// The end, beyond it.
-    until: Position,
-    /// Its archive has that segment, where a replay looks first.
-    is_archived: bool,
-}
-
-impl Break {
-    fn in_words(&self) -> String {
-        format!(
-            "its WAL at {} is not replayed, and is damaged or missing in its pg_wal; copy that segment from another node, or give up \
-             all that follows: move the later segments away, and restart the resource there",
-            self.at
-        )
-    }
-}
-
 impl Instance {
     /// A node that cannot replay what it has is not to be promoted, and nobody is without what it has beyond the break. The WAL up to
     /// `replayed` is not looked at.
     pub(super) fn unless_broken(&self, vote: Vote, replayed: Option<Lsn>, kind: Kind, deadline: Deadline) -> Vote {
-        let Vote::At(reach) = vote else { return vote };
-        let wal = Unreplayed { from: replayed.unwrap_or(reach.end()), until: reach.position, kind };
-        match self.find_break(wal, NEXT, deadline) {
-            Some(found) if !found.is_archived => Vote::Unknown { why: found.in_words(), at_least: Some(found.until) },
-            Some(Break { until, .. }) if until > reach.position => {
-                let to_replay = reach.to_replay + until.end.bytes_beyond(reach.end());
-                Vote::At(Reach { position: until, to_replay, serves: false, ..reach })
-            }
-            _ => Vote::At(reach),
-        }
+        let Some(until) = vote.reach().map(|reach| reach.position) else { return vote };
+        let found = self.find_break(Unreplayed { from: replayed.unwrap_or(until.end), until, kind }, NEXT, deadline);
+        found.map_or(vote, |(at, until)| Vote::Unknown { why: in_words(at), at_least: Some(until) })
     }
 
     /// Why a promotion would not reach this end, of which so many bytes are to be replayed. All of them are read, if there is time.
@@ -78,23 +48,22 @@ impl Instance {
         }
         let kind = Kind::of(&self.control_data(deadline).ok()?);
         let from = Lsn(until.end.0.saturating_sub(to_replay));
-        let found = self.find_break(Unreplayed { from, until, kind }, u64::MAX, deadline)?;
-        (!found.is_archived).then(|| found.in_words())
+        self.find_break(Unreplayed { from, until, kind }, u64::MAX, deadline).map(|(at, _)| in_words(at))
     }
 
     /// What cannot be looked at counts as whole: the server has said that it is there.
-    fn find_break(&self, wal: Unreplayed, bytes: u64, deadline: Deadline) -> Option<Break> {
+    fn find_break(&self, wal: Unreplayed, bytes: u64, deadline: Deadline) -> Option<(Lsn, Position)> {
         let pg_wal = self.data_directory().join("pg_wal");
         let found = self.as_owner(move || break_in(&pg_wal, wal, bytes), deadline);
-        let (at, until) = found.map_err(|e| log::warn!("cannot see whether its WAL can be replayed: {e}")).ok()??;
-        Some(Break { at, until, is_archived: self.has_archived(at, until.timeline, wal.kind.segment_size, deadline) })
+        found.map_err(|e| log::warn!("cannot see whether its WAL can be replayed: {e}")).ok()?
     }
+}
 
-    fn has_archived(&self, at: Lsn, line: Timeline, size: u64, deadline: Deadline) -> bool {
-        let (Ok(history), number) = (self.lineage_of(line), at.0 / size) else { return false };
-        let name = name_of_segment(history.timeline_at(Lsn((number + 1) * size)), number, size);
-        name.is_some_and(|name| self.archive_brings(&name, ARCHIVE.min(deadline.remaining())))
-    }
+fn in_words(at: Lsn) -> String {
+    format!(
+        "its WAL at {at} is not replayed, and is damaged or missing in its pg_wal; copy that segment and the next there from another \
+         node or the archive, or give up all that follows: move the later segments away, and restart the resource there"
+    )
 }
 
 /// Where the replay would stop, and where the WAL ends beyond that. A server that was started since it received that knows nothing of it.

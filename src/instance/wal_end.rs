@@ -183,8 +183,15 @@ impl<'a> Files<'a> {
         let size = self.kind.segment_size.max(PAGE);
         let later = self.segments.range(end.0 / size + 1..).map(|(number, _)| *number);
         let later: Vec<_> = later.filter(|number| self.has_segment(*number)).take(2).collect();
-        let Some(at) = later.into_iter().find_map(|number| first_record(self, number * size)) else { return Ok(None) };
+        let Some(at) = later.into_iter().find_map(|number| self.first_of_line(number * size)) else { return Ok(None) };
         self.end(Begin { timeline: self.history.last().timeline, at: Lsn(at), replayed: None })
+    }
+
+    /// A promotion gives the parent's segments beyond the fork the new timeline's names, with all that is in them
+    /// (`RemoveNonParentXlogFiles` in xlog.c).
+    fn first_of_line(&mut self, segment: u64) -> Option<u64> {
+        let timeline = self.history.timeline_at(Lsn(segment + 1));
+        self.page(segment).filter(|page| page.timeline >= timeline).and_then(|_| first_record(self, segment))
     }
 
     /// What could not be read is not the end of the WAL.

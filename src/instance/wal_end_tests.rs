@@ -484,3 +484,16 @@ fn whole_records_in_a_later_segment_show_that_the_end_is_none() {
     fs::remove_file(writer.path(6)).unwrap();
     assert_eq!(found(), Some((Lsn(damaged), at(torn))));
 }
+
+#[test]
+fn what_a_promotion_has_given_up_shows_no_break_under_its_new_name() {
+    let mut writer = Writer::new(MB);
+    writer.fill(4 * MB + MB / 2);
+    let (fork, before) = (writer.at, writer.before);
+    writer.fill(5 * MB + MB / 2);
+    (writer.at, writer.before) = (fork, before);
+    writer.fork(2);
+    writer.record(200);
+    fs::rename(writer.path_of(1, 5), writer.path(5)).unwrap();
+    assert_eq!(writer.break_between(writer.at, writer.at, MB), None);
+}

@@ -21,15 +21,15 @@ pub fn has_mount_point(path: &Path) -> bool {
     places(&own_mounts()).any(|place| Path::new(place).starts_with(&path))
 }
 
-/// A place below this directory where a file server's volume is mounted, which other machines may use, too.
+/// The places below this directory where a file server's volume is mounted, which other machines may use, too.
 #[must_use]
-pub fn served_below(directory: &Path) -> Option<PathBuf> {
+pub fn served_below(directory: &Path) -> Vec<PathBuf> {
     served_in(&own_mounts(), directory)
 }
 
-fn served_in(mounts: &str, directory: &Path) -> Option<PathBuf> {
+fn served_in(mounts: &str, directory: &Path) -> Vec<PathBuf> {
     let places = places(mounts).map(|place| PathBuf::from(place.replace("\\040", " ")));
-    places.filter(|place| place.starts_with(directory)).find(|place| is_on_another_server(mounts, place, directory))
+    places.filter(|place| place.starts_with(directory) && is_on_another_server(mounts, place, directory)).collect()
 }
 
 fn own_mounts() -> String {
@@ -89,9 +89,9 @@ mod tests {
         let is_elsewhere = |one, other| is_on_another_server(mounts, Path::new(one), Path::new(other));
         assert!(is_elsewhere("/srv/away/main", "/srv/main") && !is_elsewhere("/srv/away/main", "/srv/away/other"));
         assert!(!is_elsewhere("/srv/main", "/srv/away/main") && !is_elsewhere("/srv/over/main", "/srv/main"));
-        assert_eq!(served_in(mounts, Path::new("/srv")), Some("/srv/away".into()));
+        assert_eq!(served_in(mounts, Path::new("/srv")), [Path::new("/srv/away")]);
         for directory in ["/srv/away", "/srv/over", "/srv/main", "/with blank"] {
-            assert_eq!(served_in(mounts, Path::new(directory)), None, "{directory}");
+            assert!(served_in(mounts, Path::new(directory)).is_empty(), "{directory}");
         }
     }
 

@@ -24,9 +24,7 @@ use super::keep_aside::{
 };
 use super::lock::Lock;
 use super::marker::identity;
-use super::outside::{
-    links, refuse_encrypted, refuse_missing_tablespace, resolve, stranger_in_tablespaces, stranger_in_wal,
-};
+use super::outside::{links, refuse_encrypted, refuse_missing_tablespace, stranger_in_tablespaces, stranger_in_wal};
 use super::source::Source;
 use super::target_archive::{self, Lent};
 use super::{Marker, Phase, own_files, own_wal, shape};
@@ -36,9 +34,7 @@ use crate::instance::standbys::WRITE_A_RECORD;
 use crate::instance::wal::{name_of_segment, parse_segment_name, read_history_by};
 use crate::instance::{ControlData, Instance, LOST_AND_FOUND, signal_file, unarchived, words};
 use crate::policy::attempt::first_gap;
-use crate::sys::{
-    Deadline, Output, Owner, Pace, Program, ProgramError, served_below, sync_filesystem_of, sync_tells_errors,
-};
+use crate::sys::{Deadline, Output, Owner, Pace, Program, ProgramError, sync_filesystem_of, sync_tells_errors};
 use crate::types::{Common, Gather, History, Lsn, ParsePositionError, SlotName, Timeline};
 
 /// A copy of any size must be able to end; the worker's end is the agent's business.
@@ -430,7 +426,7 @@ impl Rewind<'_> {
         refuse_encrypted(self.instance.data_directory()).map_err(RewindError::Never)?;
         let mut control = self.control_data()?;
         self.refuse_without_checksums(&control)?;
-        self.refuse_other_fork(marker, &control)?;
+        self.refuse_other_fork(marker, self.instance.youngest_timeline(&control))?;
         if !control.was_stopped_cleanly() || control.lags_behind_timeline() || self.has_more_than_replayed(&control)? {
             self.refuse_same_timeline(marker, &control)?;
             self.save_before_recovery(marker, &control)?;
@@ -452,6 +448,7 @@ impl Rewind<'_> {
     /// The next primary may have forked off before the first source did: what lies between the two is this instance's alone now.
     fn keep_from_earlier_fork(&self, marker: &Marker, kept: &Path, size: u64) -> Result<(), RewindError> {
         let Some((own, first)) = marker.first_fork() else { return Ok(()) };
+        self.refuse_other_fork(marker, own.last().timeline)?;
         let theirs = History::of_file(Timeline(marker.timeline), &self.history_of_source(marker)?);
         let Common::Until(fork) = own.common(&theirs.map_err(unreadable_history)?) else { return Ok(()) };
         if fork >= first {
@@ -495,8 +492,8 @@ impl Rewind<'_> {
 
     /// `pg_rewind` takes all lines of a history for the way, also those that were given up, and may leave pages as they are that were written
     /// beyond the true fork.
-    fn refuse_other_fork(&self, marker: &Marker, control: &ControlData) -> Result<(), RewindError> {
-        let (own, theirs) = (self.instance.youngest_timeline(control), Timeline(marker.timeline));
+    fn refuse_other_fork(&self, marker: &Marker, own: Timeline) -> Result<(), RewindError> {
+        let theirs = Timeline(marker.timeline);
         let text = self.history_of_source(marker)?;
         let wal = self.instance.data_directory().join("pg_wal");
         let fork = |read: fn(Timeline, &str) -> Result<History, ParsePositionError>| {
@@ -760,10 +757,7 @@ fn refuse_closed_files(data: &Path, owner: &str) -> Result<(), RewindError> {
 fn refuse_strangers(data: &Path) -> Result<(), RewindError> {
     let is_closed = |place: &PathBuf| fs::read_dir(place).is_err_and(|e| e.kind() == io::ErrorKind::PermissionDenied);
     let lost_and_found = Some(data.join(LOST_AND_FOUND)).filter(is_closed);
-    // An archive that all nodes have mounted there would pass for this node's own files; `pg_wal` may be a volume.
-    let home = resolve(data);
-    let shared = served_below(&home).filter(|place| *place != home.join("pg_wal"));
-    match stranger_in_tablespaces(data).or_else(|| stranger_in_wal(data)).or(lost_and_found).or(shared) {
+    match stranger_in_tablespaces(data).or_else(|| stranger_in_wal(data)).or(lost_and_found) {
         Some(place) => Err(RewindError::ByHand(format!(
             "{} is not this instance's, and pg_rewind would stumble over it or remove it: see what it is, and move it elsewhere",
             place.display()

@@ -1,17 +1,19 @@
 //! The process that rewinds or clones, as the instance's owner, for as long as it takes.
 
+use std::path::Path;
 use std::time::Duration;
 
 use super::basebackup::Clone;
 use super::hold::Hold;
 use super::keep_aside::{keep_own_files_again, restore_own_files};
 use super::lock::{Lock, take_lock};
+use super::outside::resolve;
 use super::rewind::{Rewind, RewindError};
 use super::source::Source;
 use super::{Marker, Phase, Task, target_archive};
 use crate::instance::Instance;
 use crate::ocf::{Failure, Request};
-use crate::sys::{Deadline, Pace, flush_log};
+use crate::sys::{Deadline, Pace, flush_log, served_below};
 
 /// The server that is being stopped, and its WAL senders, have this long to end.
 const SERVER_ENDS: Duration = Duration::from_secs(120);
@@ -68,6 +70,7 @@ fn await_end_of_server(instance: &Instance) -> Result<(), String> {
 /// What holds the source's WAL is returned: the instance needs more of it.
 fn attempt(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Option<Hold>, String> {
     marker.refuse_another(instance.data_directory())?;
+    refuse_shared_volume(instance.data_directory())?;
     target_archive::take_back(instance.data_directory());
     if marker.task == Task::Rewind {
         let rewound = rewind(instance, marker, lock);
@@ -90,6 +93,19 @@ fn attempt(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Opti
     put_configuration_back(instance, marker)?;
     let (owner, source) = tools(instance, marker)?;
     Clone { instance, owner, source, lock }.run(marker)
+}
+
+/// An archive that all nodes have mounted there would pass for this node's own files, or for what a rewind has brought. It may have been
+/// mounted since the last attempt. `pg_wal` may be a volume.
+fn refuse_shared_volume(data: &Path) -> Result<(), String> {
+    let home = resolve(data);
+    let shared = served_below(&home).into_iter().find(|place| *place != home.join("pg_wal"));
+    shared.map_or(Ok(()), |place| {
+        Err(format!(
+            "{} is a file server's volume, whose files a rewind or clone would remove; mount it elsewhere",
+            place.display()
+        ))
+    })
 }
 
 fn rewind(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Option<Hold>, RewindError> {
