@@ -275,7 +275,14 @@ fn what_only_the_archive_has_of_the_wal_beyond_the_fork_is_kept_too() {
         archive_and_remove_wal(old, archive.path());
     };
     let Diverged { old, new, .. } = diverged_by(&settings, |_| {}, alone);
-    old.configure(&format!("restore_command = 'cp {place}/%f %p'"));
+    // It leaves an empty file while the archive is away.
+    let away = archive.path().join("away");
+    fs::write(&away, "").unwrap();
+    old.configure(&format!("restore_command = '(test ! -e {} && cat {place}/%f) > %p'", away.display()));
+    old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    old.call("stop").run().expect_code(0);
+    assert_eq!(old.kept_aside().len(), 0);
+    fs::remove_file(away).unwrap();
     old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
     expect_following(&old, &new);
     let text = fs::read_to_string(old.kept_aside()[0].join("README.txt")).unwrap();

@@ -185,6 +185,19 @@ fn what_lies_beyond_a_missing_segment_counts_after_a_crash_until_a_person_moves_
     promotion.promote().expect_code(0);
 }
 
+#[test]
+fn what_an_instance_has_that_lacks_the_beginning_of_its_recovery_counts() {
+    let (cluster, _gapped, whole) = with_a_gap(false);
+    let received = whole.sql("select pg_last_wal_receive_lsn()");
+    let first = whole
+        .sql("select upper(lpad(to_hex(div(redo_lsn - '0/0', 16777216)::int), 8, '0')) from pg_control_checkpoint()");
+    whole.crash();
+    fs::remove_file(whole.data.join(format!("pg_wal/0000000100000000{first}"))).unwrap();
+    Promotion::new(&whole, &["srv3"]).announce(&[&whole]);
+    let paper = cluster.attributes.paper("srv3");
+    assert!(paper.contains("it has no WAL from") && paper.contains(&received), "{paper}: {received}");
+}
+
 /// It is not left as it is for that.
 #[test]
 fn a_standby_with_a_gap_that_its_primary_cannot_fill_is_too_far_behind() {

@@ -41,20 +41,24 @@ impl Instance {
         let end = self.end_by_files(&control, deadline)?;
         // After a rewind it is the source that was at its minimum recovery point, and this instance holds no more than its WAL.
         let is_rewound = self.rejoining().is_ok_and(|rejoining| rejoining.is_done());
-        let at_least = control.min_recovery;
+        let at_least = || {
+            let end = end.map_or(control.redo, |found| found.end);
+            let until = Position { timeline: self.youngest_timeline(&control), end };
+            control.min_recovery.max(self.beyond_break(until, Kind::of(&control), deadline))
+        };
         let Some(position) = end else {
             // Nobody gets anything from it.
             if is_rewound {
                 return Ok(Vote::Void);
             }
             let why = format!("it has no WAL from {} on, where its recovery begins", control.redo);
-            return Ok(Vote::Unknown { why, at_least });
+            return Ok(Vote::Unknown { why, at_least: at_least() });
         };
         if let Some(needed) = control.min_recovery.filter(|needed| position.end < needed.end) {
             let why = format!("its WAL ends at {}, and it is not consistent before {}", position.end, needed.end);
             return Ok(match is_rewound {
                 true => Vote::Incomplete { why, until: position },
-                false => Vote::Unknown { why, at_least },
+                false => Vote::Unknown { why, at_least: at_least() },
             });
         }
         let segment = self.segment_by_title(control.segment_size);

@@ -51,7 +51,12 @@ impl Instance {
         self.find_break(Unreplayed { from, until, kind }, u64::MAX, deadline).map(|(at, _)| in_words(at))
     }
 
-    /// What cannot be looked at counts as whole: the server has said that it is there.
+    /// The end of what the files have beyond a break that follows this position at once.
+    pub(super) fn beyond_break(&self, until: Position, kind: Kind, deadline: Deadline) -> Option<Position> {
+        self.find_break(Unreplayed { from: until.end, until, kind }, NEXT, deadline).map(|(_, end)| end)
+    }
+
+    /// What cannot be looked at in time counts as whole: the server has said that it is there.
     fn find_break(&self, wal: Unreplayed, bytes: u64, deadline: Deadline) -> Option<(Lsn, Position)> {
         let pg_wal = self.data_directory().join("pg_wal");
         let found = self.as_owner(move || break_in(&pg_wal, wal, bytes), deadline);
@@ -70,8 +75,8 @@ fn in_words(at: Lsn) -> String {
 pub(super) fn break_in(pg_wal: &Path, wal: Unreplayed, bytes: u64) -> io::Result<Option<(Lsn, Position)>> {
     let history = read_history(pg_wal, wal.until.timeline).map_err(io::Error::other)?;
     with_files(pg_wal, &history, wal.kind, |files| {
-        let until = Position { end: files.end_beyond(wal.until.end)?.unwrap_or(wal.until.end), ..wal.until };
-        Ok(first_break(files, wal.from.0, until.end.0, bytes).map(|at| (Lsn(at), until)))
+        let until = Position { end: files.end_beyond(wal.until.end).unwrap_or(wal.until.end), ..wal.until };
+        first_break(files, wal.from.0, until.end.0, bytes).map(|at| (Lsn(at), until))
     })
 }
 
@@ -81,13 +86,12 @@ fn first_break(pages: &mut dyn Pages, from: u64, end: u64, bytes: u64) -> Option
     let missing = (from.div_ceil(size)..end.div_ceil(size)).find(|number| !pages.has_segment(*number));
     let missing = missing.map(|number| number * size);
     let damaged = stop_between(pages, from, missing.unwrap_or(end).min(from.saturating_add(bytes)));
-    damaged.filter(|at| *at > from || !is_unreadable(pages, from.saturating_sub(1) / size * size)).or(missing)
+    damaged.filter(|at| *at > from || !is_encrypted(pages, from.saturating_sub(1) / size * size)).or(missing)
 }
 
-/// Whether a segment that the server has read makes no sense here: some builds encrypt their WAL, or have other pages.
-fn is_unreadable(pages: &mut dyn Pages, segment: u64) -> bool {
-    pages.has_segment(segment / pages.segment_size().max(PAGE))
-        && stop_between(pages, segment, segment + SAMPLE) == Some(segment)
+/// Whether a segment that the server has read has pages, and no record that makes sense here: some builds encrypt them.
+fn is_encrypted(pages: &mut dyn Pages, segment: u64) -> bool {
+    pages.page(segment).is_some() && stop_between(pages, segment, segment + SAMPLE) == Some(segment)
 }
 
 /// Where the whole records end, if that is before `until`. One that goes on beyond it is only not received yet: a sender stops at the

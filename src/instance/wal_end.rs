@@ -62,20 +62,17 @@ pub(super) fn end_of_files(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Resul
     Ok(best)
 }
 
-/// Reads in the files of one line of timelines.
+/// Reads in the files of one line of timelines. A page that cannot be read is none, as for a recovery (`XLogPageRead`).
 ///
 /// # Errors
-/// When the directory or a segment cannot be read.
+/// When the directory cannot be read.
 pub(super) fn with_files<T>(
     pg_wal: &Path,
     history: &History,
     kind: Kind,
-    read: impl FnOnce(&mut Files<'_>) -> io::Result<T>,
+    read: impl FnOnce(&mut Files<'_>) -> T,
 ) -> io::Result<T> {
-    let segments = segments(pg_wal, kind.segment_size)?;
-    let mut files = Files::new(pg_wal, &segments, history, kind);
-    let found = read(&mut files)?;
-    files.checked(found)
+    Ok(read(&mut Files::new(pg_wal, &segments(pg_wal, kind.segment_size)?, history, kind)))
 }
 
 /// The file of the segment in which the youngest timeline begins, where its WAL ends before that, and the one of the timeline
@@ -179,12 +176,13 @@ impl<'a> Files<'a> {
 
     /// The end of whole records in later segments than this end. A loss of power tears the last segment only, so these show that
     /// something is missing in between. The next one may be what is damaged.
-    pub(super) fn end_beyond(&mut self, end: Lsn) -> io::Result<Option<Lsn>> {
+    pub(super) fn end_beyond(&mut self, end: Lsn) -> Option<Lsn> {
         let size = self.kind.segment_size.max(PAGE);
         let later = self.segments.range(end.0 / size + 1..).map(|(number, _)| *number);
         let later: Vec<_> = later.filter(|number| self.has_segment(*number)).take(2).collect();
-        let Some(at) = later.into_iter().find_map(|number| self.first_of_line(number * size)) else { return Ok(None) };
-        self.end(Begin { timeline: self.history.last().timeline, at: Lsn(at), replayed: None })
+        let at = Lsn(later.into_iter().find_map(|number| self.first_of_line(number * size))?);
+        self.error = None;
+        self.end(Begin { timeline: self.history.last().timeline, at, replayed: None }).unwrap_or(Some(at))
     }
 
     /// A promotion gives the parent's segments beyond the fork the new timeline's names, with all that is in them

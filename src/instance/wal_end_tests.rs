@@ -450,9 +450,23 @@ fn a_damaged_record_is_found_as_far_as_is_read_and_a_missing_segment_anywhere() 
 
 #[test]
 fn wal_that_only_the_server_can_read_has_no_break() {
-    let writer = Writer::new(MB);
-    writer.put(4 * MB, &[7; MB as usize]);
-    assert_eq!(writer.break_between(4 * MB + 800, 4 * MB + PAGE, u64::MAX), None);
+    let mut writer = Writer::new(MB);
+    writer.fill(4 * MB + PAGE / 2);
+    writer.put(4 * MB + LONG_PAGE_HEADER, &[7; PAGE as usize / 2]);
+    assert_eq!(writer.break_between(writer.before, writer.at, u64::MAX), None);
+}
+
+#[test]
+fn a_segment_that_is_emptied_or_cannot_be_read_is_a_break() {
+    let mut writer = Writer::new(MB);
+    writer.fill(4 * MB + MB / 2);
+    let replayed = writer.record(200);
+    writer.fill(6 * MB + MB / 2);
+    fs::remove_file(writer.path(5)).unwrap();
+    fs::create_dir(writer.path(5)).unwrap();
+    assert!(writer.break_between(replayed, writer.at, u64::MAX).is_some_and(|at| at > replayed));
+    fs::write(writer.path(4), "").unwrap();
+    assert_eq!(writer.break_between(replayed, writer.at, u64::MAX), Some(replayed));
 }
 
 #[test]

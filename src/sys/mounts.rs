@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 /// How the types of file systems begin that are on another machine, or in another process.
 const SERVED: [&str; 8] = ["nfs", "cifs", "smb", "ceph", "fuse", "9p", "afs", "gluster"];
 
+/// Others that several machines may have mounted, and one that is mounted only when somebody looks.
+const SHARED: [&str; 4] = ["gfs2", "ocfs2", "lustre", "autofs"];
+
 /// Whether something is mounted there.
 #[must_use]
 pub fn is_mount_point(path: &Path) -> bool {
@@ -29,7 +32,11 @@ pub fn served_below(directory: &Path) -> Vec<PathBuf> {
 
 fn served_in(mounts: &str, directory: &Path) -> Vec<PathBuf> {
     let places = places(mounts).map(|place| PathBuf::from(place.replace("\\040", " ")));
-    places.filter(|place| place.starts_with(directory) && is_on_another_server(mounts, place, directory)).collect()
+    let is_shared = |place: &Path| {
+        let found = mount_of(mounts, place).filter(|found| Some(*found) != mount_of(mounts, directory));
+        found.is_some_and(|(_, kind)| SERVED.iter().chain(&SHARED).any(|shared| kind.starts_with(shared)))
+    };
+    places.filter(|place| place.starts_with(directory) && is_shared(place)).collect()
 }
 
 fn own_mounts() -> String {
@@ -90,6 +97,8 @@ mod tests {
         assert!(is_elsewhere("/srv/away/main", "/srv/main") && !is_elsewhere("/srv/away/main", "/srv/away/other"));
         assert!(!is_elsewhere("/srv/main", "/srv/away/main") && !is_elsewhere("/srv/over/main", "/srv/main"));
         assert_eq!(served_in(mounts, Path::new("/srv")), [Path::new("/srv/away")]);
+        let not_yet = format!("{mounts}\n34 22 0:47 / /data/archive rw - autofs systemd-1 rw");
+        assert_eq!(served_in(&not_yet, Path::new("/data")), [Path::new("/data/archive")]);
         for directory in ["/srv/away", "/srv/over", "/srv/main", "/with blank"] {
             assert!(served_in(mounts, Path::new(directory)).is_empty(), "{directory}");
         }

@@ -205,6 +205,21 @@ pub(super) fn remove_made_in_advance(data: &Path, last: u64, segment_size: u64) 
     Ok(())
 }
 
+/// Gives another name to what a `restore_command` has left that failed or was ended: `pg_rewind` asks for no file that is there.
+///
+/// # Errors
+/// When one cannot be renamed.
+pub(super) fn rename_short(wal: &Path, segment_size: u64) -> io::Result<()> {
+    for name in names(wal)? {
+        let path = wal.join(&name);
+        let is_short = || fs::metadata(&path).is_ok_and(|file| file.len() < segment_size);
+        if parse_segment_name(&name, segment_size).is_some() && is_short() {
+            fs::rename(&path, beside(&path, ".in-part"))?;
+        }
+    }
+    Ok(())
+}
+
 /// The numbers of the written segments in a directory.
 pub(super) fn numbers(wal: &Path, segment_size: u64) -> io::Result<BTreeSet<u64>> {
     let written = |name: String| {

@@ -574,6 +574,10 @@ impl Rewind<'_> {
             let noted = if archives { mark(&wal, size) } else { Ok(()) };
             noted.map_err(|e| format!("cannot note what is in the archive: {e}"))
         };
+        if self.has_archive() {
+            own_wal::rename_short(&wal, size)
+                .map_err(|e| format!("cannot take a short segment out of the way: {e}"))?;
+        }
         note(unarchived::mark)?;
         let output = self.once_let_in(marker, || dry_run.output_until(Plan::LAST_WORDS, Deadline::after(LONG)))?;
         // What it has brought from there.
