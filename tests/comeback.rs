@@ -20,7 +20,7 @@ use support::rejoin::{
     primary_and_standby, promote, write_segments,
 };
 use support::transition::Promotion;
-use support::wait_until;
+use support::{at_once, wait_until};
 
 /// What `initdb` leaves as it is: WAL is kept for nobody.
 const KEEPS_NO_WAL: &str = "wal_keep_size = 0";
@@ -227,6 +227,29 @@ fn left_behind() -> Diverged {
         diverged.new.sql("checkpoint");
     }
     diverged
+}
+
+/// Its data files may have changes from beyond the gap, be that before the fork or after it.
+#[test]
+fn an_instance_with_a_gap_in_its_wal_neither_follows_nor_is_rewound_before_that_is_filled() {
+    at_once(&[2, 5], |behind_checkpoint| {
+        let together = |old: &Node| {
+            old.sql("checkpoint");
+            write_segments(old, 4);
+        };
+        let Diverged { old, new, .. } = diverged_by("", together, |old| write_segments(old, 4));
+        let fork = fs::read_to_string(new.data.join("pg_wal/00000002.history")).unwrap();
+        let fork = u64::from_str_radix(fork.split(['/', '\t']).nth(2).unwrap(), 16).unwrap() >> 24;
+        let segment = old.data.join(format!("pg_wal/0000000100000000{:08X}", fork - 4 + behind_checkpoint));
+        let away = old.data.with_file_name("away");
+        fs::rename(&segment, &away).unwrap();
+        let start = old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+        assert!(old.seen() == Seen::Down && start.logged("is damaged or missing in pg_wal") > 0, "{start:#?}");
+        old.call("stop").run().expect_code(0);
+        fs::rename(&away, &segment).unwrap();
+        old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+        expect_following(&old, &new);
+    });
 }
 
 fn archive_and_remove_wal(primary: &Node, archive: &Path) {

@@ -14,14 +14,14 @@ use support::node::{Node, Seen};
 use support::rejoin::bindir_with;
 use support::transition::Promotion;
 
-/// It takes every question and answers none. There is one port for that.
-fn silent_name_server() -> (UdpSocket, MutexGuard<'static, ()>) {
+/// It takes every question and answers none. There is one port for that: what is bound last is dropped first.
+fn silent_name_server() -> (MutexGuard<'static, ()>, UdpSocket) {
     static ONE: Mutex<()> = Mutex::new(());
     let only = ONE.lock().unwrap_or_else(PoisonError::into_inner);
     fs::write("/etc/resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n").unwrap();
     let server = UdpSocket::bind("127.0.0.1:53").unwrap();
     server.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-    (server, only)
+    (only, server)
 }
 
 /// Until both questions are there, for an address of either kind.
@@ -39,7 +39,7 @@ fn a_receiver_that_looks_up_a_name_holds_up_no_promotion() {
     let (primary, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
     primary.crash();
     cluster.take_address_away();
-    let (server, _only) = silent_name_server();
+    let (_only, server) = silent_name_server();
     standbys.iter().for_each(|standby| have_it_look_for_the_primary(standby, &server));
     let promotion = Promotion::new(&standbys[0], &["srv2", "srv3"]).timeout(40_000);
     promotion.announce(&[&standbys[0], &standbys[1]]);
@@ -56,7 +56,7 @@ fn a_promotion_that_failed_leaves_such_a_receiver_out_of_the_next_start() {
     let standby = &standbys[0];
     primary.crash();
     cluster.take_address_away();
-    let (server, _only) = silent_name_server();
+    let (_only, server) = silent_name_server();
     have_it_look_for_the_primary(standby, &server);
     let promotion = Promotion::new(standby, &["srv2"]).timeout(40_000);
     promotion.announce(&[standby]);

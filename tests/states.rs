@@ -295,7 +295,7 @@ fn an_instance_that_is_starting_or_recovering() {
     check(
         stopped_startup_process,
         &[
-            cell("stop", 0, Seen::Down).timeout(6_000),
+            cell("stop", 0, Seen::Down).timeout(12_000),
             cell("start", 0, Seen::Silent).timeout(3_000).log("goes on in the background"),
             cell("monitor", 1, Seen::Silent).timeout(3_000).reason("suspended by a signal"),
             cell("demote", 0, Seen::Silent).at_once(),

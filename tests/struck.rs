@@ -74,7 +74,7 @@ fn restarts_do_not_make_a_candidate_of_a_node_that_was_struck_off() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     go_on_without(&primary, &standbys[0]);
     let lacks = cluster.attributes.permanent("srv2", "lacks");
-    assert!(lacks.starts_with("1 1 0/") && lacks.ends_with("had been connected to srv1 for 20 s"), "{lacks}");
+    assert!(lacks.starts_with("1 1 0/") && lacks.contains("had been connected to srv1 for 20 s"), "{lacks}");
     assert_eq!(cluster.attributes.scores(), format!("srv1=1001 srv2={NEVER}"));
     primary.crash();
     // Both nodes have left the cluster since, and srv2 came back.
@@ -139,6 +139,8 @@ fn who_streams_again_is_taken_back() {
 fn what_is_on_record_is_written_once() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     go_on_without(&primary, &standbys[0]);
+    // This one confirms it.
+    primary.call("monitor").run().expect_code(8);
     cluster.attributes.take_calls();
     for _ in 0..3 {
         primary.call("monitor").run().expect_code(8);

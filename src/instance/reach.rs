@@ -44,7 +44,7 @@ impl Instance {
         let at_least = || {
             let end = end.map_or(control.redo, |found| found.end);
             let until = Position { timeline: self.youngest_timeline(&control), end };
-            control.min_recovery.max(self.beyond_break(until, Kind::of(&control), deadline))
+            control.min_recovery.max(self.beyond_break(until, &control, deadline))
         };
         let Some(position) = end else {
             // Nobody gets anything from it.

@@ -8,11 +8,11 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
-use super::Instance;
 use super::wal::read_history;
 use super::wal_end::with_files;
 use super::wal_page::{Kind, PAGE, Page};
 use super::wal_records::{Pages, end_of_records, first_record};
+use super::{ControlData, Instance};
 use crate::sys::Deadline;
 use crate::types::{Lsn, Position, Vote};
 
@@ -52,8 +52,17 @@ impl Instance {
     }
 
     /// The end of what the files have beyond a break that follows this position at once.
-    pub(super) fn beyond_break(&self, until: Position, kind: Kind, deadline: Deadline) -> Option<Position> {
-        self.find_break(Unreplayed { from: until.end, until, kind }, NEXT, deadline).map(|(_, end)| end)
+    #[must_use]
+    pub fn beyond_break(&self, until: Position, control: &ControlData, deadline: Deadline) -> Option<Position> {
+        let wal = Unreplayed { from: until.end, until, kind: Kind::of(control) };
+        self.find_break(wal, NEXT, deadline).map(|(_, end)| end)
+    }
+
+    /// Where the recovery of this instance, which does not run, would stop short of changes that its data files may have.
+    pub(super) fn break_of_stopped(&self, control: &ControlData, deadline: Deadline) -> Option<Lsn> {
+        let until = self.end_by_files(control, deadline).ok()??;
+        let wal = Unreplayed { from: control.redo, until, kind: Kind::of(control) };
+        self.find_break(wal, u64::MAX, deadline).map(|(at, _)| at)
     }
 
     /// What cannot be looked at in time counts as whole: the server has said that it is there.

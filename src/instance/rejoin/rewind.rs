@@ -429,6 +429,7 @@ impl Rewind<'_> {
         self.refuse_other_fork(marker, self.instance.youngest_timeline(&control))?;
         if !control.was_stopped_cleanly() || control.lags_behind_timeline() || self.has_more_than_replayed(&control)? {
             self.refuse_same_timeline(marker, &control)?;
+            self.refuse_break(&control)?;
             self.save_before_recovery(marker, &control)?;
             self.recover_alone().map_err(RewindError::ByHand)?;
             control = self.control_data()?;
@@ -508,6 +509,16 @@ impl Rewind<'_> {
                  find where this instance's WAL parts from it"
             ))),
         }
+    }
+
+    /// The recovery would end there, and `pg_rewind` undo nothing of what came later.
+    fn refuse_break(&self, control: &ControlData) -> Result<(), RewindError> {
+        self.instance.break_of_stopped(control, Deadline::after(LONG)).map_or(Ok(()), |at| {
+            Err(RewindError::ByHand(format!(
+                "its WAL at {at} is damaged or missing in pg_wal, and goes on after that; copy that segment and the next there from \
+                 the archive, or set rejoin=clone"
+            )))
+        })
     }
 
     /// A recovery ends where the WAL is damaged, and writes there. What was saved once is not saved again.
