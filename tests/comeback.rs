@@ -232,7 +232,7 @@ fn left_behind() -> Diverged {
 /// Its data files may have changes from beyond the gap, be that before the fork or after it.
 #[test]
 fn an_instance_with_a_gap_in_its_wal_neither_follows_nor_is_rewound_before_that_is_filled() {
-    at_once(&[2, 5], |behind_checkpoint| {
+    at_once(&[(2, false), (5, false), (2, true)], |(behind_checkpoint, was_started)| {
         let together = |old: &Node| {
             old.sql("checkpoint");
             write_segments(old, 4);
@@ -243,6 +243,14 @@ fn an_instance_with_a_gap_in_its_wal_neither_follows_nor_is_rewound_before_that_
         let segment = old.data.join(format!("pg_wal/0000000100000000{:08X}", fork - 4 + behind_checkpoint));
         let away = old.data.with_file_name("away");
         fs::rename(&segment, &away).unwrap();
+        if *was_started {
+            old.write("standby.signal", "");
+            old.configure("primary_conninfo = ''");
+            old.launch();
+            old.await_seen(Seen::Standby);
+            old.stop_fast();
+            old.configure("");
+        }
         let start = old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
         assert!(old.seen() == Seen::Down && start.logged("is damaged or missing in pg_wal") > 0, "{start:#?}");
         old.call("stop").run().expect_code(0);

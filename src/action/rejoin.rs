@@ -17,7 +17,7 @@ use crate::policy::rejoin::{OwnWal, Remedy, Standing, Trouble, remedy, standing_
 use crate::policy::start::RETURN;
 use crate::policy::stop::budget;
 use crate::sys::{Deadline, Notes, Pace};
-use crate::types::{Lsn, NodeName, Position, State, Timeline};
+use crate::types::{Lsn, NodeName, State, Timeline};
 
 /// How long a worker may take until it has its lock.
 const WORKER_BEGINS: Duration = Duration::from_secs(3);
@@ -473,10 +473,11 @@ impl Agent {
         let own = self.instance.own_wal(&control, self.deadline).map_err(|e| e.to_string())?;
         let mut found = self.standing_to(&own, primary);
         if found == Standing::NeedsEnd {
-            let mut own = self.instance.whole_wal(&control, self.deadline)?;
+            let whole = self.instance.whole_wal(&control, self.deadline);
+            let beyond =
+                self.instance.beyond_break(whole.as_ref().ok().and_then(|own| own.end), &control, self.deadline);
+            let mut own = whole.or_else(|why| beyond.map(|_| own.clone()).ok_or(why))?;
             // Its files hold changes up to there, whatever became of that WAL.
-            let end = own.end.map(|end| Position { timeline: own.history.last().timeline, end });
-            let beyond = end.and_then(|end| self.instance.beyond_break(end, &control, self.deadline));
             own.end = own.end.max(control.min_recovery.map(|needed| needed.end)).max(beyond.map(|found| found.end));
             found = self.standing_to(&own, primary);
         }

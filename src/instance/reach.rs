@@ -41,11 +41,7 @@ impl Instance {
         let end = self.end_by_files(&control, deadline)?;
         // After a rewind it is the source that was at its minimum recovery point, and this instance holds no more than its WAL.
         let is_rewound = self.rejoining().is_ok_and(|rejoining| rejoining.is_done());
-        let at_least = || {
-            let end = end.map_or(control.redo, |found| found.end);
-            let until = Position { timeline: self.youngest_timeline(&control), end };
-            control.min_recovery.max(self.beyond_break(until, &control, deadline))
-        };
+        let at_least = || control.min_recovery.max(self.beyond_break(end.map(|found| found.end), &control, deadline));
         let Some(position) = end else {
             // Nobody gets anything from it.
             if is_rewound {

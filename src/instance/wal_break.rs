@@ -51,18 +51,22 @@ impl Instance {
         self.find_break(Unreplayed { from, until, kind }, u64::MAX, deadline).map(|(at, _)| in_words(at))
     }
 
-    /// The end of what the files have beyond a break that follows this position at once.
+    /// The end of what the files have beyond a break at this end, or where the recovery begins when there is no WAL from there on.
     #[must_use]
-    pub fn beyond_break(&self, until: Position, control: &ControlData, deadline: Deadline) -> Option<Position> {
-        let wal = Unreplayed { from: until.end, until, kind: Kind::of(control) };
-        self.find_break(wal, NEXT, deadline).map(|(_, end)| end)
+    pub fn beyond_break(&self, end: Option<Lsn>, control: &ControlData, deadline: Deadline) -> Option<Position> {
+        let wal = self.since_checkpoint(end, control);
+        self.find_break(Unreplayed { from: wal.until.end, ..wal }, NEXT, deadline).map(|(_, end)| end)
     }
 
     /// Where the recovery of this instance, which does not run, would stop short of changes that its data files may have.
     pub(super) fn break_of_stopped(&self, control: &ControlData, deadline: Deadline) -> Option<Lsn> {
-        let until = self.end_by_files(control, deadline).ok()??;
-        let wal = Unreplayed { from: control.redo, until, kind: Kind::of(control) };
-        self.find_break(wal, u64::MAX, deadline).map(|(at, _)| at)
+        let end = self.end_by_files(control, deadline).ok().flatten().map(|found| found.end);
+        self.find_break(self.since_checkpoint(end, control), u64::MAX, deadline).map(|(at, _)| at)
+    }
+
+    fn since_checkpoint(&self, end: Option<Lsn>, control: &ControlData) -> Unreplayed {
+        let until = Position { timeline: self.youngest_timeline(control), end: end.unwrap_or(control.redo) };
+        Unreplayed { from: control.redo, until, kind: Kind::of(control) }
     }
 
     /// What cannot be looked at in time counts as whole: the server has said that it is there.

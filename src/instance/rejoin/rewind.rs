@@ -427,9 +427,9 @@ impl Rewind<'_> {
         let mut control = self.control_data()?;
         self.refuse_without_checksums(&control)?;
         self.refuse_other_fork(marker, self.instance.youngest_timeline(&control))?;
+        self.refuse_break(&control)?;
         if !control.was_stopped_cleanly() || control.lags_behind_timeline() || self.has_more_than_replayed(&control)? {
             self.refuse_same_timeline(marker, &control)?;
-            self.refuse_break(&control)?;
             self.save_before_recovery(marker, &control)?;
             self.recover_alone().map_err(RewindError::ByHand)?;
             control = self.control_data()?;
