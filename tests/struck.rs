@@ -523,6 +523,27 @@ fn the_one_node_of_three_that_is_left_is_not_promoted_by_itself() {
     promotion.promote().expect_code(0);
 }
 
+/// All have lost their power. The primary's node boots with an empty data directory, and srv3 not yet.
+#[test]
+fn a_last_primary_without_its_data_makes_no_majority() {
+    for among in [&["srv2"][..], &["srv1", "srv2"]] {
+        let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
+        monitored(&standbys[0], 1);
+        for node in [&standbys[1], &primary] {
+            node.crash();
+            cluster.attributes.lose_all_of(&node.name);
+        }
+        cluster.take_address_away();
+        cluster.attributes.set_promoted(&[]);
+        cluster.attributes.set_present(&["srv1", "srv2"]);
+        if among.contains(&"srv1") {
+            cluster.attributes.set_paper("srv1", "void srv1,srv2");
+        }
+        let reason = expect_refused(&standbys[0], among);
+        assert!(reason.contains("is among fewer than half of the nodes"), "{reason}");
+    }
+}
+
 /// What the last primary left when it was stopped is as old as the rest of that configuration. It knows itself that the other one
 /// may have taken its place.
 #[test]

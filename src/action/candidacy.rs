@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::slots::time_since;
 use super::{Agent, failed, finish};
-use crate::cluster::{ClusterError, Durable};
+use crate::cluster::{ClusterError, Durable, Paper};
 use crate::ocf::Failure;
 use crate::policy::candidacy::{
     CAME_BACK_ALONE, Lacks, Objection, OnRecord, are_too_few, may_fetch, may_have_been_passed_over, objection,
@@ -222,14 +222,33 @@ impl Agent {
             let last = on_record.last.as_ref().map(|(_, timeline)| timeline.0);
             on_record.lacks.contains_key(own) || Notes::load(&self.notes_path()).doubted_timeline == last
         };
-        if !are_too_few(&durable.nodes, among, &on_record) || is_judged() {
+        let without_last = |nodes: &[NodeName]| -> Vec<_> {
+            nodes.iter().filter(|node| on_record.last.as_ref().is_none_or(|(last, _)| last != *node)).cloned().collect()
+        };
+        if !are_too_few(&durable.nodes, &without_last(among), &on_record) || is_judged() {
             return Ok(durable);
         }
-        if are_too_few(&durable.nodes, &self.cluster.present(self.deadline).map_err(failed)?, &on_record) {
+        let speaks = self.last_primary_speaks(among, &durable)?;
+        let is_too_few = |nodes: &[NodeName]| {
+            are_too_few(&durable.nodes, &if speaks { nodes.to_vec() } else { without_last(nodes) }, &on_record)
+        };
+        if is_too_few(among) && is_too_few(&self.cluster.present(self.deadline).map_err(failed)?) {
             let why = format!("{own} is among fewer than half of the nodes, and a standby that is away may have more");
             durable.lacks.insert(own.clone(), self.strike_itself_off(own, why, &on_record, self.deadline)?);
         }
         Ok(durable)
+    }
+
+    /// Whether the last primary tells what it has, or may yet: one that is back without its data stands for nothing that others lack.
+    fn last_primary_speaks(&self, among: &[NodeName], durable: &Durable) -> Result<bool, Failure> {
+        let Some(last) = durable.record.as_ref().map(|record| &record.primary) else { return Ok(false) };
+        let papers = self.cluster.papers(self.deadline).map_err(failed)?;
+        let has_left = durable.left.iter().any(|(node, ..)| node == last);
+        Ok(match papers.iter().find(|(node, _)| node == last) {
+            Some((_, Paper::Vote(_, Vote::Void))) => has_left,
+            Some(_) => true,
+            None => has_left || among.contains(last),
+        })
     }
 
     fn strike_itself_off(

@@ -570,7 +570,7 @@ impl Agent {
     }
 
     fn fetch(&self, from: &NodeName, theirs: Position, session: Option<&Session>) -> Result<bool, String> {
-        let session = session.ok_or("the server has no connection left to be asked over")?;
+        let session = session.ok_or("the server lets the agent not in, which fetching needs: mend that, or lift what keeps the other node from the role")?;
         let deadline = self.deadline.at_most(self.deadline.remaining().saturating_sub(PROMOTION));
         self.catch_up(from, theirs, session, deadline)
     }
