@@ -516,6 +516,8 @@ fn neither_is_one_whose_primary_does_not_come_back() {
     for has_note in [true, false] {
         let (cluster, _second, third) = all_lost_right_after_a_promotion();
         cluster.attributes.set_present(&["srv1", "srv3"]);
+        // As its probe would: a last primary that tells nothing makes no majority.
+        cluster.attributes.set_paper("srv1", "left 1 0/1000000");
         if !has_note {
             fs::remove_file(promise(&third)).unwrap();
         }
