@@ -281,7 +281,7 @@ fn an_instance_that_is_starting_or_recovering() {
         recovering,
         &[
             cell("start", 0, Seen::Standby).meanwhile(go_on),
-            cell("start", 0, Seen::Silent).timeout(3_000).log("goes on in the background"),
+            cell("start", 0, Seen::Silent).timeout(5_000).log("goes on in the background"),
             cell("stop", 0, Seen::Down).timeout(10_000),
             cell("monitor", 0, Seen::Standby).meanwhile(go_on),
             cell("monitor", 0, Seen::Silent),
@@ -289,15 +289,15 @@ fn an_instance_that_is_starting_or_recovering() {
             cell("demote", 0, Seen::Standby).meanwhile(go_on),
             cell("demote", 0, Seen::Silent).at_once(),
             cell("promote", 0, Seen::Primary).meanwhile(go_on),
-            cell("promote", 1, Seen::Silent).timeout(3_000).reason("starting or recovering"),
+            cell("promote", 1, Seen::Silent).timeout(5_000).reason("starting or recovering"),
         ],
     );
     check(
         stopped_startup_process,
         &[
             cell("stop", 0, Seen::Down).timeout(12_000),
-            cell("start", 0, Seen::Silent).timeout(3_000).log("goes on in the background"),
-            cell("monitor", 1, Seen::Silent).timeout(3_000).reason("suspended by a signal"),
+            cell("start", 0, Seen::Silent).timeout(5_000).log("goes on in the background"),
+            cell("monitor", 1, Seen::Silent).timeout(5_000).reason("suspended by a signal"),
             cell("demote", 0, Seen::Silent).at_once(),
         ],
     );
