@@ -74,7 +74,10 @@ fn restarts_do_not_make_a_candidate_of_a_node_that_was_struck_off() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     go_on_without(&primary, &standbys[0]);
     let lacks = cluster.attributes.permanent("srv2", "lacks");
-    assert!(lacks.starts_with("1 1 0/") && lacks.contains("had been connected to srv1 for 20 s"), "{lacks}");
+    assert!(
+        lacks.starts_with("1 1 0/") && lacks.ends_with("had been connected to srv1 for 20 s (unconfirmed)"),
+        "{lacks}"
+    );
     assert_eq!(cluster.attributes.scores(), format!("srv1=1001 srv2={NEVER}"));
     primary.crash();
     // Both nodes have left the cluster since, and srv2 came back.
@@ -502,10 +505,8 @@ fn a_node_that_runs_corosync_alone_is_no_witness() {
     expect_refused(&standbys[0], &["srv2"]);
 }
 
-/// The primary and srv3 lose their power together. srv3 boots, gives srv2 quorum by its Corosync, and is fenced before its Pacemaker
-/// has joined.
-#[test]
-fn the_one_node_of_three_that_is_left_is_not_promoted_by_itself() {
+/// The primary and srv3 lose their power together.
+fn only_srv2_is_left() -> (Arc<Cluster>, Vec<Node>) {
     let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
     monitored(&standbys[0], 1);
     for node in [&standbys[1], &primary] {
@@ -514,6 +515,14 @@ fn the_one_node_of_three_that_is_left_is_not_promoted_by_itself() {
     }
     cluster.take_address_away();
     cluster.attributes.set_promoted(&[]);
+    (cluster, standbys)
+}
+
+/// srv3 boots, gives srv2 quorum by its Corosync, and is fenced before its Pacemaker
+/// has joined.
+#[test]
+fn the_one_node_of_three_that_is_left_is_not_promoted_by_itself() {
+    let (cluster, standbys) = only_srv2_is_left();
     cluster.attributes.set_present(&["srv2"]);
     let reason = expect_refused(&standbys[0], &["srv2"]);
     assert!(reason.contains("is among fewer than half of the nodes"), "{reason}");
@@ -527,14 +536,7 @@ fn the_one_node_of_three_that_is_left_is_not_promoted_by_itself() {
 #[test]
 fn a_last_primary_without_its_data_makes_no_majority() {
     for among in [&["srv2"][..], &["srv1", "srv2"]] {
-        let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
-        monitored(&standbys[0], 1);
-        for node in [&standbys[1], &primary] {
-            node.crash();
-            cluster.attributes.lose_all_of(&node.name);
-        }
-        cluster.take_address_away();
-        cluster.attributes.set_promoted(&[]);
+        let (cluster, standbys) = only_srv2_is_left();
         cluster.attributes.set_present(&["srv1", "srv2"]);
         if among.contains(&"srv1") {
             cluster.attributes.set_paper("srv1", "void srv1,srv2");
