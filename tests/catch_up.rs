@@ -94,6 +94,24 @@ fn what_is_missing_is_fetched_from_the_node_that_may_not_be_promoted() {
     case.behind.await_streaming("srv2");
 }
 
+#[test]
+fn a_candidate_whose_server_refuses_the_agent_fetches_all_the_same() {
+    at_once(&["trust", "reject"], |replication| {
+        let case = behind_by(100_000, "");
+        let rules = fs::read_to_string(case.behind.data.join("pg_hba.conf")).unwrap();
+        let mut client = case.behind.connect().unwrap();
+        case.behind.write("pg_hba.conf", &format!("local replication all {replication}\nlocal all all reject\n"));
+        client.batch_execute("select pg_reload_conf()").unwrap();
+        wait_until("it refuses", || case.behind.connect().is_err());
+        case.insist().promote().expect_code(0);
+        case.behind.write("pg_hba.conf", &rules);
+        client.batch_execute("select pg_reload_conf()").unwrap();
+        wait_until("it lets in again", || case.behind.seen() == Seen::Primary);
+        assert_eq!(case.behind.sql(ROWS), "100000");
+        case.assert_settings_are_back();
+    });
+}
+
 /// The passfile has the address that the standbys follow, and no node's.
 #[test]
 fn the_password_for_the_primarys_address_is_the_one_for_the_best_node() {

@@ -535,12 +535,12 @@ fn the_one_node_of_three_that_is_left_is_not_promoted_by_itself() {
 /// All have lost their power. The primary's node boots with an empty data directory, and srv3 not yet.
 #[test]
 fn a_last_primary_without_its_data_makes_no_majority() {
-    for among in [&["srv2"][..], &["srv1", "srv2"]] {
+    let (alone, both) = (&["srv2"][..], &["srv1", "srv2"][..]);
+    // The last has its control file, and no WAL.
+    for (among, paper) in [(alone, ""), (both, "void srv1,srv2"), (alone, "left 1 0/1000028")] {
         let (cluster, standbys) = only_srv2_is_left();
-        cluster.attributes.set_present(&["srv1", "srv2"]);
-        if among.contains(&"srv1") {
-            cluster.attributes.set_paper("srv1", "void srv1,srv2");
-        }
+        cluster.attributes.set_present(both);
+        cluster.attributes.set_paper("srv1", paper);
         let reason = expect_refused(&standbys[0], among);
         assert!(reason.contains("is among fewer than half of the nodes"), "{reason}");
     }

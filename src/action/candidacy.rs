@@ -8,13 +8,13 @@ use crate::cluster::{ClusterError, Durable, Paper};
 use crate::ocf::Failure;
 use crate::policy::candidacy::{
     CAME_BACK_ALONE, Lacks, Objection, OnRecord, are_too_few, may_fetch, may_have_been_passed_over, objection,
-    score_at_start, stands_again, struck_itself_off, takes_itself_back,
+    score_at_start, speaks_for_absent, stands_again, struck_itself_off, takes_itself_back,
 };
 use crate::policy::election::{REPLAY_TOLERANCE, Vote};
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::policy::patience::{Noted, may_stand_again};
 use crate::sys::{Deadline, Notes, ms_since_boot, utc_now};
-use crate::types::{NodeName, Role, Score, Timeline};
+use crate::types::{NodeName, Position, Role, Score, Timeline};
 
 /// How long all questions of one decision may take.
 const QUESTIONS: Duration = Duration::from_secs(8);
@@ -213,7 +213,7 @@ impl Agent {
     /// For a node that votes among these: see [`are_too_few`].
     pub(super) fn doubt_minority(
         &self,
-        own: &NodeName,
+        (own, vote): (&NodeName, &Vote),
         among: &[NodeName],
         mut durable: Durable,
     ) -> Result<Durable, Failure> {
@@ -228,7 +228,7 @@ impl Agent {
         if !are_too_few(&durable.nodes, &without_last(among), &on_record) || is_judged() {
             return Ok(durable);
         }
-        let speaks = self.last_primary_speaks(among, &durable)?;
+        let speaks = self.last_primary_speaks((own, vote.at_least()), among, &durable)?;
         let is_too_few = |nodes: &[NodeName]| {
             are_too_few(&durable.nodes, &if speaks { nodes.to_vec() } else { without_last(nodes) }, &on_record)
         };
@@ -239,15 +239,22 @@ impl Agent {
         Ok(durable)
     }
 
-    /// Whether the last primary tells what it has, or may yet: one that is back without its data stands for nothing that others lack.
-    fn last_primary_speaks(&self, among: &[NodeName], durable: &Durable) -> Result<bool, Failure> {
+    /// Whether the last primary tells what it has ([`speaks_for_absent`]), or may yet.
+    fn last_primary_speaks(
+        &self,
+        (own, ours): (&NodeName, Option<Position>),
+        among: &[NodeName],
+        durable: &Durable,
+    ) -> Result<bool, Failure> {
         let Some(last) = durable.record.as_ref().map(|record| &record.primary) else { return Ok(false) };
         let papers = self.cluster.papers(self.deadline).map_err(failed)?;
-        let has_left = durable.left.iter().any(|(node, ..)| node == last);
-        Ok(match papers.iter().find(|(node, _)| node == last) {
-            Some((_, Paper::Vote(_, Vote::Void))) => has_left,
-            Some(_) => true,
-            None => has_left || among.contains(last),
+        let left = durable.left.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
+        Ok(match papers.iter().find(|(node, _)| node == last).map(|(_, paper)| paper) {
+            _ if last == own => true,
+            Some(Paper::Vote(_, vote)) => speaks_for_absent(Some(vote), left, ours),
+            _ if among.contains(last) => true,
+            Some(Paper::Left(at, _)) => speaks_for_absent(None, left.max(Some(*at)), ours),
+            None => speaks_for_absent(None, left, ours),
         })
     }
 

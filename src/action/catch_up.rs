@@ -31,21 +31,19 @@ const ENDING: Duration = Duration::from_secs(5);
 
 impl Agent {
     /// Has this standby receive from another one until it has what that one has. False when the other node leaves the
-    /// cluster meanwhile: the election is for the caller to hold.
+    /// cluster meanwhile: the election is for the caller to hold. Of a server that lets the agent not in its files tell.
     pub(super) fn catch_up(
         &self,
         from: &NodeName,
         theirs: Position,
-        session: &Session,
+        session: Option<&Session>,
         deadline: Deadline,
     ) -> Result<bool, Problem> {
         let begin = Instant::now();
         let addresses = self.cluster.addresses(deadline).map_err(problem)?;
         let host = address(from, &addresses.of_nodes);
         let conninfo = self.conninfo_to(session, host, deadline)?;
-        if session.following(None, deadline).map_err(problem)?.paused {
-            session.resume_replay(deadline).map_err(|e| format!("its replay is paused and cannot be resumed: {e}"))?;
-        }
+        session.map_or(Ok(()), |session| end_pause(session, deadline))?;
         let detour = self.instance.begin_detour(&conninfo, deadline).map_err(problem)?;
         let fetched = self.await_position(from, theirs, host, session, deadline);
         self.end_catching_up(detour)?;
@@ -69,21 +67,21 @@ impl Agent {
         from: &NodeName,
         theirs: Position,
         host: &str,
-        session: &Session,
+        session: Option<&Session>,
         deadline: Deadline,
     ) -> Result<bool, Problem> {
         let mut pace = Pace::up_to(Duration::from_millis(50));
         let (mut looked, mut told, mut held_up) = (Instant::now(), Instant::now(), Instant::now());
-        let (mut end, mut moved) = (Lsn(0), Instant::now());
+        let (mut end, mut replayed, mut moved) = (Lsn(0), Lsn(0), Instant::now());
         let mut watch = self.instance.watch_startup();
         loop {
-            let following = session.following(None, deadline).map_err(problem)?;
-            let now = following.received.max(following.replayed).unwrap_or(Lsn(0));
+            let (now, replays) = self.fetched_so_far(session, deadline)?;
             if now >= theirs.end && self.reaches(theirs, session, deadline)? {
                 return Ok(true);
             }
-            if now > end {
-                (end, moved) = (now, Instant::now());
+            // The server asks the other node only when it has replayed what it has.
+            if now > end || replays > replayed {
+                (end, replayed, moved) = (now.max(end), replays, Instant::now());
             }
             if looked.elapsed() >= BETWEEN_LOOKS {
                 looked = Instant::now();
@@ -97,15 +95,26 @@ impl Agent {
                 log::info!("fetching from {from}: at {end} of {}", theirs.end);
             }
             // A startup process that waits for a query does not learn whom to follow.
-            self.end_queries_in_the_way(Some(session), watch.idle_for(), &mut held_up);
+            self.end_queries_in_the_way(session, watch.idle_for(), &mut held_up);
             if moved.elapsed() >= STALLED || !pace.step(deadline) {
                 return Err(self.why_nothing_comes(from, host, end, session, deadline));
             }
         }
     }
 
-    fn reaches(&self, theirs: Position, session: &Session, deadline: Deadline) -> Result<bool, Problem> {
-        let vote = self.instance.position(session, deadline).map_err(problem)?;
+    /// Where the WAL ends, and how far it is replayed.
+    fn fetched_so_far(&self, session: Option<&Session>, deadline: Deadline) -> Result<(Lsn, Lsn), Problem> {
+        // Files that are being written may be read in vain once.
+        let Some(session) = session else {
+            return Ok(self.instance.recovery_by_files(deadline).unwrap_or((Lsn(0), Lsn(0))));
+        };
+        let following = session.following(None, deadline).map_err(problem)?;
+        let replayed = following.replayed.unwrap_or(Lsn(0));
+        Ok((following.received.map_or(replayed, |received| received.max(replayed)), replayed))
+    }
+
+    fn reaches(&self, theirs: Position, session: Option<&Session>, deadline: Deadline) -> Result<bool, Problem> {
+        let vote = self.instance.position_by(session, deadline).map_err(problem)?;
         Ok(matches!(vote, Vote::At(reach) if reach.position >= theirs))
     }
 
@@ -121,10 +130,13 @@ impl Agent {
         from: &NodeName,
         host: &str,
         end: Lsn,
-        session: &Session,
+        session: Option<&Session>,
         deadline: Deadline,
     ) -> Problem {
-        let streams = session.following(None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|following| following.streams);
+        let streams = match session {
+            Some(session) => session.following(None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams),
+            None => self.instance.streams_by_title() == Some(true),
+        };
         match streams {
             true => {
                 format!("nothing more comes from {from} ({host}) than up to {end}: it may have to replay that first")
@@ -139,8 +151,11 @@ impl Agent {
     }
 
     /// The present connection string, to another node.
-    fn conninfo_to(&self, session: &Session, host: &str, deadline: Deadline) -> Result<Conninfo, Problem> {
-        let upstream = upstream(session, deadline)?;
+    fn conninfo_to(&self, session: Option<&Session>, host: &str, deadline: Deadline) -> Result<Conninfo, Problem> {
+        let upstream = match session {
+            Some(session) => upstream(session, deadline)?,
+            None => self.instance.upstream_by_files(deadline).map_err(problem)?,
+        };
         if upstream.fixed {
             return Err(FIXED.to_owned());
         }
@@ -173,6 +188,13 @@ impl Agent {
             }
         }
     }
+}
+
+fn end_pause(session: &Session, deadline: Deadline) -> Result<(), Problem> {
+    if session.following(None, deadline).map_err(problem)?.paused {
+        session.resume_replay(deadline).map_err(|e| format!("its replay is paused and cannot be resumed: {e}"))?;
+    }
+    Ok(())
 }
 
 /// By a program: a name server that does not answer would keep this process.

@@ -121,7 +121,7 @@ impl Agent {
                 vote => self.while_reading_durable(|| vote),
             },
         };
-        let durable = durable.and_then(|durable| self.doubt_minority(own, among, durable));
+        let durable = durable.and_then(|durable| self.doubt_minority((own, &vote), among, durable));
         let vote = durable.as_ref().map_or(vote.clone(), |durable| self.in_line(vote, durable));
         publish(self.with_what_was_told(vote, own, durable.as_ref().ok())?)?;
         Ok(Some(durable))
@@ -480,8 +480,9 @@ impl Agent {
             };
             let mut among = electorate(papers.iter().filter_map(electors));
             among.retain(|node| !lost.contains(node));
-            let durable = self.doubt_minority(&own, &among, durable?)?;
+            let durable = durable?;
             let vote = self.in_line(self.await_own_position(session)?, &durable);
+            let durable = self.doubt_minority((&own, &vote), &among, durable)?;
             // Whatever becomes of this action, whoever is promoted next has to have what was fetched.
             if std::mem::take(&mut has_fetched) {
                 let paper = Paper::Vote(voted_among.clone(), vote.clone());
@@ -570,7 +571,6 @@ impl Agent {
     }
 
     fn fetch(&self, from: &NodeName, theirs: Position, session: Option<&Session>) -> Result<bool, String> {
-        let session = session.ok_or("the server lets the agent not in, which fetching needs: mend that, or lift what keeps the other node from the role")?;
         let deadline = self.deadline.at_most(self.deadline.remaining().saturating_sub(PROMOTION));
         self.catch_up(from, theirs, session, deadline)
     }
@@ -607,10 +607,7 @@ impl Agent {
 
     fn await_own_position(&self, session: Option<&Session>) -> Result<Vote, Failure> {
         let mut pace = Pace::up_to(Duration::from_millis(50));
-        let look = || match session {
-            Some(session) => self.instance.position(session, self.deadline),
-            None => Ok(self.instance.position_by_replication(self.deadline)),
-        };
+        let look = || self.instance.position_by(session, self.deadline);
         loop {
             let vote = look().map_err(|e| Failure::generic(e.to_string()))?;
             if !vote.may_change() || !pace.step(self.deadline) {

@@ -53,6 +53,14 @@ impl Instance {
         Ok(self.with_reason_against(vote, &facts))
     }
 
+    /// The same of a server that may give no connection.
+    ///
+    /// # Errors
+    /// When it has given one, and does not answer.
+    pub fn position_by(&self, session: Option<&Session>, deadline: Deadline) -> Result<Vote, SqlError> {
+        session.map_or_else(|| Ok(self.position_by_replication(deadline)), |session| self.position(session, deadline))
+    }
+
     /// Where the running standby's WAL ends, as far as its server knows, and whether or not it can replay that: a primary may mend it.
     #[must_use]
     pub fn whereabouts(&self, session: &Session, deadline: Deadline) -> Option<Position> {

@@ -1,7 +1,8 @@
 //! Whom a standby receives WAL from, and the order to receive it from another server.
 
 use super::session::Row;
-use super::{Session, SqlError};
+use super::settings::SettingsError;
+use super::{Instance, Session, SqlError};
 use crate::policy::conninfo::{Conninfo, ConninfoError};
 use crate::sys::Deadline;
 use crate::types::NodeName;
@@ -31,6 +32,18 @@ pub struct Upstream {
 /// or waits for a disk, streams for ever there. A healthy one gives up a primary that is silent for `wal_receiver_timeout`.
 pub(super) const STREAMS: &str = "status = 'streaming' and (current_setting('wal_receiver_timeout')::interval = '0' or \
      coalesce(now() - last_msg_receipt_time < current_setting('wal_receiver_timeout')::interval + interval '30s', true))";
+
+impl Instance {
+    /// The `primary_conninfo` of a server that cannot be asked.
+    ///
+    /// # Errors
+    /// When its configuration cannot be read.
+    pub fn upstream_by_files(&self, deadline: Deadline) -> Result<Upstream, SettingsError> {
+        const NAME: &str = "primary_conninfo";
+        let text = self.settings(&[NAME], deadline)?.remove(NAME).unwrap_or_default();
+        Ok(Upstream { conninfo: text.parse(), fixed: self.parameters.start_opts.contains(NAME) })
+    }
+}
 
 impl Session {
     /// Whether the standby's WAL receiver streams. One that streams from its own server does not count: there is a WAL

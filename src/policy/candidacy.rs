@@ -24,6 +24,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::leaving::covers;
 use crate::types::{NodeName, Position, Score, Timeline, Vote};
 
 /// Since when, and from where on, a node lacks what the last primary wrote.
@@ -174,6 +175,17 @@ pub fn are_too_few(nodes: &[NodeName], present: &[NodeName], on_record: &OnRecor
     present.len() * 2 < nodes.len() && !present.contains(last) && nodes.iter().any(may_have_more)
 }
 
+/// Whether the last primary stands for the standbys that are away, by its vote and by what it has left. It has all that they have, unless
+/// it is back without its data or its WAL: that shows when it tells less than this node has.
+#[must_use]
+pub fn speaks_for_absent(vote: Option<&Vote>, left: Option<Position>, ours: Option<Position>) -> bool {
+    if let Some(Vote::At(_) | Vote::Primary | Vote::Fork(_)) = vote {
+        return true;
+    }
+    let told = vote.and_then(Vote::at_least).max(left);
+    told.is_some_and(|told| ours.is_none_or(|ours| covers(told, ours)))
+}
+
 /// Whether the last primary, which struck itself off since it came back alone, may take that back.
 #[must_use]
 pub fn takes_itself_back(own: &NodeName, nodes: &[NodeName], standbys: &[NodeName], on_record: &OnRecord) -> bool {
@@ -243,6 +255,26 @@ mod tests {
             let on_record =
                 OnRecord { lacks: lacks.map(|it| (node(own), it)).into_iter().collect(), ..on_record(&[], &[]) };
             assert_eq!(takes_itself_back(&node(own), &nodes, standbys, &on_record), expected, "{own} {on_record:?}");
+        }
+    }
+
+    #[test]
+    fn the_last_primary_speaks_for_those_who_are_away_when_it_has_what_it_had() {
+        let unknown = |at_least| Some(Vote::Unknown { why: String::new(), at_least });
+        for (vote, left, expected) in [
+            (Some(Vote::At(at(2, 4000).into())), None, true),
+            (unknown(Some(at(2, 6000))), None, true),
+            (unknown(Some(at(2, 4000))), None, false),
+            (unknown(None), None, false),
+            (Some(Vote::Void), None, false),
+            (Some(Vote::Void), Some(at(2, 6000)), true),
+            (None, None, false),
+            // Where its shutdown checkpoint begins.
+            (None, Some(at(2, 4880)), true),
+            (None, Some(at(2, 4000)), false),
+            (None, Some(at(1, 6000)), false),
+        ] {
+            assert_eq!(speaks_for_absent(vote.as_ref(), left, Some(at(2, 5000))), expected, "{vote:?} {left:?}");
         }
     }
 

@@ -5,7 +5,8 @@
 //! | primary that ended cleanly, by this stop or before | its shutdown checkpoint |
 //! | any other, however it ended: by this stop, by force, in a crash, with its node's power | the end of its WAL on disk |
 //! | the same, and its disk does not answer for as long as the stop may take | what its last monitor as a primary saw there |
-//! | half rewound or cloned, or another cluster's | nothing new |
+//! | half rewound or cloned | what its vote stood for ([`had_at_fork`]) |
+//! | another cluster's | nothing new |
 //!
 //! Where it leaves nothing new, its vote is withdrawn: nobody is there any more to stand by it, or to serve what it has.
 //!
@@ -79,7 +80,13 @@ pub fn is_permanent(facts: &Facts, restarts: bool) -> bool {
 /// Whether a person has given up what a node would leave.
 #[must_use]
 pub fn is_given_up(left: Position, given_up: Option<Position>) -> bool {
-    given_up.is_some_and(|until| left <= Position { end: Lsn(until.end.0.saturating_add(RECORD)), ..until })
+    given_up.is_some_and(|until| covers(until, left))
+}
+
+/// Whether a node that has left this has all up to there.
+#[must_use]
+pub fn covers(left: Position, until: Position) -> bool {
+    until <= Position { end: Lsn(left.end.0.saturating_add(RECORD)), ..left }
 }
 
 /// Whether nobody needs to know any more what this node left: the primary on record has it. That is this node, or one that is
@@ -100,9 +107,14 @@ pub fn is_overtaken(
 /// it may have been the only other one to have that, and is being rewound. Who is on the last timeline has more.
 #[must_use]
 pub fn had_at_fork(record: &History, votes: &[(NodeName, Vote)]) -> Option<Position> {
+    votes.iter().any(|(_, vote)| *vote == Vote::Void).then(|| before_fork(record)).flatten()
+}
+
+/// The last of what the last primary had when it was promoted; nothing on a first timeline.
+#[must_use]
+pub fn before_fork(record: &History) -> Option<Position> {
     let end = record.last().begin;
-    let is_at_stake = votes.iter().any(|(_, vote)| *vote == Vote::Void);
-    is_at_stake.then(|| last_before(Position { timeline: record.timeline_at(end), end }))
+    (end > Lsn(0)).then(|| last_before(Position { timeline: record.timeline_at(end), end }))
 }
 
 /// The last byte before an end of WAL. What is left is the position of something that the node has: whoever ends there, or
@@ -212,6 +224,7 @@ mod tests {
         for (vote, expected) in [(Vote::Void, Some(at(99))), (Vote::At(at(50).into()), None), (Vote::Silent, None)] {
             assert_eq!(had_at_fork(&record, &[("a".parse().unwrap(), vote)]), expected);
         }
+        assert_eq!(before_fork(&"1@0/0".parse().unwrap()), None);
     }
 
     #[test]
