@@ -1028,6 +1028,22 @@ fn a_rewound_instance_that_has_streamed_votes_though_its_server_is_down_before_a
     assert!(cluster.attributes.paper("srv1").starts_with("void "), "{}: {told:#?}", cluster.attributes.paper("srv1"));
 }
 
+/// Its vote held back a node that lacks what the new primary had at its promotion.
+#[test]
+fn an_instance_that_is_stopped_half_rewound_leaves_the_fork() {
+    let Diverged { cluster, old, new } = diverged();
+    let history = fs::read_to_string(new.data.join("pg_wal/00000002.history")).unwrap();
+    let last = new.sql(&format!("select '{}'::pg_lsn - 1", history.split('\t').nth(1).unwrap()));
+    start_interrupted(&old);
+    new.crash();
+    cluster.attributes.lose_all_of("srv2");
+    cluster.attributes.set_promoted(&[]);
+    cluster.attributes.set_paper("srv1", "");
+    cluster.attributes.set_permanent("srv1", "left", "");
+    let stopped = old.call("stop").run().expect_code(0);
+    assert!(cluster.attributes.permanent("srv1", "left").contains(&last), "{last}: {stopped:#?}");
+}
+
 fn abandon(node: &Node) -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_pgbaton")).arg("abandon").arg(&node.data).output().unwrap();
     assert!(output.status.success(), "{output:?}");
@@ -1076,6 +1092,19 @@ fn a_copy_that_a_person_has_put_in_the_place_of_a_half_rewound_directory_is_not_
         let _ = fs::remove_dir_all(&entry).or_else(|_| fs::remove_file(&entry));
     }
     old.back_up(&new);
+    expect_left_alone(&old, &new);
+}
+
+/// It would be promoted one day, and count for nothing after a crash.
+#[test]
+fn such_a_copy_that_is_started_by_hand_is_not_taken_for_a_standby() {
+    let Diverged { old, new, .. } = diverged();
+    start_interrupted(&old);
+    fs::rename(&old.data, old.data.with_file_name("away")).unwrap();
+    old.back_up(&new);
+    old.run_as_standby();
+    old.call("monitor").run().expect_code(1).expect_reason("has another database in it");
+    old.call("stop").run().expect_code(0);
     expect_left_alone(&old, &new);
 }
 

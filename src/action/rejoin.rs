@@ -136,7 +136,7 @@ impl Agent {
         if self.instance.is_running() && !is_under_way(&rejoining) {
             return match rejoining {
                 Ok(Rejoining::Done(marker)) => self.monitor_recovery(&marker).map(Ok),
-                Ok(Rejoining::Interrupted(marker)) => self.refuse_half_rewound(&marker).map(Err),
+                Ok(Rejoining::Interrupted(marker)) => self.refuse_started_by_hand(&marker).map(Err),
                 _ => None,
             };
         }
@@ -166,12 +166,18 @@ impl Agent {
         }
     }
 
-    /// Of a server that runs. It shows pages of two timelines.
-    fn refuse_half_rewound(&self, marker: &Marker) -> Option<Failure> {
-        let is_half = marker.task == Task::Rewind && !marker.is_untouched();
-        let why = "is half rewound, unless a backup was restored there, and somebody has started its server; it is to be stopped";
-        (is_half && marker.find(self.instance.data_directory()) == Found::Same)
-            .then(|| Failure::generic(format!("{} {why}", self.data())))
+    /// Of a server that runs. A half rewound one shows pages of two timelines; what another one has would count for nothing once it is
+    /// down, as long as the marker is there. The start that follows sees to that, or says what to do.
+    fn refuse_started_by_hand(&self, marker: &Marker) -> Option<Failure> {
+        let why = match (marker.task, marker.find(self.instance.data_directory())) {
+            _ if marker.is_untouched() => return None,
+            (Task::Rewind, Found::Same) => "is half rewound, unless a backup was restored there",
+            _ => "is being rewound or cloned, and has another database in it",
+        };
+        Some(Failure::generic(format!(
+            "{} {why}, and somebody has started its server; it is to be stopped",
+            self.data()
+        )))
     }
 
     /// A worker may hang for hours on a source that has lost its power.
