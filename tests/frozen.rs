@@ -92,6 +92,22 @@ fn a_standby_whose_file_system_is_frozen_holds_up_no_promotion() {
     assert_eq!(answer, Some(0), "the monitor");
 }
 
+#[test]
+fn a_start_on_a_frozen_file_system_keeps_nobody_from_being_promoted() {
+    let cluster = Cluster::new();
+    let (primary, _standbys) = cluster.replicating("srv1", &["srv2"]);
+    cluster.attributes.set_members(&["srv1", "srv2"]);
+    primary.call("monitor").run().expect_code(8);
+    primary.stop_fast();
+    let volume = FreezableVolume::at_the_place_of(&primary);
+    volume.freeze();
+    let notes = primary.data.with_file_name("run").join("agent");
+    let start = primary.call("start").variable("HA_RSCTMP", notes.to_str().unwrap()).timeout(60_000);
+    let answer = answered_within(&start, Duration::from_secs(25));
+    volume.thaw();
+    assert_eq!(answer, Some(5));
+}
+
 /// Pacemaker fences a node whose stop fails, and what the node has told goes with it.
 #[test]
 fn what_a_node_has_that_cannot_be_stopped_is_on_record() {

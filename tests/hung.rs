@@ -779,3 +779,22 @@ fn a_standby_whose_logins_wait_for_the_lock_of_a_lost_primary_is_promoted() {
     within(&promotion.promote().expect_code(0), BOUND);
     assert_eq!(standby.sql("select count(*) from pg_class where relname = 'gone'"), "0");
 }
+
+/// A plain `kill` of the postmaster, and a pool that keeps its connections.
+#[test]
+fn a_smart_shutdown_holds_up_neither_a_demotion_nor_a_promotion() {
+    let cluster = Cluster::new();
+    let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
+    let standby = &standbys[0];
+    let _clients = [&primary, standby].map(|node| {
+        let client = node.connect().unwrap();
+        signal(node.postmaster().unwrap(), Signal::SIGTERM);
+        wait_until("it lets nobody in", || node.connect().is_err());
+        client
+    });
+    primary.call("demote").run().expect_code(0);
+    assert_eq!(primary.seen(), Seen::Down);
+    let promotion = Promotion::new(standby, &["srv2"]);
+    promotion.announce(&[standby]);
+    promotion.promote().expect_code(0);
+}

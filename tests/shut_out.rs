@@ -552,6 +552,18 @@ fn a_server_whose_every_answer_is_an_error_of_its_files_has_failed() {
     node.call("monitor").run().expect_code(8);
 }
 
+/// Pacemaker starts it again, and promotes nobody before that has ended.
+#[test]
+fn the_start_of_such_a_server_keeps_nobody_from_being_promoted() {
+    let (_cluster, primary, _standby) = pair();
+    primary.call("monitor").run().expect_code(8);
+    primary.stop_fast();
+    let map = primary.data.join("global/pg_filenode.map");
+    fs::write(&map, vec![0; fs::read(&map).unwrap().len()]).unwrap();
+    let answer = primary.call("start").timeout(60_000).run_to_the_end().expect_code(5);
+    answer.expect_reason("all it answers is an error");
+}
+
 /// An authentication that asks somebody else who does not answer. The password is there, so that it is asked for.
 #[test]
 fn an_authentication_that_hangs_is_no_hung_server() {

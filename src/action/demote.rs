@@ -48,9 +48,12 @@ impl Agent {
                     let ended = self.instance.end(budget(time), &[], &|| self.has_it_elsewhere(None).is_some());
                     ended.map_err(|e| Failure::generic(e.to_string()))?;
                 }
+                Step::EndShutdown => self.end_shutdown()?,
                 Step::RefuseAbsent(what) => return Err(Failure::new(ExitCode::NotInstalled, what)),
                 Step::Recovering | Step::Wait if pace.step(self.deadline) => {}
-                Step::Recovering | Step::Wait => return Err(self.out_of_time("the server neither starts nor stops")),
+                Step::Recovering | Step::Wait => {
+                    return Err(self.out_of_time("the server does not come out of its recovery"));
+                }
             }
         }
     }

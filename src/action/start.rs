@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 
 use super::rejoin::WayIn;
 use super::{Agent, Outcome};
-use crate::instance::{ControlData, Launched};
+use crate::instance::{ControlData, Launched, SignalFileError};
 use crate::ocf::{ExitCode, Failure};
 use crate::policy::makeshift::{Archive, Makeshift, without_upstream};
+use crate::policy::progress::STALLED;
 use crate::policy::raised::{self, Lower, in_words};
 use crate::policy::start::{self, Recovery, Step, is_left_to_itself};
 use crate::policy::stop::budget;
@@ -184,7 +185,7 @@ impl Agent {
         let mut pace = Pace::up_to(Duration::from_millis(25));
         let begin = Instant::now();
         let time = self.deadline.remaining();
-        let mut recovery = None;
+        let (mut recovery, mut answered) = (None, begin);
         let mut hot_standby_asked = check == Check::Nothing;
         loop {
             let found = self.instance.observe(self.deadline.at_most(ONE_LOOK));
@@ -210,6 +211,12 @@ impl Agent {
                 return if unchecked { self.stop_if_misconfigured(found.session.as_ref()) } else { Ok(()) };
             }
             let waits_for = self.take_step(step, check, &mut launched)?;
+            if !matches!(found.state, State::Silent { .. }) {
+                answered = Instant::now();
+            } else if answered.elapsed() >= STALLED {
+                self.give_way(check, &waits_for)?;
+                answered = Instant::now();
+            }
             if !hot_standby_asked && launched.server.is_some() && begin.elapsed() > ONE_LOOK {
                 hot_standby_asked = true;
                 self.stop_if_not_hot_standby()?;
@@ -235,6 +242,38 @@ impl Agent {
                 return Err(self.out_of_time(&waits_for));
             }
         }
+    }
+
+    /// Fails a start that gets nowhere, where another node may be the primary. The error is a hard one: Pacemaker would repeat
+    /// any other start up to `migration-threshold`, and promote nobody meanwhile.
+    fn give_way(&self, check: Check, why: &str) -> Result<(), Failure> {
+        if check == Check::Nothing || !self.in_cluster() {
+            return Ok(());
+        }
+        let scores = self.cluster.scores(self.deadline.at_most(ONE_LOOK)).unwrap_or_default();
+        match start::gives_way(&self.own_name()?, &scores) {
+            true => Err(Failure::new(
+                ExitCode::NotInstalled,
+                format!(
+                    "{why} (for {} s, in which nobody can be promoted); see the server's log and the disk: it is tried again after \
+                     failure-timeout, or 'pcs resource cleanup'",
+                    STALLED.as_secs()
+                ),
+            )),
+            false => Ok(()),
+        }
+    }
+
+    /// The first thing that a start writes, and so where it finds a disk that does not answer.
+    fn write_standby_signal(&self, check: Check) -> Result<(), Failure> {
+        let written = match self.instance.write_standby_signal(self.deadline.at_most(STALLED)) {
+            Err(stuck @ SignalFileError::Timeout(_)) => {
+                self.give_way(check, &stuck.to_string())?;
+                self.instance.write_standby_signal(self.deadline)
+            }
+            written => written,
+        };
+        written.map_err(|e| Failure::generic(e.to_string()))
     }
 
     /// A backup that was restored with `recovery.signal` would not be brought to its target, but made a standby. That is
@@ -273,6 +312,7 @@ impl Agent {
                 self.instance.end_orphans(self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
                 Ok("ending the processes of a dead postmaster".to_owned())
             }
+            Step::EndShutdown => self.end_shutdown().map(|()| "the server was shutting down".to_owned()),
             Step::Launch => self.launch_once(check, launched),
         }
     }
@@ -292,9 +332,8 @@ impl Agent {
         self.refuse_half_made()?;
         // Only its power takes the status of its WAL from a primary.
         let was_primary = check == Check::Configuration && !self.instance.has_standby_signal();
-        let files = self.instance.write_standby_signal(self.deadline);
-        let files = files.and_then(|()| self.instance.remove_stale_pid_file(self.deadline));
-        files.map_err(|e| Failure::generic(e.to_string()))?;
+        self.write_standby_signal(check)?;
+        self.instance.remove_stale_pid_file(self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
         match self.instance.control_data(self.deadline) {
             Ok(control) => self.clear_way_for_recovery(&control)?,
             Err(why) => log::warn!("{why}; the server is started without a look at its WAL"),

@@ -58,6 +58,12 @@ impl Agent {
         ending.map_err(|e| Failure::generic(e.to_string()))
     }
 
+    /// Makes a fast shutdown of one that somebody else has begun, in most of the time: the action has more to do.
+    pub(super) fn end_shutdown(&self) -> Result<(), Failure> {
+        log::warn!("somebody is shutting the server down; its clients are not waited for");
+        self.end(self.deadline.remaining() * 6 / 10, &[], &|| self.has_it_elsewhere(None).is_some()).map(drop)
+    }
+
     /// The others may go on without this node, and the cluster is not asked when it comes back whether it was there all the time.
     fn note_loss_of_quorum(&self) {
         if !self.cluster.has_quorum(self.deadline.at_most(QUORUM)).unwrap_or(true) {

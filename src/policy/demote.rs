@@ -12,7 +12,7 @@
 //! | stopped or crashed | gone: answer at once, Pacemaker's `stop` and `start` follow |
 //! | dead postmaster, server processes left | end them, then gone |
 //! | alive and silent | stop it with escalation, then gone |
-//! | stopping | wait, then as found |
+//! | stopping | finish that, since a smart shutdown waits for its clients for ever; then gone |
 //! | missing | refuse, not on this node |
 
 use std::time::Duration;
@@ -54,6 +54,8 @@ pub enum Step {
     EndOrphans,
     /// Stop the server, in the end by force; nothing is left to demote then.
     StopSilent,
+    /// Bring the shutdown that somebody else has begun to its end; nothing is left to demote then.
+    EndShutdown,
     /// Look again in a moment.
     Wait,
     /// Something is missing on this node.
@@ -69,7 +71,7 @@ pub fn next(state: &State, is_standby: bool, promotion: Promotion) -> Step {
         State::Orphaned { .. } => Step::EndOrphans,
         State::Starting if is_standby => standby(promotion),
         State::Starting => Step::Recovering,
-        State::Stopping => Step::Wait,
+        State::Stopping => Step::EndShutdown,
         State::Silent { .. } => Step::StopSilent,
         State::Running(Role::Standby) | State::Restricted { role: Role::Standby, .. } => standby(promotion),
         State::Running(Role::Primary) | State::Restricted { role: Role::Primary, .. } => Step::Restart(Manner::Fast),
@@ -117,7 +119,7 @@ mod tests {
         assert_eq!(next(&State::Stopped), Step::Gone);
         assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::EndOrphans);
         assert_eq!(next(&State::Starting), Step::Recovering);
-        assert_eq!(next(&State::Stopping), Step::Wait);
+        assert_eq!(next(&State::Stopping), Step::EndShutdown);
         assert_eq!(next(&State::Silent { was: Role::Primary, why: String::new() }), Step::StopSilent);
         assert_eq!(next(&State::Running(Role::Standby)), Step::Done);
         assert_eq!(next(&State::Running(Role::Primary)), Step::Restart(Manner::Fast));

@@ -6,7 +6,8 @@
 //! | standby | hold the election, then promote |
 //! | stopped or crashed | start it as a standby, then as standby |
 //! | dead postmaster, server processes left | end them, then start |
-//! | starting, stopping, silent | wait; the caller's deadline ends that |
+//! | stopping | finish that, then as found |
+//! | starting, silent | wait; the caller's deadline ends that |
 //! | missing | refuse, not on this node |
 //!
 //! While it recovers, or has been told to promote and has not done it:
@@ -178,7 +179,7 @@ mod tests {
         assert_eq!(next(&restricted(Role::Standby)), Step::Elect);
         assert_eq!(next(&State::Stopped), Step::Start(start::Step::Launch));
         assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::Start(start::Step::EndOrphans));
-        for state in [State::Starting, State::Stopping, silent] {
+        for state in [State::Starting, silent] {
             assert!(matches!(next(&state), Step::Start(start::Step::Wait(_))), "{state:?}");
         }
         let absent = State::Absent("x".to_owned());

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | stopped, crashed, never started | launch it with `standby.signal`; PostgreSQL itself recovers |
 //! | dead postmaster, server processes left | end them, they hold shared memory and may still commit |
-//! | starting, stopping, silent | wait; the caller's deadline ends that |
+//! | stopping | finish that: a smart shutdown waits for its clients for ever |
+//! | starting, silent | wait; the caller's deadline ends that |
 //! | standby | done |
 //! | primary | refuse: only `demote` makes a standby of it |
 //! | missing | refuse, not on this node |
@@ -18,10 +19,13 @@
 //! | for longer | done: it is a standby on its way, and monitor sees whether it gets somewhere |
 //! | for longer, and does nothing but wait for its archive | wait: [`super::makeshift`] says when that hangs |
 //! | the same, for most of the action's time | done |
+//!
+//! For the same reason a start fails soon whose server or disk does not answer, where another node can go on ([`gives_way`]).
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::types::{Role, State};
+use crate::types::{NodeName, Role, Score, State};
 
 /// The next step of `start`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +36,8 @@ pub enum Step {
     Launch,
     /// End server processes without a postmaster.
     EndOrphans,
+    /// Bring the shutdown that somebody else has begun to its end.
+    EndShutdown,
     /// Look again in a moment. The text says what is waited for.
     Wait(String),
     /// The instance is a primary.
@@ -48,7 +54,7 @@ pub fn next(state: &State) -> Step {
         State::Stopped => Step::Launch,
         State::Orphaned { .. } => Step::EndOrphans,
         State::Starting => Step::Wait("the server is still starting or recovering".to_owned()),
-        State::Stopping => Step::Wait("the server is still shutting down".to_owned()),
+        State::Stopping => Step::EndShutdown,
         State::Silent { why, .. } => Step::Wait(format!("the server is alive and does not answer: {why}")),
         State::Running(Role::Standby) | State::Restricted { role: Role::Standby, .. } => Step::Done,
         State::Running(Role::Primary) | State::Restricted { role: Role::Primary, .. } => Step::RefusePrimary,
@@ -85,9 +91,27 @@ pub fn is_left_to_itself(recovery: Recovery, time: Duration, left: Duration) -> 
     }
 }
 
+/// Whether a start that gets nowhere fails before its time is over, by the promotion scores.
+#[must_use]
+pub fn gives_way(own: &NodeName, scores: &BTreeMap<NodeName, Score>) -> bool {
+    scores.iter().any(|(node, score)| node != own && score.allows_promotion())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_start_gives_way_to_a_node_that_may_be_the_primary() {
+        let [own, other] = ["a", "b"].map(|name| name.parse::<NodeName>().unwrap());
+        for (theirs, expected) in
+            [(None, false), (Some(Score::NEVER), false), (Some(Score::CANDIDATE), true), (Some(Score::PRIMARY), true)]
+        {
+            let scores =
+                theirs.map(|score| (other.clone(), score)).into_iter().chain([(own.clone(), Score::CANDIDATE)]);
+            assert_eq!(gives_way(&own, &scores.collect()), expected, "{theirs:?}");
+        }
+    }
 
     #[test]
     fn a_recovery_is_soon_left_to_itself_unless_it_waits_for_its_archive() {
@@ -115,7 +139,7 @@ mod tests {
         assert_eq!(next(&State::Stopped), Step::Launch);
         assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::EndOrphans);
         assert!(wait(&State::Starting));
-        assert!(wait(&State::Stopping));
+        assert_eq!(next(&State::Stopping), Step::EndShutdown);
         assert!(wait(&State::Silent { was: Role::Standby, why: String::new() }));
         assert_eq!(next(&State::Running(Role::Standby)), Step::Done);
         assert_eq!(next(&State::Running(Role::Primary)), Step::RefusePrimary);
