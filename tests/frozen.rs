@@ -8,10 +8,14 @@ use std::fs;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::Signal;
+
 use support::agent::Call;
 use support::cluster::Cluster;
+use support::processes::signal;
 use support::transition::Promotion;
 use support::volume::FreezableVolume;
+use support::wait_until;
 
 /// The exit code, as soon as the process can be reaped. What hangs keeps the output open, for which Pacemaker does not wait.
 #[allow(clippy::zombie_processes, reason = "one that cannot be reaped is what is looked for")]
@@ -103,9 +107,46 @@ fn a_start_on_a_frozen_file_system_keeps_nobody_from_being_promoted() {
     volume.freeze();
     let notes = primary.data.with_file_name("run").join("agent");
     let start = primary.call("start").variable("HA_RSCTMP", notes.to_str().unwrap()).timeout(60_000);
+    cluster.attributes.set_running(&["srv2"]);
     let answer = answered_within(&start, Duration::from_secs(25));
-    volume.thaw();
     assert_eq!(answer, Some(5));
+    // Storage that stalls for all: srv2 has a score, and is being started as well.
+    cluster.attributes.set_running(&[]);
+    let answer = std::thread::scope(|scope| {
+        let answer = scope.spawn(|| answered_within(&start, Duration::from_secs(60)));
+        std::thread::sleep(Duration::from_secs(13));
+        volume.thaw();
+        answer.join().unwrap()
+    });
+    assert_eq!(answer, Some(0));
+}
+
+/// The others wait for its fencing.
+#[test]
+fn what_is_left_of_a_primary_and_waits_for_its_disk_is_soon_given_up() {
+    let cluster = Cluster::new();
+    let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
+    cluster.attributes.set_members(&["srv1", "srv2"]);
+    standbys[0].stop_fast();
+    primary.stop_fast();
+    let volume = FreezableVolume::at_the_place_of(&primary);
+    primary.run_as_primary();
+    standbys[0].run_as_standby();
+    primary.sql("create table row (n int)");
+    primary.await_streaming("srv2");
+    let notes = primary.data.with_file_name("run").join("agent");
+    let call = |action| primary.call(action).variable("HA_RSCTMP", notes.to_str().unwrap()).timeout(120_000);
+    assert_eq!(answered_within(&call("monitor"), Duration::from_secs(20)), Some(8));
+    let (mut client, postmaster) = (primary.connect().unwrap(), primary.postmaster().unwrap());
+    let backend: i32 = client.query_one("select pg_backend_pid()", &[]).unwrap().get(0);
+    volume.freeze();
+    std::thread::spawn(move || client.simple_query("insert into row values (1)").is_ok());
+    let state = || fs::read_to_string(format!("/proc/{backend}/status")).unwrap();
+    wait_until("it waits for the disk", || state().contains("State:\tD"));
+    signal(postmaster, Signal::SIGKILL);
+    let answers = ["demote", "stop"].map(|action| answered_within(&call(action), Duration::from_secs(30)));
+    volume.thaw();
+    assert_eq!(answers, [Some(1); 2]);
 }
 
 /// Pacemaker fences a node whose stop fails, and what the node has told goes with it.

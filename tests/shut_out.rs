@@ -16,6 +16,7 @@ use support::agent::Call;
 use support::cluster::Cluster;
 use support::node::{Node, Seen, own, owner};
 use support::processes::{servers_in, signal};
+use support::rejoin::bindir_with;
 use support::transition::Promotion;
 use support::{at_once, wait_until};
 
@@ -552,16 +553,32 @@ fn a_server_whose_every_answer_is_an_error_of_its_files_has_failed() {
     node.call("monitor").run().expect_code(8);
 }
 
-/// Pacemaker starts it again, and promotes nobody before that has ended.
+/// Pacemaker promotes nobody else before these have ended.
 #[test]
-fn the_start_of_such_a_server_keeps_nobody_from_being_promoted() {
-    let (_cluster, primary, _standby) = pair();
-    primary.call("monitor").run().expect_code(8);
-    primary.stop_fast();
-    let map = primary.data.join("global/pg_filenode.map");
-    fs::write(&map, vec![0; fs::read(&map).unwrap().len()]).unwrap();
-    let answer = primary.call("start").timeout(60_000).run_to_the_end().expect_code(5);
-    answer.expect_reason("all it answers is an error");
+fn no_action_waits_to_its_end_for_such_a_server_where_another_node_can_go_on() {
+    at_once(&[("start", 5), ("demote", 1), ("promote", 1)], |(action, code)| {
+        let (cluster, primary, _standby) = pair();
+        primary.call("monitor").run().expect_code(8);
+        cluster.attributes.set_running(&["srv2"]);
+        if *action != "demote" {
+            primary.stop_fast();
+        }
+        let map = primary.data.join("global/pg_filenode.map");
+        let damage = || fs::write(&map, vec![0; fs::read(&map).unwrap().len()]).unwrap();
+        let call = primary.call(action).timeout(120_000);
+        let answer = if *action == "demote" {
+            // Only its next server reads that.
+            let script = format!(
+                "case \"$*\" in *-C*) ;; *) head -c 512 /dev/zero 1<>{};; esac\nexec $real \"$@\"",
+                map.display()
+            );
+            call.parameter("bindir", bindir_with(&primary, "postgres", &script).to_str().unwrap()).run_to_the_end()
+        } else {
+            damage();
+            call.run_to_the_end()
+        };
+        answer.expect_code(*code).expect_reason("the server is of no use: all it answers is an error");
+    });
 }
 
 /// An authentication that asks somebody else who does not answer. The password is there, so that it is asked for.

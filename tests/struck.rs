@@ -532,6 +532,23 @@ fn the_one_node_of_three_that_is_left_is_not_promoted_by_itself() {
     promotion.promote().expect_code(0);
 }
 
+/// Pacemaker is started anew there, and has planned before its probe has answered.
+#[test]
+fn nobody_is_promoted_beside_a_primary_whose_node_is_in_maintenance() {
+    let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
+    cluster.attributes.set_in_maintenance("srv1");
+    cluster.attributes.lose_all_of("srv1");
+    cluster.attributes.set_promoted(&[]);
+    cluster.attributes.set_present(&["srv1", "srv2", "srv3"]);
+    let promotion = Promotion::new(&standbys[0], &["srv2", "srv3"]);
+    promotion.announce(&[&standbys[0], &standbys[1]]);
+    promotion.promote().expect_code(1).expect_reason("srv1, the last primary, is in maintenance");
+    primary.crash();
+    cluster.attributes.set_present(&["srv2", "srv3"]);
+    promotion.announce(&[&standbys[0], &standbys[1]]);
+    promotion.promote().expect_code(0);
+}
+
 /// All have lost their power. The primary's node boots with an empty data directory, and srv3 not yet.
 #[test]
 fn a_last_primary_without_its_data_makes_no_majority() {

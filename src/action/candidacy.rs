@@ -284,6 +284,10 @@ impl Agent {
                  was away; start {primary} again (once its data is given up, only together with {node}), or give its data up with: {}",
                 self.cluster.way_to_remove_record()
             ),
+            Objection::InMaintenance { primary } => format!(
+                "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end that with: pcs \
+                 node unmaintenance {primary}"
+            ),
             Objection::MadeByHand { until } => format!(
                 "{node} is not promoted: it left the cluster's timelines at {until} for one that no promotion by Pacemaker made; if \
                  that is the one to keep, forget the last primary: {}",

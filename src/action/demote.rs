@@ -8,6 +8,7 @@ use crate::instance::{Ending, Session};
 use crate::ocf::{ExitCode, Failure};
 use crate::policy::demote::{Manner, Promotion, Step, gone_counts_as_demoted, next, recovering};
 use crate::policy::elsewhere::CLOSE;
+use crate::policy::progress::STALLED;
 use crate::policy::stop::budget;
 use crate::sys::{Notes, Pace, PromotionNote, Running};
 
@@ -40,7 +41,9 @@ impl Agent {
                 Step::Restart(Manner::Fast) => return self.restart_as_standby(found.session.as_ref()),
                 Step::Restart(Manner::Force) => return self.restart_what_is_stuck(),
                 Step::EndOrphans => {
-                    self.instance.end_orphans(self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
+                    // They may wait for a disk. The stop that follows decides how long that is borne.
+                    let ended = self.instance.end_orphans(self.deadline.at_most(STALLED));
+                    ended.map_err(|e| Failure::generic(e.to_string()))?;
                 }
                 Step::StopSilent => {
                     log::warn!("the server does not answer; stopping it");

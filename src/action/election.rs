@@ -191,6 +191,9 @@ impl Agent {
         (papers, durable): (&Papers, &Durable),
         insists: bool,
     ) -> Result<Verdict, Failure> {
+        if let Some(primary) = self.unheard_primary(among, papers, durable) {
+            return Ok(Verdict::Barred { objection: Objection::InMaintenance { primary } });
+        }
         let votes = others_among(candidate, among, papers);
         let mut left = self.left(papers, durable);
         left.extend(at_fork(durable, &votes));
@@ -203,6 +206,13 @@ impl Agent {
         let reaches = votes.iter().map(|(_, vote)| vote).chain([own]).filter_map(Vote::reach);
         let on_record = self.on_record_for(durable, reaches.map(|reach| reach.position.timeline)).map_err(failed)?;
         Ok(judge(candidate, &ballot, &on_record))
+    }
+
+    /// The last primary, if it is in the cluster and in maintenance, and neither Pacemaker nor its agent tell of its instance.
+    fn unheard_primary(&self, among: &[NodeName], papers: &Papers, durable: &Durable) -> Option<NodeName> {
+        let last = durable.primary_in_maintenance()?;
+        let is_present = || self.cluster.present(self.deadline).map_or(true, |nodes| nodes.contains(last));
+        (!among.contains(last) && paper_of(last, papers).is_none() && is_present()).then(|| last.clone())
     }
 
     /// What stopped nodes have, which nobody has given up.

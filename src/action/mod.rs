@@ -9,6 +9,7 @@ mod demote;
 mod election;
 mod elsewhere;
 mod follow;
+mod give_way;
 mod heading;
 mod leaving;
 mod makeshift;

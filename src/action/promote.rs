@@ -47,9 +47,10 @@ impl Agent {
         let mut launched = Launching::as_noted(self);
         let mut pace = Pace::up_to(Duration::from_millis(25));
         let (mut watch, mut stand_ins, mut elected) = (None, None, None);
-        let mut look = Instant::now() + RECOVERY;
+        let (mut look, mut answered) = (Instant::now() + RECOVERY, Instant::now());
         loop {
             let found = self.instance.observe(self.deadline.at_most(Duration::from_secs(2)));
+            self.bear_silence(&found.state, &mut answered, Check::Nothing)?;
             let mut step = next(&found.state);
             if found.state == State::Starting && Instant::now() >= look {
                 look = Instant::now() + BETWEEN_LOOKS;
@@ -64,7 +65,7 @@ impl Agent {
                     if self.promote_standby(found.session.as_ref(), &mut launched, &mut elected)? {
                         return Ok(ExitCode::Success);
                     }
-                    watch = None;
+                    (watch, answered) = (None, Instant::now());
                     continue;
                 }
                 Step::Start(step) => {

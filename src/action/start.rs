@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::rejoin::WayIn;
 use super::{Agent, Outcome};
-use crate::instance::{ControlData, Launched, SignalFileError};
+use crate::instance::{ControlData, Launched};
 use crate::ocf::{ExitCode, Failure};
 use crate::policy::makeshift::{Archive, Makeshift, without_upstream};
 use crate::policy::progress::STALLED;
@@ -211,12 +211,7 @@ impl Agent {
                 return if unchecked { self.stop_if_misconfigured(found.session.as_ref()) } else { Ok(()) };
             }
             let waits_for = self.take_step(step, check, &mut launched)?;
-            if !matches!(found.state, State::Silent { .. }) {
-                answered = Instant::now();
-            } else if answered.elapsed() >= STALLED {
-                self.give_way(check, &waits_for)?;
-                answered = Instant::now();
-            }
+            self.bear_silence(&found.state, &mut answered, check)?;
             if !hot_standby_asked && launched.server.is_some() && begin.elapsed() > ONE_LOOK {
                 hot_standby_asked = true;
                 self.stop_if_not_hot_standby()?;
@@ -242,38 +237,6 @@ impl Agent {
                 return Err(self.out_of_time(&waits_for));
             }
         }
-    }
-
-    /// Fails a start that gets nowhere, where another node may be the primary. The error is a hard one: Pacemaker would repeat
-    /// any other start up to `migration-threshold`, and promote nobody meanwhile.
-    fn give_way(&self, check: Check, why: &str) -> Result<(), Failure> {
-        if check == Check::Nothing || !self.in_cluster() {
-            return Ok(());
-        }
-        let scores = self.cluster.scores(self.deadline.at_most(ONE_LOOK)).unwrap_or_default();
-        match start::gives_way(&self.own_name()?, &scores) {
-            true => Err(Failure::new(
-                ExitCode::NotInstalled,
-                format!(
-                    "{why} (for {} s, in which nobody can be promoted); see the server's log and the disk: it is tried again after \
-                     failure-timeout, or 'pcs resource cleanup'",
-                    STALLED.as_secs()
-                ),
-            )),
-            false => Ok(()),
-        }
-    }
-
-    /// The first thing that a start writes, and so where it finds a disk that does not answer.
-    fn write_standby_signal(&self, check: Check) -> Result<(), Failure> {
-        let written = match self.instance.write_standby_signal(self.deadline.at_most(STALLED)) {
-            Err(stuck @ SignalFileError::Timeout(_)) => {
-                self.give_way(check, &stuck.to_string())?;
-                self.instance.write_standby_signal(self.deadline)
-            }
-            written => written,
-        };
-        written.map_err(|e| Failure::generic(e.to_string()))
     }
 
     /// A backup that was restored with `recovery.signal` would not be brought to its target, but made a standby. That is
@@ -333,17 +296,25 @@ impl Agent {
         // Only its power takes the status of its WAL from a primary.
         let was_primary = check == Check::Configuration && !self.instance.has_standby_signal();
         self.write_standby_signal(check)?;
-        self.instance.remove_stale_pid_file(self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
-        match self.instance.control_data(self.deadline) {
-            Ok(control) => self.clear_way_for_recovery(&control)?,
-            Err(why) => log::warn!("{why}; the server is started without a look at its WAL"),
-        }
-        self.set_unarchived_aside(was_primary)?;
+        let begin = Instant::now();
+        self.prepare_files(was_primary).map_err(|failure| match begin.elapsed() >= STALLED {
+            true => self.give_way(check, &failure.to_string()).err().unwrap_or(failure),
+            false => failure,
+        })?;
         let log = self.instance.log_file().display();
         log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
         let server = self.instance.launch(&launched.options());
         launched.server = Some(server.map_err(|e| Failure::generic(e.to_string()))?);
         waiting
+    }
+
+    fn prepare_files(&self, was_primary: bool) -> Result<(), Failure> {
+        self.instance.remove_stale_pid_file(self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
+        match self.instance.control_data(self.deadline) {
+            Ok(control) => self.clear_way_for_recovery(&control)?,
+            Err(why) => log::warn!("{why}; the server is started without a look at its WAL"),
+        }
+        self.set_unarchived_aside(was_primary)
     }
 
     /// What the server that has ended needs to start, or why it is not tried again. Its settings may be too low once more when it has

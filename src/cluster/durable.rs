@@ -45,9 +45,18 @@ pub struct Durable {
     pub lacks: BTreeMap<NodeName, Lacks>,
     /// All nodes of the cluster, present or not.
     pub nodes: Vec<NodeName>,
+    /// The nodes that are in maintenance by themselves.
+    pub in_maintenance: Vec<NodeName>,
 }
 
 impl Durable {
+    /// The last primary, if its node is in maintenance and it has left nothing on record: its server may run on.
+    #[must_use]
+    pub fn primary_in_maintenance(&self) -> Option<&NodeName> {
+        let last = self.record.as_ref().map(|record| &record.primary);
+        last.filter(|last| self.in_maintenance.contains(last) && !self.tells_of(last))
+    }
+
     /// Whether a person has given up what this node left.
     #[must_use]
     pub fn is_given_up(&self, node: &NodeName, left: Position) -> bool {
@@ -125,6 +134,8 @@ impl Cluster {
                 }
             } else if name == self.lacks_name() && !value.trim().is_empty() {
                 durable.lacks.insert(node, lacks(value));
+            } else if name == "maintenance" && is_true(value) {
+                durable.in_maintenance.push(node);
             }
         }
         // Neither remote nodes nor guests count in a quorum: they have a type of their own.
@@ -203,6 +214,11 @@ fn read<T>(name: &str, value: &str, parse: impl Fn(&str) -> Option<T>) -> Option
         log::warn!("ignoring '{name}' in the cluster configuration: '{value}'");
     }
     read
+}
+
+/// As `crm_str_to_boolean` in Pacemaker's strings.c.
+fn is_true(value: &str) -> bool {
+    ["true", "on", "yes", "y", "1"].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
 /// `<version> <timeline> <lsn>`, and whatever follows.

@@ -107,7 +107,8 @@ impl Instance {
         let (deadline, mut watch) = (Deadline::after(budget.fast), self.watch_shutdown());
         let mut decoding = decoding.to_vec();
         if !self.signal_postmaster(Signal::SIGINT) {
-            return Fast::NotInTime;
+            // What is left of it may wait for a disk, and the others for the fencing of this node.
+            return if is_elsewhere() { Fast::GivenUp } else { Fast::NotInTime };
         }
         let begin = Instant::now();
         let (mut archiving, mut is_last_file) = (self.watch_archiver(), false);

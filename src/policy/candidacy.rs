@@ -92,6 +92,12 @@ pub enum Objection {
         /// The last primary.
         primary: NodeName,
     },
+    /// The last primary may be one still. Pacemaker forgets that when it is started anew on a node in maintenance, and plans a promotion
+    /// beside the probe that would tell.
+    InMaintenance {
+        /// The last primary.
+        primary: NodeName,
+    },
     /// It is on a timeline that nobody but a person made.
     MadeByHand {
         /// Where that left the others'.
@@ -140,7 +146,7 @@ pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, sta
         Objection::LacksTimeline { .. } => {
             others.any(|other| other == last || on_record.witnessed.get(other) >= Some(timeline))
         }
-        Objection::MadeByHand { .. } => false,
+        Objection::MadeByHand { .. } | Objection::InMaintenance { .. } => false,
     }
 }
 
@@ -305,7 +311,7 @@ mod tests {
                 None => "",
                 Some(Objection::StruckOff(_)) => "struck off",
                 Some(Objection::LacksTimeline { .. }) => "timeline",
-                Some(Objection::MadeByHand { .. }) => "made by hand",
+                Some(Objection::MadeByHand { .. } | Objection::InMaintenance { .. }) => "another",
             };
             assert_eq!(found, expected, "{struck:?} {witnesses:?} {timeline:?}");
         }

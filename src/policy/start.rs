@@ -91,10 +91,11 @@ pub fn is_left_to_itself(recovery: Recovery, time: Duration, left: Duration) -> 
     }
 }
 
-/// Whether a start that gets nowhere fails before its time is over, by the promotion scores.
+/// Whether an action that gets nowhere fails before its time is over, by where an instance runs, and the promotion scores. One that
+/// is starting does not run yet: on storage that stalls for all, they would give way to each other.
 #[must_use]
-pub fn gives_way(own: &NodeName, scores: &BTreeMap<NodeName, Score>) -> bool {
-    scores.iter().any(|(node, score)| node != own && score.allows_promotion())
+pub fn gives_way(own: &NodeName, running: &[NodeName], scores: &BTreeMap<NodeName, Score>) -> bool {
+    scores.iter().any(|(node, score)| node != own && running.contains(node) && score.allows_promotion())
 }
 
 #[cfg(test)]
@@ -109,7 +110,9 @@ mod tests {
         {
             let scores =
                 theirs.map(|score| (other.clone(), score)).into_iter().chain([(own.clone(), Score::CANDIDATE)]);
-            assert_eq!(gives_way(&own, &scores.collect()), expected, "{theirs:?}");
+            let (scores, both) = (scores.collect(), [own.clone(), other.clone()]);
+            assert_eq!(gives_way(&own, &both, &scores), expected, "{theirs:?}");
+            assert!(!gives_way(&own, &both[..1], &scores), "{theirs:?}");
         }
     }
 

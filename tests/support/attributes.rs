@@ -94,6 +94,13 @@ impl Attributes {
         fs::write(path, value).unwrap();
     }
 
+    /// `pcs node maintenance`
+    pub(crate) fn set_in_maintenance(&self, node: &str) {
+        let directory = self.store.join("permanent").join(node);
+        fs::create_dir_all(&directory).unwrap();
+        fs::write(directory.join("maintenance"), "on").unwrap();
+    }
+
     fn permanent_file(&self, node: &str, what: &str) -> PathBuf {
         self.store.join("permanent").join(node).join(format!("pgbaton-{}-{what}", self.resource))
     }
