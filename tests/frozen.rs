@@ -96,6 +96,29 @@ fn a_standby_whose_file_system_is_frozen_holds_up_no_promotion() {
     assert_eq!(answer, Some(0), "the monitor");
 }
 
+/// Its server answers, and has all.
+#[test]
+fn a_candidate_whose_file_system_is_frozen_leaves_the_promotion_to_another_node() {
+    let cluster = Cluster::new();
+    let (primary, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
+    let [second, third] = &standbys[..] else { panic!("two standbys") };
+    second.stop_fast();
+    let volume = FreezableVolume::at_the_place_of(second);
+    second.run_as_standby();
+    primary.await_streaming("srv2");
+    primary.stop_fast();
+    cluster.take_address_away();
+    let promotion = Promotion::new(second, &["srv2", "srv3"]);
+    promotion.announce(&[third]);
+    volume.freeze();
+    let notes = second.data.with_file_name("run").join("agent");
+    let told = promotion.told(second.call("notify")).meta("notify_type", "pre").meta("notify_operation", "promote");
+    let told = told.variable("HA_RSCTMP", notes.to_str().unwrap());
+    let answer = answered_within(&told, Duration::from_secs(15));
+    volume.thaw();
+    assert_eq!((answer, cluster.attributes.scores().as_str()), (Some(0), "srv2=1 srv3=1002"));
+}
+
 #[test]
 fn a_start_on_a_frozen_file_system_keeps_nobody_from_being_promoted() {
     let cluster = Cluster::new();

@@ -543,8 +543,13 @@ fn nobody_is_promoted_beside_a_primary_whose_node_is_in_maintenance() {
     let promotion = Promotion::new(&standbys[0], &["srv2", "srv3"]);
     promotion.announce(&[&standbys[0], &standbys[1]]);
     promotion.promote().expect_code(1).expect_reason("srv1, the last primary, is in maintenance");
+    // Its probe has failed, and it counts as a standby that does not vote.
+    let with_it = Promotion::new(&standbys[0], &["srv1", "srv2", "srv3"]).election_timeout("1");
+    with_it.announce(&[&standbys[0], &standbys[1]]);
+    with_it.promote().expect_code(1).expect_reason("srv1, the last primary, is in maintenance");
     primary.crash();
     cluster.attributes.set_present(&["srv2", "srv3"]);
+    let promotion = promotion.election_timeout("1");
     promotion.announce(&[&standbys[0], &standbys[1]]);
     promotion.promote().expect_code(0);
 }

@@ -38,6 +38,9 @@ const ONE_ATTEMPT: Duration = Duration::from_secs(15);
 /// How long it is looked at how fast a server replays.
 const REPLAY: Duration = Duration::from_secs(2);
 
+/// How long the candidate's volumes may take to answer. A snapshot freezes them for less, as a rule.
+const FROZEN: Duration = Duration::from_secs(2);
+
 /// How long after its attributes a node may still be held for present.
 const NOTICED: Duration = Duration::from_secs(3);
 
@@ -191,7 +194,7 @@ impl Agent {
         (papers, durable): (&Papers, &Durable),
         insists: bool,
     ) -> Result<Verdict, Failure> {
-        if let Some(primary) = self.unheard_primary(among, papers, durable) {
+        if let Some(primary) = self.unheard_primary(papers, durable) {
             return Ok(Verdict::Barred { objection: Objection::InMaintenance { primary } });
         }
         let votes = others_among(candidate, among, papers);
@@ -208,11 +211,11 @@ impl Agent {
         Ok(judge(candidate, &ballot, &on_record))
     }
 
-    /// The last primary, if it is in the cluster and in maintenance, and neither Pacemaker nor its agent tell of its instance.
-    fn unheard_primary(&self, among: &[NodeName], papers: &Papers, durable: &Durable) -> Option<NodeName> {
+    /// The last primary, if it is in the cluster and in maintenance, and has told nothing of its instance.
+    fn unheard_primary(&self, papers: &Papers, durable: &Durable) -> Option<NodeName> {
         let last = durable.primary_in_maintenance()?;
         let is_present = || self.cluster.present(self.deadline).map_or(true, |nodes| nodes.contains(last));
-        (!among.contains(last) && paper_of(last, papers).is_none() && is_present()).then(|| last.clone())
+        (paper_of(last, papers).is_none() && is_present()).then(|| last.clone())
     }
 
     /// What stopped nodes have, which nobody has given up.
@@ -338,12 +341,13 @@ impl Agent {
         self.own_name().is_ok_and(|own| self.request.notification.promote.contains(&own))
     }
 
-    /// A node that has no room for the promotion says so.
+    /// A node that has no room for the promotion says so, and a candidate that can write nothing.
     fn with_room(&self, vote: Vote) -> Vote {
         match vote {
             Vote::At(reach) if reach.unfit.is_none() => {
                 let unfit = self.instance.lack_of_room_to_promote(self.deadline.at_most(ONE_ATTEMPT));
-                Vote::At(Reach { unfit, ..reach })
+                let stuck = || self.is_candidate().then(|| self.instance.stuck_volume(self.deadline.at_most(FROZEN)));
+                Vote::At(Reach { unfit: unfit.or_else(|| stuck().flatten()), ..reach })
             }
             vote => vote,
         }

@@ -9,6 +9,7 @@ use crate::instance::SignalFileError;
 use crate::ocf::{ExitCode, Failure};
 use crate::policy::progress::STALLED;
 use crate::policy::start::gives_way;
+use crate::sys::Deadline;
 use crate::types::State;
 
 impl Agent {
@@ -23,7 +24,12 @@ impl Agent {
         Ok(())
     }
 
-    /// The first thing that is written for a server, and so where a disk is found that does not answer.
+    /// Before the files of an instance are looked at that is down.
+    pub(super) fn await_volumes(&self, check: Check) -> Result<(), Failure> {
+        self.instance.stuck_volume(self.deadline.at_most(STALLED)).map_or(Ok(()), |why| self.give_way(check, &why))
+    }
+
+    /// The first thing that has to get to the disk for a server.
     pub(super) fn write_standby_signal(&self, check: Check) -> Result<(), Failure> {
         let written = match self.instance.write_standby_signal(self.deadline.at_most(STALLED)) {
             Err(stuck @ SignalFileError::Timeout(_)) => {
@@ -53,9 +59,9 @@ impl Agent {
         })
     }
 
-    /// Not knowing is as good as no.
+    /// Not knowing is as good as no. The action's own time may be over: some is kept for its answer.
     fn can_another_go_on(&self) -> bool {
-        let deadline = self.deadline.at_most(2 * ONE_LOOK);
+        let deadline = Deadline::after(self.deadline.remaining().clamp(ONE_LOOK / 2, 2 * ONE_LOOK));
         let running = [self.cluster.standbys(deadline), self.cluster.promoted(deadline)];
         let running: Vec<_> = running.into_iter().flatten().flatten().collect();
         let scores = self.cluster.scores(deadline).unwrap_or_default();

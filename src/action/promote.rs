@@ -268,7 +268,7 @@ impl Agent {
     ) -> Result<Ordered, Failure> {
         const WAITS_FOR: &str = "the server is told to promote and is still in recovery";
         let time = self.deadline.remaining();
-        let mut pace = Pace::up_to(Duration::from_millis(15));
+        let mut pace = Pace::up_to(Duration::from_millis(8));
         let (mut watch, ordered_at, mut looked) = (self.instance.watch_startup(), Instant::now(), Instant::now());
         loop {
             match self.is_promoted(session)? {

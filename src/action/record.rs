@@ -65,20 +65,20 @@ impl Agent {
 
     /// Withdraws what this node has published as a primary.
     pub(super) fn withdraw(&self) {
-        self.finish_withdrawing(self.begin_withdrawing());
+        let has_oldest = self.in_cluster() && Notes::load(&self.notes_path()).published_oldest.is_some();
+        let mut started = self.begin_withdrawing();
+        started.extend(has_oldest.then(|| self.cluster.begin_publishing_oldest(None).ok()).flatten());
+        self.finish_withdrawing(started);
+        self.change_notes(|notes| notes.published_oldest = None);
     }
 
-    /// Starts withdrawing it, for a caller that has something else to do meanwhile.
+    /// Starts withdrawing its timeline, for a demotion, which has something else to do meanwhile. Its oldest WAL counts for nobody without.
     pub(super) fn begin_withdrawing(&self) -> Vec<Running> {
         if !self.in_cluster() {
             return Vec::new();
         }
-        let notes = Notes::load(&self.notes_path());
-        let started = [
-            notes.published_timeline.and_then(|_| self.cluster.begin_publishing_primary(None).ok()),
-            notes.published_oldest.and_then(|_| self.cluster.begin_publishing_oldest(None).ok()),
-        ];
-        started.into_iter().flatten().collect()
+        let published = Notes::load(&self.notes_path()).published_timeline;
+        published.and_then(|_| self.cluster.begin_publishing_primary(None).ok()).into_iter().collect()
     }
 
     /// Waits shortly until it is withdrawn; that it is not is a warning. An action that is killed before leaves its notes to the
@@ -91,7 +91,7 @@ impl Agent {
             }
         }
         self.change_notes(|notes| {
-            (notes.published_timeline, notes.published_oldest) = (None, None);
+            notes.published_timeline = None;
             (notes.scores, notes.deep_interval_ms) = (None, None);
             // Who was away from this primary says nothing about the next one.
             notes.missing.clear();

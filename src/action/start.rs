@@ -182,7 +182,7 @@ impl Agent {
     }
 
     pub(super) fn launch_standby(&self, check: Check, mut launched: Launching) -> Result<(), Failure> {
-        let mut pace = Pace::up_to(Duration::from_millis(25));
+        let mut pace = Pace::up_to(Duration::from_millis(10));
         let begin = Instant::now();
         let time = self.deadline.remaining();
         let (mut recovery, mut answered) = (None, begin);
@@ -192,6 +192,7 @@ impl Agent {
             let step = start::next(&found.state);
             let is_down = matches!(step, Step::Launch | Step::RefuseAbsent(_));
             if is_down && launched.server.is_none() && !launched.handed_over {
+                self.await_volumes(check)?;
                 self.refuse_unfinished_restore(check)?;
                 match self.way_in()? {
                     WayIn::UnderWay => return Ok(()),

@@ -1,10 +1,16 @@
-//! The volume that holds the WAL.
+//! The volumes that hold the data directory and the WAL.
 
+use std::fs::OpenOptions;
 use std::io;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::time::SystemTime;
 
+use nix::libc;
 use nix::sys::statvfs::{FsFlags, statvfs};
 
 use super::Instance;
+use super::as_owner::AsOwnerError;
 use crate::policy::slots::Volume;
 use crate::sys::Deadline;
 
@@ -30,6 +36,21 @@ impl Instance {
     #[must_use]
     pub fn is_read_only(&self) -> bool {
         statvfs(self.data_directory()).is_ok_and(|found| found.flags().contains(FsFlags::ST_RDONLY))
+    }
+
+    /// That the volume of the data directory or of `pg_wal` is frozen, or does not answer. The times of both directories are set for
+    /// that; any answer will do, an error too.
+    #[must_use]
+    pub fn stuck_volume(&self, deadline: Deadline) -> Option<String> {
+        let data = self.data_directory().to_owned();
+        let touch = |path: &Path| {
+            OpenOptions::new().read(true).custom_flags(libc::O_DIRECTORY).open(path)?.set_modified(SystemTime::now())
+        };
+        let touched = self.as_owner(move || touch(&data).and(touch(&data.join("pg_wal"))), deadline);
+        let why = || {
+            format!("the volume of {} or of its pg_wal is frozen, or does not answer", self.data_directory().display())
+        };
+        matches!(touched, Err(AsOwnerError::Timeout)).then(why)
     }
 
     /// What there is too little of for a promotion, with the values and the cure. PostgreSQL copies the last segment to the

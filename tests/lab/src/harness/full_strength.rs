@@ -329,7 +329,7 @@ pub(crate) fn stray_standby(lab: &Lab) -> Result<Option<String>> {
 pub(crate) fn rebuild(lab: &Lab, node: &str) -> Result<()> {
     // It has diverged: a person who heeds the reason keeps what only this node has.
     let state = lab.state()?;
-    let keeps = state.words.get(node).is_some_and(|words| words == NOT_REWOUND)
+    let keeps = state.words.get(node).is_some_and(|words| words == NOT_REWOUND || words.starts_with("diverged"))
         || refused_as_diverged(&state).any(|refused| refused == node);
     match lab.plan.agent_is_rebuilt_without_services() {
         true => {
