@@ -178,6 +178,28 @@ fn a_silent_voter_delays_the_promotion_and_is_left_out_by_name_in_the_end() {
     assert_eq!(cluster.attributes.paper("srv2"), "");
 }
 
+/// After a failed promotion Pacemaker picks another node. After one that has succeeded the next election is another one.
+#[test]
+fn the_timeout_of_an_election_outlasts_a_failed_promotion_and_no_other() {
+    for succeeds in [false, true] {
+        let cluster = Cluster::new();
+        let (primary, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
+        let [second, third] = &standbys[..] else { panic!("two standbys") };
+        primary.stop_fast();
+        let among: &[&str] = if succeeds { &["srv2", "srv3"] } else { &["srv2", "srv3", "srv4"] };
+        let first = Promotion::new(second, among);
+        first.announce(&[second, third]);
+        first.promote().expect_code(i32::from(!succeeds));
+        first.conclude(third);
+        second.crash();
+        cluster.attributes.lose_all_of("srv2");
+        std::thread::sleep(Duration::from_secs(4));
+        let next = Promotion::new(third, &["srv3", "srv4"]).election_timeout("4");
+        next.announce(&[third]);
+        next.promote().expect_code(i32::from(succeeds));
+    }
+}
+
 /// The candidate has waited for somebody else before that.
 #[test]
 fn a_silent_voter_that_came_late_is_waited_for_as_long_as_any_other() {

@@ -337,7 +337,7 @@ impl Agent {
         while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
     }
 
-    fn is_candidate(&self) -> bool {
+    pub(super) fn is_candidate(&self) -> bool {
         self.own_name().is_ok_and(|own| self.request.notification.promote.contains(&own))
     }
 

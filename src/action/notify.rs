@@ -37,10 +37,7 @@ impl Agent {
         }
         match event {
             Some((Moment::Pre, Operation::Promote)) => self.hold_election(),
-            Some((Moment::Post, Operation::Promote)) => std::thread::scope(|scope| {
-                scope.spawn(|| self.promise_what_is_reserved());
-                self.follow_after_promotion();
-            }),
+            Some((Moment::Post, Operation::Promote)) => self.after_promotion(),
             Some((Moment::Pre, Operation::Demote)) => self.prepare_demotion(),
             Some((Moment::Post, Operation::Start)) => self.follow_after_start(),
             Some((Moment::Pre, Operation::Stop)) => self.prepare_stop(),
@@ -55,6 +52,29 @@ impl Agent {
         let mut notes = before.clone();
         change(&mut notes);
         notes.save(&path, &before);
+    }
+
+    /// Pacemaker sends this after a promotion that has failed, too (seen, 2.1.5), and the election's timeout runs over all attempts. One that
+    /// was decided has reserved a new number on the nodes that voted. Not knowing is as good as that: nobody is left out too soon.
+    fn after_promotion(&self) {
+        if self.is_candidate() {
+            if !self.instance.has_standby_signal() {
+                self.change_notes(Notes::forget_election);
+            }
+            return;
+        }
+        let reserved = std::thread::scope(|scope| {
+            let reserved = scope.spawn(|| self.promise_what_is_reserved());
+            self.follow_after_promotion();
+            reserved.join().ok().and_then(Result::ok)
+        });
+        self.change_notes(|notes| {
+            let number = reserved.flatten().map(|timeline| timeline.0);
+            if reserved.is_none() || number > notes.reserved_timeline {
+                notes.forget_election();
+            }
+            notes.reserved_timeline = number;
+        });
     }
 
     /// A stop that is the first half of a recovery, or of a restart, is told from one for good.
@@ -185,7 +205,6 @@ fn outdate(notes: &mut Notes, done: Operation) {
     }
     match done {
         Operation::Promote => {
-            notes.forget_election();
             notes.roster = None;
             notes.handed_to.clear();
         }

@@ -215,16 +215,14 @@ impl Agent {
         is_promised(timeline, &self.instance.promise_timeline(timeline, self.deadline.at_most(within)));
     }
 
-    /// After a promotion elsewhere: what it was about to use was reserved on this node.
-    pub(super) fn promise_what_is_reserved(&self) {
-        let Some(own) = self.own_name().ok().filter(|own| !self.request.notification.promote.contains(own)) else {
-            return;
-        };
-        let witnessed = self.cluster.witnessed(self.deadline.at_most(QUESTIONS)).unwrap_or_default();
-        let Some(timeline) = witnessed.get(&own).copied() else { return };
-        if self.instance.promised_timeline() < Some(timeline) {
+    /// After a promotion elsewhere: what it was about to use was reserved on this node, and is returned.
+    pub(super) fn promise_what_is_reserved(&self) -> Result<Option<Timeline>, Failure> {
+        let witnessed = self.cluster.witnessed(self.deadline.at_most(QUESTIONS)).map_err(super::failed)?;
+        let reserved = witnessed.get(&self.own_name()?).copied();
+        if let Some(timeline) = reserved.filter(|timeline| self.instance.promised_timeline() < Some(*timeline)) {
             self.promise(timeline, NOTIFIED);
         }
+        Ok(reserved)
     }
 
     /// For a standby that streams: the timeline that the cluster's primary says it writes is the cluster's, also for a node that

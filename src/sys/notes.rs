@@ -49,6 +49,8 @@ pub struct Notes {
     pub picked: Option<String>,
     /// How often in a row.
     pub picked_times: u32,
+    /// The number that was reserved on this node when it was told of a promotion the last time.
+    pub reserved_timeline: Option<u32>,
     /// This node was to be promoted, and nothing was promoted since.
     pub candidate: bool,
     /// Whether the transition in which this instance is demoted stops it, too, as the notification before the demotion told.

@@ -37,9 +37,19 @@ impl<'a> Promotion<'a> {
         notify.meta("notify_type", "pre").meta("notify_operation", "promote").spawn()
     }
 
-    /// Pacemaker 2.1.5 gives the lists to every action of the transition.
+    /// Pacemaker 2.1.5 gives the lists to every action of the transition, and tells of a promotion that has failed as of any other.
     pub(crate) fn promote(&self) -> Answer {
-        self.begin().finish()
+        let answer = self.begin().finish();
+        if answer.code != 0 {
+            self.conclude(self.of);
+        }
+        answer
+    }
+
+    /// The post-promote notification of one node.
+    pub(crate) fn conclude(&self, to: &Node) {
+        let notify = self.told(to.call("notify"));
+        notify.meta("notify_type", "post").meta("notify_operation", "promote").spawn().finish().expect_code(0);
     }
 
     /// The promotion, under way.
