@@ -12,6 +12,7 @@ mod degraded_is_told;
 mod directory_of_another_cluster;
 mod empty_data_directory;
 mod names_that_are_prefixes;
+mod node_in_maintenance;
 mod power_loss_of_a_standbys_node;
 mod power_loss_of_all_after_a_failover;
 mod power_loss_of_the_primarys_node;
@@ -156,6 +157,11 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("wrong_application_name", wrong_application_name::wrong_application_name),
     scenario("sigkill_of_the_controller", sigkill_of_the_controller::sigkill_of_the_controller),
     scenario("sigkill_of_the_attribute_daemon", sigkill_of_the_attribute_daemon::sigkill_of_the_attribute_daemon),
+    long_scenario(
+        "crash_while_a_standby_is_in_maintenance",
+        node_in_maintenance::crash_while_a_standby_is_in_maintenance,
+    ),
+    long_scenario("refresh_of_a_primary_in_maintenance", node_in_maintenance::refresh_of_a_primary_in_maintenance),
     long_scenario("degraded_is_told", degraded_is_told::degraded_is_told),
     long_scenario("agent_killed_in_start", agent_killed::agent_killed_in_start),
     scenario("agent_killed_in_stop", agent_killed::agent_killed_in_stop),
