@@ -95,6 +95,32 @@ fn what_a_directory_had_that_is_gone_stays_on_record() {
     assert!(left.starts_with("1 1 0/9000000 "), "{left}");
 }
 
+/// It is copied from a node, and has to follow the address: the next primary is another one.
+#[test]
+fn a_directory_that_held_its_configuration_follows_as_the_primary_would() {
+    const NAME: &str = "127.0.1.7";
+    let cluster = Cluster::new();
+    cluster.attributes.set_members(&["srv1", NAME]);
+    let primary = cluster.node(NAME);
+    primary.configure(&format!("listen_addresses = '{NAME}'"));
+    primary.write(
+        "pg_hba.conf",
+        "local all all trust\nlocal replication all trust\nhost all all all trust\nhost replication all all trust\n",
+    );
+    primary.run_as_primary();
+    primary.stop_fast();
+    primary.run_as_standby();
+    promote(&cluster, &primary, &[NAME]);
+    let empty = Node::new(cluster.clone(), "srv1");
+    empty.empty_with_configuration_outside();
+    let options = format!("-c listen_addresses= -c unix_socket_directories={}", empty.sockets.display());
+    let call = |action| empty.call(action).parameter("rejoin", "clone").parameter("start_opts", &options);
+    call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    wait_until("it is cloned", || call("monitor").run().code == 0 && empty.seen() == Seen::Standby);
+    assert_eq!(empty.sql("show primary_conninfo"), primary.sql("show primary_conninfo").replace(NAME, "srv1"));
+    primary.await_streaming("srv1");
+}
+
 #[test]
 fn a_start_beside_a_primary_clones_at_once() {
     let scene = scene();

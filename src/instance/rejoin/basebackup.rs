@@ -308,18 +308,23 @@ impl Clone<'_> {
             own_files::bring(&own, &from, copy).map_err(|e| format!("{failed}: {e}"))?;
             keep_aside::restore_own_list(copy).map_err(|e| format!("{failed}: {e}"))?;
         }
-        if marker.host.is_some() || (marker.kept.is_none() && !self.configuration_names(&marker.node, copy)) {
-            self.source.name_primary(copy).map_err(|e| format!("cannot write primary_conninfo: {e}"))?;
-        }
-        Ok(())
+        let named = match (&marker.host, &marker.kept) {
+            (Some(_), _) => self.source.name_primary(copy),
+            (None, None) => self.make_conninfo_own(&marker.node, copy),
+            (None, Some(_)) => Ok(()),
+        };
+        named.map_err(|e| format!("cannot write primary_conninfo: {e}"))
     }
 
-    /// Whether the configuration that came along, with what it includes on this node, is this node's.
-    fn configuration_names(&self, node: &str, copy: &Path) -> bool {
+    /// Unless the configuration that came along, with what it includes on this node, is this node's already.
+    fn make_conninfo_own(&self, node: &str, copy: &Path) -> io::Result<()> {
         let settings = self.instance.settings_with(copy, &["primary_conninfo"], Deadline::after(SHORT));
-        let conninfo =
+        let theirs =
             settings.unwrap_or_default().get("primary_conninfo").and_then(|text| text.parse::<Conninfo>().ok());
-        conninfo.is_some_and(|conninfo| conninfo.get("application_name") == Some(node))
+        match theirs.as_ref().is_some_and(|theirs| theirs.get("application_name") == Some(node)) {
+            true => Ok(()),
+            false => self.source.name_primary_as(theirs.as_ref(), node, copy),
+        }
     }
 }
 

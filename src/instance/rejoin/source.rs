@@ -42,6 +42,8 @@ pub(super) struct Source {
     database: String,
     /// For the instance's own configuration, secrets included.
     own: Conninfo,
+    /// The instance had none, and that one leads to the node which is the primary now.
+    is_makeshift: bool,
     /// The data directory, as configured and without links.
     homes: [PathBuf; 2],
     /// Where the files of the data directory are to be looked for first.
@@ -85,8 +87,8 @@ impl Source {
         let database = instance.parameters.pgdatabase.clone();
         let homes = [data.to_owned(), resolve(data)];
         let kept = marker.kept.as_deref().filter(|kept| kept.is_dir()).map(own_files_in);
-        let mut source =
-            Source { conninfo, password, secrets, database, own, homes, kept, kept_since: OnceCell::new() };
+        let (is_makeshift, kept_since) = (present.expose().is_empty() && marker.host.is_none(), OnceCell::new());
+        let mut source = Source { conninfo, password, secrets, database, own, is_makeshift, homes, kept, kept_since };
         if source.password.is_none() {
             let owner = instance.owner().map_err(|e| e.to_string())?;
             source.password = for_replication_only(
@@ -99,13 +101,17 @@ impl Source {
         Ok(source)
     }
 
-    /// Writes to the instance's configuration whom it follows, where nothing else does: the last setting in this file
-    /// is the one that counts.
+    /// Writes to the instance's configuration whom it follows, where nothing else does.
     pub(super) fn name_primary(&self, data: &Path) -> io::Result<()> {
-        let value = self.own.expose().replace('\\', "\\\\").replace('\'', "''");
-        let mut file = OpenOptions::new().append(true).create(true).open(data.join("postgresql.auto.conf"))?;
-        writeln!(file, "primary_conninfo = '{value}'")?;
-        file.sync_all()
+        append_conninfo(&self.own, data)
+    }
+
+    /// The same for a copy that has brought the primary's `primary_conninfo`: that leads to the next primary, too.
+    pub(super) fn name_primary_as(&self, theirs: Option<&Conninfo>, node: &str, copy: &Path) -> io::Result<()> {
+        match theirs.filter(|theirs| self.is_makeshift && !theirs.expose().is_empty()) {
+            Some(theirs) => append_conninfo(&theirs.with("application_name", node), copy),
+            None => self.name_primary(copy),
+        }
     }
 
     /// The files that were in the data directory are in this one from now on.
@@ -296,6 +302,14 @@ fn service_of(conninfo: &Conninfo) -> String {
     if lines.is_empty() { lines } else { format!("[{SERVICE}]\n{lines}") }
 }
 
+/// The last setting in this file is the one that counts.
+fn append_conninfo(conninfo: &Conninfo, data: &Path) -> io::Result<()> {
+    let value = conninfo.expose().replace('\\', "\\\\").replace('\'', "''");
+    let mut file = OpenOptions::new().append(true).create(true).open(data.join("postgresql.auto.conf"))?;
+    writeln!(file, "primary_conninfo = '{value}'")?;
+    file.sync_all()
+}
+
 fn own_conninfo(present: &Conninfo, instance: &Instance, marker: &Marker) -> Conninfo {
     let is_empty = present.expose().is_empty();
     let mut own = present.clone();
@@ -304,6 +318,7 @@ fn own_conninfo(present: &Conninfo, instance: &Instance, marker: &Marker) -> Con
     }
     if is_empty {
         own = own.with("user", &instance.parameters.system_user);
+        own = instance.parameters.pgport().map_or(own.clone(), |port| own.with("port", &port.to_string()));
     }
     match &marker.host {
         Some(host) => wanted(&own, host).unwrap_or(own),
@@ -319,6 +334,7 @@ mod tests {
     fn source(text: &str, data: &Path, kept: Option<&Path>) -> Source {
         let conninfo: Conninfo = text.parse().unwrap();
         Source {
+            is_makeshift: false,
             conninfo: conninfo.clone(),
             password: None,
             secrets: None,
