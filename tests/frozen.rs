@@ -96,7 +96,7 @@ fn a_standby_whose_file_system_is_frozen_holds_up_no_promotion() {
     assert_eq!(answer, Some(0), "the monitor");
 }
 
-/// Its server answers, and has all.
+/// Its server answers, and has most.
 #[test]
 fn a_candidate_whose_file_system_is_frozen_leaves_the_promotion_to_another_node() {
     let cluster = Cluster::new();
@@ -105,18 +105,25 @@ fn a_candidate_whose_file_system_is_frozen_leaves_the_promotion_to_another_node(
     second.stop_fast();
     let volume = FreezableVolume::at_the_place_of(second);
     second.run_as_standby();
+    cluster.attributes.set_address("srv2", second.sockets.to_str().unwrap());
+    third.stop_fast();
+    primary.sql("create table late (n int)");
     primary.await_streaming("srv2");
     primary.stop_fast();
     cluster.take_address_away();
-    let promotion = Promotion::new(second, &["srv2", "srv3"]);
-    promotion.announce(&[third]);
+    third.run_as_standby();
     volume.freeze();
     let notes = second.data.with_file_name("run").join("agent");
-    let told = promotion.told(second.call("notify")).meta("notify_type", "pre").meta("notify_operation", "promote");
-    let told = told.variable("HA_RSCTMP", notes.to_str().unwrap());
-    let answer = answered_within(&told, Duration::from_secs(15));
+    for candidate in [second, third] {
+        let promotion = Promotion::new(candidate, &["srv2", "srv3"]);
+        promotion.announce(&[third]);
+        let told = promotion.told(second.call("notify")).meta("notify_type", "pre").meta("notify_operation", "promote");
+        let answer = answered_within(&told.variable("HA_RSCTMP", notes.to_str().unwrap()), Duration::from_secs(15));
+        assert_eq!((answer, cluster.attributes.scores().as_str()), (Some(0), "srv2=1 srv3=1002"), "{}", candidate.name);
+    }
+    Promotion::new(third, &["srv2", "srv3"]).promote().expect_code(0);
     volume.thaw();
-    assert_eq!((answer, cluster.attributes.scores().as_str()), (Some(0), "srv2=1 srv3=1002"));
+    assert_eq!(third.sql("select count(*) from late"), "0");
 }
 
 #[test]

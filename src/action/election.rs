@@ -38,7 +38,7 @@ const ONE_ATTEMPT: Duration = Duration::from_secs(15);
 /// How long it is looked at how fast a server replays.
 const REPLAY: Duration = Duration::from_secs(2);
 
-/// How long the candidate's volumes may take to answer. A snapshot freezes them for less, as a rule.
+/// How long a voter's volumes may take to answer. A snapshot freezes them for less, as a rule.
 const FROZEN: Duration = Duration::from_secs(2);
 
 /// How long after its attributes a node may still be held for present.
@@ -341,13 +341,13 @@ impl Agent {
         self.own_name().is_ok_and(|own| self.request.notification.promote.contains(&own))
     }
 
-    /// A node that has no room for the promotion says so, and a candidate that can write nothing.
+    /// A node that has no room for the promotion says so, and one that can write nothing.
     fn with_room(&self, vote: Vote) -> Vote {
         match vote {
             Vote::At(reach) if reach.unfit.is_none() => {
                 let unfit = self.instance.lack_of_room_to_promote(self.deadline.at_most(ONE_ATTEMPT));
-                let stuck = || self.is_candidate().then(|| self.instance.stuck_volume(self.deadline.at_most(FROZEN)));
-                Vote::At(Reach { unfit: unfit.or_else(|| stuck().flatten()), ..reach })
+                let unfit = unfit.or_else(|| self.instance.stuck_volume(self.deadline.at_most(FROZEN)));
+                Vote::At(Reach { unfit, ..reach })
             }
             vote => vote,
         }
