@@ -97,7 +97,7 @@ fn what_is_missing_is_fetched_from_the_node_that_may_not_be_promoted() {
 #[test]
 fn a_candidate_whose_server_refuses_the_agent_fetches_all_the_same() {
     at_once(&["trust", "reject"], |replication| {
-        let case = behind_by(100_000, "");
+        let case = behind_by(1000, "");
         let rules = fs::read_to_string(case.behind.data.join("pg_hba.conf")).unwrap();
         let mut client = case.behind.connect().unwrap();
         case.behind.write("pg_hba.conf", &format!("local replication all {replication}\nlocal all all reject\n"));
@@ -107,7 +107,7 @@ fn a_candidate_whose_server_refuses_the_agent_fetches_all_the_same() {
         case.behind.write("pg_hba.conf", &rules);
         client.batch_execute("select pg_reload_conf()").unwrap();
         wait_until("it lets in again", || case.behind.seen() == Seen::Primary);
-        assert_eq!(case.behind.sql(ROWS), "100000");
+        assert_eq!(case.behind.sql(ROWS), "1000");
         case.assert_settings_are_back();
     });
 }

@@ -546,7 +546,7 @@ fn a_stopped_standby_leaves_no_less_than_it_has() {
 
 /// What such a directory holds is the source's, or half of it; what is another cluster's is nobody's here.
 #[test]
-fn what_is_half_rewound_or_foreign_leaves_nothing() {
+fn what_is_half_rewound_or_foreign_leaves_nothing_of_its_own() {
     let Diverged { cluster, old, new } = diverged();
     let ends_half_way =
         bindir_with(&old, "pg_rewind", "case \"$*\" in *--dry-run*) exec $real \"$@\" ;; esac\n$real \"$@\"; exit 1");
@@ -555,13 +555,16 @@ fn what_is_half_rewound_or_foreign_leaves_nothing() {
     let marker = old.data.with_file_name("data.rejoin");
     assert!(std::fs::read_to_string(&marker).unwrap().contains("\"Kept\""));
     old.call("stop").run().expect_code(0);
-    assert_eq!((cluster.attributes.paper("srv1"), cluster.attributes.permanent("srv1", "left")), Default::default());
+    // Only what its vote stood for: that the primary has what it had at its promotion.
+    let history = std::fs::read_to_string(new.data.join("pg_wal/00000002.history")).unwrap();
+    let left = cluster.attributes.paper("srv1");
+    assert_eq!(lsn(left.split(' ').nth(2).unwrap()) + 1, lsn(history.split('\t').nth(1).unwrap()), "{left}");
+    cluster.attributes.set_paper("srv1", "");
     std::fs::remove_file(&marker).unwrap();
     let record = cluster.attributes.record();
     cluster.attributes.set_record(&format!("1 {}", record.split_once(' ').unwrap().1));
     old.call("stop").run().expect_code(0);
     assert_eq!((cluster.attributes.paper("srv1"), cluster.attributes.permanent("srv1", "left")), Default::default());
-    drop(new);
 }
 
 /// Pacemaker fences the node of a stop that is not over in time.

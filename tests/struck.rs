@@ -536,7 +536,7 @@ fn the_one_node_of_three_that_is_left_is_not_promoted_by_itself() {
 #[test]
 fn nobody_is_promoted_beside_a_primary_whose_node_is_in_maintenance() {
     let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
-    cluster.attributes.set_in_maintenance("srv1");
+    cluster.attributes.set_in_maintenance("srv1", true);
     cluster.attributes.lose_all_of("srv1");
     cluster.attributes.set_promoted(&[]);
     cluster.attributes.set_present(&["srv1", "srv2", "srv3"]);
@@ -551,7 +551,27 @@ fn nobody_is_promoted_beside_a_primary_whose_node_is_in_maintenance() {
     cluster.attributes.set_present(&["srv2", "srv3"]);
     let promotion = promotion.election_timeout("1");
     promotion.announce(&[&standbys[0], &standbys[1]]);
+    // Pacemaker may just have been stopped there.
+    promotion.promote().expect_code(1).expect_reason("pcs node unmaintenance srv1");
+    cluster.attributes.set_in_maintenance("srv1", false);
+    promotion.announce(&[&standbys[0], &standbys[1]]);
     promotion.promote().expect_code(0);
+}
+
+/// A refresh while its node is being put in standby mode. The votes would count in an election weeks later.
+#[test]
+fn nobody_is_promoted_beside_a_primary_that_pacemaker_has_forgotten_and_no_vote_is_left_of_that() {
+    let (cluster, _primary, standbys) = replicating(&["srv2", "srv3"]);
+    cluster.attributes.set_promoted(&[]);
+    let promotion = Promotion::new(&standbys[0], &["srv2", "srv3"]);
+    promotion.announce(&[&standbys[0], &standbys[1]]);
+    promotion.promote().expect_code(1).expect_reason("srv1 takes writes as a primary");
+    cluster.attributes.set_promoted(&["srv1"]);
+    for standby in &standbys {
+        assert_ne!(cluster.attributes.paper(&standby.name), "");
+        standby.call("monitor").run().expect_code(0);
+        assert_eq!(cluster.attributes.paper(&standby.name), "");
+    }
 }
 
 /// All have lost their power. The primary's node boots with an empty data directory, and srv3 not yet.

@@ -75,6 +75,8 @@ impl Agent {
         let (mut end, mut replayed, mut moved) = (Lsn(0), Lsn(0), Instant::now());
         let mut watch = self.instance.watch_startup();
         loop {
+            // A look at the files may take long, and tells of when it began.
+            let asked = Instant::now();
             let (now, replays) = self.fetched_so_far(session, deadline)?;
             if now >= theirs.end && self.reaches(theirs, session, deadline)? {
                 return Ok(true);
@@ -96,7 +98,7 @@ impl Agent {
             }
             // A startup process that waits for a query does not learn whom to follow.
             self.end_queries_in_the_way(session, watch.idle_for(), &mut held_up);
-            if moved.elapsed() >= STALLED || !pace.step(deadline) {
+            if asked.duration_since(moved) >= STALLED || !pace.step(deadline) {
                 return Err(self.why_nothing_comes(from, host, end, session, deadline));
             }
         }

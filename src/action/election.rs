@@ -194,8 +194,8 @@ impl Agent {
         (papers, durable): (&Papers, &Durable),
         insists: bool,
     ) -> Result<Verdict, Failure> {
-        if let Some(primary) = self.unheard_primary(papers, durable) {
-            return Ok(Verdict::Barred { objection: Objection::InMaintenance { primary } });
+        if let Some(verdict) = self.unheard_primary(papers, durable) {
+            return Ok(verdict);
         }
         let votes = others_among(candidate, among, papers);
         let mut left = self.left(papers, durable);
@@ -211,11 +211,16 @@ impl Agent {
         Ok(judge(candidate, &ballot, &on_record))
     }
 
-    /// The last primary, if it is in the cluster and in maintenance, and has told nothing of its instance.
-    fn unheard_primary(&self, papers: &Papers, durable: &Durable) -> Option<NodeName> {
-        let last = durable.primary_in_maintenance()?;
-        let is_present = || self.cluster.present(self.deadline).map_or(true, |nodes| nodes.contains(last));
-        (paper_of(last, papers).is_none() && is_present()).then(|| last.clone())
+    /// The refusal where the last primary has told nothing, and may be one still. Pacemaker forgets that at a refresh, and plans a promotion
+    /// beside the probe where it is to start nothing on that node. What a node has published goes when it is lost.
+    fn unheard_primary(&self, papers: &Papers, durable: &Durable) -> Option<Verdict> {
+        let last = durable.record.as_ref().map(|record| &record.primary);
+        let node = last.filter(|last| paper_of(last, papers).is_none() && !durable.tells_of(last))?.clone();
+        if durable.in_maintenance.contains(&node) {
+            return Some(Verdict::Barred { objection: Objection::InMaintenance { primary: node } });
+        }
+        let says_so = || self.cluster.primaries(self.deadline).is_ok_and(|all| all.iter().any(|it| it.primary == node));
+        (self.instance.streams_by_title() == Some(true) && says_so()).then_some(Verdict::AnotherPrimary { node })
     }
 
     /// What stopped nodes have, which nobody has given up.

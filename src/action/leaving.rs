@@ -94,11 +94,11 @@ impl Agent {
     }
 
     /// Others would wait for the next word of a node that has voted, and fetch from it what it had.
-    fn withdraw_vote(&self, own: &NodeName) {
+    pub(super) fn withdraw_vote(&self, own: &NodeName) {
         let papers = self.cluster.papers(self.deadline.at_most(STEP)).unwrap_or_default();
         if papers.iter().any(|(node, paper)| node == own && matches!(paper, Paper::Vote(..))) {
             let withdrawn = finish(self.cluster.begin_publishing(None), self.deadline.at_most(STEP));
-            withdrawn.unwrap_or_else(|error| log::warn!("the vote of this stopped instance is not withdrawn: {error}"));
+            withdrawn.unwrap_or_else(|error| log::warn!("the vote of this instance is not withdrawn: {error}"));
         }
     }
 

@@ -220,10 +220,12 @@ impl Agent {
     }
 
     /// Where there is a primary the next election is another one, however soon it comes. A receiver believes a lost one for a while.
+    /// A vote is left where the election was refused, and the primary has gone on.
     fn forget_decided_election(&self) {
         let is_noted = Notes::load(&self.notes_path()).undecided_since_ms.is_some();
         let promoted = || self.cluster.promoted(self.deadline.at_most(CALL)).unwrap_or_default();
         if is_noted && !promoted().is_empty() {
+            self.own_name().iter().for_each(|own| self.withdraw_vote(own));
             self.change_notes(Notes::forget_election);
         }
     }

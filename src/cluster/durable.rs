@@ -50,13 +50,6 @@ pub struct Durable {
 }
 
 impl Durable {
-    /// The last primary, if its node is in maintenance and it has left nothing on record: its server may run on.
-    #[must_use]
-    pub fn primary_in_maintenance(&self) -> Option<&NodeName> {
-        let last = self.record.as_ref().map(|record| &record.primary);
-        last.filter(|last| self.in_maintenance.contains(last) && !self.tells_of(last))
-    }
-
     /// Whether a person has given up what this node left.
     #[must_use]
     pub fn is_given_up(&self, node: &NodeName, left: Position) -> bool {

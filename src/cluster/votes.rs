@@ -19,7 +19,8 @@
 //! `final=yes` it is part of the reason: they wait for that node in vain, and count what it has.
 //!
 //! A vote is valid until the next promotion: without a primary no node's WAL grows. So the node that is
-//! promoted discards all votes first, and a vote that is there was given after the last promotion.
+//! promoted discards all votes first, and a vote that is there was given after the last promotion. Where a primary goes on
+//! after an election that was refused, each standby withdraws its own.
 
 use std::fmt;
 use std::str::FromStr;

@@ -92,8 +92,7 @@ pub enum Objection {
         /// The last primary.
         primary: NodeName,
     },
-    /// The last primary may be one still. Pacemaker forgets that when it is started anew on a node in maintenance, and plans a promotion
-    /// beside the probe that would tell.
+    /// The last primary may be one still: its node is in maintenance, and may have left the cluster without being fenced.
     InMaintenance {
         /// The last primary.
         primary: NodeName,

@@ -95,10 +95,10 @@ impl Attributes {
     }
 
     /// `pcs node maintenance`
-    pub(crate) fn set_in_maintenance(&self, node: &str) {
+    pub(crate) fn set_in_maintenance(&self, node: &str, is: bool) {
         let directory = self.store.join("permanent").join(node);
         fs::create_dir_all(&directory).unwrap();
-        fs::write(directory.join("maintenance"), "on").unwrap();
+        fs::write(directory.join("maintenance"), if is { "on" } else { "off" }).unwrap();
     }
 
     fn permanent_file(&self, node: &str, what: &str) -> PathBuf {
