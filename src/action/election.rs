@@ -23,7 +23,7 @@ use crate::policy::election::{
     Ballot, REPLAY_TOLERANCE, Reach, Verdict, Vote, binding, electorate, has_diverged, insists, judge, missing_bytes,
 };
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
-use crate::policy::leaving::{end_after, had_at_fork};
+use crate::policy::leaving::{end_after, fork_binds};
 use crate::policy::patience::{Noted, begin, is_over, is_waited_for, voters};
 use crate::policy::progress::{LONG_START, takes_long};
 use crate::policy::promote::{is_done, stand_ins};
@@ -199,7 +199,7 @@ impl Agent {
         }
         let votes = others_among(candidate, among, papers);
         let mut left = self.left(papers, durable);
-        left.extend(at_fork(durable, &votes));
+        left.extend(durable.had_at_fork().filter(|_| fork_binds(&votes)));
         let left = binding(&left, candidate, &votes);
         let timed_out = self.election_timed_out(&votes);
         let is_reloadable = self.instance.major_version().is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
@@ -634,13 +634,6 @@ impl Agent {
             }
         }
     }
-}
-
-/// What the last primary had at its promotion, where that binds the election and nobody has given it up: see [`had_at_fork`].
-fn at_fork(durable: &Durable, votes: &[(NodeName, Vote)]) -> Option<(NodeName, Position)> {
-    let last = durable.record.as_ref()?;
-    let had = had_at_fork(&last.history, votes).filter(|had| !durable.is_given_up(&last.primary, *had))?;
-    Some((last.primary.clone(), had))
 }
 
 /// Whether the scores preferred the better node already: then something stronger than they are is against it.

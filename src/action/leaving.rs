@@ -6,7 +6,7 @@ use super::{Agent, finish};
 use crate::cluster::{ClusterError, Durable, Paper};
 use crate::instance::{ControlData, Ending};
 use crate::policy::election::Vote;
-use crate::policy::leaving::{Facts, Left, before_fork, is_overtaken, is_permanent, last_before, left};
+use crate::policy::leaving::{Facts, Left, is_overtaken, is_permanent, last_before, left};
 use crate::policy::progress::STALLED;
 use crate::sys::{Notes, Running};
 use crate::types::{Lsn, NodeName, Position, Role, Score, SystemId, Timeline};
@@ -172,7 +172,7 @@ impl Agent {
         let systems = durable.record.as_ref().zip(control).map(|(record, control)| (record.system, control.system));
         let is_foreign = systems.is_some_and(|(theirs, ours)| theirs != ours);
         let is_void = is_foreign || (ended == Ended::Before && self.holds_nothing());
-        let told = told.max(if is_void && !is_foreign { at_stake(&durable) } else { None });
+        let told = told.max(durable.had_at_fork().filter(|_| is_void && !is_foreign).map(|(_, at)| at));
         let primary_elsewhere = role == Role::Standby && !restarts && self.is_primary_elsewhere(own);
         let facts = Facts { role, checkpoint, told, primary_elsewhere, is_void };
         let position = match left(&facts) {
@@ -319,10 +319,4 @@ impl Agent {
             log::warn!("cannot leave the last position {position} as an attribute: {error}");
         }
     }
-}
-
-/// What the last primary had at its promotion, unless a person has given that up.
-fn at_stake(durable: &Durable) -> Option<Position> {
-    let last = durable.record.as_ref()?;
-    before_fork(&last.history).filter(|had| !durable.is_given_up(&last.primary, *had))
 }

@@ -23,7 +23,7 @@ use roxmltree::Document;
 
 use super::{Cluster, ClusterError, Record, bounded};
 use crate::policy::candidacy::Lacks;
-use crate::policy::leaving::is_given_up;
+use crate::policy::leaving::{before_fork, is_given_up};
 use crate::sys::{Deadline, Program, Running, utc_now};
 use crate::types::{NodeName, Position, SystemId, Timeline};
 
@@ -54,6 +54,14 @@ impl Durable {
     #[must_use]
     pub fn is_given_up(&self, node: &NodeName, left: Position) -> bool {
         is_given_up(left, self.given_up.get(node).copied())
+    }
+
+    /// What the last primary had at its promotion, unless a person has given that up.
+    #[must_use]
+    pub fn had_at_fork(&self) -> Option<(NodeName, Position)> {
+        let last = self.record.as_ref()?;
+        let had = before_fork(&last.history).filter(|had| !self.is_given_up(&last.primary, *had))?;
+        Some((last.primary.clone(), had))
     }
 
     /// Whether something was left of this node's database. A node that has none goes by the record. After a major upgrade it is another

@@ -5,7 +5,7 @@
 //! | primary that ended cleanly, by this stop or before | its shutdown checkpoint |
 //! | any other, however it ended: by this stop, by force, in a crash, with its node's power | the end of its WAL on disk |
 //! | the same, and its disk does not answer for as long as the stop may take | what its last monitor as a primary saw there |
-//! | half rewound or cloned | what its vote stood for ([`had_at_fork`]) |
+//! | half rewound or cloned | what its vote stood for ([`fork_binds`]) |
 //! | another cluster's | nothing new |
 //!
 //! Where it leaves nothing new, its vote is withdrawn: nobody is there any more to stand by it, or to serve what it has.
@@ -103,11 +103,11 @@ pub fn is_overtaken(
     })
 }
 
-/// What the last primary had when it was promoted, as if it had left that, while a voter holds nothing that counts: the primary before
-/// it may have been the only other one to have that, and is being rewound. Who is on the last timeline has more.
+/// Whether what the last primary had when it was promoted counts as if it had left that: while a voter holds nothing that counts. The primary
+/// before it may have been the only other one to have that, and is being rewound. Who is on the last timeline has more.
 #[must_use]
-pub fn had_at_fork(record: &History, votes: &[(NodeName, Vote)]) -> Option<Position> {
-    votes.iter().any(|(_, vote)| *vote == Vote::Void).then(|| before_fork(record)).flatten()
+pub fn fork_binds(votes: &[(NodeName, Vote)]) -> bool {
+    votes.iter().any(|(_, vote)| *vote == Vote::Void)
 }
 
 /// The last of what the last primary had when it was promoted; nothing on a first timeline.
@@ -220,10 +220,10 @@ mod tests {
 
     #[test]
     fn the_fork_binds_while_a_voter_is_made_anew() {
-        let record: History = "1@0/0 2@0/64".parse().unwrap();
-        for (vote, expected) in [(Vote::Void, Some(at(99))), (Vote::At(at(50).into()), None), (Vote::Silent, None)] {
-            assert_eq!(had_at_fork(&record, &[("a".parse().unwrap(), vote)]), expected);
+        for (vote, expected) in [(Vote::Void, true), (Vote::At(at(50).into()), false), (Vote::Silent, false)] {
+            assert_eq!(fork_binds(&[("a".parse().unwrap(), vote)]), expected);
         }
+        assert_eq!(before_fork(&"1@0/0 2@0/64".parse().unwrap()), Some(at(99)));
         assert_eq!(before_fork(&"1@0/0".parse().unwrap()), None);
     }
 
