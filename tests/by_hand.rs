@@ -36,6 +36,9 @@ fn in_service() -> (Arc<Cluster>, Node, Node, Node) {
 
 fn promoted_by_hand() -> (Arc<Cluster>, Node, Node, Node) {
     let (cluster, primary, second, third) = in_service();
+    // The checkpoint after the promotion removes WAL that a rewind needs. It takes a tenth of a second for each page.
+    primary.sql("create table pages with (fillfactor = 10) as select generate_series(1, 20000)");
+    primary.await_streaming("srv2");
     second.sql("select pg_promote()");
     second.await_seen(Seen::Primary);
     second.sql("insert into rows values (7)");

@@ -917,9 +917,11 @@ fn what_only_a_half_rewound_directory_has_before_its_first_fork_is_kept() {
     old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(60_000).run_to_the_end().expect_code(0);
     old.call("stop").run().expect_code(0);
     lose(&cluster, &new, &third);
-    // A person gives up what srv2 had.
+    // A person gives up what srv2 had, and srv1 before it.
     cluster.attributes.set_record("");
     cluster.attributes.set_permanent("srv3", "lacks", "");
+    cluster.attributes.set_permanent("srv1", "left", "");
+    cluster.attributes.set_paper("srv1", "");
     cluster.attributes.set_reserved("srv3", 2);
     cluster.attributes.lose_all_of("srv2");
     promote(&cluster, &third, &["srv3"]);

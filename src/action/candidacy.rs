@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::slots::time_since;
 use super::{Agent, failed, finish};
-use crate::cluster::{ClusterError, Durable, Paper};
+use crate::cluster::{ClusterError, Durable, Paper, Record};
 use crate::ocf::Failure;
 use crate::policy::candidacy::{
     CAME_BACK_ALONE, Lacks, Objection, OnRecord, are_too_few, may_fetch, may_have_been_passed_over, objection,
@@ -246,7 +246,9 @@ impl Agent {
         among: &[NodeName],
         durable: &Durable,
     ) -> Result<bool, Failure> {
-        let Some(last) = durable.record.as_ref().map(|record| &record.primary) else { return Ok(false) };
+        let Some(Record { primary: last, history, .. }) = &durable.record else { return Ok(false) };
+        // What a promotion has made since was never the last primary's to have.
+        let ours = ours.filter(|ours| ours.timeline <= history.last().timeline);
         let papers = self.cluster.papers(self.deadline).map_err(failed)?;
         let left = durable.left.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
         Ok(match papers.iter().find(|(node, _)| node == last).map(|(_, paper)| paper) {

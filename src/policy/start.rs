@@ -18,7 +18,7 @@
 //! | for less than [`RECOVERY`] | wait |
 //! | for longer | done: it is a standby on its way, and monitor sees whether it gets somewhere |
 //! | for longer, and does nothing but wait for its archive | wait: [`super::makeshift`] says when that hangs |
-//! | the same, for most of the action's time | done |
+//! | in any way, and most of the action's time is over | done |
 //!
 //! For the same reason a start fails soon whose server or disk does not answer, where another node can go on ([`gives_way`]).
 
@@ -85,10 +85,9 @@ pub struct Recovery {
 /// Whether the server is left to itself by an action that had `time` for it, of which some is `left`.
 #[must_use]
 pub fn is_left_to_itself(recovery: Recovery, time: Duration, left: Duration) -> bool {
-    match recovery.fetches && recovery.idle >= AT_WORK {
-        true => left <= time / 10,
-        false => recovery.waited >= RECOVERY.min(time / 2),
-    }
+    let waits_for_archive = recovery.fetches && recovery.idle >= AT_WORK;
+    // A rewind may have taken most of the time.
+    left <= time / 10 || !waits_for_archive && recovery.waited >= RECOVERY.min(time / 2)
 }
 
 /// Whether an action that gets nowhere fails before its time is over, by where an instance runs, and the promotion scores. One that
@@ -124,6 +123,7 @@ mod tests {
             (s(5), s(0), false, s(60), s(55), true),
             (s(5), s(5), false, s(60), s(55), true),
             (s(1), s(0), false, s(2), s(1), true),
+            (s(3), s(0), false, s(10), s(1), true),
             (s(5), s(1), true, s(60), s(55), true),
             (s(5), s(2), true, s(60), s(55), false),
             (s(50), s(50), true, s(60), s(7), false),
