@@ -1044,6 +1044,10 @@ fn an_instance_that_is_stopped_half_rewound_leaves_the_fork() {
     cluster.attributes.set_permanent("srv1", "left", "");
     let stopped = old.call("stop").run().expect_code(0);
     assert!(cluster.attributes.permanent("srv1", "left").contains(&last), "{last}: {stopped:#?}");
+    let more = "1 2 0/F000000 20261124T080000Z";
+    cluster.attributes.set_permanent("srv1", "left", more);
+    old.call("stop").run().expect_code(0);
+    assert_eq!(cluster.attributes.permanent("srv1", "left"), more);
 }
 
 fn abandon(node: &Node) -> String {

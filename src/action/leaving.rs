@@ -172,7 +172,10 @@ impl Agent {
         let systems = durable.record.as_ref().zip(control).map(|(record, control)| (record.system, control.system));
         let is_foreign = systems.is_some_and(|(theirs, ours)| theirs != ours);
         let is_void = is_foreign || (ended == Ended::Before && self.holds_nothing());
-        let told = told.max(durable.had_at_fork().filter(|_| is_void && !is_foreign).map(|(_, at)| at));
+        // It would take the place of what is on record.
+        let is_more = |fork: &Position| durable.left.iter().all(|(node, at, _)| node != own || at < fork);
+        let at_fork = durable.had_at_fork().map(|(_, at)| at).filter(|at| is_void && !is_foreign && is_more(at));
+        let told = told.max(at_fork);
         let primary_elsewhere = role == Role::Standby && !restarts && self.is_primary_elsewhere(own);
         let facts = Facts { role, checkpoint, told, primary_elsewhere, is_void };
         let position = match left(&facts) {
