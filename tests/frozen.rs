@@ -12,6 +12,7 @@ use nix::sys::signal::Signal;
 
 use support::agent::Call;
 use support::cluster::Cluster;
+use support::node::Node;
 use support::processes::signal;
 use support::transition::Promotion;
 use support::volume::FreezableVolume;
@@ -151,17 +152,23 @@ fn a_start_on_a_frozen_file_system_keeps_nobody_from_being_promoted() {
     assert_eq!(answer, Some(0));
 }
 
+/// Both run again afterwards.
+fn under_the_primary(cluster: &Cluster, primary: &Node, standby: &Node) -> FreezableVolume {
+    cluster.attributes.set_members(&["srv1", "srv2"]);
+    standby.stop_fast();
+    primary.stop_fast();
+    let volume = FreezableVolume::at_the_place_of(primary);
+    primary.run_as_primary();
+    standby.run_as_standby();
+    volume
+}
+
 /// The others wait for its fencing.
 #[test]
 fn what_is_left_of_a_primary_and_waits_for_its_disk_is_soon_given_up() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
-    cluster.attributes.set_members(&["srv1", "srv2"]);
-    standbys[0].stop_fast();
-    primary.stop_fast();
-    let volume = FreezableVolume::at_the_place_of(&primary);
-    primary.run_as_primary();
-    standbys[0].run_as_standby();
+    let volume = under_the_primary(&cluster, &primary, &standbys[0]);
     primary.sql("create table row (n int)");
     primary.await_streaming("srv2");
     let notes = primary.data.with_file_name("run").join("agent");
@@ -219,12 +226,7 @@ fn what_a_node_has_that_cannot_be_stopped_is_on_record() {
 fn a_primary_whose_wal_reaches_no_disk_fails_where_another_node_can_go_on() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
-    cluster.attributes.set_members(&["srv1", "srv2"]);
-    standbys[0].stop_fast();
-    primary.stop_fast();
-    let volume = FreezableVolume::at_the_place_of(&primary);
-    primary.run_as_primary();
-    standbys[0].run_as_standby();
+    let volume = under_the_primary(&cluster, &primary, &standbys[0]);
     primary.await_streaming("srv2");
     primary.sql("create table row (n int)");
     primary.sql("insert into row values (0)");
