@@ -34,8 +34,12 @@ fn tell(lab: &Lab, exclude: impl Fn(&str) -> Result<()>) -> Verdict {
     lab.stop_receiving(&laggard)?;
     client.wait_for_rows(50)?;
 
+    // Back in time, it would be the one to be promoted.
+    lab.stays_off_after_fencing(&old)?;
     lab.power_off(&old)?;
     lab.wait_for_primary_on(&laggard)?;
+    lab.boots_after_fencing(&old)?;
+    lab.power_on(&old)?;
     go_on(lab, client, &laggard)
 }
 
