@@ -193,6 +193,7 @@ fn the_timeout_of_an_election_outlasts_a_failed_promotion_and_no_other() {
         first.conclude(third);
         second.crash();
         cluster.attributes.lose_all_of("srv2");
+        // The timeout of the first election is over then.
         std::thread::sleep(Duration::from_secs(4));
         let next = Promotion::new(third, &["srv3", "srv4"]).election_timeout("4");
         next.announce(&[third]);

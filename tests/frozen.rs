@@ -145,6 +145,7 @@ fn a_start_on_a_frozen_file_system_keeps_nobody_from_being_promoted() {
     cluster.attributes.set_running(&[]);
     let answer = std::thread::scope(|scope| {
         let answer = scope.spawn(|| answered_within(&start, Duration::from_secs(60)));
+        // Longer than the 10 s after which it would give way: that it does not is nothing to wait for.
         std::thread::sleep(Duration::from_secs(13));
         volume.thaw();
         answer.join().unwrap()

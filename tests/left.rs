@@ -559,6 +559,7 @@ fn what_is_half_rewound_or_foreign_leaves_nothing_of_its_own() {
     let history = std::fs::read_to_string(new.data.join("pg_wal/00000002.history")).unwrap();
     let left = cluster.attributes.paper("srv1");
     assert_eq!(lsn(left.split(' ').nth(2).unwrap()) + 1, lsn(history.split('\t').nth(1).unwrap()), "{left}");
+    assert_eq!(cluster.attributes.permanent("srv1", "left"), "");
     cluster.attributes.set_paper("srv1", "");
     std::fs::remove_file(&marker).unwrap();
     let record = cluster.attributes.record();

@@ -179,6 +179,7 @@ mod tests {
         assert_eq!(next(&restricted(Role::Standby)), Step::Elect);
         assert_eq!(next(&State::Stopped), Step::Start(start::Step::Launch));
         assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::Start(start::Step::EndOrphans));
+        assert_eq!(next(&State::Stopping), Step::Start(start::Step::EndShutdown));
         for state in [State::Starting, silent] {
             assert!(matches!(next(&state), Step::Start(start::Step::Wait(_))), "{state:?}");
         }
