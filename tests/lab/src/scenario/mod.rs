@@ -150,13 +150,13 @@ pub(crate) const ALL: &[Scenario] = &[
         "archive_command_never_returns_at_a_switchover",
         process_that_hangs::archive_command_never_returns_at_a_switchover,
     ),
-    scenario("primarys_data_cannot_be_written", process_that_hangs::primarys_data_cannot_be_written),
+    long_scenario("primarys_data_cannot_be_written", process_that_hangs::primarys_data_cannot_be_written),
     long_scenario("primary_out_of_connections", primary_out_of_connections::primary_out_of_connections),
     long_scenario("wal_volume_full", wal_volume_full::wal_volume_full),
     scenario("wal_volume_full_where_most_wal_is", wal_volume_full::wal_volume_full_where_most_wal_is),
     long_scenario("wrong_application_name", wrong_application_name::wrong_application_name),
     scenario("sigkill_of_the_controller", sigkill_of_the_controller::sigkill_of_the_controller),
-    scenario("sigkill_of_the_attribute_daemon", sigkill_of_the_attribute_daemon::sigkill_of_the_attribute_daemon),
+    long_scenario("sigkill_of_the_attribute_daemon", sigkill_of_the_attribute_daemon::sigkill_of_the_attribute_daemon),
     long_scenario(
         "crash_while_a_standby_is_in_maintenance",
         node_in_maintenance::crash_while_a_standby_is_in_maintenance,
@@ -185,7 +185,7 @@ pub(crate) const ALL: &[Scenario] = &[
         "power_loss_of_all_after_a_failover",
         power_loss_of_all_after_a_failover::power_loss_of_all_after_a_failover,
     ),
-    scenario("two_primaries_without_fencing", two_primaries_without_fencing::two_primaries_without_fencing),
+    long_scenario("two_primaries_without_fencing", two_primaries_without_fencing::two_primaries_without_fencing),
     long_scenario("switchover_ten_times_round", switchover_ten_times_round::switchover_ten_times_round),
     scenario("wal_is_gone", wal_is_gone::wal_is_gone),
     long_scenario("wal_is_gone_and_no_clone_is_wanted", wal_is_gone::wal_is_gone_and_no_clone_is_wanted),
@@ -199,7 +199,7 @@ pub(crate) const ALL: &[Scenario] = &[
     // Replication slots.
     long_scenario("slot_keeps_wal_within_the_bound", slots_and_their_bound::slot_keeps_wal_within_the_bound),
     long_scenario("slot_keeps_no_wal_beyond_the_bound", slots_and_their_bound::slot_keeps_no_wal_beyond_the_bound),
-    scenario(
+    long_scenario(
         "failover_while_a_standby_is_away_keeps_its_wal",
         primary_changes_while_a_standby_is_away::failover_while_a_standby_is_away_keeps_its_wal,
     ),
