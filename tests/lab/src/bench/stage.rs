@@ -9,7 +9,7 @@ use crate::cluster::build::{self, Wish};
 use crate::cluster::node_shell::{check_on, replace_on, run_on, sql_on};
 use crate::cluster::state::State;
 use crate::error::Result;
-use crate::harness::Lab;
+use crate::harness::{Lab, full_strength};
 use crate::wait::{self, Seen};
 
 /// From a definition that was just run to full strength.
@@ -128,8 +128,7 @@ pub(super) fn wait_until_idle(node: &str) -> Result<()> {
 }
 
 fn is_idle(node: &str) -> Result<bool> {
-    let controller = check_on(node, &["crmadmin", "--quiet", "--dc_lookup"])?;
-    let controller = controller.split_whitespace().last().unwrap_or_default().to_owned();
+    let controller = full_strength::elected_controller(node)?;
     Ok(run_on(node, &["crmadmin", "--quiet", "--status", &controller], COMMAND_LIMIT)?.stdout.contains("S_IDLE"))
 }
 

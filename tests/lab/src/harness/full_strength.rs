@@ -131,11 +131,24 @@ fn streaming_from(lab: &Lab, database: Database, primary: &str) -> Result<Vec<St
 
 /// What Pacemaker is doing, unless it has nothing to do.
 pub(super) fn work_in_hand(state: &State) -> Result<Option<String>> {
-    let Some(controller) = &state.dc else {
+    let Some(named) = &state.dc else {
         return Ok(Some("no controller is elected".to_owned()));
     };
-    let status = check_on(controller, &["crmadmin", "--quiet", "--status", controller])?;
-    Ok((!status.contains("S_IDLE")).then(|| format!("controller {controller}: {}", status.trim())))
+    let work = |controller: &str| -> Result<Option<String>> {
+        let status = check_on(named, &["crmadmin", "--quiet", "--status", controller])?;
+        Ok((!status.contains("S_IDLE")).then(|| format!("controller {controller}: {}", status.trim())))
+    };
+    match work(named)? {
+        // After two partitions have merged, `dc-uuid` in the configuration may go on naming the loser of the election (seen, 2.1.5).
+        Some(status) if status.contains("S_NOT_DC") => work(&elected_controller(named)?),
+        found => Ok(found),
+    }
+}
+
+/// The DC as the controllers know it.
+pub(crate) fn elected_controller(asked: &str) -> Result<String> {
+    let answer = check_on(asked, &["crmadmin", "--quiet", "--dc_lookup"])?;
+    Ok(answer.split_whitespace().last().unwrap_or_default().to_owned())
 }
 
 /// Waits until Pacemaker has done all that it can do.
