@@ -51,15 +51,20 @@ fn behind_by(rows: u32, settings: &str) -> Behind {
     behind.stop_fast();
     primary.sql(&format!("create table late as select generate_series(1, {rows}) as row"));
     primary.await_streaming("srv2");
-    primary.crash();
-    cluster.take_address_away();
-    behind.configure(settings);
-    behind.run_as_standby();
-    let settings = fs::read_to_string(settings_path(&behind)).unwrap();
-    Behind { cluster, best, behind, settings }
+    Behind::after_crash(cluster, &primary, best, behind, settings)
 }
 
 impl Behind {
+    /// The primary dies, and the stopped standby comes back with these settings.
+    fn after_crash(cluster: Arc<Cluster>, primary: &Node, best: Node, behind: Node, settings: &str) -> Self {
+        primary.crash();
+        cluster.take_address_away();
+        behind.configure(settings);
+        behind.run_as_standby();
+        let settings = fs::read_to_string(settings_path(&behind)).unwrap();
+        Behind { cluster, best, behind, settings }
+    }
+
     /// Pacemaker picks srv3 although the scores prefer srv2.
     fn insist(&self) -> Promotion<'_> {
         let promotion = Promotion::new(&self.behind, &["srv2", "srv3"]);
@@ -374,6 +379,33 @@ fn a_best_node_that_refuses_is_named_with_the_cure_and_the_candidate_is_not_prom
     refused.expect_reason("pg_hba.conf of srv2");
     assert_eq!(case.behind.seen(), Seen::Standby);
     case.assert_settings_are_back();
+}
+
+/// With PostgreSQL's defaults a checkpoint removes what a standby that lags still needs.
+#[test]
+fn a_best_node_that_has_removed_what_is_missing_is_named_with_the_way_out() {
+    let (cluster, primary, best, behind) = three_nodes();
+    best.configure("wal_keep_size = 0");
+    best.sql("select pg_reload_conf()");
+    behind.stop_fast();
+    let needed = best.data.join("pg_wal").join(primary.sql("select pg_walfile_name(pg_current_wal_lsn())"));
+    primary.sql("create table late as select 1 as row");
+    wait_until("the segment is removed", || {
+        primary.sql("select pg_switch_wal()");
+        primary.sql("checkpoint");
+        primary.await_streaming("srv2");
+        best.sql("checkpoint");
+        !needed.exists()
+    });
+    let case = Behind::after_crash(cluster, &primary, best, behind, "");
+    let refused = case.insist().promote().expect_code(1);
+    refused.expect_reason("where srv2 has removed that WAL, let srv2 be promoted");
+    assert_eq!(case.behind.seen(), Seen::Standby);
+    case.assert_settings_are_back();
+    let allowed = Promotion::new(&case.best, &["srv2", "srv3"]);
+    allowed.announce(&[&case.best, &case.behind]);
+    allowed.promote().expect_code(0);
+    assert_eq!(case.best.sql(ROWS), "1");
 }
 
 #[test]

@@ -144,8 +144,9 @@ impl Agent {
                 format!("nothing more comes from {from} ({host}) than up to {end}: it may have to replay that first")
             }
             false => format!(
-                "it does not stream from {from} ({host}), and is at {end}; the server's log tells why: pg_hba.conf of {from} has to \
-                 let the replication role in as the primary's does, the node attribute {} or the node's name has to be its address, and its timeline \
+                "it does not stream from {from} ({host}), and is at {end}; the server's log tells why: where {from} has removed that WAL, \
+                 let {from} be promoted (lift the ban or the rule); otherwise pg_hba.conf of {from} has to let the replication role in as the \
+                 primary's does, the node attribute {} or the node's name has to be its address, and its timeline \
                  has to begin where this node's WAL ends, or later",
                 self.cluster.address_name()
             ),
