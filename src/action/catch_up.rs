@@ -145,8 +145,8 @@ impl Agent {
             }
             false => format!(
                 "it does not stream from {from} ({host}), and is at {end}; the server's log tells why: where {from} has removed that WAL, \
-                 let {from} be promoted (lift the ban or the rule); otherwise pg_hba.conf of {from} has to let the replication role in as the \
-                 primary's does, the node attribute {} or the node's name has to be its address, and its timeline \
+                 let {from} be promoted (lift the ban or the rule, or make room there); otherwise pg_hba.conf of {from} has to let the \
+                 replication role in as the primary's does, the node attribute {} or the node's name has to be its address, and its timeline \
                  has to begin where this node's WAL ends, or later",
                 self.cluster.address_name()
             ),
