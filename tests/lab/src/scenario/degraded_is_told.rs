@@ -8,6 +8,7 @@ use super::Verdict;
 use crate::cluster::state::{State, is_degraded};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
+use crate::harness::full_strength::elected_controller;
 use crate::plan::VIP;
 
 /// Two plain monitors of a standby, and one that tells.
@@ -77,7 +78,8 @@ fn tell(lab: &Lab) -> Verdict {
 fn dc_beside_a_standby(lab: &Lab) -> Result<String> {
     lab.wait_until_idle()?;
     let state = lab.state()?;
-    let Some(dc) = state.dc.filter(|dc| lab.nodes().contains(dc)) else { return unexpected("there is no DC") };
+    let elected = state.dc.as_deref().map(elected_controller).transpose()?;
+    let Some(dc) = elected.filter(|dc| lab.nodes().contains(dc)) else { return unexpected("there is no DC") };
     if state.promoted.contains(&dc) {
         lab.switch_over_to(&lab.a_standby()?)?;
         lab.wait_for_full_strength()?;
