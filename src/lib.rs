@@ -9,6 +9,7 @@ pub mod cluster;
 pub mod instance;
 pub mod ocf;
 pub mod operator;
+pub mod parameters;
 pub mod policy;
 pub mod sys;
 pub mod types;

@@ -1,14 +1,15 @@
 //! The executable: `pgbaton ocf ACTION` for Pacemaker, anything else for people.
 
 use clap::Parser;
-use pgbaton::ocf::{Environment, Failure};
+use pgbaton::ocf::{Environment, report};
 use pgbaton::operator::{Command, CommandLine};
+use pgbaton::types::Failure;
 use pgbaton::{action, sys};
 
 fn main() {
     std::panic::set_hook(Box::new(|panic| {
         let place = panic.location().map_or(String::new(), |at| format!(" at {}:{}", at.file(), at.line()));
-        Failure::generic(format!("internal error{place}, please report it: {panic}")).report();
+        report(&Failure::generic(format!("internal error{place}, please report it: {panic}")));
         std::process::exit(1);
     }));
     std::process::exit(exit_code());
@@ -61,7 +62,7 @@ fn ocf(word: &str) -> i32 {
     let answered = sys::apart(action::patience(&environment), || act(word, &environment));
     answered.unwrap_or_else(|why| {
         let failure = Failure::generic(why);
-        failure.report();
+        report(&failure);
         failure.code().number()
     })
 }
@@ -75,7 +76,7 @@ fn act(word: &str, environment: &Environment) -> i32 {
         Err(failure) => {
             log::error!("{word} failed: {failure}");
             sys::flush_log();
-            failure.report();
+            report(&failure);
             failure.code().number()
         }
     }

@@ -1,12 +1,15 @@
 //! A standby that needs WAL which the primary has no more, and which its archive may have.
 
 use super::Agent;
+use super::notes::{ArchiveNote, Notes};
 use super::slots::{now, time_since};
 use crate::instance::Session;
-use crate::policy::archive::{Before, FromArchive, Look, from_archive};
+use crate::instance::files::settings;
+use crate::instance::server::{conflict, following};
 use crate::policy::condition::Condition;
-use crate::policy::rejoin::Trouble;
-use crate::sys::{ArchiveNote, Deadline, Notes};
+use crate::policy::rejoin::archive::{Before, FromArchive, Look, from_archive};
+use crate::policy::rejoin::standing::Trouble;
+use crate::sys::Deadline;
 use crate::types::Lsn;
 
 impl Agent {
@@ -20,9 +23,9 @@ impl Agent {
         if !matches!(trouble, Trouble::TooFarBehind { .. }) {
             return None;
         }
-        let look = session.recovery_from_archive(deadline);
+        let look = following::recovery_from_archive(session, deadline);
         let look = look.map_err(|e| log::warn!("cannot see whether this standby has an archive: {e}")).ok()?;
-        let is_paused = look.is_paused || self.instance.replay_waits_for_clients();
+        let is_paused = look.is_paused || conflict::replay_waits_for_clients(&self.instance);
         self.left_to_archive(trouble, Look { is_paused, ..look })
     }
 
@@ -33,7 +36,7 @@ impl Agent {
         replayed: Lsn,
         deadline: Deadline,
     ) -> Option<Condition> {
-        let has_command = self.instance.setting("restore_command", deadline).is_some();
+        let has_command = settings::setting(&self.instance, "restore_command", deadline).is_some();
         self.left_to_archive(trouble, Look { has_command, is_paused: false, replayed })
     }
 

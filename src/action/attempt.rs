@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use super::Agent;
 use super::rejoin::{WayIn, doing, in_words};
-use crate::cluster::Record;
-use crate::instance::rejoin::{Found, Marker, Task};
-use crate::ocf::{ExitCode, Failure};
-use crate::policy::attempt::{self, Attempt, Facts, Progress, Source, fitness, is_in_vain};
+use crate::instance::files::{control, settings};
+use crate::instance::rejoin::{Found, Marker, Task, supervisor};
+use crate::instance::wal::{reach, timelines};
 use crate::policy::condition::Condition;
-use crate::policy::rejoin::{OwnWal, Rejoin, Trouble};
-use crate::types::{History, Lsn};
+use crate::policy::rejoin::attempt::{self, Attempt, Facts, Progress, Source, fitness, is_in_vain};
+use crate::policy::rejoin::standing::{OwnWal, Trouble};
+use crate::types::{ExitCode, Failure, History, Lsn, Record, Rejoin};
 
 /// The words of the node attribute while a half rewound or cloned instance has no primary to go on with, and the reason.
 const NO_SOURCE: &str = "waiting for a primary to go on with";
@@ -39,12 +39,12 @@ impl Agent {
     /// runs.
     pub(super) fn done_in_vain(&self, done: &Marker) -> Result<Option<Marker>, Failure> {
         let Some((source, end)) = self.is_in_vain(done) else { return Ok(None) };
-        let again = done.clone().again(self.instance.has_begun_to_recover().then_some((&source, end)));
+        let again = done.clone().again(reach::has_begun_to_recover(&self.instance).then_some((&source, end)));
         log::warn!(
             "this instance was rewound to {}, which is lost, and needs WAL that only that one would give it, so it is half rewound",
             done.primary
         );
-        self.instance.plan_rejoin(again.clone(), self.deadline)?;
+        supervisor::plan_rejoin(&self.instance, again.clone(), self.deadline)?;
         Ok(Some(again))
     }
 
@@ -59,15 +59,16 @@ impl Agent {
     pub(super) fn is_in_vain(&self, done: &Marker) -> Option<(History, Lsn)> {
         let primary = Some(done).filter(|done| done.task == Task::Rewind).and_then(|_| self.primary_there())?;
         let judged = || {
-            let control = self.instance.control_data(self.deadline).map_err(|e| e.to_string())?;
+            let control = control::control_data(&self.instance, self.deadline).map_err(|e| e.to_string())?;
             let Some(needed) = control.min_recovery else { return Ok(None) };
-            let end = self.instance.end_by_files(&control, self.deadline)?.map(|found| found.end);
-            let history = self.instance.history_of(needed.timeline, control.segment_size, self.deadline);
+            let end = reach::end_by_files(&self.instance, &control, self.deadline)?.map(|found| found.end);
+            let history = timelines::history_of(&self.instance, needed.timeline, control.segment_size, self.deadline);
             let history = history.map_err(|e| e.to_string())?;
             let source = OwnWal { system: control.system, history, end: Some(needed.end) };
             // Its server goes on asking the node that its configuration names.
             let asks_another = done.host.is_some() && done.primary != primary.primary.as_str();
-            let in_vain = is_in_vain(end, &source, asks_another, &primary.reference());
+            let in_vain =
+                is_in_vain(end, &source, asks_another, &crate::policy::rejoin::standing::Reference::of(&primary));
             Ok::<_, String>(in_vain.then_some((source.history, end.unwrap_or(needed.end))))
         };
         judged().unwrap_or_else(|why| {
@@ -92,13 +93,19 @@ impl Agent {
         let source = match (primary, marker.first_fork()) {
             (None, _) => Source::Nobody,
             (Some(primary), Some((history, fork))) if progress == Progress::HalfRewound => {
-                let system = self.instance.control_data(self.deadline).map_or(primary.system, |control| control.system);
+                let system = control::control_data(&self.instance, self.deadline)
+                    .map_or(primary.system, |control| control.system);
                 let wal = |history, end| OwnWal { system, history, end: Some(end) };
                 match marker.replayed() {
                     Err(()) => Source::Unfit("what its server has replayed is not understood".to_owned()),
                     Ok(replayed) => {
                         let replayed = replayed.map(|(history, end)| wal(history, end));
-                        fitness(&wal(history, Lsn(u64::MAX)), fork, replayed.as_ref(), &primary.reference())
+                        fitness(
+                            &wal(history, Lsn(u64::MAX)),
+                            fork,
+                            replayed.as_ref(),
+                            &crate::policy::rejoin::standing::Reference::of(primary),
+                        )
                     }
                 }
             }
@@ -138,7 +145,7 @@ impl Agent {
     /// election of one.
     pub(super) fn monitor_interrupted(&self, marker: &Marker) -> Result<ExitCode, Failure> {
         let primary = self.primary_there();
-        let is_due = self.instance.rejoin_is_due(marker) || (marker.is_untouched() && primary.is_none());
+        let is_due = supervisor::rejoin_is_due(&self.instance, marker) || (marker.is_untouched() && primary.is_none());
         if !is_due {
             return Ok(self.tell_of_work(marker));
         }
@@ -162,14 +169,14 @@ impl Agent {
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let behind = || {
             // One that was rewound may not be consistent yet.
-            let (end, _) = self.instance.recovery_by_files(deadline).ok()?;
+            let (end, _) = reach::recovery_by_files(&self.instance, deadline).ok()?;
             self.too_far_behind(&primary.primary, end, deadline).ok().flatten()
         };
         // What was rewound has changes of a WAL that it has yet to get, and looks as if it had gone on alone: see [`Self::is_in_vain`].
         let trouble = if old.done_before().is_some() { None } else { self.trouble_of_stopped(primary) };
         // An archive that was away when the clone was planned may have it now.
         let is_still_wanted = || {
-            let has_archive = || self.instance.setting("restore_command", deadline).is_some();
+            let has_archive = || settings::setting(&self.instance, "restore_command", deadline).is_some();
             self.request.parameters.rejoin() == Ok(Rejoin::Clone) && (old.done_before().is_some() || !has_archive())
         };
         trouble.or_else(|| if old.task == Task::Clone && is_still_wanted() { behind() } else { None })
@@ -180,7 +187,7 @@ impl Agent {
         self.log_refusal_once(why);
         let (failures, last_failure) = (marker.failures.saturating_add(1), Some(why.to_owned()));
         let marker = Marker { failures, last_failure, ..marker.clone() };
-        self.instance.plan_rejoin(marker.clone(), self.deadline)?;
+        supervisor::plan_rejoin(&self.instance, marker.clone(), self.deadline)?;
         Ok(self.tell_of_work(&marker))
     }
 }

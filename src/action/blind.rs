@@ -4,15 +4,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::notes::{Notes, UnfedNote};
 use super::strike::{Look, away_for};
 use super::{Agent, failed, finish};
-use crate::ocf::Failure;
-use crate::policy::candidacy::Lacks;
+use crate::cluster::{ledger, members, record, scores};
+use crate::instance::process::progress;
 use crate::policy::condition::Condition;
-use crate::policy::score::{Connected, GRACE};
-use crate::policy::unfed::{Step, step};
-use crate::sys::{Deadline, Notes, UnfedNote, ms_since_boot, utc_now};
-use crate::types::{NodeName, Role, Score};
+use crate::policy::election::candidacy::Lacks;
+use crate::policy::election::scores::{Connected, GRACE};
+use crate::policy::election::unfed::{Step, step};
+use crate::sys::{Deadline, ms_since_boot, utc_now};
+use crate::types::{Failure, NodeName, Role, Score};
 
 /// How long it may take.
 const TIME: Duration = Duration::from_secs(3);
@@ -26,7 +28,7 @@ impl Agent {
             }
             return None;
         }
-        let streams = self.instance.streams_by_title();
+        let streams = progress::streams_by_title(&self.instance);
         self.note_fed(streams);
         // Nobody else gives it a score: its primary, if there was one, may have been refused as well.
         let is_away = self.note_stream(streams == Some(true) && self.is_fed()) >= 2;
@@ -38,16 +40,17 @@ impl Agent {
     fn go_on_blindly(&self, deadline: Deadline) -> Result<(), Failure> {
         let (path, own) = (self.notes_path(), self.own_name()?);
         let before = Notes::load(&path);
-        if before.promoted_server.is_none() || before.promoted_server != self.instance.postmaster_identity() {
+        if before.promoted_server.is_none() || before.promoted_server != progress::postmaster_identity(&self.instance) {
             return Ok(());
         }
-        finish(self.cluster.begin_telling_blind(&ms_since_boot().to_string()), deadline).map_err(Failure::generic)?;
+        finish(record::begin_telling_blind(&self.cluster, &ms_since_boot().to_string()), deadline)
+            .map_err(Failure::generic)?;
         self.keep_own_score(&own, deadline)?;
         let mut notes = before.clone();
         let read = self.refresh_roster(&own, None, &mut notes, deadline);
         // Who is there, and has an instance that runs, may be connected.
-        let mut present = self.cluster.present(deadline).map_err(failed)?;
-        let standbys = self.cluster.standbys(deadline).map_err(failed)?;
+        let mut present = members::present(deadline).map_err(failed)?;
+        let standbys = members::standbys(&self.cluster, deadline).map_err(failed)?;
         present.retain(|node| standbys.contains(node));
         let connected: Vec<_> = present.into_iter().map(unseen).collect();
         let (away_for, scores) = (away_for(&notes), BTreeMap::new());
@@ -65,27 +68,27 @@ impl Agent {
     /// For a probe: after cluster services were restarted in maintenance mode all scores are gone, and Pacemaker would demote this
     /// primary when that ends, before its first monitor. One that another node has meanwhile says who stays.
     pub(super) fn keep_score_of_promoted(&self) {
-        let server = self.instance.postmaster_identity();
+        let server = progress::postmaster_identity(&self.instance);
         if server.is_none() || Notes::load(&self.notes_path()).promoted_server != server {
             return;
         }
         let deadline = self.deadline.at_most(TIME);
         let own = self.own_name();
-        let scores = self.cluster.scores(deadline);
+        let scores = scores::read(&self.cluster, deadline);
         let Some((own, scores)) = own.ok().zip(scores.ok()) else { return };
         if scores.values().any(|score| *score >= Score::PRIMARY) {
             return;
         }
-        let kept = self.cluster.set_scores(&[(own, Some(Score::PRIMARY))], deadline);
+        let kept = scores::write(&self.cluster, &[(own, Some(Score::PRIMARY))], deadline);
         kept.unwrap_or_else(|why| log::warn!("this primary may be without a promotion score: {why}"));
     }
 
     /// The attribute daemon may have been started anew; without a score Pacemaker would demote this primary.
     fn keep_own_score(&self, own: &NodeName, deadline: Deadline) -> Result<(), Failure> {
-        let scores = self.cluster.scores(deadline).map_err(failed)?;
+        let scores = scores::read(&self.cluster, deadline).map_err(failed)?;
         let has_it = scores.get(own).is_some_and(|score| *score >= Score::PRIMARY);
         let wanted = (own.clone(), Some(Score::PRIMARY));
-        if has_it { Ok(()) } else { self.cluster.set_scores(&[wanted], deadline).map_err(failed) }
+        if has_it { Ok(()) } else { scores::write(&self.cluster, &[wanted], deadline).map_err(failed) }
     }
 
     /// For a standby: whether it streams, if that can be seen.
@@ -97,7 +100,7 @@ impl Agent {
         let note = noted.unwrap_or_else(|| UnfedNote { since_ms: now, ..UnfedNote::default() });
         let away = Duration::from_millis(now - note.since_ms);
         let asks = streams == Some(false) && away >= GRACE;
-        let said = if asks { self.cluster.blind_primaries(self.deadline.at_most(TIME)).ok() } else { None };
+        let said = if asks { record::blind_primaries(&self.cluster, self.deadline.at_most(TIME)).ok() } else { None };
         let said = said.unwrap_or_else(|| note.words.clone());
         let after = match step(streams, away, &note.words, &said) {
             Step::Anew => None,
@@ -123,13 +126,13 @@ impl Agent {
     /// Strikes this node off: on record before the score tells, as the primary would do it.
     pub(super) fn put_on_record(&self, why: String, deadline: Deadline) -> Result<(), Failure> {
         let own = self.own_name()?;
-        if self.cluster.durable(deadline).map_err(failed)?.lacks.contains_key(&own) {
+        if ledger::query(&self.cluster, deadline).map_err(failed)?.lacks.contains_key(&own) {
             return Ok(());
         }
         let lacks = Lacks { from: None, since: utc_now(), why };
         log::warn!("{own} is not to be promoted: {lacks}");
-        finish(self.cluster.begin_striking_off(&own, Some(&lacks)), deadline).map_err(Failure::generic)?;
-        self.cluster.set_scores(&[(own, Some(Score::NEVER))], deadline).map_err(failed)
+        finish(ledger::begin_striking_off(&self.cluster, &own, Some(&lacks)), deadline).map_err(Failure::generic)?;
+        scores::write(&self.cluster, &[(own, Some(Score::NEVER))], deadline).map_err(failed)
     }
 }
 

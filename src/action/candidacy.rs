@@ -2,19 +2,23 @@
 
 use std::time::Duration;
 
+use super::notes::Notes;
 use super::slots::time_since;
 use super::{Agent, failed, finish};
-use crate::cluster::{ClusterError, Durable, Paper, Record};
-use crate::ocf::Failure;
-use crate::policy::candidacy::{
+use crate::cluster::{ClusterError, ballots, ledger, members, record, scores};
+use crate::instance::files::{control, promise};
+use crate::instance::process::progress;
+use crate::instance::wal::{reach, timelines};
+use crate::policy::election::candidacy::{
     CAME_BACK_ALONE, Lacks, Objection, OnRecord, are_too_few, may_fetch, may_have_been_passed_over, objection,
     score_at_start, speaks_for_absent, stands_again, struck_itself_off, takes_itself_back,
 };
-use crate::policy::election::{REPLAY_TOLERANCE, Vote};
+use crate::policy::election::durable::Durable;
+use crate::policy::election::patience::{Noted, may_stand_again};
+use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
-use crate::policy::patience::{Noted, may_stand_again};
-use crate::sys::{Deadline, Notes, ms_since_boot, utc_now};
-use crate::types::{NodeName, Position, Role, Score, Timeline};
+use crate::sys::{Deadline, ms_since_boot, utc_now};
+use crate::types::{Ballot, Failure, NodeName, Position, Record, Role, Score, Timeline, Vote};
 
 /// How long all questions of one decision may take.
 const QUESTIONS: Duration = Duration::from_secs(8);
@@ -56,7 +60,7 @@ impl Agent {
         let mut on_record = Self::on_record(durable);
         let last = on_record.last.as_ref().map(|(_, timeline)| *timeline);
         if timelines.any(|timeline| Some(timeline) < last) {
-            on_record.witnessed = self.cluster.witnessed(self.deadline)?;
+            on_record.witnessed = record::witnessed(&self.cluster, self.deadline)?;
         }
         Ok(on_record)
     }
@@ -77,12 +81,12 @@ impl Agent {
         let own = self.own_name()?;
         // With a score it would look like a standby that is away.
         if self.instance.missing_program().is_some() {
-            return self.cluster.set_scores(&[(own, None)], deadline).map_err(failed);
+            return scores::write(&self.cluster, &[(own, None)], deadline).map_err(failed);
         }
-        let scores = self.cluster.scores(deadline).map_err(failed)?;
+        let scores = scores::read(&self.cluster, deadline).map_err(failed)?;
         // The score of a primary may be left of one that is stopped.
         let high: Vec<_> = scores.iter().filter(|(node, score)| **node != own && **score >= Score::PRIMARY).collect();
-        let promoted = if high.is_empty() { Ok(Vec::new()) } else { self.cluster.promoted(deadline) };
+        let promoted = if high.is_empty() { Ok(Vec::new()) } else { members::promoted(&self.cluster, deadline) };
         let elsewhere = promoted.as_ref().map_or(true, |nodes| high.iter().any(|(node, _)| nodes.contains(node)));
         let mut may_stand = has_instance && !elsewhere;
         // What is not known now may speak against this node: a monitor asks again, and this one is not noted to have been here.
@@ -97,9 +101,9 @@ impl Agent {
         }
         // A node without an instance is not back yet: see [`takes_itself_back`].
         let has_come = durable.is_some() && has_instance;
-        let noted = if has_come { self.cluster.note_here(deadline).map_err(failed) } else { Ok(()) };
+        let noted = if has_come { ballots::note_here(&self.cluster, deadline).map_err(failed) } else { Ok(()) };
         let wanted = score_at_start(scores.get(&own).copied(), may_stand).map(|score| (own, Some(score)));
-        self.cluster.set_scores(wanted.as_slice(), deadline).map_err(failed).and(noted)
+        scores::write(&self.cluster, wanted.as_slice(), deadline).map_err(failed).and(noted)
     }
 
     /// A node that follows, or serves as the cluster's primary, has not just come back, whoever started its instance: this agent,
@@ -109,7 +113,7 @@ impl Agent {
         if Notes::load(&self.notes_path()).here {
             return;
         }
-        if let Err(error) = self.cluster.note_here(self.deadline.at_most(QUESTIONS / 4)) {
+        if let Err(error) = ballots::note_here(&self.cluster, self.deadline.at_most(QUESTIONS / 4)) {
             return log::warn!("cannot note that this node has been in the cluster since before now: {error}");
         }
         match self.withdraw_left(role, timeline) {
@@ -133,10 +137,10 @@ impl Agent {
         if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
             let lacks = self.strike_itself_off(own, came_back(own, &on_record), &on_record, deadline)?;
             // Once: a person may take that back.
-            self.cluster.note_here(deadline).map_err(failed)?;
+            ballots::note_here(&self.cluster, deadline).map_err(failed)?;
             on_record.lacks.insert(own.clone(), lacks);
         } else if self.nobody_is_away(own, durable, &on_record, deadline)? {
-            finish(self.cluster.begin_striking_off(own, None), deadline).map_err(Failure::generic)?;
+            finish(ledger::begin_striking_off(&self.cluster, own, None), deadline).map_err(Failure::generic)?;
             log::info!(
                 "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
             );
@@ -167,8 +171,8 @@ impl Agent {
         if !struck_itself_off(own, on_record) {
             return Ok(false);
         }
-        let mut standbys = self.cluster.standbys(deadline).map_err(failed)?;
-        let here = self.cluster.here(deadline).map_err(failed)?;
+        let mut standbys = members::standbys(&self.cluster, deadline).map_err(failed)?;
+        let here = ballots::here(&self.cluster, deadline).map_err(failed)?;
         standbys.retain(|node| here.contains(node));
         Ok(takes_itself_back(own, &durable.nodes, &standbys, on_record))
     }
@@ -176,14 +180,14 @@ impl Agent {
     /// A person who gives up the last primary removes the record, and with it all that tells of its timeline's number: the next one
     /// may not have the same.
     fn remember_lost_timeline(&self, timeline: Timeline) {
-        if self.instance.promised_timeline() < Some(timeline) {
+        if promise::promised_timeline(&self.instance) < Some(timeline) {
             self.promise(timeline, QUESTIONS);
         }
     }
 
     pub(super) fn own_timeline(&self, deadline: Deadline) -> Option<Timeline> {
-        let control = self.instance.control_data(deadline).map_err(|e| log::warn!("{e}")).ok()?;
-        Some(self.instance.youngest_timeline(&control))
+        let control = control::control_data(&self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
+        Some(timelines::youngest_timeline(&self.instance, &control))
     }
 
     fn may_have_been_passed_over(
@@ -203,10 +207,10 @@ impl Agent {
         // Who was cut off for a moment was not passed over, nor was the last primary: somebody would have fenced it first.
         let was_another = on_record.last.as_ref().is_some_and(|(last, _)| last != own);
         let was_cut_off = was_another && notes.cut_off_ms.is_some_and(|since| time_since(since) >= CUT_OFF);
-        if !was_cut_off && (notes.here || self.cluster.here(deadline).map_err(failed)?.contains(own)) {
+        if !was_cut_off && (notes.here || ballots::here(&self.cluster, deadline).map_err(failed)?.contains(own)) {
             return Ok(false);
         }
-        let present = self.cluster.present(deadline).map_err(failed)?;
+        let present = members::present(deadline).map_err(failed)?;
         Ok(may_have_been_passed_over(own, &durable.nodes, &present, on_record))
     }
 
@@ -232,7 +236,7 @@ impl Agent {
         let is_too_few = |nodes: &[NodeName]| {
             are_too_few(&durable.nodes, &if speaks { nodes.to_vec() } else { without_last(nodes) }, &on_record)
         };
-        if is_too_few(among) && is_too_few(&self.cluster.present(self.deadline).map_err(failed)?) {
+        if is_too_few(among) && is_too_few(&members::present(self.deadline).map_err(failed)?) {
             let why = format!("{own} is among fewer than half of the nodes, and a standby that is away may have more");
             durable.lacks.insert(own.clone(), self.strike_itself_off(own, why, &on_record, self.deadline)?);
         }
@@ -249,13 +253,13 @@ impl Agent {
         let Some(Record { primary: last, history, .. }) = &durable.record else { return Ok(false) };
         // What a promotion has made since was never the last primary's to have.
         let ours = ours.filter(|ours| ours.timeline <= history.last().timeline);
-        let papers = self.cluster.papers(self.deadline).map_err(failed)?;
+        let ballots = ballots::all(&self.cluster, self.deadline).map_err(failed)?;
         let left = durable.left.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
-        Ok(match papers.iter().find(|(node, _)| node == last).map(|(_, paper)| paper) {
+        Ok(match ballots.iter().find(|(node, _)| node == last).map(|(_, ballot)| ballot) {
             _ if last == own => true,
-            Some(Paper::Vote(_, vote)) => speaks_for_absent(Some(vote), left, ours),
+            Some(Ballot::Vote(_, vote)) => speaks_for_absent(Some(vote), left, ours),
             _ if among.contains(last) => true,
-            Some(Paper::Left(at, _)) => speaks_for_absent(None, left.max(Some(*at)), ours),
+            Some(Ballot::Final(at, _)) => speaks_for_absent(None, left.max(Some(*at)), ours),
             None => speaks_for_absent(None, left, ours),
         })
     }
@@ -268,7 +272,7 @@ impl Agent {
         deadline: Deadline,
     ) -> Result<Lacks, Failure> {
         let lacks = Lacks { from: None, since: utc_now(), why };
-        finish(self.cluster.begin_striking_off(own, Some(&lacks)), deadline).map_err(Failure::generic)?;
+        finish(ledger::begin_striking_off(&self.cluster, own, Some(&lacks)), deadline).map_err(Failure::generic)?;
         self.change_notes(|notes| notes.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
         Ok(lacks)
     }
@@ -279,12 +283,12 @@ impl Agent {
             Objection::StruckOff(lacks) => format!(
                 "{node} is not promoted: {lacks}; start the node that has it (once that is given up, only together with \
                  {node}), or give it up with: {}",
-                self.cluster.way_to_take_back(node)
+                ledger::way_to_take_back(&self.cluster, node)
             ),
             Objection::LacksTimeline { ours, theirs, primary } => format!(
                 "{node} is not promoted: it is on timeline {ours}, and {primary} was the primary on timeline {theirs} while {node} \
                  was away; start {primary} again (once its data is given up, only together with {node}), or give its data up with: {}",
-                self.cluster.way_to_remove_record()
+                record::way_to_remove_record(&self.cluster)
             ),
             Objection::InMaintenance { primary } => format!(
                 "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end that with: pcs \
@@ -293,7 +297,7 @@ impl Agent {
             Objection::MadeByHand { until } => format!(
                 "{node} is not promoted: it left the cluster's timelines at {until} for one that no promotion by Pacemaker made; if \
                  that is the one to keep, forget the last primary: {}",
-                self.cluster.way_to_remove_record()
+                record::way_to_remove_record(&self.cluster)
             ),
         }
     }
@@ -315,12 +319,12 @@ impl Agent {
             return true;
         }
         let (own, deadline) = (self.own_name(), self.deadline.at_most(QUESTIONS / 4));
-        let (Ok(own), Ok(scores)) = (own, self.cluster.scores(deadline)) else { return true };
+        let (Ok(own), Ok(scores)) = (own, scores::read(&self.cluster, deadline)) else { return true };
         let would_stand = |promoted: &[NodeName]| {
             stands_again(scores.get(&own).copied(), promoted.iter().any(|node| *node != own), false)
         };
         let until = if would_stand(&[]) {
-            let Ok(promoted) = self.cluster.promoted(deadline) else { return true };
+            let Ok(promoted) = members::promoted(&self.cluster, deadline) else { return true };
             if would_stand(&promoted) {
                 return false;
             }
@@ -335,12 +339,12 @@ impl Agent {
     /// For a standby that lets nobody in yet: it may wait for the end of a transaction of a primary that is lost. It stands like
     /// any other when little is left to replay. Returns what speaks against it.
     pub(super) fn stand_while_recovering(&self) -> Option<String> {
-        let is_fed = self.instance.streams_by_title() == Some(true) && self.is_fed();
+        let is_fed = progress::streams_by_title(&self.instance) == Some(true) && self.is_fed();
         let is_away = self.note_stream(is_fed) >= 2;
         if !is_away && !Notes::load(&self.notes_path()).candidate {
             return None;
         }
-        self.stand_if(&|| has_replayed(&self.instance.reach_by_files(self.deadline.at_most(REPLAY))))
+        self.stand_if(&|| has_replayed(&reach::reach_by_files(&self.instance, self.deadline.at_most(REPLAY))))
     }
 
     /// Stands for election if nobody is promoted and nothing speaks against this node, which does not stream. Returns what
@@ -375,16 +379,16 @@ impl Agent {
             return Ok(Standing::NotNow);
         }
         let own = self.own_name()?;
-        let scores = self.cluster.scores(deadline).map_err(failed)?;
+        let scores = scores::read(&self.cluster, deadline).map_err(failed)?;
         let now = scores.get(&own).copied();
         if !stands_again(now, false, false) {
             return Ok(Standing::Stands);
         }
-        let promoted = self.cluster.promoted(deadline).map_err(failed)?;
+        let promoted = members::promoted(&self.cluster, deadline).map_err(failed)?;
         if !stands_again(now, promoted.iter().any(|node| *node != own), false) || !is_ready() {
             return Ok(Standing::NotNow);
         }
-        let durable = self.cluster.durable(deadline).map_err(failed)?;
+        let durable = ledger::query(&self.cluster, deadline).map_err(failed)?;
         let why = match self.what_speaks_against(&own, &durable, deadline)? {
             None => "nothing on record speaks against this node",
             Some(found) if self.may_fetch(&own, &found, &durable, deadline)? => {
@@ -393,7 +397,7 @@ impl Agent {
             Some(found) => return Ok(Standing::Refused(self.objection_in_words(&own, &found))),
         };
         log::info!("standing for election again: there is no primary, and {why}");
-        self.cluster.set_scores(&[(own, Some(Score::CANDIDATE))], deadline).map_err(failed)?;
+        scores::write(&self.cluster, &[(own, Some(Score::CANDIDATE))], deadline).map_err(failed)?;
         Ok(Standing::Stands)
     }
 
@@ -408,7 +412,7 @@ impl Agent {
         if self.instance.major_version().is_none_or(|major| major < FIRST_RELOADABLE_VERSION) {
             return Ok(false);
         }
-        let standbys = self.cluster.standbys(deadline).map_err(failed)?;
+        let standbys = members::standbys(&self.cluster, deadline).map_err(failed)?;
         let has_diverged = || durable.record.as_ref().is_none_or(|last| self.trouble_of_stopped(last).is_some());
         let older = if let Objection::LacksTimeline { ours, .. } = found { Some(*ours) } else { None };
         let on_record = self.on_record_for(durable, older.into_iter()).map_err(failed)?;

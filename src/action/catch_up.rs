@@ -8,12 +8,14 @@ use std::time::{Duration, Instant};
 
 use super::Agent;
 use super::follow::{FIXED, Problem, parsed, problem, upstream};
-use crate::cluster::Paper;
+use crate::cluster::{ballots, members};
+use crate::instance::process::progress;
+use crate::instance::server::{detour, following, position, upstream};
+use crate::instance::wal::reach;
 use crate::instance::{Detour, Session};
-use crate::policy::conninfo::Conninfo;
 use crate::policy::follow::{address, redirected, wanted};
 use crate::sys::{Deadline, Pace, Program};
-use crate::types::{Lsn, NodeName, Position, Vote};
+use crate::types::{Ballot, Conninfo, Lsn, NodeName, Position, Vote};
 
 /// How long nothing may come before it is given up. A connection that is refused is tried again every
 /// `wal_retrieve_retry_interval`, 5 s, and another node's recovery may have to wait for the end of this.
@@ -40,11 +42,11 @@ impl Agent {
         deadline: Deadline,
     ) -> Result<bool, Problem> {
         let begin = Instant::now();
-        let addresses = self.cluster.addresses(deadline).map_err(problem)?;
+        let addresses = members::addresses(&self.cluster, deadline).map_err(problem)?;
         let host = address(from, &addresses.of_nodes);
         let conninfo = self.conninfo_to(session, host, deadline)?;
         session.map_or(Ok(()), |session| end_pause(session, deadline))?;
-        let detour = self.instance.begin_detour(&conninfo, deadline).map_err(problem)?;
+        let detour = detour::begin_detour(&self.instance, &conninfo, deadline).map_err(problem)?;
         let fetched = self.await_position(from, theirs, host, session, deadline);
         self.end_catching_up(detour)?;
         let fetched = fetched?;
@@ -55,7 +57,7 @@ impl Agent {
     }
 
     fn end_catching_up(&self, detour: Detour) -> Result<(), Problem> {
-        let ended = self.instance.end_detour(detour, Deadline::after(ENDING));
+        let ended = detour::end_detour(&self.instance, detour, Deadline::after(ENDING));
         ended.map_err(|e| {
             format!("what was changed for fetching WAL could not be taken back, the next action tries again: {e}")
         })
@@ -73,7 +75,7 @@ impl Agent {
         let mut pace = Pace::up_to(Duration::from_millis(50));
         let (mut looked, mut told, mut held_up) = (Instant::now(), Instant::now(), Instant::now());
         let (mut end, mut replayed, mut moved) = (Lsn(0), Lsn(0), Instant::now());
-        let mut watch = self.instance.watch_startup();
+        let mut watch = progress::watch_startup(&self.instance);
         loop {
             // A look at the files may take long, and tells of when it began.
             let asked = Instant::now();
@@ -108,23 +110,24 @@ impl Agent {
     fn fetched_so_far(&self, session: Option<&Session>, deadline: Deadline) -> Result<(Lsn, Lsn), Problem> {
         // Files that are being written may be read in vain once.
         let Some(session) = session else {
-            return Ok(self.instance.recovery_by_files(deadline).unwrap_or((Lsn(0), Lsn(0))));
+            return Ok(reach::recovery_by_files(&self.instance, deadline).unwrap_or((Lsn(0), Lsn(0))));
         };
-        let following = session.following(None, deadline).map_err(problem)?;
+        let following = following::following(session, None, deadline).map_err(problem)?;
         let replayed = following.replayed.unwrap_or(Lsn(0));
         Ok((following.received.map_or(replayed, |received| received.max(replayed)), replayed))
     }
 
     fn reaches(&self, theirs: Position, session: Option<&Session>, deadline: Deadline) -> Result<bool, Problem> {
-        let vote = self.instance.position_by(session, deadline).map_err(problem)?;
+        let vote = position::position_by(&self.instance, session, deadline).map_err(problem)?;
         Ok(matches!(vote, Vote::At(reach) if reach.position >= theirs))
     }
 
-    /// Its paper goes with it.
+    /// Its ballot goes with it.
     fn is_still_there(&self, node: &NodeName, deadline: Deadline) -> bool {
-        let papers = self.cluster.papers(deadline.at_most(BETWEEN_LOOKS));
-        papers
-            .map_or(true, |papers| papers.iter().any(|(from, paper)| from == node && matches!(paper, Paper::Vote(..))))
+        let ballots = ballots::all(&self.cluster, deadline.at_most(BETWEEN_LOOKS));
+        ballots.map_or(true, |ballots| {
+            ballots.iter().any(|(from, ballot)| from == node && matches!(ballot, Ballot::Vote(..)))
+        })
     }
 
     fn why_nothing_comes(
@@ -136,8 +139,10 @@ impl Agent {
         deadline: Deadline,
     ) -> Problem {
         let streams = match session {
-            Some(session) => session.following(None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams),
-            None => self.instance.streams_by_title() == Some(true),
+            Some(session) => {
+                following::following(session, None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams)
+            }
+            None => progress::streams_by_title(&self.instance) == Some(true),
         };
         match streams {
             true => {
@@ -148,7 +153,7 @@ impl Agent {
                  let {from} be promoted (lift the ban or the rule, or make room there); otherwise pg_hba.conf of {from} has to let the \
                  replication role in as the primary's does, the node attribute {} or the node's name has to be its address, and its timeline \
                  has to begin where this node's WAL ends, or later",
-                self.cluster.address_name()
+                members::address_name(&self.cluster)
             ),
         }
     }
@@ -157,7 +162,7 @@ impl Agent {
     fn conninfo_to(&self, session: Option<&Session>, host: &str, deadline: Deadline) -> Result<Conninfo, Problem> {
         let upstream = match session {
             Some(session) => upstream(session, deadline)?,
-            None => self.instance.upstream_by_files(deadline).map_err(problem)?,
+            None => upstream::upstream_by_files(&self.instance, deadline).map_err(problem)?,
         };
         if upstream.fixed {
             return Err(FIXED.to_owned());
@@ -183,7 +188,7 @@ impl Agent {
 
     /// Takes back what an action that was killed has left. Nothing of it fails an action.
     pub(super) fn end_left_catching_up(&self) {
-        match self.instance.end_left_detour(self.deadline.at_most(ENDING)) {
+        match detour::end_left_detour(&self.instance, self.deadline.at_most(ENDING)) {
             Ok(false) => {}
             Ok(true) => log::info!("took back the settings that an interrupted promotion had changed for fetching WAL"),
             Err(error) => {
@@ -194,8 +199,9 @@ impl Agent {
 }
 
 fn end_pause(session: &Session, deadline: Deadline) -> Result<(), Problem> {
-    if session.following(None, deadline).map_err(problem)?.paused {
-        session.resume_replay(deadline).map_err(|e| format!("its replay is paused and cannot be resumed: {e}"))?;
+    if following::following(session, None, deadline).map_err(problem)?.paused {
+        detour::resume_replay(session, deadline)
+            .map_err(|e| format!("its replay is paused and cannot be resumed: {e}"))?;
     }
     Ok(())
 }

@@ -2,15 +2,19 @@
 
 use std::time::Duration;
 
+use super::notes::{Notes, PromotionNote};
 use super::start::{Check, Launching, ONE_LOOK};
 use super::{Agent, Outcome};
+use crate::instance::files::signal_file;
+use crate::instance::process::{progress, shutdown};
+use crate::instance::server::{observe, standbys};
 use crate::instance::{Ending, Session};
-use crate::ocf::{ExitCode, Failure};
-use crate::policy::demote::{Manner, Promotion, Step, gone_counts_as_demoted, next, recovering};
-use crate::policy::elsewhere::CLOSE;
-use crate::policy::progress::STALLED;
-use crate::policy::stop::budget;
-use crate::sys::{Notes, Pace, PromotionNote, Running};
+use crate::policy::lifecycle::demote::{Manner, Promotion, Step, gone_counts_as_demoted, next, recovering};
+use crate::policy::lifecycle::elsewhere::CLOSE;
+use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::stop::budget;
+use crate::sys::{Pace, Running};
+use crate::types::{ExitCode, Failure};
 
 /// The tools that withdraw what this node has told as a primary.
 struct Withdrawing {
@@ -26,8 +30,8 @@ impl Agent {
         let mut pace = Pace::up_to(Duration::from_millis(50));
         let mut elsewhere = None;
         loop {
-            let found = self.instance.observe(self.deadline.at_most(ONE_LOOK));
-            let step = match next(&found.state, self.instance.has_standby_signal(), self.promotion()) {
+            let found = observe::observe(&self.instance, self.deadline.at_most(ONE_LOOK));
+            let step = match next(&found.state, signal_file::has_standby_signal(&self.instance), self.promotion()) {
                 Step::Recovering => {
                     let is_elsewhere = elsewhere.get_or_insert_with(|| self.has_it_elsewhere(None)).is_some();
                     recovering(is_elsewhere, self.deadline.remaining(), time)
@@ -42,13 +46,14 @@ impl Agent {
                 Step::Restart(Manner::Force) => return self.restart_what_is_stuck(),
                 Step::EndOrphans => {
                     // They may wait for a disk. The stop that follows decides how long that is borne.
-                    let ended = self.instance.end_orphans(self.deadline.at_most(STALLED));
+                    let ended = shutdown::end_orphans(&self.instance, self.deadline.at_most(STALLED));
                     ended.map_err(|e| Failure::generic(e.to_string()))?;
                 }
                 Step::StopSilent => {
                     log::warn!("the server does not answer; stopping it");
                     let time = self.deadline.remaining().min(Duration::from_secs(10));
-                    let ended = self.instance.end(budget(time), &[], &|| self.has_it_elsewhere(None).is_some());
+                    let ended =
+                        shutdown::end(&self.instance, budget(time), &[], &|| self.has_it_elsewhere(None).is_some());
                     ended.map_err(|e| Failure::generic(e.to_string()))?;
                 }
                 Step::EndShutdown => self.end_shutdown()?,
@@ -64,11 +69,12 @@ impl Agent {
     /// Whether the server that runs was told to promote, by the agent or by a person.
     fn promotion(&self) -> Promotion {
         let noted = Notes::load(&self.notes_path()).promotion;
-        let is_of_this_server = |note: &PromotionNote| self.instance.postmaster_identity() == Some(note.postmaster);
+        let is_of_this_server =
+            |note: &PromotionNote| progress::postmaster_identity(&self.instance) == Some(note.postmaster);
         match noted.filter(is_of_this_server) {
             Some(note) if note.hangs => Promotion::Hangs,
             Some(_) => Promotion::Ordered,
-            None if self.instance.has_promote_signal() => Promotion::Ordered,
+            None if signal_file::has_promote_signal(&self.instance) => Promotion::Ordered,
             None => Promotion::None,
         }
     }
@@ -91,7 +97,7 @@ impl Agent {
         let close = session.map(|session| self.close_standbys(session, CLOSE));
         let is_elsewhere = || self.has_it_elsewhere(close.as_deref()).is_some();
         let handed = session.map(|session| self.struck_and_connected(session)).unwrap_or_default();
-        let decoding = session.and_then(|session| session.decoding(self.deadline.at_most(ONE_LOOK)).ok());
+        let decoding = session.and_then(|session| standbys::decoding(session, self.deadline.at_most(ONE_LOOK)).ok());
         let is_last = self.is_the_clusters_primary();
         let withdrawing = self.begin_stepping_down();
         let ending = self.end(time, &decoding.unwrap_or_default(), &is_elsewhere)?;
@@ -105,7 +111,8 @@ impl Agent {
     /// The agent has promoted this very server, that is on record, and Pacemaker knows of no other.
     fn is_the_clusters_primary(&self) -> bool {
         let notes = Notes::load(&self.notes_path());
-        let is_ours = notes.promoted_server.is_some() && notes.promoted_server == self.instance.postmaster_identity();
+        let is_ours =
+            notes.promoted_server.is_some() && notes.promoted_server == progress::postmaster_identity(&self.instance);
         is_ours && notes.published_timeline.is_some() && self.own_name().is_ok_and(|own| self.is_the_only_primary(&own))
     }
 
@@ -114,8 +121,8 @@ impl Agent {
     fn restart_what_is_stuck(&self) -> Outcome {
         let withdrawing = self.begin_stepping_down();
         self.change_notes(|notes| notes.handed_to.clear());
-        log::warn!("stopping the server at once: {}", self.instance.startup_in_words());
-        let ending = self.instance.end_by_force(budget(self.deadline.remaining() * 6 / 10));
+        log::warn!("stopping the server at once: {}", progress::startup_in_words(&self.instance));
+        let ending = shutdown::end_by_force(&self.instance, budget(self.deadline.remaining() * 6 / 10));
         let ending = ending.map_err(|e| Failure::generic(e.to_string()))?;
         // That stop tells what this node has.
         if Notes::load(&self.notes_path()).stop_planned == Some(true) {

@@ -11,25 +11,30 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use super::notes::Notes;
 use super::promote::PROMOTION;
 use super::record::Reserved;
 use super::{Agent, failed};
-use crate::cluster::{ClusterError, Durable, Paper};
+use crate::cluster::{ClusterError, ballots, ledger, members, record, scores};
 use crate::instance::Session;
-use crate::instance::rejoin::Rejoining;
-use crate::ocf::Failure;
-use crate::policy::candidacy::Objection;
-use crate::policy::election::{
-    Ballot, REPLAY_TOLERANCE, Reach, Verdict, Vote, binding, electorate, has_diverged, insists, judge, missing_bytes,
+use crate::instance::files::{control, promise, volume};
+use crate::instance::process::progress;
+use crate::instance::rejoin::supervisor::{self, Rejoining};
+use crate::instance::server::{conflict, observe, position, replication};
+use crate::instance::wal::{gap, reach};
+use crate::policy::election::candidacy::Objection;
+use crate::policy::election::durable::Durable;
+use crate::policy::election::final_position::{end_after, fork_binds};
+use crate::policy::election::patience::{Noted, begin, is_over, is_waited_for, voters};
+use crate::policy::election::rules::{
+    Poll, REPLAY_TOLERANCE, Verdict, binding, electorate, has_diverged, insists, judge, missing_bytes,
 };
+use crate::policy::election::vote::{Source, source};
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
-use crate::policy::leaving::{end_after, fork_binds};
-use crate::policy::patience::{Noted, begin, is_over, is_waited_for, voters};
-use crate::policy::progress::{LONG_START, takes_long};
-use crate::policy::promote::{is_done, stand_ins};
-use crate::policy::vote::{Source, source};
-use crate::sys::{Notes, Pace, ms_since_boot};
-use crate::types::{NodeName, Position, Role, Score, State, Timeline};
+use crate::policy::lifecycle::progress::{LONG_START, takes_long};
+use crate::policy::lifecycle::promote::{is_done, stand_ins};
+use crate::sys::{Pace, ms_since_boot};
+use crate::types::{Ballot, Failure, NodeName, Position, Reach, Role, Score, State, Timeline, Vote};
 
 /// How long a node waits for its own instance to know its position. Another node's recovery may have to
 /// wait for the end of this notification; the election's own timeout is kept over all attempts.
@@ -44,7 +49,8 @@ const FROZEN: Duration = Duration::from_secs(2);
 /// How long after its attributes a node may still be held for present.
 const NOTICED: Duration = Duration::from_secs(3);
 
-type Papers = Vec<(NodeName, Paper)>;
+type Ballots = Vec<(NodeName, Ballot)>;
+
 type Scores = BTreeMap<NodeName, Score>;
 
 /// An election that this node has won.
@@ -83,14 +89,14 @@ impl Agent {
         let picked = self.note_election(candidate, own == *candidate, &among);
         let scores = if picked > 1 { self.scores_before() } else { Scores::new() };
         let durable = self.cast_vote(&own, &among)?;
-        let papers = self.cluster.papers(self.deadline).map_err(failed)?;
-        let complete = among.iter().all(|node| matches!(paper_of(node, &papers), Some(Paper::Vote(..))));
+        let ballots = ballots::all(&self.cluster, self.deadline).map_err(failed)?;
+        let complete = among.iter().all(|node| matches!(ballot_of(node, &ballots), Some(Ballot::Vote(..))));
         if !complete {
             return Ok(());
         }
-        let own_vote = vote_of(candidate, &papers);
+        let own_vote = vote_of(candidate, &ballots);
         let judge_by =
-            |durable: &Durable, insists| self.judge(candidate, &own_vote, &among, (&papers, durable), insists);
+            |durable: &Durable, insists| self.judge(candidate, &own_vote, &among, (&ballots, durable), insists);
         // Nothing on record has more than the primary that hands over; `promote` asks all the same.
         if durable.is_none() {
             if let verdict @ Verdict::Promote { .. } = judge_by(&Durable::default(), false)? {
@@ -98,7 +104,7 @@ impl Agent {
                 return Ok(());
             }
         }
-        let durable = durable.unwrap_or_else(|| self.cluster.durable(self.deadline).map_err(failed))?;
+        let durable = durable.unwrap_or_else(|| ledger::query(&self.cluster, self.deadline).map_err(failed))?;
         let judge = |insists| judge_by(&durable, insists);
         let mut verdict = judge(false)?;
         if let Verdict::Yield { to, theirs, ours } = &verdict {
@@ -113,7 +119,8 @@ impl Agent {
     /// Publishes this node's vote. Returns what is on record, unless that has no bearing on it: each question costs a switchover
     /// some percent of its outage.
     fn cast_vote(&self, own: &NodeName, among: &[NodeName]) -> Result<Option<Result<Durable, Failure>>, Failure> {
-        let publish = |vote| self.cluster.publish(&Paper::Vote(among.to_vec(), vote), self.deadline).map_err(failed);
+        let publish =
+            |vote| ballots::publish(&self.cluster, &Ballot::Vote(among.to_vec(), vote), self.deadline).map_err(failed);
         let is_handed_over = self.request.notification.demote.iter().any(|primary| among.contains(primary));
         let (vote, durable) = match is_handed_over.then(|| self.timeline_in_line()).flatten() {
             None => self.while_reading_durable(|| self.await_own_vote()),
@@ -133,10 +140,10 @@ impl Agent {
     /// A vote takes the place of this node's last word. That it cannot tell now takes back nothing of that.
     fn with_what_was_told(&self, vote: Vote, own: &NodeName, durable: Option<&Durable>) -> Result<Vote, Failure> {
         let Vote::Unknown { why, at_least } = vote else { return Ok(vote) };
-        let papers = self.cluster.papers(self.deadline).map_err(failed)?;
-        let told = match paper_of(own, &papers) {
-            Some(Paper::Vote(_, before)) => before.at_least(),
-            Some(Paper::Left(at, system)) => {
+        let ballots = ballots::all(&self.cluster, self.deadline).map_err(failed)?;
+        let told = match ballot_of(own, &ballots) {
+            Some(Ballot::Vote(_, before)) => before.at_least(),
+            Some(Ballot::Final(at, system)) => {
                 let counts =
                     |durable: &Durable| durable.record.is_none() || durable.counts(&(own.clone(), *at, *system), None);
                 durable.is_none_or(counts).then(|| end_after(*at))
@@ -148,7 +155,7 @@ impl Agent {
 
     /// The scores that Pacemaker picked the candidate by: whoever decides this election corrects them after this node has voted.
     fn scores_before(&self) -> Scores {
-        self.cluster.scores(self.deadline).unwrap_or_else(|error| {
+        scores::read(&self.cluster, self.deadline).unwrap_or_else(|error| {
             log::warn!("election: cannot read the promotion scores: {error}");
             Scores::new()
         })
@@ -179,7 +186,7 @@ impl Agent {
     /// Does something else while what is on record is read.
     fn while_reading_durable<T>(&self, work: impl FnOnce() -> T) -> (T, Result<Durable, Failure>) {
         let (done, durable) = std::thread::scope(|scope| {
-            let durable = scope.spawn(|| self.cluster.durable(self.deadline));
+            let durable = scope.spawn(|| ledger::query(&self.cluster, self.deadline));
             (work(), durable.join())
         });
         (done, durable.unwrap_or(Err(ClusterError::Output("cibadmin"))).map_err(failed))
@@ -191,53 +198,55 @@ impl Agent {
         candidate: &NodeName,
         own: &Vote,
         among: &[NodeName],
-        (papers, durable): (&Papers, &Durable),
+        (ballots, durable): (&Ballots, &Durable),
         insists: bool,
     ) -> Result<Verdict, Failure> {
-        if let Some(verdict) = self.unheard_primary(papers, durable) {
+        if let Some(verdict) = self.unheard_primary(ballots, durable) {
             return Ok(verdict);
         }
-        let votes = others_among(candidate, among, papers);
-        let mut left = self.left(papers, durable);
+        let votes = others_among(candidate, among, ballots);
+        let mut left = self.left(ballots, durable);
         left.extend(durable.had_at_fork().filter(|_| fork_binds(&votes)));
         let left = binding(&left, candidate, &votes);
         let timed_out = self.election_timed_out(&votes);
         let is_reloadable = self.instance.major_version().is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
         let record = durable.record.as_ref().map(|record| &record.history);
         let can_fetch = is_reloadable && !has_diverged(own, &votes, record);
-        let ballot = Ballot { own, votes: &votes, left: &left, timed_out, insists, can_fetch };
+        let poll = Poll { own, votes: &votes, left: &left, timed_out, insists, can_fetch };
         let reaches = votes.iter().map(|(_, vote)| vote).chain([own]).filter_map(Vote::reach);
         let on_record = self.on_record_for(durable, reaches.map(|reach| reach.position.timeline)).map_err(failed)?;
-        Ok(judge(candidate, &ballot, &on_record))
+        Ok(judge(candidate, &poll, &on_record))
     }
 
     /// The refusal where the last primary has told nothing, and may be one still. Pacemaker forgets that at a refresh, and plans a promotion
     /// beside the probe where it is to start nothing on that node. What a node has published goes when it is lost.
-    fn unheard_primary(&self, papers: &Papers, durable: &Durable) -> Option<Verdict> {
+    fn unheard_primary(&self, ballots: &Ballots, durable: &Durable) -> Option<Verdict> {
         let last = durable.record.as_ref().map(|record| &record.primary);
-        let node = last.filter(|last| paper_of(last, papers).is_none() && !durable.tells_of(last))?.clone();
+        let node = last.filter(|last| ballot_of(last, ballots).is_none() && !durable.tells_of(last))?.clone();
         if durable.in_maintenance.contains(&node) {
             return Some(Verdict::Barred { objection: Objection::InMaintenance { primary: node } });
         }
-        let says_so = || self.cluster.primaries(self.deadline).is_ok_and(|all| all.iter().any(|it| it.primary == node));
-        (self.instance.streams_by_title() == Some(true) && says_so()).then_some(Verdict::AnotherPrimary { node })
+        let says_so =
+            || record::primaries(&self.cluster, self.deadline).is_ok_and(|all| all.iter().any(|it| it.primary == node));
+        (progress::streams_by_title(&self.instance) == Some(true) && says_so())
+            .then_some(Verdict::AnotherPrimary { node })
     }
 
     /// What stopped nodes have, which nobody has given up.
-    fn left(&self, papers: &Papers, durable: &Durable) -> Vec<(NodeName, Position)> {
-        let private = papers.iter().filter_map(|(node, paper)| match paper {
-            Paper::Left(position, system) => Some((node.clone(), *position, *system)),
-            Paper::Vote(..) => None,
+    fn left(&self, ballots: &Ballots, durable: &Durable) -> Vec<(NodeName, Position)> {
+        let private = ballots.iter().filter_map(|(node, ballot)| match ballot {
+            Ballot::Final(position, system) => Some((node.clone(), *position, *system)),
+            Ballot::Vote(..) => None,
         });
         let left: Vec<_> = private.chain(durable.left.iter().cloned()).collect();
-        let system = || Some(self.instance.control_data(self.deadline).ok()?.system);
+        let system = || Some(control::control_data(&self.instance, self.deadline).ok()?.system);
         let own = if left.is_empty() { None } else { system() };
         left.into_iter().filter(|left| durable.counts(left, own)).map(|(node, at, _)| (node, at)).collect()
     }
 
     /// The verdict for the log and for the exit reason.
     fn in_words(&self, verdict: &Verdict, candidate: &NodeName) -> String {
-        let way_out = |node: &NodeName, left: Position| self.cluster.way_to_give_up(node, left);
+        let way_out = |node: &NodeName, left: Position| ledger::way_to_give_up(&self.cluster, node, left);
         let against = |objection: &Objection| self.objection_in_words(candidate, objection);
         in_words(verdict, candidate, &way_out, &against)
     }
@@ -280,7 +289,7 @@ impl Agent {
             }
         };
         let wanted: Vec<_> = changes.iter().map(|(node, score)| (node.clone(), Some(*score))).collect();
-        self.cluster.set_scores(&wanted, self.deadline).map_err(failed)?;
+        scores::write(&self.cluster, &wanted, self.deadline).map_err(failed)?;
         if !self.let_pacemaker_notice(&changes) {
             log::warn!(
                 "election: the corrected scores are not in the configuration yet; promote will refuse if need be"
@@ -293,7 +302,7 @@ impl Agent {
     /// That its controller has read them cannot be asked, hence the moment at the end. False when they are not even in the
     /// configuration.
     pub(super) fn let_pacemaker_notice(&self, scores: &[(NodeName, Score)]) -> bool {
-        let are_there = self.cluster.await_scores(scores, self.deadline.at_most(Duration::from_secs(2)));
+        let are_there = scores::await_scores(&self.cluster, scores, self.deadline.at_most(Duration::from_secs(2)));
         if are_there {
             std::thread::sleep(Duration::from_millis(100));
         }
@@ -326,19 +335,20 @@ impl Agent {
         if self.is_candidate() {
             self.await_short_start();
         }
-        let is_long = self.instance.starts_for().is_some_and(|time| time >= LONG_START) && !self.is_done_but_shut();
-        let replaying = is_long && self.instance.is_replaying(None, self.deadline.at_most(REPLAY));
+        let is_long =
+            progress::starts_for(&self.instance).is_some_and(|time| time >= LONG_START) && !self.is_done_but_shut();
+        let replaying = is_long && progress::is_replaying(&self.instance, None, self.deadline.at_most(REPLAY));
         Vote::At(Reach { replaying, ..reach })
     }
 
     /// Until it is over, or long, or gets nowhere. The promotion would wait for it as well.
     fn await_short_start(&self) {
-        let is_short = || self.instance.starts_for().is_some_and(|time| time < LONG_START);
+        let is_short = || progress::starts_for(&self.instance).is_some_and(|time| time < LONG_START);
         if !is_short() {
             return;
         }
         let patience = self.deadline.at_most(self.deadline.remaining() / 2);
-        let (mut pace, mut watch) = (Pace::up_to(Duration::from_millis(25)), self.instance.watch_startup());
+        let (mut pace, mut watch) = (Pace::up_to(Duration::from_millis(25)), progress::watch_startup(&self.instance));
         while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
     }
 
@@ -350,8 +360,8 @@ impl Agent {
     fn with_room(&self, vote: Vote) -> Vote {
         match vote {
             Vote::At(reach) if reach.unfit.is_none() => {
-                let unfit = self.instance.lack_of_room_to_promote(self.deadline.at_most(ONE_ATTEMPT));
-                let unfit = unfit.or_else(|| self.instance.stuck_volume(self.deadline.at_most(FROZEN)));
+                let unfit = volume::lack_of_room_to_promote(&self.instance, self.deadline.at_most(ONE_ATTEMPT));
+                let unfit = unfit.or_else(|| volume::stuck_volume(&self.instance, self.deadline.at_most(FROZEN)));
                 Vote::At(Reach { unfit, ..reach })
             }
             vote => vote,
@@ -365,12 +375,13 @@ impl Agent {
         };
         // A promotion would end them as well, and find out only then how much there is to replay.
         if self.is_candidate()
-            && self.instance.end_clients_in_the_way(session, self.deadline.at_most(REPLAY)).is_ok_and(|ended| ended > 0)
+            && conflict::end_clients_in_the_way(&self.instance, session, self.deadline.at_most(REPLAY))
+                .is_ok_and(|ended| ended > 0)
         {
             log::warn!("the connections of clients whose queries hold up the replay of this candidate are ended");
         }
         let (begin, deadline) = (Instant::now(), self.deadline.at_most(REPLAY));
-        if !self.instance.is_replaying(session, deadline) {
+        if !progress::is_replaying(&self.instance, session, deadline) {
             return vote;
         }
         // It goes on with that meanwhile, so that a promotion comes no later.
@@ -387,10 +398,10 @@ impl Agent {
 
     /// Whether this server, which lets nobody in, is done with its WAL all the same.
     pub(super) fn is_done_but_shut(&self) -> bool {
-        let control = self.instance.control_data(self.deadline);
+        let control = control::control_data(&self.instance, self.deadline);
         let follows =
-            self.instance.recovers_as_standby() && control.is_ok_and(|control| control.is_in_archive_recovery());
-        follows && is_done(&self.instance.reach_by_files(self.deadline.at_most(ONE_ATTEMPT)))
+            reach::recovers_as_standby(&self.instance) && control.is_ok_and(|control| control.is_in_archive_recovery());
+        follows && is_done(&reach::reach_by_files(&self.instance, self.deadline.at_most(ONE_ATTEMPT)))
     }
 
     /// This node's position now, and whether another look may tell more. The connection is kept.
@@ -400,18 +411,18 @@ impl Agent {
             if !self.instance.is_running() && self.holds_nothing() {
                 return (Vote::Void, false);
             }
-            if matches!(self.instance.rejoining(), Ok(Rejoining::UnderWay(_))) {
-                let at_least = self.instance.reach_by_files(self.deadline.at_most(ONE_ATTEMPT)).at_least();
+            if matches!(supervisor::rejoining(&self.instance), Ok(Rejoining::UnderWay(_))) {
+                let at_least = reach::reach_by_files(&self.instance, self.deadline.at_most(ONE_ATTEMPT)).at_least();
                 let why = "it is about to be rewound or cloned, and whoever is at work on that does not end".to_owned();
                 return (Vote::Unknown { why, at_least }, true);
             }
-            let found = self.instance.observe(look);
+            let found = observe::observe(&self.instance, look);
             let Some(open) = found.session else { return self.vote_without_connection(&found.state) };
             *session = Some(open);
         }
         // A disk may be slow.
         let disk = self.deadline.at_most(ONE_ATTEMPT);
-        match session.as_ref().map(|session| self.instance.position(session, disk)) {
+        match session.as_ref().map(|session| position::position(&self.instance, session, disk)) {
             Some(Ok(vote)) => {
                 let may_change = vote.may_change();
                 (vote, may_change)
@@ -428,12 +439,12 @@ impl Agent {
     fn vote_without_connection(&self, state: &State) -> (Vote, bool) {
         let disk = self.deadline.at_most(ONE_ATTEMPT);
         let unknown = |why: &str, at_least| Vote::Unknown { why: why.to_owned(), at_least };
-        let found = match source(state, self.instance.recovers_as_standby()) {
+        let found = match source(state, reach::recovers_as_standby(&self.instance)) {
             Source::Primary => return (Vote::Primary, false),
             Source::Nothing(why) => unknown(why, None),
-            Source::Replication => self.instance.position_by_replication(disk),
-            Source::Files => self.instance.reach_by_files(disk),
-            Source::AtLeastFiles(why) => unknown(why, self.instance.reach_by_files(disk).at_least()),
+            Source::Replication => replication::position_by_replication(&self.instance, disk),
+            Source::Files => reach::reach_by_files(&self.instance, disk),
+            Source::AtLeastFiles(why) => unknown(why, reach::reach_by_files(&self.instance, disk).at_least()),
         };
         let may_change = matches!(found, Vote::Unknown { .. }) && !matches!(state, State::Stopped | State::Absent(_));
         (found, may_change)
@@ -442,13 +453,13 @@ impl Agent {
     /// Whether what this node's instance holds does not count: it is being made, or is to be made, from a primary. What
     /// somebody has put into the directory meanwhile counts.
     pub(super) fn holds_nothing(&self) -> bool {
-        match self.instance.rejoining() {
+        match supervisor::rejoining(&self.instance) {
             Ok(Rejoining::No) => false,
             Ok(Rejoining::Waiting(_)) => self.instance.missing().is_some(),
             // It is to be rewound or cloned, and is still what it was.
             Ok(Rejoining::UnderWay(marker) | Rejoining::Interrupted(marker)) => !marker.is_untouched(),
             // A server that has begun to recover may have streamed since, and acknowledged commits.
-            Ok(Rejoining::Done(_)) => !self.instance.has_begun_to_recover(),
+            Ok(Rejoining::Done(_)) => !reach::has_begun_to_recover(&self.instance),
             Err(_) => true,
         }
     }
@@ -466,14 +477,19 @@ impl Agent {
         before: &'a mut Option<Elected>,
     ) -> Result<(&'a [NodeName], Reserved), Failure> {
         let (elected, reserved) = std::thread::scope(|scope| {
-            let reserved = scope.spawn(|| self.cluster.reserved(self.deadline));
+            let reserved = scope.spawn(|| record::reserved(&self.cluster, self.deadline));
             (before.take().map_or_else(|| self.elected(session), Ok), reserved.join())
         });
         let Elected { timeline: own, voters, stand_ins, on_record } = before.insert(elected?);
         // The last outlives the nodes, and a new primary that was lost before it was on record.
-        let used = reserved.unwrap_or(Ok(None)).map_err(failed)?.max(*on_record).max(self.instance.promised_timeline());
+        let used = reserved
+            .unwrap_or(Ok(None))
+            .map_err(failed)?
+            .max(*on_record)
+            .max(promise::promised_timeline(&self.instance));
         let (discarded, reserved) = std::thread::scope(|scope| {
-            let discarding = scope.spawn(|| self.cluster.discard_votes(voters, self.deadline).map_err(failed));
+            let discarding =
+                scope.spawn(|| ballots::discard_votes(&self.cluster, voters, self.deadline).map_err(failed));
             let reserved = self.reserve_timeline(*own, used, voters);
             (discarding.join().unwrap_or(Ok(())), reserved)
         });
@@ -490,22 +506,22 @@ impl Agent {
         let mut hidden = None;
         let (mut waiting, mut replaying) = (None, None);
         loop {
-            let (papers, durable) = self.while_reading_durable(|| self.cluster.papers(self.deadline));
-            let papers = papers.map_err(failed)?;
-            let Some(Paper::Vote(voted_among, _)) = paper_of(&own, &papers) else {
+            let (ballots, durable) = self.while_reading_durable(|| ballots::all(&self.cluster, self.deadline));
+            let ballots = ballots.map_err(failed)?;
+            let Some(Ballot::Vote(voted_among, _)) = ballot_of(&own, &ballots) else {
                 let notify =
                     "set the meta attribute notify=true on the clone; if it is set, the next attempt will hold one";
                 return Err(Failure::generic(format!("no election was held before this promotion: {notify}")));
             };
-            let mut among = electorate(papers.iter().filter_map(electors));
+            let mut among = electorate(ballots.iter().filter_map(electors));
             among.retain(|node| !lost.contains(node));
             let durable = durable?;
             let vote = self.in_line(self.await_own_position(session)?, &durable);
             let durable = self.doubt_minority((&own, &vote), &among, durable)?;
             // Whatever becomes of this action, whoever is promoted next has to have what was fetched.
             if std::mem::take(&mut has_fetched) {
-                let paper = Paper::Vote(voted_among.clone(), vote.clone());
-                self.cluster.publish(&paper, self.deadline).map_err(failed)?;
+                let ballot = Ballot::Vote(voted_among.clone(), vote.clone());
+                ballots::publish(&self.cluster, &ballot, self.deadline).map_err(failed)?;
             }
             if let Some(source) = hidden.take().filter(|source: &NodeName| !lost.contains(source)) {
                 return Err(Failure::generic(format!(
@@ -518,18 +534,18 @@ impl Agent {
                      election asks it anew"
                 )));
             }
-            let verdict = self.judge(&own, &vote, &among, (&papers, &durable), true)?;
+            let verdict = self.judge(&own, &vote, &among, (&ballots, &durable), true)?;
             let words = self.in_words(&verdict, &own);
             match (&verdict, &vote) {
                 (Verdict::Promote { .. }, Vote::At(Reach { position, to_replay, .. })) => {
                     self.read_unreplayed(*position, *to_replay)?;
                     log::info!("election of {own}: {words}");
-                    let voters = papers.iter().filter(|(_, paper)| matches!(paper, Paper::Vote(..)));
+                    let voters = ballots.iter().filter(|(_, ballot)| matches!(ballot, Ballot::Vote(..)));
                     let voters: Vec<_> = voters.map(|(node, _)| node.clone()).collect();
                     let last = durable.record.as_ref().map(|record| &record.primary);
                     let followers = voters.iter().chain(last).filter(|node| **node != own).map(ToString::to_string);
                     self.change_notes(|notes| notes.followers = followers.collect());
-                    let stand_ins = stand_ins(*position, &others_among(&own, &among, &papers));
+                    let stand_ins = stand_ins(*position, &others_among(&own, &among, &ballots));
                     return Ok(Elected {
                         timeline: position.timeline,
                         voters,
@@ -541,8 +557,8 @@ impl Agent {
                     log::info!("election of {own}: {words}");
                     let fetched = self.fetch(from, *theirs, session);
                     has_fetched = true;
-                    hidden = matches!(vote_of(from, &papers), Vote::Unknown { .. }).then(|| from.clone());
-                    let hint = unsent_in_words(from, &papers);
+                    hidden = matches!(vote_of(from, &ballots), Vote::Unknown { .. }).then(|| from.clone());
+                    let hint = unsent_in_words(from, &ballots);
                     if !fetched.map_err(|why| Failure::generic(format!("{words}: {hint}{why}")))? {
                         lost = self.lost_with(from)?;
                         if !lost.contains(from) {
@@ -560,7 +576,8 @@ impl Agent {
 
     /// What is not read in a quarter of the time is not replayed in the rest of it.
     fn read_unreplayed(&self, until: Position, to_replay: u64) -> Result<(), Failure> {
-        let why = self.instance.why_short_of(until, to_replay, self.deadline.at_most(self.deadline.remaining() / 4));
+        let why =
+            gap::why_short_of(&self.instance, until, to_replay, self.deadline.at_most(self.deadline.remaining() / 4));
         why.map_or(Ok(()), |why| Err(Failure::generic(format!("a promotion would not reach {until}: {why}"))))
     }
 
@@ -568,7 +585,7 @@ impl Agent {
     fn goes_on_waiting(&self, waiting: &mut Option<Pace>, others: &[(NodeName, Vote)], words: &str) -> bool {
         if waiting.is_none() {
             let picked = Notes::load(&self.notes_path()).picked_times;
-            let unmanaged = self.cluster.unmanaged(self.deadline).unwrap_or_default();
+            let unmanaged = members::unmanaged(&self.cluster, self.deadline).unwrap_or_default();
             if !is_waited_for(others, picked, &unmanaged) {
                 return false;
             }
@@ -599,7 +616,7 @@ impl Agent {
         let deadline = self.deadline.at_most(NOTICED);
         let mut pace = Pace::up_to(Duration::from_millis(100));
         loop {
-            let lost = self.cluster.lost(self.deadline).map_err(failed)?;
+            let lost = members::lost(self.deadline).map_err(failed)?;
             if lost.contains(node) || !pace.step(deadline) {
                 return Ok(lost);
             }
@@ -608,9 +625,11 @@ impl Agent {
 
     /// Who may be promoted instead of this node by the votes as they are; nobody, when this node's own position is not known.
     pub(super) fn stand_ins_by_votes(&self) -> Vec<NodeName> {
-        let (Ok(own), Ok(papers)) = (self.own_name(), self.cluster.papers(self.deadline)) else { return Vec::new() };
-        match paper_of(&own, &papers) {
-            Some(Paper::Vote(among, Vote::At(ours))) => stand_ins(ours.position, &others_among(&own, among, &papers)),
+        let (Ok(own), Ok(ballots)) = (self.own_name(), ballots::all(&self.cluster, self.deadline)) else {
+            return Vec::new();
+        };
+        match ballot_of(&own, &ballots) {
+            Some(Ballot::Vote(among, Vote::At(ours))) => stand_ins(ours.position, &others_among(&own, among, &ballots)),
             _ => Vec::new(),
         }
     }
@@ -619,14 +638,14 @@ impl Agent {
     pub(super) fn yield_to(&self, other: &NodeName) -> Result<(), Failure> {
         let scores = [(other.clone(), Score::ELECTED), (self.own_name()?, Score::CANDIDATE)];
         let wanted = scores.clone().map(|(node, score)| (node, Some(score)));
-        self.cluster.set_scores(&wanted, self.deadline).map_err(failed)?;
+        scores::write(&self.cluster, &wanted, self.deadline).map_err(failed)?;
         self.let_pacemaker_notice(&scores);
         Ok(())
     }
 
     fn await_own_position(&self, session: Option<&Session>) -> Result<Vote, Failure> {
         let mut pace = Pace::up_to(Duration::from_millis(50));
-        let look = || self.instance.position_by(session, self.deadline);
+        let look = || position::position_by(&self.instance, session, self.deadline);
         loop {
             let vote = look().map_err(|e| Failure::generic(e.to_string()))?;
             if !vote.may_change() || !pace.step(self.deadline) {
@@ -642,26 +661,26 @@ fn are_corrected(scores: &Scores, candidate: &NodeName, better: &NodeName) -> bo
         && scores.get(better).is_some_and(|score| *score >= Score::ELECTED)
 }
 
-fn paper_of<'a>(node: &NodeName, papers: &'a Papers) -> Option<&'a Paper> {
-    papers.iter().find(|(from, _)| from == node).map(|(_, paper)| paper)
+fn ballot_of<'a>(node: &NodeName, ballots: &'a Ballots) -> Option<&'a Ballot> {
+    ballots.iter().find(|(from, _)| from == node).map(|(_, ballot)| ballot)
 }
 
-fn others_among(candidate: &NodeName, among: &[NodeName], papers: &Papers) -> Vec<(NodeName, Vote)> {
+fn others_among(candidate: &NodeName, among: &[NodeName], ballots: &Ballots) -> Vec<(NodeName, Vote)> {
     let others = among.iter().filter(|node| *node != candidate);
-    others.map(|node| (node.clone(), vote_of(node, papers))).collect()
+    others.map(|node| (node.clone(), vote_of(node, ballots))).collect()
 }
 
-fn electors((node, paper): &(NodeName, Paper)) -> Option<(&NodeName, &[NodeName])> {
-    match paper {
-        Paper::Vote(among, _) => Some((node, among)),
-        Paper::Left(..) => None,
+fn electors((node, ballot): &(NodeName, Ballot)) -> Option<(&NodeName, &[NodeName])> {
+    match ballot {
+        Ballot::Vote(among, _) => Some((node, among)),
+        Ballot::Final(..) => None,
     }
 }
 
-fn vote_of(node: &NodeName, papers: &Papers) -> Vote {
-    match paper_of(node, papers) {
-        Some(Paper::Vote(_, vote)) => vote.clone(),
-        Some(Paper::Left(..)) | None => Vote::Silent,
+fn vote_of(node: &NodeName, ballots: &Ballots) -> Vote {
+    match ballot_of(node, ballots) {
+        Some(Ballot::Vote(_, vote)) => vote.clone(),
+        Some(Ballot::Final(..)) | None => Vote::Silent,
     }
 }
 
@@ -733,8 +752,8 @@ fn in_words(
 }
 
 /// What goes before the reason of a fetch in vain.
-fn unsent_in_words(from: &NodeName, papers: &Papers) -> String {
-    match vote_of(from, papers).reach() {
+fn unsent_in_words(from: &NodeName, ballots: &Ballots) -> String {
+    match vote_of(from, ballots).reach() {
         Some(reach) if !reach.serves => {
             format!(
                 "{from} sends no more than it has replayed since its start: end its recovery_min_apply_delay or its pause; "

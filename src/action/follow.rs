@@ -7,12 +7,13 @@
 use std::time::{Duration, Instant};
 
 use super::Agent;
+use super::notes::Notes;
+use crate::cluster::members;
+use crate::instance::server::{observe, upstream};
 use crate::instance::{Session, Upstream};
-use crate::ocf::Follow;
-use crate::policy::conninfo::{Conninfo, ConninfoError};
 use crate::policy::follow::{FIRST_RELOADABLE_VERSION, address, leader, named, wanted};
-use crate::sys::{Deadline, Notes, Pace, ms_since_boot};
-use crate::types::{NodeName, Role, State};
+use crate::sys::{Deadline, Pace, ms_since_boot};
+use crate::types::{Conninfo, ConninfoError, Follow, NodeName, Role, State};
 
 /// How long all of it may take.
 const PATIENCE: Duration = Duration::from_secs(6);
@@ -73,7 +74,10 @@ impl Agent {
             return;
         }
         let deadline = self.deadline.at_most(PATIENCE);
-        let streams = self.own_name().map_err(problem).and_then(|own| session.streams(&own, deadline).map_err(problem));
+        let streams = self
+            .own_name()
+            .map_err(problem)
+            .and_then(|own| upstream::streams(session, &own, deadline).map_err(problem));
         match streams {
             Ok(true) => self.note_problem(Ok(())),
             Ok(false) if self.may_ask() => self.note_problem(self.follow(session, None, deadline)),
@@ -88,7 +92,7 @@ impl Agent {
 
     fn follow_by_itself(&self, promoted: Option<&[NodeName]>) -> Result<(), Problem> {
         let deadline = self.deadline.at_most(PATIENCE);
-        let found = self.instance.observe(deadline.at_most(Duration::from_secs(2)));
+        let found = observe::observe(&self.instance, deadline.at_most(Duration::from_secs(2)));
         match (found.state, found.session) {
             (State::Running(Role::Standby), Some(session)) => self.follow(&session, promoted, deadline),
             _ => Ok(()),
@@ -100,7 +104,7 @@ impl Agent {
     fn follow(&self, session: &Session, promoted: Option<&[NodeName]>, deadline: Deadline) -> Result<(), Problem> {
         self.refuse_old_version()?;
         let own = self.own_name().map_err(problem)?;
-        let addresses = self.cluster.addresses(deadline).map_err(problem)?;
+        let addresses = members::addresses(&self.cluster, deadline).map_err(problem)?;
         let Some(leader) = leader(&own, promoted.unwrap_or(&addresses.promoted)) else { return Ok(()) };
         let host = address(leader, &addresses.of_nodes);
         let Some(conninfo) = changed(session, host, deadline)? else { return Ok(()) };
@@ -145,7 +149,7 @@ pub(super) fn problem(error: impl ToString) -> Problem {
 
 /// What the standby's `primary_conninfo` is.
 pub(super) fn upstream(session: &Session, deadline: Deadline) -> Result<Upstream, Problem> {
-    let upstream = session.upstream(deadline).map_err(problem)?;
+    let upstream = upstream::upstream(session, deadline).map_err(problem)?;
     upstream.ok_or_else(|| "the agent's role may not see primary_conninfo; grant it pg_monitor".to_owned())
 }
 
@@ -168,13 +172,14 @@ fn changed(session: &Session, host: &str, deadline: Deadline) -> Result<Option<C
 }
 
 fn write(session: &Session, conninfo: &Conninfo, deadline: Deadline) -> Result<(), Problem> {
-    if !session.may_set_primary_conninfo(deadline).map_err(problem)? {
+    if !upstream::may_set_primary_conninfo(session, deadline).map_err(problem)? {
         return Err("the agent's role may not set primary_conninfo; make it a superuser, or from PostgreSQL 15 on grant \
              it ALTER SYSTEM on parameter primary_conninfo and EXECUTE on function pg_reload_conf(); allow_alter_system \
              must not be off"
             .to_owned());
     }
-    session.set_primary_conninfo(conninfo, deadline).map_err(|e| format!("primary_conninfo cannot be set: {e}"))?;
+    upstream::set_primary_conninfo(session, conninfo, deadline)
+        .map_err(|e| format!("primary_conninfo cannot be set: {e}"))?;
     if *conninfo != conninfo.without_secrets() {
         log::warn!(
             "primary_conninfo holds a secret, and PostgreSQL logs the new value of a setting that it reads anew; \
@@ -188,7 +193,7 @@ fn write(session: &Session, conninfo: &Conninfo, deadline: Deadline) -> Result<(
 fn await_streaming(session: &Session, host: &str, deadline: Deadline) -> Result<(), Problem> {
     let (begin, settled) = (Instant::now(), deadline.at_most(SETTLE));
     let mut pace = Pace::up_to(Duration::from_millis(50));
-    while !session.streams_from(host, deadline).map_err(problem)? {
+    while !upstream::streams_from(session, host, deadline).map_err(problem)? {
         if !pace.step(settled) {
             return Err(format!(
                 "it does not stream from {host} yet; the server goes on trying, and its log tells why"

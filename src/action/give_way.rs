@@ -5,12 +5,13 @@ use std::time::Instant;
 
 use super::Agent;
 use super::start::{Check, ONE_LOOK};
+use crate::cluster::{members, scores};
 use crate::instance::SignalFileError;
-use crate::ocf::{ExitCode, Failure};
-use crate::policy::progress::STALLED;
-use crate::policy::start::gives_way;
+use crate::instance::files::{signal_file, volume};
+use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::start::gives_way;
 use crate::sys::Deadline;
-use crate::types::State;
+use crate::types::{ExitCode, Failure, State};
 
 impl Agent {
     /// For each look of an action that waits for its server. `answered` is when that was not silent last.
@@ -26,15 +27,16 @@ impl Agent {
 
     /// Before the files of an instance are looked at that is down.
     pub(super) fn await_volumes(&self, check: Check) -> Result<(), Failure> {
-        self.instance.stuck_volume(self.deadline.at_most(STALLED)).map_or(Ok(()), |why| self.give_way(check, &why))
+        volume::stuck_volume(&self.instance, self.deadline.at_most(STALLED))
+            .map_or(Ok(()), |why| self.give_way(check, &why))
     }
 
     /// The first thing that has to get to the disk for a server.
     pub(super) fn write_standby_signal(&self, check: Check) -> Result<(), Failure> {
-        let written = match self.instance.write_standby_signal(self.deadline.at_most(STALLED)) {
+        let written = match signal_file::write_standby_signal(&self.instance, self.deadline.at_most(STALLED)) {
             Err(stuck @ SignalFileError::Timeout(_)) => {
                 self.give_way(check, &stuck.to_string())?;
-                self.instance.write_standby_signal(self.deadline)
+                signal_file::write_standby_signal(&self.instance, self.deadline)
             }
             written => written,
         };
@@ -62,9 +64,9 @@ impl Agent {
     /// Not knowing is as good as no. The action's own time may be over: some is kept for its answer.
     fn can_another_go_on(&self) -> bool {
         let deadline = Deadline::after(self.deadline.remaining().clamp(ONE_LOOK / 2, 2 * ONE_LOOK));
-        let running = [self.cluster.standbys(deadline), self.cluster.promoted(deadline)];
+        let running = [members::standbys(&self.cluster, deadline), members::promoted(&self.cluster, deadline)];
         let running: Vec<_> = running.into_iter().flatten().flatten().collect();
-        let scores = self.cluster.scores(deadline).unwrap_or_default();
+        let scores = scores::read(&self.cluster, deadline).unwrap_or_default();
         self.own_name().is_ok_and(|own| gives_way(&own, &running, &scores))
     }
 }

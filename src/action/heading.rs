@@ -6,13 +6,15 @@
 use std::time::Duration;
 
 use super::Agent;
+use super::notes::Notes;
 use super::start::{Check, Launching, ONE_LOOK};
-use crate::cluster::Record;
 use crate::instance::Session;
-use crate::ocf::Failure;
+use crate::instance::process::options;
+use crate::instance::server::position;
+use crate::instance::wal::{misleading, timelines};
 use crate::policy::condition::Condition;
-use crate::sys::{Notes, Pace};
-use crate::types::{Position, Timeline};
+use crate::sys::Pace;
+use crate::types::{Failure, Position, Record, Timeline};
 
 /// So many monitors in a row find a standby without a stream before it is started anew: a primary that recovers in place is back by then.
 const LOOKS: u32 = 6;
@@ -25,11 +27,13 @@ impl Agent {
         }
         let Some(own) = self.whereabouts(session) else { return Ok(None) };
         let wanted = primary.history.last().timeline;
-        let younger = self.instance.younger_timelines(own.timeline).into_iter().map(|begin| begin.timeline);
+        let younger =
+            misleading::younger_timelines(&self.instance, own.timeline).into_iter().map(|begin| begin.timeline);
         let given_up = younger.chain([own.timeline]).find(|timeline| !primary.history.has(*timeline));
         let Some(given_up) = given_up else { return Ok(None) };
         // A server does not start for a timeline of which there is no history.
-        let may_go_there = !self.instance.keeps_to(wanted) && self.instance.lineage_of(wanted).is_ok();
+        let may_go_there =
+            !options::keeps_to(&self.instance, wanted) && timelines::lineage_of(&self.instance, wanted).is_ok();
         if !may_go_there || !self.has_no_wal_left(session) || !self.is_promoted_there(&primary.primary)? {
             return Ok(None);
         }
@@ -47,11 +51,11 @@ impl Agent {
     /// is replayed first.
     pub(super) fn heads_elsewhere(&self, session: &Session) -> Option<Timeline> {
         let own = self.whereabouts(session)?;
-        let younger = self.instance.younger_timelines(own.timeline);
+        let younger = misleading::younger_timelines(&self.instance, own.timeline);
         // It does not go for one that began before, but for one whose fork it has streamed past since its last connection: that cannot be
         // told from the many that it never went for.
         let elsewhere = younger.into_iter().find(|begin| begin.begin >= own.end)?.timeline;
-        if self.instance.keeps_to(own.timeline) {
+        if options::keeps_to(&self.instance, own.timeline) {
             return None;
         }
         // It may be looking into its archive at this moment.
@@ -69,10 +73,10 @@ impl Agent {
 
     /// Neither of its own nor in its archive.
     fn has_no_wal_left(&self, session: &Session) -> bool {
-        session.waits_for_wal(self.deadline.at_most(ONE_LOOK)).unwrap_or(false)
+        position::waits_for_wal(session, self.deadline.at_most(ONE_LOOK)).unwrap_or(false)
     }
 
     pub(super) fn whereabouts(&self, session: &Session) -> Option<Position> {
-        self.instance.whereabouts(session, self.deadline.at_most(ONE_LOOK))
+        position::whereabouts(&self.instance, session, self.deadline.at_most(ONE_LOOK))
     }
 }

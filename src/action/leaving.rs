@@ -2,14 +2,19 @@
 
 use std::time::Duration;
 
+use super::notes::Notes;
 use super::{Agent, finish};
-use crate::cluster::{ClusterError, Durable, Paper};
+use crate::cluster::{ClusterError, ballots, ledger, record, scores};
+use crate::instance::files::control;
+use crate::instance::wal::reach;
 use crate::instance::{ControlData, Ending};
-use crate::policy::election::Vote;
-use crate::policy::leaving::{Facts, Left, is_overtaken, is_permanent, last_before, left};
-use crate::policy::progress::STALLED;
-use crate::sys::{Notes, Running};
-use crate::types::{Lsn, NodeName, Position, Role, Score, SystemId, Timeline};
+use crate::policy::election::durable::Durable;
+use crate::policy::election::final_position::{
+    Facts, FinalPosition, final_position, is_overtaken, is_permanent, last_before,
+};
+use crate::policy::lifecycle::progress::STALLED;
+use crate::sys::Running;
+use crate::types::{Ballot, Lsn, NodeName, Position, Role, Score, SystemId, Timeline, Vote};
 
 /// The last position of a primary, while the attribute daemon takes it.
 pub(super) type Leaving = (Position, Running);
@@ -84,7 +89,7 @@ impl Agent {
     pub(super) fn leave_for_now(&self) {
         let own = if self.in_cluster() && self.instance.missing().is_none() { self.own_name().ok() } else { None };
         let Some(own) = own else { return };
-        let control = match self.instance.control_data(self.deadline.at_most(self.time_for_wal())) {
+        let control = match control::control_data(&self.instance, self.deadline.at_most(self.time_for_wal())) {
             Ok(control) => control,
             Err(error) => return log::warn!("{error}; what this instance has binds no election before it is started"),
         };
@@ -95,9 +100,9 @@ impl Agent {
 
     /// Others would wait for the next word of a node that has voted, and fetch from it what it had.
     pub(super) fn withdraw_vote(&self, own: &NodeName) {
-        let papers = self.cluster.papers(self.deadline.at_most(STEP)).unwrap_or_default();
-        if papers.iter().any(|(node, paper)| node == own && matches!(paper, Paper::Vote(..))) {
-            let withdrawn = finish(self.cluster.begin_publishing(None), self.deadline.at_most(STEP));
+        let ballots = ballots::all(&self.cluster, self.deadline.at_most(STEP)).unwrap_or_default();
+        if ballots.iter().any(|(node, ballot)| node == own && matches!(ballot, Ballot::Vote(..))) {
+            let withdrawn = finish(ballots::begin_publishing(&self.cluster, None), self.deadline.at_most(STEP));
             withdrawn.unwrap_or_else(|error| log::warn!("the vote of this instance is not withdrawn: {error}"));
         }
     }
@@ -105,7 +110,7 @@ impl Agent {
     /// The disk of a crashed primary is waited for, and a busy standby for a moment, where that holds up no start.
     fn control_of_stopped(&self, ended: Ended, waits: bool) -> Option<ControlData> {
         let was_primary = self.seen_as_primary().is_some();
-        let read = |time| self.instance.control_data(self.deadline.at_most(time));
+        let read = |time| control::control_data(&self.instance, self.deadline.at_most(time));
         let control = match read(STEP) {
             Err(_) if was_primary && waits => read(self.time_for_disk()),
             Err(_) if waits => read(2 * LOOK),
@@ -178,10 +183,10 @@ impl Agent {
         let told = told.max(at_fork);
         let primary_elsewhere = role == Role::Standby && !restarts && self.is_primary_elsewhere(own);
         let facts = Facts { role, checkpoint, told, primary_elsewhere, is_void };
-        let position = match left(&facts) {
-            Left::Nothing => return None,
-            Left::At(position) => position,
-            Left::EndOfWal(at_least) => {
+        let position = match final_position(&facts) {
+            FinalPosition::Nothing => return None,
+            FinalPosition::At(position) => position,
+            FinalPosition::EndOfWal(at_least) => {
                 let end = control.map_or(seen, |control| Some(self.end_of_stopped(control, seen, &durable)));
                 at_least.max(end)?
             }
@@ -196,7 +201,7 @@ impl Agent {
     /// What is on record is nothing where the cluster does not answer.
     fn told_and_on_record(&self, own: &NodeName) -> (Option<Told>, Durable) {
         std::thread::scope(|scope| {
-            let durable = scope.spawn(|| self.cluster.durable(self.deadline.at_most(STEP)));
+            let durable = scope.spawn(|| ledger::query(&self.cluster, self.deadline.at_most(STEP)));
             (self.told(own), durable.join().ok().and_then(Result::ok).unwrap_or_default())
         })
     }
@@ -207,18 +212,19 @@ impl Agent {
 
     /// What this node has published of its position since the last promotion.
     fn told(&self, own: &NodeName) -> Option<Told> {
-        let papers = self.cluster.papers(self.deadline.at_most(STEP));
-        let papers = papers.map_err(|e| log::warn!("cannot see what this node has told of its position: {e}")).ok()?;
-        papers.into_iter().find(|(node, _)| node == own).and_then(|(_, paper)| match paper {
-            Paper::Left(position, system) => Some((position, system)),
-            Paper::Vote(_, Vote::Fork(until)) => Some((last_before(until), None)),
-            Paper::Vote(_, vote) => Some((last_before(vote.at_least()?), None)),
+        let ballots = ballots::all(&self.cluster, self.deadline.at_most(STEP));
+        let ballots =
+            ballots.map_err(|e| log::warn!("cannot see what this node has told of its position: {e}")).ok()?;
+        ballots.into_iter().find(|(node, _)| node == own).and_then(|(_, ballot)| match ballot {
+            Ballot::Final(position, system) => Some((position, system)),
+            Ballot::Vote(_, Vote::Fork(until)) => Some((last_before(until), None)),
+            Ballot::Vote(_, vote) => Some((last_before(vote.at_least()?), None)),
         })
     }
 
     /// Not knowing is as good as there being none: what is left for good then holds up nothing, since a primary has more.
     fn is_primary_elsewhere(&self, own: &NodeName) -> bool {
-        let primaries = self.cluster.primaries(self.deadline.at_most(STEP));
+        let primaries = record::primaries(&self.cluster, self.deadline.at_most(STEP));
         primaries.is_ok_and(|primaries| primaries.iter().any(|record| record.primary != *own))
     }
 
@@ -226,7 +232,7 @@ impl Agent {
     fn end_of_stopped(&self, control: &ControlData, seen: Option<Position>, durable: &Durable) -> Position {
         let checkpoint = Position { timeline: control.timeline, end: control.checkpoint };
         let known = seen.map_or(checkpoint, |seen| seen.max(checkpoint));
-        let found = self.instance.reach_by_files(self.deadline.at_most(self.time_for_wal()));
+        let found = reach::reach_by_files(&self.instance, self.deadline.at_most(self.time_for_wal()));
         // What is on a timeline that a person made counts up to where that forked off.
         if let Vote::Fork(until) = self.in_line(found.clone(), durable) {
             return last_before(until);
@@ -248,18 +254,18 @@ impl Agent {
     }
 
     fn begin_leaving(&self, position: Position, system: Option<SystemId>) -> Option<Leaving> {
-        let publishing = self.cluster.begin_publishing(Some(&Paper::Left(position, system)));
+        let publishing = ballots::begin_publishing(&self.cluster, Some(&Ballot::Final(position, system)));
         let publishing = publishing.map_err(|e| log::warn!("cannot leave the last position {position}: {e}")).ok()?;
         Some((position, publishing))
     }
 
     /// The permanent attribute takes the place of the private one, so that one command is enough to give it up.
     fn leave_permanently(&self, own: &NodeName, at: Position, system: Option<SystemId>) {
-        match finish(self.cluster.begin_leaving(own, Some((at, system))), self.deadline.at_most(2 * STEP)) {
+        match finish(ledger::begin_leaving(&self.cluster, own, Some((at, system))), self.deadline.at_most(2 * STEP)) {
             Ok(()) => {
                 log::info!("left on record: this node has WAL up to {at}");
                 self.take_back_handed(self.deadline);
-                let _ = finish(self.cluster.begin_publishing(None), self.deadline.at_most(STEP));
+                let _ = finish(ballots::begin_publishing(&self.cluster, None), self.deadline.at_most(STEP));
             }
             Err(error) => {
                 log::warn!("cannot put on record that this node has WAL up to {at}: {error}");
@@ -279,9 +285,9 @@ impl Agent {
     /// The score of a primary that is stopped for good would look to others like a primary. Some score is left: it tells that
     /// the node has an instance.
     fn begin_excluding_nobody(&self, own: &NodeName) -> Option<Running> {
-        let scores = self.cluster.scores(self.deadline.at_most(STEP)).ok()?;
+        let scores = scores::read(&self.cluster, self.deadline.at_most(STEP)).ok()?;
         scores.get(own).filter(|score| **score >= Score::PRIMARY)?;
-        let writing = self.cluster.begin_setting_score(own, Score::NEVER);
+        let writing = scores::begin_writing(&self.cluster, own, Score::NEVER);
         writing.map_err(|e| log::warn!("this stopped node keeps its promotion score: {e}")).ok()
     }
 
@@ -290,16 +296,16 @@ impl Agent {
     pub(super) fn withdraw_left(&self, role: Role, timeline: Option<Timeline>) -> Result<bool, String> {
         let (own, shortly) = (self.own_name().map_err(|e| e.to_string())?, self.deadline.at_most(3 * STEP));
         let failed = |e: ClusterError| e.to_string();
-        let (papers, durable) = std::thread::scope(|scope| {
-            let durable = scope.spawn(|| self.cluster.durable(shortly));
-            (self.cluster.papers(shortly), durable.join().unwrap_or(Err(ClusterError::Output("cibadmin"))))
+        let (ballots, durable) = std::thread::scope(|scope| {
+            let durable = scope.spawn(|| ledger::query(&self.cluster, shortly));
+            (ballots::all(&self.cluster, shortly), durable.join().unwrap_or(Err(ClusterError::Output("cibadmin"))))
         });
-        let (papers, durable) = (papers.map_err(failed)?, durable.map_err(failed)?);
-        let is_private = papers.iter().any(|(node, paper)| *node == own && matches!(paper, Paper::Left(..)));
+        let (ballots, durable) = (ballots.map_err(failed)?, durable.map_err(failed)?);
+        let is_private = ballots.iter().any(|(node, ballot)| *node == own && matches!(ballot, Ballot::Final(..)));
         if !is_private && !durable.tells_of(&own) {
             return Ok(true);
         }
-        let there = self.cluster.primaries(shortly).map_err(failed)?;
+        let there = record::primaries(&self.cluster, shortly).map_err(failed)?;
         let there: Vec<_> =
             there.iter().map(|record| (record.primary.clone(), record.history.last().timeline)).collect();
         let on_record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
@@ -307,10 +313,10 @@ impl Agent {
             return Ok(false);
         }
         if is_private {
-            finish(self.cluster.begin_publishing(None), shortly)?;
+            finish(ballots::begin_publishing(&self.cluster, None), shortly)?;
         }
         if durable.tells_of(&own) {
-            finish(self.cluster.begin_leaving(&own, None), shortly)?;
+            finish(ledger::begin_leaving(&self.cluster, &own, None), shortly)?;
         }
         Ok(true)
     }

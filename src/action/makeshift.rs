@@ -4,15 +4,19 @@ use std::time::Duration;
 
 use super::start::{Check, Launching};
 use super::{Agent, failed};
-use crate::cluster::{Durable, Record};
-use crate::ocf::Failure;
-use crate::policy::candidacy::{Objection, objection};
+use crate::instance::files::{control, settings};
+use crate::instance::process::{options, progress};
+use crate::instance::wal::timelines;
 use crate::policy::condition::Condition;
-use crate::policy::makeshift::{Archive, Makeshift, Stopped, archive, misleading, second_try, without_primary};
-use crate::policy::monitor::STANDSTILL;
-use crate::policy::progress::STALLED;
+use crate::policy::election::candidacy::{Objection, objection};
+use crate::policy::election::durable::Durable;
+use crate::policy::lifecycle::makeshift::{
+    Archive, Makeshift, Stopped, archive, misleading, second_try, without_primary,
+};
+use crate::policy::lifecycle::monitor::STANDSTILL;
+use crate::policy::lifecycle::progress::STALLED;
 use crate::sys::Deadline;
-use crate::types::Timeline;
+use crate::types::{Failure, Record, Timeline};
 
 const QUESTIONS: Duration = Duration::from_secs(5);
 
@@ -20,8 +24,8 @@ impl Agent {
     /// For an instance that is down while there is no primary. One that `is_elected` is about to become it.
     pub(super) fn makeshift_without_primary(&self, is_elected: bool) -> Option<Makeshift> {
         let deadline = self.deadline.at_most(QUESTIONS);
-        let control = self.instance.control_data(deadline).map_err(|e| log::warn!("{e}")).ok()?;
-        let own = self.instance.youngest_timeline(&control);
+        let control = control::control_data(&self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
+        let own = timelines::youngest_timeline(&self.instance, &control);
         let durable = self.durable();
         let last = durable.as_ref().and_then(|durable| durable.record.as_ref());
         let last = last.filter(|last| last.history.last().timeline > own);
@@ -77,7 +81,7 @@ impl Agent {
     }
 
     fn restores_to_latest(&self, deadline: Deadline) -> bool {
-        let settings = self.instance.settings(&["restore_command", "recovery_target_timeline"], deadline);
+        let settings = settings::settings(&self.instance, &["restore_command", "recovery_target_timeline"], deadline);
         let settings = settings.map_err(|e| log::warn!("{e}")).unwrap_or_default();
         let get = |name: &str| settings.get(name).map_or("", String::as_str);
         !get("restore_command").is_empty() && get("recovery_target_timeline") == "latest"
@@ -85,21 +89,24 @@ impl Agent {
 
     /// What the archive does for a startup process that has done nothing for so long.
     pub(super) fn archive(&self, idle: Duration) -> Archive {
-        let found = if idle >= STALLED { archive(self.instance.fetches_for(), idle) } else { Archive::Quiet };
+        let found = if idle >= STALLED { archive(progress::fetches_for(&self.instance), idle) } else { Archive::Quiet };
         if found == Archive::Hangs && !self.gives_up_archive() { Archive::Quiet } else { found }
     }
 
     /// Whether the server can be started anew without its archive.
     pub(super) fn gives_up_archive(&self) -> bool {
         // A recovery_end_command is a program of the startup process, too.
-        let settings =
-            self.instance.settings(&["restore_command", "recovery_end_command"], self.deadline.at_most(QUESTIONS));
+        let settings = settings::settings(
+            &self.instance,
+            &["restore_command", "recovery_end_command"],
+            self.deadline.at_most(QUESTIONS),
+        );
         let settings = settings.map_err(|e| log::warn!("{e}")).unwrap_or_default();
         let is_set = |name: &str| settings.get(name).is_some_and(|command| !command.is_empty());
         if !is_set("restore_command") || is_set("recovery_end_command") {
             return false;
         }
-        let s = self.instance.fetches_for().unwrap_or_default().as_secs();
+        let s = progress::fetches_for(&self.instance).unwrap_or_default().as_secs();
         log::warn!(
             "restore_command has not come back for {s} s, and the server waits for it: it is started anew without its archive; \
              when that works again, restart the resource on this node"
@@ -108,13 +115,13 @@ impl Agent {
     }
 
     pub(super) fn runs_without_archive(&self) -> bool {
-        matches!(self.instance.makeshift(), Some(Makeshift::WithoutArchive(_)))
+        matches!(options::makeshift(&self.instance), Some(Makeshift::WithoutArchive(_)))
     }
 
     /// For a standby that nothing keeps from following this primary but its archive, which PostgreSQL asks before it tries the
     /// primary again.
     pub(super) fn leave_hanging_archive(&self, primary: &Record) -> Result<Option<Condition>, Failure> {
-        let hangs = self.instance.fetches_for().is_some_and(|running| running >= STANDSTILL);
+        let hangs = progress::fetches_for(&self.instance).is_some_and(|running| running >= STANDSTILL);
         if !hangs || !self.is_promoted_there(&primary.primary)? || self.archive(STALLED) != Archive::Hangs {
             return Ok(None);
         }
@@ -127,7 +134,7 @@ impl Agent {
     /// For a standby that lets nobody in though it has replayed all that it has: it may wait for the end of a transaction, which only a younger
     /// timeline has.
     pub(super) fn end_makeshift_of_shut(&self) -> Result<Option<Condition>, Failure> {
-        if self.instance.makeshift().is_none() || !self.is_done_but_shut() {
+        if options::makeshift(&self.instance).is_none() || !self.is_done_but_shut() {
             return Ok(None);
         }
         let primary = self.other_primary(self.deadline.at_most(QUESTIONS));
@@ -137,9 +144,9 @@ impl Agent {
     /// For a standby that does not stream, though nothing keeps it from following this primary, or only WAL that its archive
     /// may have.
     pub(super) fn end_makeshift(&self, primary: &Record, needs_archive: bool) -> Result<Option<Condition>, Failure> {
-        let waited = if needs_archive { self.instance.age() } else { None };
+        let waited = if needs_archive { progress::age(&self.instance) } else { None };
         let is_over = |makeshift: &Makeshift| makeshift.is_over(primary.history.last().timeline, waited);
-        let in_the_way = self.instance.makeshift().filter(is_over);
+        let in_the_way = options::makeshift(&self.instance).filter(is_over);
         let in_the_way =
             in_the_way.filter(|_| !self.request.parameters.start_opts.contains("recovery_target_timeline"));
         let Some(makeshift) = in_the_way else { return Ok(None) };

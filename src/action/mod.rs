@@ -14,6 +14,7 @@ mod heading;
 mod leaving;
 mod makeshift;
 mod monitor;
+mod notes;
 mod notify;
 mod origin;
 mod planted;
@@ -35,11 +36,11 @@ mod waiting;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::cluster::{self, Cluster, ClusterError};
+use crate::cluster::{Cluster, ClusterError, members};
 use crate::instance::Instance;
-use crate::ocf::{Action, Environment, ExitCode, Failure, META_DATA, Meta, Request};
+use crate::ocf::{Action, Environment, META_DATA, Meta, Request};
 use crate::sys::{Deadline, Owner, Running};
-use crate::types::NodeName;
+use crate::types::{ExitCode, Failure, NodeName};
 
 /// What every action returns: an exit code that is no failure, or a failure with its reason.
 pub type Outcome = Result<ExitCode, Failure>;
@@ -113,7 +114,10 @@ pub fn abandon(data: &Path) -> Result<String, Failure> {
         ("OCF_RESKEY_system_user", owner.name()),
     ]);
     let request = Request::read(&environment).map_err(|e| Failure::generic(e.to_string()))?;
-    Instance::new(&request.parameters, &request.resource).abandon_rejoin(Deadline::after(Duration::from_secs(60)))
+    crate::instance::rejoin::abandon::abandon_rejoin(
+        &Instance::new(&request.parameters, &request.resource),
+        Deadline::after(Duration::from_secs(60)),
+    )
 }
 
 /// Whoever has put a marker there has no part in another user's directory.
@@ -164,7 +168,7 @@ impl Agent {
     }
 
     fn own_name(&self) -> Result<NodeName, Failure> {
-        let name = cluster::own_name(self.request.meta.node.as_ref(), self.deadline);
+        let name = members::own_name(self.request.meta.node.as_ref(), self.deadline);
         name.map_err(|e| Failure::generic(e.to_string()))
     }
 

@@ -2,14 +2,18 @@
 
 use std::time::Duration;
 
+use super::notes::{Notes, RecoveryNote};
 use super::state::healthy;
 use super::{Agent, Outcome};
+use crate::cluster::attributes;
+use crate::instance::files::signal_file;
+use crate::instance::process::{launch, processes, progress};
+use crate::instance::server::observe;
 use crate::instance::{Session, Watch};
-use crate::ocf::{ExitCode, Failure};
 use crate::policy::condition::Condition;
-use crate::policy::monitor::{Answer, Recovery, SUSPENDED, answer, recovering};
-use crate::sys::{Notes, Pace, RecoveryNote, ms_since_boot};
-use crate::types::{Role, State, Timeline};
+use crate::policy::lifecycle::monitor::{Answer, Recovery, SUSPENDED, answer, recovering};
+use crate::sys::{Pace, ms_since_boot};
+use crate::types::{ExitCode, Failure, Role, State, Timeline};
 
 /// How long a state that will change by itself is looked at. Notifications wait behind a monitor.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -32,7 +36,7 @@ impl Agent {
     }
 
     fn look(&self) -> Outcome {
-        self.instance.cut_log();
+        launch::cut_log(&self.instance);
         if let Some(answer) = self.monitor_rejoin() {
             return answer;
         }
@@ -40,7 +44,7 @@ impl Agent {
         let mut pace = Pace::up_to(Duration::from_millis(100));
         let mut recovery = None;
         loop {
-            let found = self.instance.observe(self.deadline);
+            let found = observe::observe(&self.instance, self.deadline);
             let answer = answer(&found.state, self.request.meta.probe);
             if let Answer::Running(Role::Standby) | Answer::RunningWithWarning(Role::Standby, _) = answer {
                 self.fail_when_suspended()?;
@@ -63,9 +67,9 @@ impl Agent {
             };
             let is_recovering = found.state == State::Starting;
             if is_recovering {
-                let watch = recovery.get_or_insert_with(|| self.instance.watch_recovery());
+                let watch = recovery.get_or_insert_with(|| progress::watch_recovery(&self.instance));
                 // A standby need not be waited for: it serves nobody yet.
-                if self.instance.has_standby_signal() && self.gets_somewhere(watch) {
+                if signal_file::has_standby_signal(&self.instance) && self.gets_somewhere(watch) {
                     return self.recovering(watch);
                 }
             }
@@ -91,7 +95,7 @@ impl Agent {
 
     /// A standby whose receiver or startup process is suspended looks well and gets nothing.
     fn fail_when_suspended(&self) -> Result<(), Failure> {
-        let found = self.instance.suspended_follower();
+        let found = progress::suspended_follower(&self.instance);
         let (path, now) = (self.notes_path(), ms_since_boot());
         let before = Notes::load(&path);
         let noted = |pid| before.suspended.filter(|(noted, _)| *noted == pid).map_or(now, |(_, since)| since);
@@ -110,11 +114,11 @@ impl Agent {
 
     /// The answer for a server whose recovery takes longer than a look. A recovery is remembered from one monitor to the next.
     fn recovering(&self, watch: &mut Watch) -> Outcome {
-        let role = if self.instance.has_standby_signal() { Role::Standby } else { Role::Primary };
+        let role = if signal_file::has_standby_signal(&self.instance) { Role::Standby } else { Role::Primary };
         let recovery = Recovery {
             role,
             idle: self.idle_recovery(watch),
-            is_suspended: self.instance.recovery_is_suspended(),
+            is_suspended: progress::recovery_is_suspended(&self.instance),
             is_elsewhere: role == Role::Primary && self.has_it_elsewhere(None).is_some(),
         };
         match recovering(&recovery) {
@@ -133,13 +137,13 @@ impl Agent {
     /// A standby that follows has nothing to do when its primary writes nothing, and may have to wait before it lets anybody in:
     /// until a transaction with many subtransactions ends there.
     fn gets_somewhere(&self, watch: &mut Watch) -> bool {
-        watch.has_worked() || self.instance.streams_by_title() == Some(true)
+        watch.has_worked() || progress::streams_by_title(&self.instance) == Some(true)
     }
 
     /// How long the recovery has done nothing, as far as the monitors have seen.
     fn idle_recovery(&self, watch: &mut Watch) -> Duration {
         let noted = Notes::load(&self.notes_path()).recovery;
-        let now = self.instance.postmaster_identity();
+        let now = progress::postmaster_identity(&self.instance);
         match noted.filter(|note| Some(note.postmaster) == now) {
             Some(note) if !self.gets_somewhere(watch) => {
                 Duration::from_millis(ms_since_boot().saturating_sub(note.worked_ms))
@@ -153,7 +157,7 @@ impl Agent {
 
     /// Notes that the server recovers, and was seen to get somewhere.
     pub(super) fn note_recovery(&self) {
-        let postmaster = self.instance.postmaster_identity();
+        let postmaster = progress::postmaster_identity(&self.instance);
         let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked_ms: ms_since_boot() });
         if Notes::load(&self.notes_path()).recovery.is_none() {
             log::warn!(
@@ -181,7 +185,7 @@ impl Agent {
             return Ok(healthy(role));
         }
         self.recovered();
-        self.instance.take_out_of_session();
+        processes::take_out_of_session(&self.instance);
         if role == Role::Standby {
             self.stand_again();
         }
@@ -200,7 +204,7 @@ impl Agent {
         if !self.in_cluster() {
             return;
         }
-        if let Err(error) = self.cluster.resend_attributes(self.deadline.at_most(Duration::from_secs(2))) {
+        if let Err(error) = attributes::resend_attributes(self.deadline.at_most(Duration::from_secs(2))) {
             log::warn!("the node's attributes may be missing in the cluster configuration: {error}");
         }
         if role == Role::Primary {

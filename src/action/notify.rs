@@ -2,14 +2,19 @@
 
 use std::time::{Duration, Instant};
 
+use super::notes::Notes;
 use super::origin::QUESTIONS;
 use super::{Agent, Outcome};
+use crate::cluster::members;
+use crate::instance::files::signal_file;
+use crate::instance::process::progress;
+use crate::instance::server::{connect, observe, standbys};
 use crate::instance::{Session, SqlError};
-use crate::ocf::{ExitCode, Moment, Operation};
-use crate::policy::origin::Origin;
-use crate::policy::progress::STALLED;
-use crate::sys::{Notes, Pace};
-use crate::types::{NodeName, Role, State};
+use crate::ocf::{Moment, Operation};
+use crate::policy::election::origin::Origin;
+use crate::policy::lifecycle::progress::STALLED;
+use crate::sys::Pace;
+use crate::types::{ExitCode, NodeName, Role, State};
 
 /// What a checkpoint before a demotion leaves of the notification's time. The server goes on with it afterwards.
 const REST: Duration = Duration::from_secs(10);
@@ -58,7 +63,7 @@ impl Agent {
     /// was decided has reserved a new number on the nodes that voted. Not knowing is as good as that: nobody is left out too soon.
     fn after_promotion(&self) {
         if self.is_candidate() {
-            if !self.instance.has_standby_signal() {
+            if !signal_file::has_standby_signal(&self.instance) {
                 self.change_notes(Notes::forget_election);
             }
             return;
@@ -90,10 +95,10 @@ impl Agent {
     /// timeline that the source writes. By itself the server takes minutes for the checkpoint that follows a promotion. It goes on with
     /// one when nobody waits for it any more, and the connection that asked is of no use then: it has one of its own.
     pub(super) fn show_timeline_in_control_file(&self, session: &Session) {
-        match session.control_file_lags(self.deadline.at_most(Duration::from_secs(1))) {
+        match standbys::control_file_lags(session, self.deadline.at_most(Duration::from_secs(1))) {
             Ok(true) => {
                 let shortly = self.deadline.at_most(Duration::from_millis(200));
-                let own = self.instance.connect(shortly);
+                let own = connect::connect(&self.instance, shortly);
                 drop(own.and_then(|own| own.checkpoint(shortly)));
             }
             Ok(false) => {}
@@ -128,7 +133,7 @@ impl Agent {
         }
         let successor = self.request.notification.promote.iter().find(|node| **node != own);
         // What this node acknowledges from now on nobody else may ever get.
-        if successor.is_none() && !self.cluster.has_quorum(self.deadline.at_most(LOOK)).unwrap_or(true) {
+        if successor.is_none() && !members::has_quorum(self.deadline.at_most(LOOK)).unwrap_or(true) {
             return log::warn!("the cluster has no quorum: the primary is stopped without a checkpoint before that");
         }
         let begin = Instant::now();
@@ -150,8 +155,8 @@ impl Agent {
     /// For as long as the notification may take: clients are served meanwhile, and not during that of the shutdown.
     fn checkpoint_before_demotion(&self) -> Result<(), SqlError> {
         let deadline = self.deadline.at_most(self.deadline.remaining().saturating_sub(REST));
-        let mut watch = self.instance.watch_checkpointer();
-        self.instance.connect(deadline)?.checkpoint_while(|| watch.idle_for() < STALLED, deadline)
+        let mut watch = progress::watch_checkpointer(&self.instance);
+        connect::connect(&self.instance, deadline)?.checkpoint_while(|| watch.idle_for() < STALLED, deadline)
     }
 
     /// As far as Pacemaker knows. Of several, the scores as they are say who stays.
@@ -172,7 +177,7 @@ impl Agent {
         let deadline = self.deadline.at_most(RECOVERY);
         let mut pace = Pace::up_to(Duration::from_millis(50));
         loop {
-            let found = self.instance.observe(deadline);
+            let found = observe::observe(&self.instance, deadline);
             match (found.state, found.session) {
                 (State::Running(Role::Primary), Some(session)) => return Some(session),
                 (State::Starting, _) if pace.step(deadline) => {}
@@ -186,7 +191,7 @@ impl Agent {
         let deadline = self.deadline.at_most(RECONNECTION);
         let mut pace = Pace::up_to(Duration::from_millis(100));
         loop {
-            let problem = match session.sending(deadline) {
+            let problem = match standbys::sending(session, deadline) {
                 Ok(sending) if sending.receivers.iter().any(|receiver| receiver.is_fed(successor)) => return,
                 Ok(_) if pace.step(deadline) => continue,
                 Ok(_) => "it does not stream".to_owned(),

@@ -7,13 +7,18 @@
 use std::time::Duration;
 
 use super::Agent;
-use crate::cluster::{Durable, Record};
+use super::notes::Notes;
+use crate::cluster::{ledger, record};
 use crate::instance::Session;
-use crate::ocf::Failure;
+use crate::instance::files::{control, promise};
+use crate::instance::process::progress;
+use crate::instance::server::standbys;
+use crate::instance::wal::timelines;
 use crate::policy::condition::Condition;
-use crate::policy::origin::{Facts, Line, Origin, fork, goes_on, made_by_hand, origin, writes_beside};
-use crate::sys::{Deadline, Notes};
-use crate::types::{History, Position, Timeline, Vote};
+use crate::policy::election::durable::Durable;
+use crate::policy::election::origin::{Facts, Line, Origin, fork, goes_on, made_by_hand, origin, writes_beside};
+use crate::sys::Deadline;
+use crate::types::{Failure, History, Position, Record, Timeline, Vote};
 
 /// How long the questions may take.
 pub(super) const QUESTIONS: Duration = Duration::from_secs(4);
@@ -25,19 +30,19 @@ impl Agent {
     /// Who made this server the primary. Once it is known to be ours it needs no more questions.
     pub(super) fn origin(&self, session: &Session, deadline: Deadline) -> Result<Origin, Failure> {
         let failed = |e: &dyn std::fmt::Display| Failure::generic(e.to_string());
-        let server = self.instance.postmaster_identity();
+        let server = progress::postmaster_identity(&self.instance);
         let ordered = server.is_some() && Notes::load(&self.notes_path()).promoted_server == server;
         if ordered {
             return Ok(Origin::Ours);
         }
         let own = self.own_name()?;
-        let timeline = session.sending(deadline).map_err(|e| failed(&e))?.timeline;
-        let record = self.cluster.record(deadline).map_err(|e| failed(&e))?;
-        let primaries = self.cluster.primaries(deadline).map_err(|e| failed(&e))?;
+        let timeline = standbys::sending(session, deadline).map_err(|e| failed(&e))?.timeline;
+        let record = record::last_primary(&self.cluster, deadline).map_err(|e| failed(&e))?;
+        let primaries = record::primaries(&self.cluster, deadline).map_err(|e| failed(&e))?;
         let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
         let primary_elsewhere = primaries.iter().any(|record| record.primary != own);
-        let by_hand = self.instance.timeline_by_hand().is_some_and(|noted| noted.timeline == timeline);
-        let was_ordered = !by_hand && self.instance.own_timeline() == Some(timeline);
+        let by_hand = promise::timeline_by_hand(&self.instance).is_some_and(|noted| noted.timeline == timeline);
+        let was_ordered = !by_hand && promise::own_timeline(&self.instance) == Some(timeline);
         let found = match origin(&Facts { own: &own, timeline, record: last, was_ordered, primary_elsewhere }) {
             Origin::ByHand if !by_hand && !primary_elsewhere && self.goes_on_from_stop(timeline, deadline) => {
                 Origin::Ours
@@ -62,7 +67,9 @@ impl Agent {
 
     /// Whether a person has run the last primary's database while the cluster was stopped.
     fn goes_on_from_stop(&self, timeline: Timeline, deadline: Deadline) -> bool {
-        let (Ok(durable), Ok(own)) = (self.cluster.durable(deadline), self.instance.lineage_of(timeline)) else {
+        let (Ok(durable), Ok(own)) =
+            (ledger::query(&self.cluster, deadline), timelines::lineage_of(&self.instance, timeline))
+        else {
             return false;
         };
         self.is_of_last_primary(&own, &durable)
@@ -77,18 +84,18 @@ impl Agent {
 
     /// Noted durably: as a standby, this instance will be asked by the number of its timeline, which the cluster may have used.
     fn note_timeline_by_hand(&self, session: &Session, timeline: Timeline, record: &History, deadline: Deadline) {
-        let noted = self.instance.timeline_by_hand();
+        let noted = promise::timeline_by_hand(&self.instance);
         let Some(history) = self.identified(timeline, deadline) else { return };
         if writes_beside(&history, record) {
-            let first = self.instance.wrote_on().filter(|from| from.timeline == timeline);
-            let end = || session.began_to_write(deadline).unwrap_or(history.last().begin);
+            let first = promise::wrote_on(&self.instance).filter(|from| from.timeline == timeline);
+            let end = || standbys::began_to_write(session, deadline).unwrap_or(history.last().begin);
             return self.note_wrote_on(first.or_else(|| Some(Position { timeline, end: end() })), deadline);
         }
         let made = made_by_hand(&history, record);
         if made.is_none() || made == noted {
             return;
         }
-        if let Err(error) = self.instance.note_timeline_by_hand(made, deadline) {
+        if let Err(error) = promise::note_timeline_by_hand(&self.instance, made, deadline) {
             self.log_refusal_once(&format!(
                 "cannot note beside the data directory that timeline {timeline} is made by hand: {error}"
             ));
@@ -97,29 +104,29 @@ impl Agent {
 
     /// Nothing in its WAL tells later where this instance began to write by itself.
     fn note_wrote_on(&self, from: Option<Position>, deadline: Deadline) {
-        if self.instance.wrote_on() == from {
+        if promise::wrote_on(&self.instance) == from {
             return;
         }
-        if let Err(error) = self.instance.note_wrote_on(from, deadline) {
+        if let Err(error) = promise::note_wrote_on(&self.instance, from, deadline) {
             self.log_refusal_once(&format!("cannot note beside the data directory who has written in it: {error}"));
         }
     }
 
     /// The history of a timeline of this instance, with the promotion that made it where that can be told.
     fn identified(&self, timeline: Timeline, deadline: Deadline) -> Option<History> {
-        let control = self.instance.control_data(deadline).map_err(|e| e.to_string());
+        let control = control::control_data(&self.instance, deadline).map_err(|e| e.to_string());
         let history = control.and_then(|control| {
-            self.instance.history_of(timeline, control.segment_size, deadline).map_err(|e| e.to_string())
+            timelines::history_of(&self.instance, timeline, control.segment_size, deadline).map_err(|e| e.to_string())
         });
         history.map_err(|e| log::warn!("cannot see who made timeline {timeline}: {e}")).ok()
     }
 
     /// The instance was made anew, or rewound to the primary's line: what a person has made of it is gone.
     pub(super) fn forget_timeline_by_hand(&self) {
-        if self.instance.timeline_by_hand().is_none() {
+        if promise::timeline_by_hand(&self.instance).is_none() {
             return;
         }
-        if let Err(error) = self.instance.note_timeline_by_hand(None, self.deadline.at_most(QUESTIONS)) {
+        if let Err(error) = promise::note_timeline_by_hand(&self.instance, None, self.deadline.at_most(QUESTIONS)) {
             log::warn!("that a person made a timeline of this instance, which is gone, stays noted: {error}");
         }
     }
@@ -150,15 +157,16 @@ impl Agent {
     /// was seen at work.
     pub(super) fn timeline_in_line(&self) -> Option<Timeline> {
         let followed = Notes::load(&self.notes_path()).followed_timeline.map(Timeline);
-        let is_untouched = self.instance.timeline_by_hand().is_none() && self.instance.wrote_on().is_none();
-        followed.max(self.instance.own_timeline()).filter(|_| is_untouched)
+        let is_untouched =
+            promise::timeline_by_hand(&self.instance).is_none() && promise::wrote_on(&self.instance).is_none();
+        followed.max(promise::own_timeline(&self.instance)).filter(|_| is_untouched)
     }
 
     /// Where this timeline of this node has left the record's, if nobody but a person made it.
     pub(super) fn fork_of(&self, timeline: Timeline, durable: &Durable) -> Option<Position> {
-        let (record, noted) = (durable.record.as_ref()?, self.instance.timeline_by_hand());
+        let (record, noted) = (durable.record.as_ref()?, promise::timeline_by_hand(&self.instance));
         let (history, last) = (&record.history, record.history.last().timeline);
-        if let Some(from) = self.instance.wrote_on().filter(|from| from.timeline == timeline) {
+        if let Some(from) = promise::wrote_on(&self.instance).filter(|from| from.timeline == timeline) {
             return Some(from);
         }
         let is_noted = noted.is_some_and(|noted| noted.timeline == timeline);
@@ -168,7 +176,7 @@ impl Agent {
         let own = if is_noted || timeline == last && !self.is_known_to_be(record) {
             self.identified(timeline, self.deadline.at_most(QUESTIONS))?
         } else {
-            let lineage = self.instance.lineage_of(timeline);
+            let lineage = timelines::lineage_of(&self.instance, timeline);
             lineage.map_err(|e| log::warn!("cannot see who made timeline {timeline}: {e}")).ok()?
         };
         let by_hand = noted.is_some_and(|noted| noted.is_same(&own.last()));
@@ -195,10 +203,10 @@ impl Agent {
 
     /// By this node's own note, which outlives it, by what is on record, or reserved on the nodes that are there.
     fn is_promised(&self, timeline: Timeline, durable: &Durable) -> bool {
-        if self.instance.promised_timeline().max(durable.announced) >= Some(timeline) {
+        if promise::promised_timeline(&self.instance).max(durable.announced) >= Some(timeline) {
             return true;
         }
-        let reserved = self.cluster.reserved(self.deadline.at_most(QUESTIONS)).unwrap_or_else(|error| {
+        let reserved = record::reserved(&self.cluster, self.deadline.at_most(QUESTIONS)).unwrap_or_else(|error| {
             log::warn!("cannot see which timelines are reserved: {error}");
             None
         });
@@ -207,19 +215,23 @@ impl Agent {
 
     /// For a promotion of this node: the number that it is about to use, in a file that outlives the node. False when it is not written.
     pub(super) fn promise_own(&self, timeline: Timeline) -> bool {
-        is_promised(timeline, &self.instance.promise_own_timeline(timeline, self.deadline.at_most(QUESTIONS)))
+        is_promised(
+            timeline,
+            &promise::promise_own_timeline(&self.instance, timeline, self.deadline.at_most(QUESTIONS)),
+        )
     }
 
     /// The same of a timeline that another node makes.
     pub(super) fn promise(&self, timeline: Timeline, within: Duration) {
-        is_promised(timeline, &self.instance.promise_timeline(timeline, self.deadline.at_most(within)));
+        is_promised(timeline, &promise::promise_timeline(&self.instance, timeline, self.deadline.at_most(within)));
     }
 
     /// After a promotion elsewhere: what it was about to use was reserved on this node, and is returned.
     pub(super) fn promise_what_is_reserved(&self) -> Result<Option<Timeline>, Failure> {
-        let witnessed = self.cluster.witnessed(self.deadline.at_most(QUESTIONS)).map_err(super::failed)?;
+        let witnessed = record::witnessed(&self.cluster, self.deadline.at_most(QUESTIONS)).map_err(super::failed)?;
         let reserved = witnessed.get(&self.own_name()?).copied();
-        if let Some(timeline) = reserved.filter(|timeline| self.instance.promised_timeline() < Some(*timeline)) {
+        if let Some(timeline) = reserved.filter(|timeline| promise::promised_timeline(&self.instance) < Some(*timeline))
+        {
             self.promise(timeline, NOTIFIED);
         }
         Ok(reserved)
@@ -245,10 +257,10 @@ impl Agent {
                  there; clone it anew"
             );
         }
-        if self.instance.timeline_by_hand().is_some_and(|noted| noted.timeline == timeline) {
+        if promise::timeline_by_hand(&self.instance).is_some_and(|noted| noted.timeline == timeline) {
             self.forget_timeline_by_hand();
         }
-        if self.instance.promised_timeline() < Some(timeline) {
+        if promise::promised_timeline(&self.instance) < Some(timeline) {
             self.promise(timeline, QUESTIONS);
         }
         self.change_notes(|notes| notes.followed_timeline = Some(timeline.0));
@@ -259,7 +271,7 @@ impl Agent {
             "this instance takes writes, and Pacemaker has not promoted it: a person has promoted it, or started it by hand; it \
              writes no promotion scores and is to be demoted, and what it wrote is kept aside when it is rewound; if it \
              is the one to keep, and no other node is the primary, forget the last primary: {}",
-            self.cluster.way_to_remove_record()
+            record::way_to_remove_record(&self.cluster)
         )
     }
 }

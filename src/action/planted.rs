@@ -4,9 +4,11 @@
 use std::time::Duration;
 
 use super::Agent;
+use super::notes::Notes;
 use crate::instance::Session;
-use crate::policy::planted::{Facts, Step, in_doubt, next};
-use crate::sys::{Notes, ms_since_boot};
+use crate::instance::wal::{partial, planted};
+use crate::policy::election::planted::{Facts, Step, in_doubt, next};
+use crate::sys::ms_since_boot;
 use crate::types::Role;
 
 /// The longest that one look may take.
@@ -27,8 +29,10 @@ impl Agent {
     /// Right after the promotion: its monitor has those archived, too, that the last primary may not have got to.
     pub(super) fn doubt_planted(&self) {
         let deadline = self.deadline.at_most(LOOK);
-        let files = self.instance.history_files().unwrap_or_default();
-        let doubted = in_doubt(&files).into_iter().try_for_each(|number| self.instance.doubt_history(number, deadline));
+        let files = planted::history_files(&self.instance).unwrap_or_default();
+        let doubted = in_doubt(&files)
+            .into_iter()
+            .try_for_each(|number| planted::doubt_history(&self.instance, number, deadline));
         doubted.unwrap_or_else(|error| log::warn!("the numbers of skipped timelines may be in no archive: {error}"));
     }
 
@@ -41,10 +45,11 @@ impl Agent {
 
     /// Sees to it that the rest of a timeline, which the archive refuses, holds up nothing else.
     pub(super) fn archive_past_partial(&self, session: &Session) {
-        let (ready, deadline) = (self.instance.ready_partials(), self.deadline.at_most(LOOK));
-        let refused = if ready.is_empty() { None } else { session.refused_by_archive(deadline).ok().flatten() };
+        let (ready, deadline) = (partial::ready_partials(&self.instance), self.deadline.at_most(LOOK));
+        let refused =
+            if ready.is_empty() { None } else { partial::refused_by_archive(session, deadline).ok().flatten() };
         let Some(name) = refused.filter(|name| ready.contains(name)) else { return };
-        match self.instance.leave_partial_to_archive(&name, deadline) {
+        match partial::leave_partial_to_archive(&self.instance, &name, deadline) {
             Ok(()) => log::warn!(
                 "the archive does not take {name}, and may have another file by that name; it is archived no longer: the first \
                  segment of the next timeline has all of it"
@@ -70,12 +75,12 @@ impl Agent {
     }
 
     fn next_planted(&self, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
-        let files = self.instance.history_files().map_err(|e| format!("cannot look into pg_wal: {e}"))?;
+        let files = planted::history_files(&self.instance).map_err(|e| format!("cannot look into pg_wal: {e}"))?;
         if !files.iter().any(|file| file.is_planted) {
             return Ok(Step::Nothing);
         }
         let deadline = self.deadline.at_most(LOOK);
-        let archiving = session.archiving(deadline).map_err(|e| e.to_string())?;
+        let archiving = planted::archiving(session, deadline).map_err(|e| e.to_string())?;
         if !archiving.is_on {
             return Ok(Step::Nothing);
         }
@@ -87,16 +92,16 @@ impl Agent {
             Step::Archive(number) | Step::ArchiveOnceMore(number) => {
                 notes.planted_since_ms = Some(ms_since_boot());
                 notes.planted_once_more = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
-                self.instance.archive_history(number, deadline).map_err(|e| e.to_string())?;
+                planted::archive_history(&self.instance, number, deadline).map_err(|e| e.to_string())?;
                 log::info!(
                     "timeline {number} was skipped: archiving its history file, so that a restore finds what follows"
                 );
             }
             Step::SetAside(number) => {
-                self.instance.set_history_aside(number, deadline).map_err(|e| e.to_string())?;
+                planted::set_history_aside(&self.instance, number, deadline).map_err(|e| e.to_string())?;
             }
             Step::GiveUp(number) => {
-                self.instance.leave_history_to_archive(number, deadline).map_err(|e| e.to_string())?;
+                planted::leave_history_to_archive(&self.instance, number, deadline).map_err(|e| e.to_string())?;
                 log::warn!(
                     "the archive refuses {number:08X}.history, probably because it has another file by that name, of a primary \
                      that was lost; it is archived no longer, so that nothing else waits for it"

@@ -3,19 +3,22 @@
 use std::time::{Duration, Instant};
 
 use super::election::Elected;
+use super::notes::PromotionNote;
 use super::start::{Check, Launching, ONE_LOOK};
 use super::{Agent, Outcome};
+use crate::instance::files::volume;
+use crate::instance::process::{options, progress};
+use crate::instance::server::{conflict, detour, observe, sizes};
+use crate::instance::wal::unarchived;
 use crate::instance::{Session, Watch};
-use crate::ocf::{ExitCode, Failure};
-use crate::policy::makeshift::{Archive, holds_up_promotion};
-use crate::policy::origin::Origin;
-use crate::policy::progress::STALLED;
-use crate::policy::promote::{Followers, Prospect, Step, next, prospect, waits_for_receiver};
-use crate::policy::raised::Lower;
-use crate::policy::start;
-use crate::policy::start::RECOVERY;
-use crate::sys::{Pace, PromotionNote};
-use crate::types::{NodeName, State, Timeline};
+use crate::policy::election::origin::Origin;
+use crate::policy::lifecycle::makeshift::{Archive, holds_up_promotion};
+use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::promote::{Followers, Prospect, Step, next, prospect, waits_for_receiver};
+use crate::policy::lifecycle::raised::Lower;
+use crate::policy::lifecycle::start::{self, RECOVERY};
+use crate::sys::Pace;
+use crate::types::{ExitCode, Failure, NodeName, State, Timeline};
 
 /// What is left for the promotion itself when room was waited for, or WAL.
 pub(super) const PROMOTION: Duration = Duration::from_secs(5);
@@ -49,7 +52,7 @@ impl Agent {
         let (mut watch, mut stand_ins, mut elected) = (None, None, None);
         let (mut look, mut answered) = (Instant::now() + RECOVERY, Instant::now());
         loop {
-            let found = self.instance.observe(self.deadline.at_most(Duration::from_secs(2)));
+            let found = observe::observe(&self.instance, self.deadline.at_most(Duration::from_secs(2)));
             self.bear_silence(&found.state, &mut answered, Check::Nothing)?;
             let mut step = next(&found.state);
             if found.state == State::Starting && Instant::now() >= look {
@@ -75,7 +78,7 @@ impl Agent {
                     self.take_step(step, Check::Nothing, &mut launched)?
                 }
             };
-            let startup = watch.get_or_insert_with(|| self.instance.watch_startup());
+            let startup = watch.get_or_insert_with(|| progress::watch_startup(&self.instance));
             match self.archive(startup.idle_for()) {
                 Archive::Hangs => {
                     launched.leave_archive(self)?;
@@ -131,7 +134,7 @@ impl Agent {
 
     /// Whether a promotion of this server would give up what it has received since its recovery target.
     fn would_end_at_target(&self, session: Option<&Session>) -> bool {
-        let target = self.instance.recovery_target(session, self.deadline.at_most(ONE_LOOK));
+        let target = options::target_in_effect(&self.instance, session, self.deadline.at_most(ONE_LOOK));
         if let Some(target) = &target {
             log::warn!(
                 "the server was started with {target}, at which a promotion would end its recovery and give up all that came later; \
@@ -145,7 +148,7 @@ impl Agent {
     fn would_leave_archived(&self, session: Option<&Session>) -> bool {
         let session = session.filter(|_| self.runs_without_archive());
         let Some(own) = session.and_then(|session| self.whereabouts(session)) else { return false };
-        let has_more = self.instance.has_more_in_archive(own, self.deadline);
+        let has_more = unarchived::has_more_in_archive(&self.instance, own, self.deadline);
         if has_more {
             log::warn!(
                 "the server was started without its archive, which works again and has WAL beyond {own}; it is started anew with it"
@@ -156,7 +159,7 @@ impl Agent {
 
     /// The settings for which this server has paused its replay. It would end when it is told to promote.
     fn lower_settings(&self, session: Option<&Session>) -> Vec<Lower> {
-        self.instance.pausing(session, self.deadline.at_most(ONE_LOOK))
+        sizes::pausing(&self.instance, session, self.deadline.at_most(ONE_LOOK))
     }
 
     fn elect_and_promote(&self, session: Option<&Session>, elected: &mut Option<Elected>) -> Result<Ordered, Failure> {
@@ -180,7 +183,7 @@ impl Agent {
         // refuses, and only the server's own answer counts.
         if let Some(session) = session.filter(|_| self.instance.major_version() == Some(12)) {
             // Later versions end a pause by themselves.
-            let resumed = session.resume_replay(self.deadline.at_most(ONE_LOOK));
+            let resumed = detour::resume_replay(session, self.deadline.at_most(ONE_LOOK));
             resumed.unwrap_or_else(|error| log::warn!("its replay cannot be resumed: {error}"));
         }
         let ordered = self.instance.promote(self.deadline);
@@ -200,7 +203,7 @@ impl Agent {
 
     /// Whoever asks later finds who promoted this server, and a demotion that it may still happen.
     fn note_order_to_promote(&self) {
-        let server = self.instance.postmaster_identity();
+        let server = progress::postmaster_identity(&self.instance);
         self.change_notes(|notes| {
             notes.promotion = server.map(|postmaster| PromotionNote { postmaster, hangs: false });
             (notes.promoted_server, notes.by_hand) = (server, false);
@@ -208,7 +211,7 @@ impl Agent {
     }
 
     fn note_that_it_hangs(&self) {
-        let server = self.instance.postmaster_identity();
+        let server = progress::postmaster_identity(&self.instance);
         self.change_notes(|notes| {
             notes.promotion = server.map(|postmaster| PromotionNote { postmaster, hangs: true });
         });
@@ -218,13 +221,13 @@ impl Agent {
     /// gets it there.
     fn yield_if_stuck(&self, watch: &mut Watch, stand_ins: &[NodeName], waits_for: &str) -> Result<(), Failure> {
         let idle = watch.idle_for();
-        let suspended = if idle < STALLED { None } else { self.instance.suspended_follower() };
+        let suspended = if idle < STALLED { None } else { progress::suspended_follower(&self.instance) };
         let prospect = prospect(idle, stand_ins, suspended.is_some());
         if prospect == Prospect::Waits {
             return Ok(());
         }
         self.note_that_it_hangs();
-        let (s, who) = (idle.as_secs(), self.instance.startup_in_words());
+        let (s, who) = (idle.as_secs(), progress::startup_in_words(&self.instance));
         let Prospect::Yields(other) = prospect else {
             let (pid, title) = suspended.unwrap_or_default();
             return Err(Failure::generic(format!(
@@ -247,7 +250,7 @@ impl Agent {
         let mut pace = Pace::up_to(Duration::from_millis(500));
         let patience = self.deadline.at_most(self.deadline.remaining().saturating_sub(PROMOTION));
         let mut told = false;
-        while let Some(lack) = self.instance.lack_of_room_to_promote(self.deadline) {
+        while let Some(lack) = volume::lack_of_room_to_promote(&self.instance, self.deadline) {
             if !pace.step(patience) {
                 return Err(Failure::generic(lack));
             }
@@ -269,7 +272,8 @@ impl Agent {
         const WAITS_FOR: &str = "the server is told to promote and is still in recovery";
         let time = self.deadline.remaining();
         let mut pace = Pace::up_to(Duration::from_millis(8));
-        let (mut watch, ordered_at, mut looked) = (self.instance.watch_startup(), Instant::now(), Instant::now());
+        let (mut watch, ordered_at, mut looked) =
+            (progress::watch_startup(&self.instance), Instant::now(), Instant::now());
         loop {
             match self.is_promoted(session)? {
                 true => return Ok(Ordered::Promoted),
@@ -282,7 +286,7 @@ impl Agent {
                 }
             }
             self.end_queries_in_the_way(session, watch.idle_for(), &mut looked);
-            let fetches = || self.instance.fetches_for();
+            let fetches = || progress::fetches_for(&self.instance);
             if holds_up_promotion(ordered_at.elapsed(), time, fetches) && self.gives_up_archive() {
                 return Ok(Ordered::ArchiveHangs);
             }
@@ -300,8 +304,8 @@ impl Agent {
 
     fn is_held_by_receiver(&self, idle: Duration) -> bool {
         let is_held = waits_for_receiver(idle, || Followers {
-            streams: self.instance.streams_by_title(),
-            is_suspended: self.instance.suspended_follower().is_some(),
+            streams: progress::streams_by_title(&self.instance),
+            is_suspended: progress::suspended_follower(&self.instance).is_some(),
         });
         if is_held {
             log::warn!(
@@ -318,8 +322,8 @@ impl Agent {
             return;
         }
         *looked = Instant::now();
-        self.instance.end_slot_sync();
-        let ended = self.instance.end_clients_in_the_way(session, self.deadline.at_most(ONE_LOOK));
+        progress::end_slot_sync(&self.instance);
+        let ended = conflict::end_clients_in_the_way(&self.instance, session, self.deadline.at_most(ONE_LOOK));
         if let Ok(clients @ 1..) = ended {
             log::warn!(
                 "its replay waits for a query on this standby: the connections of its {clients} clients are ended"

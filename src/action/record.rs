@@ -3,12 +3,16 @@
 use std::path::Path;
 use std::time::Duration;
 
+use super::notes::Notes;
 use super::{Agent, failed, finish};
-use crate::cluster::{Durable, Record};
+use crate::cluster::record;
+use crate::instance::files::control;
+use crate::instance::server::standbys;
+use crate::instance::wal::{planted, timelines};
 use crate::instance::{Sending, Session};
-use crate::ocf::Failure;
-use crate::sys::{Deadline, Notes, Running};
-use crate::types::{NodeName, Timeline};
+use crate::policy::election::durable::Durable;
+use crate::sys::{Deadline, Running};
+use crate::types::{Failure, NodeName, Record, Timeline};
 
 /// The number that a promotion is to use, and the other nodes that keep it.
 #[derive(Debug)]
@@ -41,24 +45,26 @@ impl Agent {
 
     fn write_record(&self, timeline: Timeline, read: Option<Durable>, deadline: Deadline) -> Result<(), Failure> {
         let failed = |e: &dyn std::fmt::Display| Failure::generic(e.to_string());
-        let control = self.instance.control_data(deadline).map_err(|e| failed(&e))?;
+        let control = control::control_data(&self.instance, deadline).map_err(|e| failed(&e))?;
         if let Err(why) = control.rewindable() {
             log::warn!(
                 "this primary cannot be rewound when it loses the role: {why}, or have the cluster restart this server"
             );
         }
-        let history = self.instance.history_of(timeline, control.segment_size, deadline).map_err(|e| failed(&e))?;
-        let written =
-            read.map_or_else(|| self.cluster.record(deadline), |read| Ok(read.record)).map_err(|e| failed(&e))?;
+        let history =
+            timelines::history_of(&self.instance, timeline, control.segment_size, deadline).map_err(|e| failed(&e))?;
+        let written = read
+            .map_or_else(|| record::last_primary(&self.cluster, deadline), |read| Ok(read.record))
+            .map_err(|e| failed(&e))?;
         let known = written.as_ref().filter(|record| record.system == control.system);
         let history = known.map_or(history.clone(), |record| history.with_ids_of(&record.history));
         let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
-        let history = self.instance.with_ids_since(history, since, control.segment_size, deadline);
+        let history = timelines::with_ids_since(&self.instance, history, since, control.segment_size, deadline);
         let record = Record { system: control.system, primary: self.own_name()?, history };
-        let publishing = self.cluster.begin_publishing_primary(Some(&record)).map_err(|e| failed(&e))?;
+        let publishing = record::begin_publishing_primary(&self.cluster, Some(&record)).map_err(|e| failed(&e))?;
         if written.as_ref() != Some(&record) {
             log::info!("the record in the cluster configuration: {record}");
-            self.cluster.write_record(&record, deadline).map_err(|e| failed(&e))?;
+            record::write_record(&self.cluster, &record, deadline).map_err(|e| failed(&e))?;
         }
         publishing.finish(deadline).map(drop).map_err(|e| failed(&e))
     }
@@ -67,7 +73,7 @@ impl Agent {
     pub(super) fn withdraw(&self) {
         let has_oldest = self.in_cluster() && Notes::load(&self.notes_path()).published_oldest.is_some();
         let mut started = self.begin_withdrawing();
-        started.extend(has_oldest.then(|| self.cluster.begin_publishing_oldest(None).ok()).flatten());
+        started.extend(has_oldest.then(|| record::begin_publishing_oldest(&self.cluster, None).ok()).flatten());
         self.finish_withdrawing(started);
         self.change_notes(|notes| notes.published_oldest = None);
     }
@@ -78,7 +84,7 @@ impl Agent {
             return Vec::new();
         }
         let published = Notes::load(&self.notes_path()).published_timeline;
-        published.and_then(|_| self.cluster.begin_publishing_primary(None).ok()).into_iter().collect()
+        published.and_then(|_| record::begin_publishing_primary(&self.cluster, None).ok()).into_iter().collect()
     }
 
     /// Waits shortly until it is withdrawn; that it is not is a warning. An action that is killed before leaves its notes to the
@@ -104,7 +110,7 @@ impl Agent {
     pub(super) fn publish_oldest(&self, session: &Session, sending: &Sending, deadline: Deadline) {
         let path = self.notes_path();
         let before = Notes::load(&path);
-        let oldest = match session.oldest_wal(deadline) {
+        let oldest = match standbys::oldest_wal(session, deadline) {
             Ok(Some(oldest)) if oldest <= sending.end => oldest.to_string(),
             Ok(_) => return,
             Err(error) => return log::debug!("the oldest WAL is not known: {error}"),
@@ -112,7 +118,7 @@ impl Agent {
         if before.published_oldest.as_deref() == Some(oldest.as_str()) {
             return;
         }
-        match finish(self.cluster.begin_publishing_oldest(Some(&oldest)), deadline) {
+        match finish(record::begin_publishing_oldest(&self.cluster, Some(&oldest)), deadline) {
             Ok(()) => Notes { published_oldest: Some(oldest), ..before.clone() }.save(&path, &before),
             Err(error) => log::warn!("the oldest WAL was not published: {error}"),
         }
@@ -122,8 +128,8 @@ impl Agent {
     /// the segment that it began in ("ahead of the upstream server's flush position", where newer minor versions wait). On an idle one that may
     /// take hours. Not for a node that is away: the sooner a segment is left, the sooner a checkpoint removes it.
     pub(super) fn leave_first_segment(&self, session: &Session, timeline: Timeline, deadline: Deadline) {
-        let Ok(history) = self.instance.lineage_of(timeline) else { return };
-        if let Err(error) = session.leave_segment_of(history.last().begin, deadline) {
+        let Ok(history) = timelines::lineage_of(&self.instance, timeline) else { return };
+        if let Err(error) = standbys::leave_segment_of(session, history.last().begin, deadline) {
             log::debug!("the first segment of timeline {timeline} is left by and by: {error}");
         }
     }
@@ -132,13 +138,15 @@ impl Agent {
     /// sender then looks for the rest of the timeline before in a file that nobody has (`WalSndSegmentOpen` in walsender.c). Who lacks
     /// some of that gets it from the archive, with this timeline's first segment.
     pub(super) fn archive_what_cannot_be_sent(&self, session: &Session, timeline: Timeline, deadline: Deadline) {
-        if self.instance.has_unreached_parent(timeline) && session.archiving(deadline).is_ok_and(|found| found.is_on) {
+        if timelines::has_unreached_parent(&self.instance, timeline)
+            && planted::archiving(session, deadline).is_ok_and(|found| found.is_on)
+        {
             self.leave_first_segment(session, timeline, deadline);
         }
     }
 
     fn announce(&self, timeline: Timeline) -> Result<(), Failure> {
-        self.cluster.announce(timeline, self.deadline).map_err(|error| {
+        record::announce(&self.cluster, timeline, self.deadline).map_err(|error| {
             let directory = self.instance.data_directory().parent().unwrap_or(Path::new("/")).display();
             Failure::generic(format!(
                 "cannot note that timeline {timeline} is made by the cluster: not beside the data directory, where its owner may \
@@ -173,7 +181,7 @@ impl Agent {
         if !skipped.is_empty() {
             log::info!("timeline {used} was used by a primary that this instance knows nothing of; skipping to {next}");
         }
-        let planted = self.instance.plant_histories(&skipped, self.deadline);
+        let planted = planted::plant_histories(&self.instance, &skipped, self.deadline);
         planted.map_err(|e| Failure::generic(format!("cannot skip the numbers of used timelines: {e}")))?;
         Ok(Reserved { timeline: next, keepers, promised })
     }
@@ -182,7 +190,7 @@ impl Agent {
     fn keep_number(&self, timeline: Timeline, keepers: &[NodeName]) -> Result<bool, Failure> {
         let (promised, reserved) = std::thread::scope(|scope| {
             let promised = scope.spawn(|| self.promise_own(timeline));
-            let reserved = self.cluster.reserve(timeline, keepers, self.deadline).map_err(failed);
+            let reserved = record::reserve(&self.cluster, timeline, keepers, self.deadline).map_err(failed);
             (promised.join().unwrap_or(false), reserved)
         });
         reserved?;
@@ -205,11 +213,13 @@ impl Agent {
     /// action is killed before, or the server lets nobody in, the first monitor puts the timeline on record.
     pub(super) fn reserve_what_was_taken(&self, session: Option<&Session>, reserved: &Reserved) {
         let deadline = self.deadline.at_most(Duration::from_secs(2));
-        let taken = session.and_then(|session| session.sending(deadline).ok()).map(|sending| sending.timeline);
+        let taken =
+            session.and_then(|session| standbys::sending(session, deadline).ok()).map(|sending| sending.timeline);
         let Some(taken) = taken.filter(|taken| *taken > reserved.timeline) else { return };
         let skipped: Vec<Timeline> = (reserved.timeline.0..taken.0).map(Timeline).collect();
         log::warn!("the server has taken timeline {taken}: its archive has the history of {}", reserved.timeline);
-        let planted = self.instance.plant_histories(&skipped, deadline).map_err(|e| Failure::generic(e.to_string()));
+        let planted =
+            planted::plant_histories(&self.instance, &skipped, deadline).map_err(|e| Failure::generic(e.to_string()));
         if let Err(why) = self.keep_number(taken, &reserved.keepers).and(planted.map(|()| true)) {
             log::warn!("timeline {taken} is not promised until this primary's first monitor: {why}");
         }

@@ -4,23 +4,30 @@ use std::time::Duration;
 
 use super::Agent;
 use super::candidacy::has_replayed;
+use super::notes::Notes;
 use super::start::Check;
 use super::waiting::WAITING;
-use crate::cluster::{Durable, Record};
-use crate::instance::rejoin::{Found, Marker, Phase, Rejoining, Task};
+use crate::cluster::{ledger, members, record};
+use crate::instance::files::{control, promise};
+use crate::instance::process::shutdown;
+use crate::instance::rejoin::supervisor::{self, Rejoining};
+use crate::instance::rejoin::{Found, Marker, Phase, Task};
+use crate::instance::server::position;
+use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Session};
-use crate::ocf::{ExitCode, Failure, Follow};
 use crate::policy::condition::Condition;
+use crate::policy::election::durable::Durable;
 use crate::policy::follow::address;
-use crate::policy::makeshift::Makeshift;
-use crate::policy::rejoin::{OwnWal, Remedy, Standing, Trouble, remedy, standing_with};
-use crate::policy::start::RETURN;
-use crate::policy::stop::budget;
-use crate::sys::{Deadline, Notes, Pace};
-use crate::types::{Lsn, NodeName, State, Timeline};
+use crate::policy::lifecycle::makeshift::Makeshift;
+use crate::policy::lifecycle::start::RETURN;
+use crate::policy::lifecycle::stop::budget;
+use crate::policy::rejoin::standing::{OwnWal, Remedy, Standing, Trouble, remedy, standing_with};
+use crate::sys::{Deadline, Pace};
+use crate::types::{ExitCode, Failure, Follow, Lsn, NodeName, Record, State, Timeline};
 
 /// How long a worker may take until it has its lock.
 const WORKER_BEGINS: Duration = Duration::from_secs(3);
+
 /// How long one may take to end.
 const WORKER_ENDS: Duration = Duration::from_secs(5);
 
@@ -46,7 +53,7 @@ enum Compared {
 impl Agent {
     /// What has to happen before the server of an instance that is down is launched.
     pub(super) fn way_in(&self) -> Result<WayIn, Failure> {
-        match self.instance.rejoining()? {
+        match supervisor::rejoining(&self.instance)? {
             Rejoining::No => self.way_in_without_marker(),
             // A start looks anew: the directory may have been filled, the parameter changed.
             Rejoining::Waiting(_) => self.end_of_rejoin().and_then(|_| self.way_in_without_marker()),
@@ -60,16 +67,16 @@ impl Agent {
                 None => Ok(WayIn::Launch(None)),
             },
             Rejoining::UnderWay(marker) => self.await_worker(&marker),
-            Rejoining::Interrupted(marker) if self.instance.was_put_back(&marker) => {
+            Rejoining::Interrupted(marker) if supervisor::was_put_back(&self.instance, &marker) => {
                 log::warn!(
                     "{} was filled while it was to be cloned: that instance is looked at, and the copy goes",
                     self.data()
                 );
-                let removed = self.instance.remove_copies(&marker, self.deadline);
+                let removed = supervisor::remove_copies(&self.instance, &marker, self.deadline);
                 removed.map_err(|e| Failure::generic(format!("cannot remove the copy from {}: {e}", self.data())))?;
                 self.end_of_rejoin().and_then(|_| self.way_in_without_marker())
             }
-            Rejoining::Interrupted(marker) if self.instance.was_replaced(&marker) => {
+            Rejoining::Interrupted(marker) if supervisor::was_replaced(&self.instance, &marker) => {
                 log::info!("another directory is in the place of the one that could not follow; it is looked at anew");
                 self.end_of_rejoin().and_then(|_| self.way_in_without_marker())
             }
@@ -87,7 +94,7 @@ impl Agent {
 
     /// A directory that is half rewound or cloned is never started.
     pub(super) fn refuse_half_made(&self) -> Result<(), Failure> {
-        match self.instance.rejoining()? {
+        match supervisor::rejoining(&self.instance)? {
             Rejoining::No | Rejoining::Done(_) => Ok(()),
             Rejoining::Waiting(_) => {
                 let data = self.instance.data_directory().display();
@@ -105,12 +112,12 @@ impl Agent {
     /// Whether there is no instance, but one on its way, which `monitor` tells to be a standby.
     pub(super) fn is_on_its_way(&self) -> bool {
         use Rejoining::{Interrupted, UnderWay, Waiting};
-        matches!(self.instance.rejoining(), Ok(Waiting(_) | UnderWay(_) | Interrupted(_)))
+        matches!(supervisor::rejoining(&self.instance), Ok(Waiting(_) | UnderWay(_) | Interrupted(_)))
     }
 
     /// The instance has answered: what its marker stood for is over.
     pub(super) fn forget_rejoin(&self) {
-        let Ok(Rejoining::Done(marker)) = self.instance.rejoining() else { return };
+        let Ok(Rejoining::Done(marker)) = supervisor::rejoining(&self.instance) else { return };
         if marker.spare {
             self.change_notes(|notes| notes.cloned_behind = true);
         }
@@ -121,7 +128,7 @@ impl Agent {
     }
 
     pub(super) fn end_of_rejoin(&self) -> Result<WayIn, Failure> {
-        let removed = self.instance.finish_rejoin(self.deadline);
+        let removed = supervisor::finish_rejoin(&self.instance, self.deadline);
         removed.map_err(|e| Failure::generic(format!("cannot remove the marker of the rejoin: {e}")))?;
         Ok(WayIn::Launch(None))
     }
@@ -129,7 +136,7 @@ impl Agent {
     /// `monitor` while there is no instance but one on its way: it counts as running, because the node takes
     /// part in the cluster and needs no recovery. `None` when the instance itself is to be looked at.
     pub(super) fn monitor_rejoin(&self) -> Option<Result<ExitCode, Failure>> {
-        let rejoining = self.instance.rejoining();
+        let rejoining = supervisor::rejoining(&self.instance);
         if matches!(rejoining, Ok(Rejoining::No)) {
             return None;
         }
@@ -150,7 +157,8 @@ impl Agent {
             Ok(_) if probe => None,
             Ok(Rejoining::Waiting(marker)) => Some(self.clone_or_go_on_waiting(&marker)),
             Ok(Rejoining::Interrupted(marker))
-                if self.instance.was_put_back(&marker) || self.instance.was_replaced(&marker) =>
+                if supervisor::was_put_back(&self.instance, &marker)
+                    || supervisor::was_replaced(&self.instance, &marker) =>
             {
                 Some(Ok(self.tell_of_filled()))
             }
@@ -183,7 +191,7 @@ impl Agent {
     /// A worker may hang for hours on a source that has lost its power.
     fn end_work_for_lost(&self, marker: &Marker) -> Option<Marker> {
         let is_lost = || {
-            let promoted = self.cluster.promoted(self.deadline.at_most(Duration::from_secs(5)));
+            let promoted = members::promoted(&self.cluster, self.deadline.at_most(Duration::from_secs(5)));
             promoted.is_ok_and(|nodes| nodes.iter().all(|node| node.as_str() != marker.primary))
         };
         if marker.is_untouched() && is_lost() { self.end_untouched_work() } else { None }
@@ -192,13 +200,13 @@ impl Agent {
     /// Ends a worker that has changed nothing yet: the instance is still what it was, and may be all that is left of the data.
     /// The marker, when nobody is at work any more.
     pub(super) fn end_untouched_work(&self) -> Option<Marker> {
-        match self.instance.rejoining() {
+        match supervisor::rejoining(&self.instance) {
             Ok(Rejoining::UnderWay(marker)) if marker.is_untouched() => {}
             _ => return None,
         }
-        let ended = self.instance.end_worker(self.deadline.at_most(WORKER_ENDS));
+        let ended = supervisor::end_worker(&self.instance, self.deadline.at_most(WORKER_ENDS));
         ended.unwrap_or_else(|failure| log::warn!("{failure}"));
-        match self.instance.rejoining() {
+        match supervisor::rejoining(&self.instance) {
             Ok(Rejoining::Interrupted(marker)) => Some(marker),
             _ => None,
         }
@@ -281,7 +289,7 @@ impl Agent {
         let new = if saved { Marker { phase: Phase::Saved, ..new } } else { new };
         let marker = self.aimed_at(primary, new)?;
         log::warn!("this instance cannot follow {}: {}; {}", marker.primary, marker.why, doing(task));
-        self.instance.plan_rejoin(marker.clone(), self.deadline)?;
+        supervisor::plan_rejoin(&self.instance, marker.clone(), self.deadline)?;
         Ok(marker)
     }
 
@@ -292,7 +300,7 @@ impl Agent {
             ticket: 0,
             task,
             phase: Phase::Waiting,
-            may_clone: self.request.parameters.rejoin()? == crate::policy::rejoin::Rejoin::Clone,
+            may_clone: self.request.parameters.rejoin()? == crate::types::Rejoin::Clone,
             why: trouble.to_string(),
             node: self.own_name()?.to_string(),
             primary: String::new(),
@@ -345,14 +353,15 @@ impl Agent {
         if self.request.parameters.follow()? == Follow::Conninfo {
             return Ok(None);
         }
-        let addresses = self.cluster.addresses(self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
+        let addresses =
+            members::addresses(&self.cluster, self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
         Ok(Some(address(primary, &addresses.of_nodes).to_owned()))
     }
 
     pub(super) fn start_worker(&self, marker: &Marker) -> Result<(), Failure> {
-        let marker = Marker { worked_in: self.instance.kept_and_worked_in(), ..marker.clone() };
-        let ticket = self.instance.new_ticket(&marker, self.deadline)?;
-        let started = self.instance.start_worker(&self.request.resource, ticket);
+        let marker = Marker { worked_in: supervisor::kept_and_worked_in(&self.instance), ..marker.clone() };
+        let ticket = supervisor::new_ticket(&self.instance, &marker, self.deadline)?;
+        let started = supervisor::start_worker(&self.instance, &self.request.resource, ticket);
         started.map_err(|e| Failure::generic(format!("cannot start the rejoin: {e}")))
     }
 
@@ -360,7 +369,8 @@ impl Agent {
         self.start_worker(marker)?;
         let begins = self.deadline.at_most(WORKER_BEGINS);
         let mut pace = Pace::up_to(Duration::from_millis(50));
-        while matches!(self.instance.rejoining()?, Rejoining::Interrupted(now) if now.failures == marker.failures) {
+        while matches!(supervisor::rejoining(&self.instance)?, Rejoining::Interrupted(now) if now.failures == marker.failures)
+        {
             if !pace.step(begins) {
                 break;
             }
@@ -373,7 +383,7 @@ impl Agent {
         let patience = self.deadline.at_most(RETURN.min(self.deadline.remaining() * 2 / 3));
         let mut pace = Pace::up_to(Duration::from_millis(100));
         loop {
-            match self.instance.rejoining()? {
+            match supervisor::rejoining(&self.instance)? {
                 Rejoining::Done(_) | Rejoining::No => return Ok(WayIn::Launch(None)),
                 Rejoining::Waiting(_) => return Ok(WayIn::UnderWay),
                 Rejoining::UnderWay(_) if pace.step(patience) => {}
@@ -425,13 +435,13 @@ impl Agent {
 
     /// What was published may be old: nothing is overwritten for a primary that the cluster does not have.
     pub(super) fn is_promoted_there(&self, node: &NodeName) -> Result<bool, Failure> {
-        let promoted = self.cluster.promoted(self.deadline.at_most(Duration::from_secs(5)));
+        let promoted = members::promoted(&self.cluster, self.deadline.at_most(Duration::from_secs(5)));
         promoted.map(|nodes| nodes.contains(node)).map_err(|e| Failure::generic(e.to_string()))
     }
 
     /// What is on record. Unknown is `None`.
     pub(super) fn durable(&self) -> Option<Durable> {
-        let durable = self.cluster.durable(self.deadline.at_most(Duration::from_secs(5)));
+        let durable = ledger::query(&self.cluster, self.deadline.at_most(Duration::from_secs(5)));
         durable.map_err(|error| log::warn!("what is on record in the cluster configuration is not known: {error}")).ok()
     }
 
@@ -439,17 +449,19 @@ impl Agent {
     /// has diverged from that primary may be all that is left of the data: the election compares it with the others.
     pub(super) fn complaint_of_foreign(&self, last: &Record) -> Option<Failure> {
         let shortly = self.deadline.at_most(Duration::from_secs(5));
-        let control = self.instance.control_data(shortly).ok()?;
+        let control = control::control_data(&self.instance, shortly).ok()?;
         if control.system == last.system {
             return None;
         }
         let foreign = Trouble::Foreign { ours: control.system, theirs: last.system };
         // After a major upgrade other nodes may have new and empty databases: without a record one of them could be promoted.
-        let history = self.instance.history_of(control.timeline, control.segment_size, shortly).ok();
+        let history = timelines::history_of(&self.instance, control.timeline, control.segment_size, shortly).ok();
         let own = history.zip(self.own_name().ok());
         let own = own.map(|(history, primary)| Record { system: control.system, primary, history });
-        let cure =
-            own.map_or_else(|| self.cluster.way_to_remove_record(), |own| self.cluster.way_to_write_record(&own));
+        let cure = own.map_or_else(
+            || record::way_to_remove_record(&self.cluster),
+            |own| record::way_to_write_record(&self.cluster, &own),
+        );
         Some(Failure::generic(format!(
             "{foreign}; correct pgdata or datadir, or, if this is the database to go on with, say so: {cure}"
         )))
@@ -471,17 +483,21 @@ impl Agent {
     }
 
     fn standing_to(&self, own: &OwnWal, primary: &Record) -> Standing {
-        standing_with(own, &primary.reference(), self.instance.timeline_by_hand())
+        standing_with(
+            own,
+            &crate::policy::rejoin::standing::Reference::of(primary),
+            promise::timeline_by_hand(&self.instance),
+        )
     }
 
     fn compare_stopped(&self, primary: &Record) -> Result<Option<Trouble>, String> {
-        let control = self.instance.control_data(self.deadline).map_err(|e| e.to_string())?;
-        let own = self.instance.own_wal(&control, self.deadline).map_err(|e| e.to_string())?;
+        let control = control::control_data(&self.instance, self.deadline).map_err(|e| e.to_string())?;
+        let own = timelines::own_wal(&self.instance, &control, self.deadline).map_err(|e| e.to_string())?;
         let mut found = self.standing_to(&own, primary);
         if found == Standing::NeedsEnd {
-            let whole = self.instance.whole_wal(&control, self.deadline);
+            let whole = reach::whole_wal(&self.instance, &control, self.deadline);
             let beyond =
-                self.instance.beyond_break(whole.as_ref().ok().and_then(|own| own.end), &control, self.deadline);
+                gap::beyond_break(&self.instance, whole.as_ref().ok().and_then(|own| own.end), &control, self.deadline);
             let mut own = whole.or_else(|why| beyond.map(|_| own.clone()).ok_or(why))?;
             // Its files hold changes up to there, whatever became of that WAL.
             own.end = own.end.max(control.min_recovery.map(|needed| needed.end)).max(beyond.map(|found| found.end));
@@ -494,7 +510,7 @@ impl Agent {
     fn trouble(&self, standing: Standing, timeline: Timeline, control: &ControlData) -> Option<Trouble> {
         match standing {
             Standing::Foreign { ours, theirs } => Some(Trouble::Foreign { ours, theirs }),
-            _ if self.instance.wrote_on().is_some_and(|from| from.timeline == timeline) => {
+            _ if promise::wrote_on(&self.instance).is_some_and(|from| from.timeline == timeline) => {
                 Some(Trouble::Wrote(timeline))
             }
             Standing::CanFollow | Standing::NeedsEnd => None,
@@ -505,7 +521,7 @@ impl Agent {
     /// The promoted instance of another node, by what it has published of itself. Of several, the youngest.
     pub(super) fn other_primary(&self, deadline: Deadline) -> Option<Record> {
         let own = self.own_name().ok()?;
-        let records = self.cluster.primaries(deadline);
+        let records = record::primaries(&self.cluster, deadline);
         let records = records.map_err(|e| log::warn!("cannot see who is the primary: {e}")).ok()?;
         let others = records.into_iter().filter(|record| record.primary != own);
         others.max_by_key(|record| record.history.last().timeline)
@@ -548,10 +564,10 @@ impl Agent {
         }
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let Some(primary) = self.primary_there() else {
-            let vote = self.instance.reach_by_files(deadline);
+            let vote = reach::reach_by_files(&self.instance, deadline);
             return Ok(self.stand_if(&|| has_replayed(&vote)).map(Condition::not_to_be_promoted));
         };
-        let Ok((end, replayed)) = self.instance.recovery_by_files(deadline) else { return Ok(None) };
+        let Ok((end, replayed)) = reach::recovery_by_files(&self.instance, deadline) else { return Ok(None) };
         let trouble = self.too_far_behind(&primary.primary, end, deadline)?;
         let Some(trouble) = trouble else { return self.leave_hanging_archive(&primary) };
         if let Some(condition) = self.recovering_from_archive(&trouble, replayed, deadline) {
@@ -582,7 +598,7 @@ impl Agent {
 
     /// Ends the server in a monitor, which has to do more after that.
     pub(super) fn end_for_mending(&self) -> Result<(), Failure> {
-        let ended = self.instance.end(budget(self.deadline.remaining() / 2), &[], &|| false);
+        let ended = shutdown::end(&self.instance, budget(self.deadline.remaining() / 2), &[], &|| false);
         ended.map(drop).map_err(|e| Failure::generic(e.to_string()))
     }
 
@@ -594,9 +610,9 @@ impl Agent {
     ) -> Result<Option<Trouble>, Failure> {
         let failed =
             |why: String| Failure::generic(format!("cannot compare this instance with {}: {why}", primary.primary));
-        let Some(position) = self.instance.whereabouts(session, deadline) else { return Ok(None) };
-        let control = self.instance.control_data(deadline).map_err(|e| failed(e.to_string()))?;
-        let history = self.instance.history_of(position.timeline, control.segment_size, deadline);
+        let Some(position) = position::whereabouts(&self.instance, session, deadline) else { return Ok(None) };
+        let control = control::control_data(&self.instance, deadline).map_err(|e| failed(e.to_string()))?;
+        let history = timelines::history_of(&self.instance, position.timeline, control.segment_size, deadline);
         let history = history.map_err(|e| failed(e.to_string()))?;
         let own = OwnWal { system: control.system, history, end: Some(position.end) };
         let found = match self.trouble(self.standing_to(&own, primary), position.timeline, &control) {
@@ -617,7 +633,8 @@ impl Agent {
         end: Lsn,
         deadline: Deadline,
     ) -> Result<Option<Trouble>, Failure> {
-        let oldest = self.cluster.oldest_wal(primary, deadline).map_err(|e| Failure::generic(e.to_string()))?;
+        let oldest =
+            record::oldest_wal(&self.cluster, primary, deadline).map_err(|e| Failure::generic(e.to_string()))?;
         Ok(oldest.filter(|oldest| end < *oldest).map(|oldest| Trouble::TooFarBehind { end, oldest }))
     }
 

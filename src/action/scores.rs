@@ -4,18 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::elsewhere::names_of_close;
+use super::notes::{Notes, ScoreMemory};
 use super::strike::{Look, away_for};
 use super::{Agent, failed};
-use crate::cluster::ClusterError;
+use crate::cluster::{ClusterError, members, scores};
+use crate::instance::process::progress;
+use crate::instance::server::standbys;
 use crate::instance::{Receiver, Sending, Session};
-use crate::ocf::{ExitCode, Failure};
 use crate::policy::condition::Condition;
-use crate::policy::elsewhere::{ALL, CLOSE};
-use crate::policy::flush::{HANGS, Seen, since};
-use crate::policy::score::{Connected, Plan, View, plan};
-use crate::policy::strike;
-use crate::sys::{Deadline, Notes, Pace, ScoreMemory, ms_since_boot};
-use crate::types::{Gather, Lsn, NodeName, Position, Score};
+use crate::policy::election::scores::{Connected, Plan, View, plan};
+use crate::policy::election::strike;
+use crate::policy::lifecycle::elsewhere::{ALL, CLOSE};
+use crate::policy::lifecycle::flush::{HANGS, Seen, since};
+use crate::sys::{Deadline, Pace, ms_since_boot};
+use crate::types::{ExitCode, Failure, Gather, Lsn, NodeName, Position, Score};
 
 /// The share of a monitor that the scores may take.
 const TIME: Duration = Duration::from_secs(4);
@@ -52,7 +54,7 @@ impl Agent {
     fn update_scores(&self, session: &Session, deadline: Deadline) -> Result<Condition, Failure> {
         let (path, own) = (self.notes_path(), self.own_name()?);
         let before = Notes::load(&path);
-        let sending = session.sending(deadline).map_err(|e| Failure::generic(e.to_string()))?;
+        let sending = standbys::sending(session, deadline).map_err(|e| Failure::generic(e.to_string()))?;
         let mut notes = before.clone();
         notes.unflushed = self.unflushed(&sending, before.unflushed);
         notes.forget_election();
@@ -86,7 +88,7 @@ impl Agent {
         }
         // For one that runs, and not for what is left of a lost node.
         if before.waits_at_start && !wait_at_start.is_empty() {
-            let running = self.cluster.standbys(deadline).unwrap_or_default();
+            let running = members::standbys(&self.cluster, deadline).unwrap_or_default();
             if wait_at_start.iter().any(|standby| running.contains(&standby.name)) {
                 self.leave_first_segment(session, sending.timeline, deadline);
             }
@@ -97,7 +99,7 @@ impl Agent {
     }
 
     fn unflushed(&self, sending: &Sending, before: Option<(Seen, u64)>) -> Option<(Seen, u64)> {
-        let server = self.instance.postmaster_identity().filter(|_| sending.is_awaited);
+        let server = progress::postmaster_identity(&self.instance).filter(|_| sending.is_awaited);
         since(before, server.map(|server| (server, sending.end.0)), ms_since_boot())
     }
 
@@ -139,7 +141,7 @@ impl Agent {
                 return Ok(judgement);
             }
         }
-        let scores = self.cluster.scores(deadline).map_err(failed)?;
+        let scores = scores::read(&self.cluster, deadline).map_err(failed)?;
         if !scores.contains_key(own) {
             notes.tell_all_again();
         }
@@ -199,7 +201,7 @@ impl Agent {
             return Ok(false);
         }
         self.change_notes(Notes::tell_all_again);
-        self.cluster.set_scores(&[(own.clone(), Some(Score::PRIMARY))], deadline)?;
+        scores::write(&self.cluster, &[(own.clone(), Some(Score::PRIMARY))], deadline)?;
         let restored = self.let_pacemaker_notice(&[(own.clone(), Score::PRIMARY)]);
         let outcome = match restored {
             true => "and is written again: the plan to demote it is void",
@@ -213,7 +215,7 @@ impl Agent {
     fn scores_of_new_daemon(&self, deadline: Deadline) -> Result<Scores, ClusterError> {
         let mut pace = Pace::up_to(Duration::from_millis(100));
         loop {
-            match self.cluster.scores(deadline) {
+            match scores::read(&self.cluster, deadline) {
                 Err(_) if pace.step(deadline) => {}
                 scores => return scores,
             }
@@ -225,7 +227,7 @@ impl Agent {
             log::info!("promotion score of {node}: {score}");
         }
         let changes: Vec<_> = plan.changes.into_iter().map(|(node, score)| (node, Some(score))).collect();
-        self.cluster.set_scores(&changes, deadline).map_err(failed)
+        scores::write(&self.cluster, &changes, deadline).map_err(failed)
     }
 
     /// The receivers that are cluster nodes. Nodes with a score are known without asking; the others
@@ -243,7 +245,7 @@ impl Agent {
         let is_new =
             |receiver: &&Receiver| !is_known(&receiver.name, &known) && !notes.ignored.contains(&receiver.name);
         if receivers.iter().any(|receiver| is_new(&receiver)) {
-            let nodes = self.cluster.nodes(deadline).map_err(failed)?;
+            let nodes = members::nodes(deadline).map_err(failed)?;
             known.extend(nodes);
         }
         for receiver in receivers {

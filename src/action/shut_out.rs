@@ -2,6 +2,7 @@
 
 use super::Agent;
 use crate::instance::SqlError;
+use crate::instance::server::connect;
 use crate::policy::condition::Condition;
 use crate::types::Role;
 
@@ -26,7 +27,7 @@ impl Agent {
         if !self.instance.is_running() {
             return None;
         }
-        match self.instance.connect(self.deadline) {
+        match connect::connect(&self.instance, self.deadline) {
             Err(SqlError::Refused(why)) => Some(format!("the server is alive and refuses the agent: {why}")),
             Err(error @ SqlError::Stranger(_)) => Some(error.to_string()),
             Err(_) | Ok(_) => None,

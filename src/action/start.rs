@@ -3,17 +3,22 @@
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
+use super::notes::{Notes, RelaunchNote};
 use super::rejoin::WayIn;
 use super::{Agent, Outcome};
+use crate::cluster::members;
+use crate::instance::files::{control, signal_file};
+use crate::instance::process::{launch, progress, shutdown};
+use crate::instance::server::{observe, sizes};
+use crate::instance::wal::{first_segment, misleading};
 use crate::instance::{ControlData, Launched};
-use crate::ocf::{ExitCode, Failure};
-use crate::policy::makeshift::{Archive, Makeshift, without_upstream};
-use crate::policy::progress::STALLED;
-use crate::policy::raised::{self, Lower, in_words};
-use crate::policy::start::{self, Recovery, Step, is_left_to_itself};
-use crate::policy::stop::budget;
-use crate::sys::{Notes, Pace, RelaunchNote};
-use crate::types::{State, Timeline};
+use crate::policy::lifecycle::makeshift::{Archive, Makeshift, without_upstream};
+use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::raised::{self, Lower, in_words};
+use crate::policy::lifecycle::start::{self, Recovery, Step, is_left_to_itself};
+use crate::policy::lifecycle::stop::budget;
+use crate::sys::Pace;
+use crate::types::{ExitCode, Failure, State, Timeline};
 
 /// How long one look at a live server may take before the agent looks again.
 pub(super) const ONE_LOOK: Duration = Duration::from_secs(2);
@@ -68,7 +73,7 @@ impl Launching {
     /// have to begin once more.
     pub(super) fn as_noted(agent: &Agent) -> Launching {
         let nobody_is_promoted = |_: &RelaunchNote| {
-            agent.cluster.promoted(agent.deadline.at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
+            members::promoted(&agent.cluster, agent.deadline.at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
         };
         let note = Notes::load(&agent.notes_path()).relaunch.filter(nobody_is_promoted).unwrap_or_default();
         // The promotion may have happened after all.
@@ -106,7 +111,7 @@ impl Launching {
 
     /// Ends a server whose WAL receiver hangs, which a fast shutdown would wait for. It is started once more, without an upstream.
     pub(super) fn leave_upstream(&mut self, agent: &Agent) -> Result<(), Failure> {
-        let ended = agent.instance.end_by_force(budget(agent.deadline.remaining() / 2));
+        let ended = shutdown::end_by_force(&agent.instance, budget(agent.deadline.remaining() / 2));
         ended.map_err(|e| Failure::generic(e.to_string()))?;
         (self.without_upstream, self.server) = (true, None);
         Ok(())
@@ -188,7 +193,7 @@ impl Agent {
         let (mut recovery, mut answered) = (None, begin);
         let mut hot_standby_asked = check == Check::Nothing;
         loop {
-            let found = self.instance.observe(self.deadline.at_most(ONE_LOOK));
+            let found = observe::observe(&self.instance, self.deadline.at_most(ONE_LOOK));
             let step = start::next(&found.state);
             let is_down = matches!(step, Step::Launch | Step::RefuseAbsent(_));
             if is_down && launched.server.is_none() && !launched.handed_over {
@@ -218,13 +223,14 @@ impl Agent {
                 self.stop_if_not_hot_standby()?;
             }
             if found.state == State::Starting {
-                let (since, watch) = recovery.get_or_insert_with(|| (Instant::now(), self.instance.watch_recovery()));
+                let (since, watch) =
+                    recovery.get_or_insert_with(|| (Instant::now(), progress::watch_recovery(&self.instance)));
                 if self.archive(watch.idle_for()) == Archive::Hangs {
                     launched.leave_archive(self)?;
                     recovery = None;
                     continue;
                 }
-                let fetches = self.instance.fetches_for().is_some();
+                let fetches = progress::fetches_for(&self.instance).is_some();
                 let recovery = Recovery { waited: since.elapsed(), idle: watch.idle_for(), fetches };
                 if is_left_to_itself(recovery, time, self.deadline.remaining()) {
                     self.note_recovery();
@@ -243,7 +249,7 @@ impl Agent {
     /// A backup that was restored with `recovery.signal` would not be brought to its target, but made a standby. That is
     /// for a person to decide. A server that was running a moment ago has only left the file lying.
     fn refuse_unfinished_restore(&self, check: Check) -> Result<(), Failure> {
-        if check == Check::Nothing || !self.instance.has_recovery_signal() {
+        if check == Check::Nothing || !signal_file::has_recovery_signal(&self.instance) {
             return Ok(());
         }
         let data = self.instance.data_directory().display();
@@ -273,7 +279,7 @@ impl Agent {
                 "the instance already runs as a primary, and start only makes standbys; stop it, then let the cluster start it",
             )),
             Step::EndOrphans => {
-                self.instance.end_orphans(self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
+                shutdown::end_orphans(&self.instance, self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
                 Ok("ending the processes of a dead postmaster".to_owned())
             }
             Step::EndShutdown => self.end_shutdown().map(|()| "the server was shutting down".to_owned()),
@@ -287,7 +293,7 @@ impl Agent {
         let waiting = Ok("the server was started and has not answered yet".to_owned());
         if let Some(server) = &mut launched.server {
             let Some(status) = server.ended() else { return waiting };
-            let words = self.instance.last_words(server);
+            let words = launch::last_words(&self.instance, server);
             self.launch_otherwise(launched, status, &words)?;
         }
         if check == Check::Configuration {
@@ -295,7 +301,7 @@ impl Agent {
         }
         self.refuse_half_made()?;
         // Only its power takes the status of its WAL from a primary.
-        let was_primary = check == Check::Configuration && !self.instance.has_standby_signal();
+        let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(&self.instance);
         self.write_standby_signal(check)?;
         let begin = Instant::now();
         self.prepare_files(was_primary).map_err(|failure| match begin.elapsed() >= STALLED {
@@ -304,14 +310,15 @@ impl Agent {
         })?;
         let log = self.instance.log_file().display();
         log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
-        let server = self.instance.launch(&launched.options());
+        let server = launch::launch(&self.instance, &launched.options());
         launched.server = Some(server.map_err(|e| Failure::generic(e.to_string()))?);
         waiting
     }
 
     fn prepare_files(&self, was_primary: bool) -> Result<(), Failure> {
-        self.instance.remove_stale_pid_file(self.deadline).map_err(|e| Failure::generic(e.to_string()))?;
-        match self.instance.control_data(self.deadline) {
+        signal_file::remove_stale_pid_file(&self.instance, self.deadline)
+            .map_err(|e| Failure::generic(e.to_string()))?;
+        match control::control_data(&self.instance, self.deadline) {
             Ok(control) => self.clear_way_for_recovery(&control)?,
             Err(why) => log::warn!("{why}; the server is started without a look at its WAL"),
         }
@@ -321,7 +328,7 @@ impl Agent {
     /// What the server that has ended needs to start, or why it is not tried again. Its settings may be too low once more when it has
     /// replayed another change of the primary's.
     fn launch_otherwise(&self, launched: &mut Launching, status: ExitStatus, words: &str) -> Result<(), Failure> {
-        let lower = self.instance.configured_lower(self.deadline.at_most(ONE_LOOK));
+        let lower = sizes::configured_lower(&self.instance, self.deadline.at_most(ONE_LOOK));
         if !lower.is_empty() && lower != launched.raised {
             launched.note_raised(lower);
             return Ok(());
@@ -335,7 +342,7 @@ impl Agent {
 
     /// Takes out of `pg_wal` what the server would not start from, or be led astray by.
     fn clear_way_for_recovery(&self, control: &ControlData) -> Result<(), Failure> {
-        let misleading = self.instance.remove_misleading_histories(control, self.deadline);
+        let misleading = misleading::remove_misleading_histories(&self.instance, control, self.deadline);
         let misleading = misleading.map_err(|e| {
             Failure::generic(format!(
                 "cannot remove the history files of timelines that this instance is no part of: {e}"
@@ -353,7 +360,7 @@ impl Agent {
 
     /// That it cannot be found out keeps no server from trying.
     fn set_first_segment_aside(&self, control: &ControlData) {
-        match self.instance.set_first_segment_aside(control, self.deadline.at_most(ONE_LOOK)) {
+        match first_segment::set_first_segment_aside(&self.instance, control, self.deadline.at_most(ONE_LOOK)) {
             Ok(None) => {}
             Ok(Some(aside)) => log::warn!(
                 "the server went down while it received the first segment of a timeline; that part, from which it would not start, is \
@@ -375,6 +382,6 @@ impl Agent {
 
     /// The state, looked at with the patience of one look.
     pub(super) fn state(&self) -> State {
-        self.instance.observe(self.deadline.at_most(ONE_LOOK)).state
+        observe::observe(&self.instance, self.deadline.at_most(ONE_LOOK)).state
     }
 }

@@ -16,11 +16,14 @@
 use std::time::Duration;
 
 use super::Agent;
+use super::notes::Notes;
+use crate::cluster::{ballots, members, state};
+use crate::instance::process::{options, progress};
+use crate::instance::server::{following, sizes};
 use crate::instance::{Following, Session};
-use crate::ocf::{Degraded, ExitCode, Failure};
 use crate::policy::condition::Condition;
-use crate::sys::{Notes, ms_since_boot};
-use crate::types::Role;
+use crate::sys::ms_since_boot;
+use crate::types::{Degraded, ExitCode, Failure, Role};
 
 /// The longest that one call for the attribute or the listed answer may take.
 const CALL: Duration = Duration::from_secs(2);
@@ -70,7 +73,7 @@ impl Agent {
         if notes.state_seen.as_deref() != Some(words) {
             notes.state_seen = Some(words.to_owned());
         } else if notes.state_shown.as_deref() != Some(words) || self.is_lost(notes) {
-            match self.cluster.show_state(Some(words), self.deadline.at_most(CALL)) {
+            match state::show_state(&self.cluster, Some(words), self.deadline.at_most(CALL)) {
                 Ok(()) => {
                     (notes.state_shown, notes.state_untold) = (Some(words.to_owned()), false);
                     notes.state_checked_ms = ms_since_boot();
@@ -91,12 +94,12 @@ impl Agent {
             return false;
         }
         notes.state_checked_ms = now;
-        let shown = self.own_name().ok().zip(self.cluster.states(self.deadline.at_most(CALL)).ok());
+        let shown = self.own_name().ok().zip(state::states(&self.cluster, self.deadline.at_most(CALL)).ok());
         let is_lost = shown.is_some_and(|(own, shown)| !shown.contains_key(&own));
         // What else this node has told went with it, and so did its score.
         if is_lost {
             notes.fed_until_ms = 0;
-            let told = if notes.here { self.cluster.note_here(self.deadline.at_most(CALL)) } else { Ok(()) };
+            let told = if notes.here { ballots::note_here(&self.cluster, self.deadline.at_most(CALL)) } else { Ok(()) };
             told.unwrap_or_else(|error| log::warn!("cannot note again that this node has been here: {error}"));
         }
         is_lost
@@ -122,7 +125,7 @@ impl Agent {
             Role::Primary => ExitCode::DegradedPromoted,
             Role::Standby => ExitCode::Degraded,
         };
-        Failure::new(code, reason.clone()).report();
+        crate::ocf::report(&Failure::new(code, reason.clone()));
         (notes.degraded_told, notes.degraded_unlisted_ms) = (Some(reason), Some(0));
         Some(code)
     }
@@ -143,8 +146,9 @@ impl Agent {
             return;
         }
         let own = self.own_name().map_err(|e| e.to_string());
-        let removed = own
-            .and_then(|own| self.cluster.unlist_degraded(&own, self.deadline.at_most(CALL)).map_err(|e| e.to_string()));
+        let removed = own.and_then(|own| {
+            state::unlist_degraded(&self.cluster, &own, self.deadline.at_most(CALL)).map_err(|e| e.to_string())
+        });
         match removed {
             Ok(()) => notes.degraded_unlisted_ms = Some(now.max(1)),
             Err(why) => log::warn!("the degraded state that is over stays listed as a failed action: {why}"),
@@ -161,7 +165,7 @@ impl Agent {
             return;
         }
         let shortly = self.deadline.at_most(Duration::from_secs(1));
-        let hiding = if restarts { None } else { self.cluster.begin_showing_state(None).ok() };
+        let hiding = if restarts { None } else { state::begin_showing_state(&self.cluster, None).ok() };
         let mut notes = Notes { state_seen: None, state_shown: None, degraded_seen: None, ..before.clone() };
         notes.deep_interval_ms = None;
         if notes.degraded_told.take().is_some() {
@@ -178,7 +182,7 @@ impl Agent {
     /// A look at a standby: what it is doing, and whether it needs to be mended. `None` when it cannot be seen.
     pub(super) fn watch_standby(&self, session: &Session) -> Option<Condition> {
         let deadline = self.deadline.at_most(CALL);
-        let following = match session.following(self.own_name().ok().as_ref(), deadline) {
+        let following = match following::following(session, self.own_name().ok().as_ref(), deadline) {
             Ok(following) => following,
             Err(error) => {
                 log::warn!("cannot see how this standby follows: {error}");
@@ -188,8 +192,9 @@ impl Agent {
         self.archive_past_planted(session, following.fails_with_history);
         let streams = following.streams && !following.from_itself;
         self.look_after_unarchived(session, Role::Standby, streams);
-        let target = following.paused.then(|| self.instance.recovery_target(Some(session), deadline)).flatten();
-        let lower = if following.paused { self.instance.pausing(Some(session), deadline) } else { Vec::new() };
+        let target =
+            following.paused.then(|| options::target_in_effect(&self.instance, Some(session), deadline)).flatten();
+        let lower = if following.paused { sizes::pausing(&self.instance, Some(session), deadline) } else { Vec::new() };
         let condition = match target {
             _ if following.from_itself => Condition::own_upstream(),
             _ if !lower.is_empty() => Condition::paused_by(&lower),
@@ -203,7 +208,7 @@ impl Agent {
             self.promise_what_is_followed(following.timeline);
             self.forget_decided_election();
         } else {
-            self.note_fed(if following.from_itself { Some(false) } else { self.instance.streams_by_title() });
+            self.note_fed(if following.from_itself { Some(false) } else { progress::streams_by_title(&self.instance) });
         }
         // A receiver tries again every few seconds, and the address moves with the primary.
         if self.note_stream(streams && self.is_fed()) < 2 {
@@ -223,7 +228,7 @@ impl Agent {
     /// A vote is left where the election was refused, and the primary has gone on.
     fn forget_decided_election(&self) {
         let is_noted = Notes::load(&self.notes_path()).undecided_since_ms.is_some();
-        let promoted = || self.cluster.promoted(self.deadline.at_most(CALL)).unwrap_or_default();
+        let promoted = || members::promoted(&self.cluster, self.deadline.at_most(CALL)).unwrap_or_default();
         if is_noted && !promoted().is_empty() {
             self.own_name().iter().for_each(|own| self.withdraw_vote(own));
             self.change_notes(Notes::forget_election);

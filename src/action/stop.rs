@@ -4,17 +4,20 @@ use std::time::Duration;
 
 use super::leaving::Ended;
 use super::{Agent, Outcome};
+use crate::cluster::members;
+use crate::instance::process::shutdown;
+use crate::instance::rejoin::supervisor;
 use crate::instance::{Decoding, Ending};
-use crate::ocf::{ExitCode, Failure};
-use crate::policy::stop::{budget, for_shutdown};
+use crate::policy::lifecycle::stop::{budget, for_shutdown};
 use crate::sys::ms_since_boot;
+use crate::types::{ExitCode, Failure};
 
 /// How long the cluster may take to say whether it has quorum.
 const QUORUM: Duration = Duration::from_secs(2);
 
 impl Agent {
     pub(super) fn stop(&self) -> Outcome {
-        self.instance.end_worker(self.deadline)?;
+        supervisor::end_worker(&self.instance, self.deadline)?;
         let withdrawing = self.begin_withdrawing_hold();
         if self.in_cluster() {
             self.judge_unwatched();
@@ -52,8 +55,8 @@ impl Agent {
         is_elsewhere: &dyn Fn() -> bool,
     ) -> Result<Ending, Failure> {
         let ending = match self.was_promoted_by_hand() {
-            true => self.instance.end_by_force(budget(time)),
-            false => self.instance.end(budget(time), decoding, is_elsewhere),
+            true => shutdown::end_by_force(&self.instance, budget(time)),
+            false => shutdown::end(&self.instance, budget(time), decoding, is_elsewhere),
         };
         ending.map_err(|e| Failure::generic(e.to_string()))
     }
@@ -66,7 +69,7 @@ impl Agent {
 
     /// The others may go on without this node, and the cluster is not asked when it comes back whether it was there all the time.
     fn note_loss_of_quorum(&self) {
-        if !self.cluster.has_quorum(self.deadline.at_most(QUORUM)).unwrap_or(true) {
+        if !members::has_quorum(self.deadline.at_most(QUORUM)).unwrap_or(true) {
             self.change_notes(|notes| notes.cut_off_ms = notes.cut_off_ms.or_else(|| Some(ms_since_boot())));
         }
     }

@@ -3,13 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::notes::{Notes, Roster};
 use super::{Agent, finish};
-use crate::cluster::Durable;
+use crate::cluster::{ledger, members, record};
 use crate::instance::Session;
-use crate::policy::candidacy::Lacks;
-use crate::policy::score::Connected;
-use crate::policy::strike::{Plan, View, plan};
-use crate::sys::{Deadline, Notes, Roster, ms_since_boot, utc_now};
+use crate::instance::server::standbys;
+use crate::instance::wal::timelines;
+use crate::policy::election::candidacy::Lacks;
+use crate::policy::election::durable::Durable;
+use crate::policy::election::scores::Connected;
+use crate::policy::election::strike::{Plan, View, plan};
+use crate::sys::{Deadline, ms_since_boot, utc_now};
 use crate::types::{Gather, Lsn, NodeName, Position, Score, Timeline};
 
 /// How long one write may take.
@@ -43,7 +47,7 @@ impl Agent {
     }
 
     fn begin_of(&self, timeline: Timeline) -> Lsn {
-        let lineage = self.instance.lineage_of(timeline);
+        let lineage = timelines::lineage_of(&self.instance, timeline);
         lineage.map_or(Lsn(0), |history| history.last().begin)
     }
 
@@ -79,7 +83,7 @@ impl Agent {
         if notes.roster.as_ref().is_some_and(Roster::is_fresh) {
             return None;
         }
-        let durable = self.cluster.durable(deadline);
+        let durable = ledger::query(&self.cluster, deadline);
         let durable = durable.map_err(|error| log::warn!("cannot see which nodes are struck off: {error}")).ok()?;
         let is_old = |timeline| self.is_out_of_date(&durable, own, timeline, deadline);
         if notes.published_timeline.is_some() && timeline.is_some_and(is_old) {
@@ -98,11 +102,13 @@ impl Agent {
     fn confirm_strikes(&self, durable: &Durable, deadline: Deadline) {
         let strikes = durable.lacks.iter().filter_map(|(node, lacks)| Some((node, lacks.confirmed()?)));
         let mut strikes = strikes.peekable();
-        if strikes.peek().is_none() || !self.cluster.has_quorum(deadline.at_most(WRITE)).unwrap_or(false) {
+        if strikes.peek().is_none() || !members::has_quorum(deadline.at_most(WRITE)).unwrap_or(false) {
             return;
         }
         for (node, lacks) in strikes {
-            if let Err(error) = finish(self.cluster.begin_striking_off(node, Some(&lacks)), deadline.at_most(WRITE)) {
+            if let Err(error) =
+                finish(ledger::begin_striking_off(&self.cluster, node, Some(&lacks)), deadline.at_most(WRITE))
+            {
                 return log::warn!("it is not confirmed yet that {node} is struck off: {error}");
             }
         }
@@ -110,7 +116,7 @@ impl Agent {
 
     fn forget_announced(&self, durable: &Durable, deadline: Deadline) {
         let Some(timeline) = durable.announced.filter(|_| durable.announced_is_on_record()) else { return };
-        match finish(self.cluster.begin_forgetting_announced(timeline), deadline.at_most(WRITE)) {
+        match finish(record::begin_forgetting_announced(&self.cluster, timeline), deadline.at_most(WRITE)) {
             Ok(()) => log::info!("timeline {timeline}, which a promotion had announced, is on record"),
             Err(error) => log::warn!("cannot remove that timeline {timeline} was announced: {error}"),
         }
@@ -132,7 +138,7 @@ impl Agent {
         if struck.is_empty() {
             return struck;
         }
-        let sending = session.sending(self.deadline.at_most(WRITE));
+        let sending = standbys::sending(session, self.deadline.at_most(WRITE));
         let receivers = sending.map(|sending| sending.receivers).unwrap_or_default();
         let is_connected = |node: &NodeName| receivers.iter().any(|receiver| receiver.is_fed(node));
         names(&parsed(&struck).into_iter().filter(is_connected).into_set())
@@ -142,7 +148,7 @@ impl Agent {
     /// this node must know that when it comes back alone.
     pub(super) fn take_back_handed(&self, deadline: Deadline) {
         for node in parsed(&Notes::load(&self.notes_path()).handed_to) {
-            match finish(self.cluster.begin_striking_off(&node, None), deadline.at_most(WRITE)) {
+            match finish(ledger::begin_striking_off(&self.cluster, &node, None), deadline.at_most(WRITE)) {
                 Ok(()) => log::info!("{node} received all that this primary wrote: it may be promoted again"),
                 Err(error) => {
                     log::warn!("{node} stays struck off, though it received all that this primary wrote: {error}")
@@ -168,7 +174,7 @@ impl Agent {
                     Some(lacks) => log::warn!("{node} is not to be promoted: {lacks}"),
                     None => log::info!("{node} has what this primary has: it may be promoted again"),
                 }
-                let writing = self.cluster.begin_striking_off(&node, lacks.as_ref());
+                let writing = ledger::begin_striking_off(&self.cluster, &node, lacks.as_ref());
                 (node, lacks.is_some(), writing)
             })
             .collect();

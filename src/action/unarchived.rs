@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use super::Agent;
 use crate::instance::Session;
-use crate::ocf::Failure;
-use crate::policy::unarchived::{Step, next};
-use crate::types::Role;
+use crate::instance::files::{control, settings};
+use crate::instance::rejoin::supervisor;
+use crate::instance::wal::unarchived;
+use crate::policy::rejoin::unarchived::{Step, next};
+use crate::types::{Failure, Role};
 
 /// The longest that a monitor's look may take.
 const LOOK: Duration = Duration::from_secs(2);
@@ -20,17 +22,21 @@ impl Agent {
     pub(super) fn set_unarchived_aside(&self, was_primary: bool) -> Result<(), Failure> {
         let deadline = self.deadline.at_most(self.deadline.remaining() / 2);
         let set_aside = || {
-            let control = was_primary.then(|| self.instance.control_data(deadline)).transpose();
+            let control = was_primary.then(|| control::control_data(&self.instance, deadline)).transpose();
             let control = control.map_err(|e| e.to_string())?.filter(|control| !control.was_stopped_cleanly());
             let was_primary = control.map(|control| control.segment_size);
             // Where no power was lost a look is cheaper than the question.
-            let has_some = || self.instance.has_unarchived(was_primary, deadline).map_err(|e| e.to_string());
+            let has_some =
+                || unarchived::has_unarchived(&self.instance, was_primary, deadline).map_err(|e| e.to_string());
             if was_primary.is_none() && !has_some()? {
                 return Ok(0);
             }
-            let settings = self.instance.settings(&["archive_mode"], deadline).map_err(|e| e.to_string())?;
+            let settings =
+                settings::settings(&self.instance, &["archive_mode"], deadline).map_err(|e| e.to_string())?;
             match settings.get("archive_mode").map(String::as_str) {
-                Some("on") => self.instance.set_unarchived_aside(was_primary, deadline).map_err(|e| e.to_string()),
+                Some("on") => {
+                    unarchived::set_unarchived_aside(&self.instance, was_primary, deadline).map_err(|e| e.to_string())
+                }
                 _ => Ok(0),
             }
         };
@@ -59,18 +65,18 @@ impl Agent {
 
     /// In the monitor of a running server.
     pub(super) fn look_after_unarchived(&self, session: &Session, role: Role, streams: bool) {
-        if !self.instance.has_unarchived_aside() {
+        if !unarchived::has_unarchived_aside(&self.instance) {
             return;
         }
         let deadline = self.deadline.at_most(LOOK);
         let looked_after = || {
-            let mode = session.archive_mode(deadline).map_err(|e| e.to_string())?;
+            let mode = unarchived::archive_mode(session, deadline).map_err(|e| e.to_string())?;
             match next(&mode, role == Role::Primary, streams) {
                 // A command that is under way ends first: no archive gets a file from two at the same time.
-                Step::Archive | Step::GiveBack if self.instance.is_at_work() => Ok(()),
-                Step::GiveBack => self.instance.give_unarchived_back(deadline).map_err(|e| e.to_string()),
-                Step::Archive if self.instance.archiving_is_due() => {
-                    self.instance.start_archiving(&self.request.resource).map_err(|e| e.to_string())
+                Step::Archive | Step::GiveBack if supervisor::is_at_work(&self.instance) => Ok(()),
+                Step::GiveBack => unarchived::give_unarchived_back(&self.instance, deadline).map_err(|e| e.to_string()),
+                Step::Archive if unarchived::archiving_is_due(&self.instance) => {
+                    supervisor::start_archiving(&self.instance, &self.request.resource).map_err(|e| e.to_string())
                 }
                 Step::Archive | Step::Wait => Ok(()),
             }

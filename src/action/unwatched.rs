@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use super::notes::Notes;
 use super::{Agent, failed};
-use crate::ocf::Failure;
-use crate::policy::unfed::went_unwatched;
-use crate::sys::{Deadline, Notes, ms_since_boot};
+use crate::cluster::{members, record};
+use crate::policy::election::unfed::went_unwatched;
+use crate::sys::{Deadline, ms_since_boot};
+use crate::types::Failure;
 
 /// How exactly it is noted: not every monitor writes.
 const BETWEEN_NOTES_MS: i64 = 30_000;
@@ -42,7 +44,7 @@ impl Agent {
     pub(super) fn judge_down_in_maintenance(&self) {
         let deadline = self.deadline.at_most(TIME);
         let own = if self.in_cluster() && self.instance.missing().is_none() { self.own_name().ok() } else { None };
-        if own.is_some_and(|own| self.cluster.is_in_maintenance(&own, deadline).unwrap_or(false)) {
+        if own.is_some_and(|own| members::is_in_maintenance(&self.cluster, &own, deadline).unwrap_or(false)) {
             // What cannot be put on record now is by a later action.
             self.change_notes(|notes| notes.watched_ms = Some(LONG_AGO_MS));
             self.judge_unwatched();
@@ -53,7 +55,7 @@ impl Agent {
     /// Pacemaker promotes another node as soon as it hears that the last primary's server is down, and asks this one nothing before its
     /// maintenance ends.
     fn leave_in_maintenance(&self, deadline: Deadline) {
-        let record = self.cluster.record(deadline).ok().flatten();
+        let record = record::last_primary(&self.cluster, deadline).ok().flatten();
         if record.is_some_and(|record| self.own_name().is_ok_and(|own| own == record.primary)) {
             self.leave_on_record();
         }
@@ -61,7 +63,8 @@ impl Agent {
 
     fn strike_off_unwatched(&self) -> Result<(), Failure> {
         let (own, deadline) = (self.own_name()?, self.deadline.at_most(TIME));
-        let Some(last) = self.cluster.record(deadline).map_err(failed)?.map(|record| record.primary) else {
+        let Some(last) = record::last_primary(&self.cluster, deadline).map_err(failed)?.map(|record| record.primary)
+        else {
             return Ok(());
         };
         if last == own {

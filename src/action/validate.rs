@@ -4,15 +4,17 @@ use std::path::Path;
 
 use super::start::ONE_LOOK;
 use super::{Agent, Outcome, print};
+use crate::cluster::{members, record};
 use crate::instance::Session;
-use crate::ocf::{ExitCode, Failure, Follow};
-use crate::policy::conninfo::Conninfo;
+use crate::instance::files::{promise, settings};
+use crate::instance::process::shutdown;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
-use crate::policy::hba::lets_itself_in;
+use crate::policy::lifecycle::stop::budget;
+use crate::policy::login::hba::lets_itself_in;
 use crate::policy::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, OLDEST_VERSION, Settings, complaints};
-use crate::policy::slots::{BOUNDED_FROM, advice};
-use crate::policy::stop::budget;
+use crate::policy::slots::plan::{BOUNDED_FROM, advice};
 use crate::sys::Ownership;
+use crate::types::{Conninfo, ExitCode, Failure, Follow};
 
 impl Agent {
     /// Everything that can be checked before the first start. Each complaint is logged; all of them are
@@ -48,7 +50,7 @@ impl Agent {
         let (Ok(wish), Ok(version)) = (self.request.parameters.slots(), self.instance.version().parse()) else {
             return;
         };
-        let bound = || self.instance.settings(&["max_slot_wal_keep_size"], self.deadline).ok();
+        let bound = || settings::settings(&self.instance, &["max_slot_wal_keep_size"], self.deadline).ok();
         let unbounded = |settings: Settings| settings.values().any(|size| size == "-1");
         let bounded = version >= BOUNDED_FROM && bound().is_some_and(|settings| !unbounded(settings));
         if let Some(text) = advice(wish, version, bounded) {
@@ -57,7 +59,7 @@ impl Agent {
     }
 
     fn advice_on_hba(&self) -> Option<String> {
-        let (path, text) = self.instance.hba_file(self.deadline)?;
+        let (path, text) = settings::hba_file(&self.instance, self.deadline)?;
         let line = lets_itself_in(&text)?;
         Some(format!(
             "line {line} of {} lets the replication role in, and none before it rejects this node itself, which would stream from its \
@@ -80,10 +82,10 @@ impl Agent {
         if self.request.parameters.follow().ok()? != Follow::Conninfo {
             return None;
         }
-        let settings = self.instance.settings(&["primary_conninfo"], self.deadline).ok()?;
+        let settings = settings::settings(&self.instance, &["primary_conninfo"], self.deadline).ok()?;
         let conninfo: Conninfo = settings.get("primary_conninfo")?.parse().ok()?;
         let host = conninfo.get("host")?;
-        let nodes = self.cluster.nodes(self.deadline.at_most(ONE_LOOK)).ok()?;
+        let nodes = members::nodes(self.deadline.at_most(ONE_LOOK)).ok()?;
         nodes.iter().any(|node| node.is_named(host)).then(|| {
             format!(
                 "primary_conninfo leads to {host} alone, also when another node is the primary: give it the virtual address, all nodes, or set \
@@ -94,7 +96,7 @@ impl Agent {
 
     /// As a standby it connects to others, and nobody notices.
     fn advice_on_listening(&self) -> Option<String> {
-        let settings = self.instance.settings(&["listen_addresses"], self.deadline).ok()?;
+        let settings = settings::settings(&self.instance, &["listen_addresses"], self.deadline).ok()?;
         let addresses = settings.get("listen_addresses").filter(|addresses| is_local(addresses))?;
         Some(format!(
             "listen_addresses is '{addresses}': as the primary this node could be reached from no other one, standbys included; set it to '*'"
@@ -110,7 +112,7 @@ impl Agent {
     }
 
     fn advice_on_parent(&self) -> Option<String> {
-        let may = self.instance.may_write_beside(self.deadline).unwrap_or(true);
+        let may = promise::may_write_beside(&self.instance, self.deadline).unwrap_or(true);
         let (owner, data) = (self.instance.configured_owner().ok()?, self.instance.data_directory());
         let parent = data.parent().unwrap_or(Path::new("/")).display();
         (!may).then(|| {
@@ -151,8 +153,10 @@ impl Agent {
     /// without it.
     fn has_lost_its_primary(&self) -> bool {
         let deadline = self.deadline.at_most(ONE_LOOK);
-        let has_had_one = || self.cluster.record(deadline).is_ok_and(|last| last.is_some());
-        self.in_cluster() && has_had_one() && self.cluster.promoted(deadline).is_ok_and(|promoted| promoted.is_empty())
+        let has_had_one = || record::last_primary(&self.cluster, deadline).is_ok_and(|last| last.is_some());
+        self.in_cluster()
+            && has_had_one()
+            && members::promoted(&self.cluster, deadline).is_ok_and(|promoted| promoted.is_empty())
     }
 
     /// A server with `hot_standby` off never takes connections, so it is not asked but its files.
@@ -163,7 +167,7 @@ impl Agent {
     pub(super) fn stop_for(&self, complaints: &[Failure]) -> Result<(), Failure> {
         if !complaints.is_empty() {
             log::warn!("stopping the server that was just started: it could not do its part");
-            let ended = self.instance.end(budget(self.deadline.remaining()), &[], &|| false);
+            let ended = shutdown::end(&self.instance, budget(self.deadline.remaining()), &[], &|| false);
             ended.map_err(|e| Failure::generic(e.to_string()))?;
         }
         all_in_one(complaints)
@@ -210,7 +214,7 @@ impl Agent {
             ));
         }
         let own = self.own_name().ok().filter(|own| own.application_name() != own.as_str())?;
-        let nodes = self.cluster.nodes(self.deadline).ok()?;
+        let nodes = members::nodes(self.deadline).ok()?;
         let other = nodes.into_iter().find(|node| *node != own && node.application_name() == own.application_name())?;
         Some(Failure::new(
             ExitCode::NotInstalled,
@@ -275,7 +279,7 @@ impl Agent {
     }
 
     fn complaints_of_settings(&self, names: &[&'static str]) -> Vec<Failure> {
-        match self.instance.settings(names, self.deadline) {
+        match settings::settings(&self.instance, names, self.deadline) {
             Ok(settings) => self.complaints_of(&settings),
             Err(error) => vec![Failure::new(ExitCode::NotInstalled, error.to_string())],
         }

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use super::Agent;
 use super::rejoin::WayIn;
-use crate::cluster::Record;
-use crate::instance::rejoin::{Marker, Rejoining, Task};
-use crate::ocf::{ExitCode, Failure};
+use crate::cluster::scores;
+use crate::instance::rejoin::supervisor::{self, Rejoining};
+use crate::instance::rejoin::{Marker, Task};
 use crate::policy::condition::Condition;
-use crate::policy::rejoin::{Prospect, Trouble, prospect, waits_for_primary};
-use crate::types::NodeName;
+use crate::policy::rejoin::standing::{Prospect, Trouble, prospect, waits_for_primary};
+use crate::types::{ExitCode, Failure, NodeName, Record};
 
 /// The words of the node attribute.
 pub(super) const WAITING: &str = "waiting for a primary to clone from";
@@ -37,7 +37,7 @@ impl Agent {
         }
         self.keep_told_on_record();
         let marker = self.new_marker(Task::Clone, &Trouble::Empty)?;
-        self.instance.plan_rejoin(marker, self.deadline)?;
+        supervisor::plan_rejoin(&self.instance, marker, self.deadline)?;
         let data = self.instance.data_directory().display();
         log::warn!("{data} is empty and there is no primary: {WAITING}; this node has no say in elections until then");
         Ok(WayIn::UnderWay)
@@ -103,7 +103,7 @@ impl Agent {
     fn other_candidates(&self) -> usize {
         let Ok(own) = self.own_name() else { return 1 };
         let is_other = |node: &NodeName| *node != own;
-        match self.cluster.scores(self.deadline.at_most(LOOK)) {
+        match scores::read(&self.cluster, self.deadline.at_most(LOOK)) {
             Ok(scores) => scores.iter().filter(|(node, score)| is_other(node) && score.allows_promotion()).count(),
             Err(error) => {
                 log::warn!("cannot see which nodes may be promoted: {error}");
@@ -115,11 +115,11 @@ impl Agent {
     /// Whether there is an instance that may stand for election. One that is being made, or is to be made, is none; a
     /// directory that was filled while the node waited for a primary has to be asked, as any other.
     pub(super) fn has_instance(&self) -> bool {
-        match self.instance.rejoining() {
+        match supervisor::rejoining(&self.instance) {
             _ if self.instance.is_running() => true,
             Ok(Rejoining::No | Rejoining::Waiting(_)) => !self.instance.has_empty_directory(),
             Ok(Rejoining::Done(_)) => true,
-            Ok(Rejoining::Interrupted(marker)) if self.instance.was_put_back(&marker) => true,
+            Ok(Rejoining::Interrupted(marker)) if supervisor::was_put_back(&self.instance, &marker) => true,
             Ok(Rejoining::Interrupted(marker)) => marker.is_untouched() && !self.instance.has_empty_directory(),
             Ok(Rejoining::UnderWay(_)) | Err(_) => false,
         }

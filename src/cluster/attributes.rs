@@ -15,62 +15,60 @@ pub struct Entry {
     pub value: String,
 }
 
-impl Cluster {
-    /// Reads an attribute of all nodes. That nobody has it is an empty list.
-    pub(super) fn read_attribute(&self, name: &str, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
-        let output = Program::new("attrd_updater").args(["-n", name, "-Q", "-A"]).output(bounded(deadline))?;
-        if output.status.success() {
-            return Ok(entries(&output.stdout));
-        }
-        // No node has the attribute: the exit status for it was 6, then 78 (2.1.5), now 105.
-        if output.stderr.contains("attribute does not exist") {
-            return Ok(Vec::new());
-        }
-        Err(ClusterError::Output("attrd_updater -Q"))
+/// Reads an attribute of all nodes. That nobody has it is an empty list.
+pub(super) fn read_attribute(name: &str, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
+    let output = Program::new("attrd_updater").args(["-n", name, "-Q", "-A"]).output(bounded(deadline))?;
+    if output.status.success() {
+        return Ok(entries(&output.stdout));
     }
+    // No node has the attribute: the exit status for it was 6, then 78 (2.1.5), now 105.
+    if output.stderr.contains("attribute does not exist") {
+        return Ok(Vec::new());
+    }
+    Err(ClusterError::Output("attrd_updater -Q"))
+}
 
-    /// Has the attribute daemon write all that it knows to the cluster configuration once more. A controller that died takes
-    /// its node's attributes away there, and the daemon does not know of it (seen, 2.1.5).
-    ///
-    /// # Errors
-    /// When the daemon does not answer.
-    pub fn resend_attributes(&self, deadline: Deadline) -> Result<(), ClusterError> {
-        Ok(Program::new("attrd_updater").arg("-R").run(bounded(deadline)).map(drop)?)
-    }
+/// Has the attribute daemon write all that it knows to the cluster configuration once more. A controller that died takes
+/// its node's attributes away there, and the daemon does not know of it (seen, 2.1.5).
+///
+/// # Errors
+/// When the daemon does not answer.
+pub fn resend_attributes(deadline: Deadline) -> Result<(), ClusterError> {
+    Ok(Program::new("attrd_updater").arg("-R").run(bounded(deadline)).map(drop)?)
+}
 
-    /// Starts writing an attribute, of this node unless another is named. `None` removes it.
-    pub(super) fn write_attribute(
-        &self,
-        name: &str,
-        value: Option<&str>,
-        node: Option<&NodeName>,
-        private: bool,
-    ) -> Result<Running, ClusterError> {
-        let mut program = Program::new("attrd_updater").args(["-n", name]);
-        program = match value {
-            Some(value) => program.args(["-U", value]),
-            None => program.arg("-D"),
-        };
-        if let Some(node) = node.or(self.own.as_ref()) {
-            program = program.args(["-N", node.as_str()]);
-        }
-        if private {
-            program = program.arg("-p");
-        }
-        Ok(program.spawn()?)
+/// Starts writing an attribute, of this node unless another is named. `None` removes it.
+pub(super) fn write_attribute(
+    cluster: &Cluster,
+    name: &str,
+    value: Option<&str>,
+    node: Option<&NodeName>,
+    private: bool,
+) -> Result<Running, ClusterError> {
+    let mut program = Program::new("attrd_updater").args(["-n", name]);
+    program = match value {
+        Some(value) => program.args(["-U", value]),
+        None => program.arg("-D"),
+    };
+    if let Some(node) = node.or(cluster.own.as_ref()) {
+        program = program.args(["-N", node.as_str()]);
     }
+    if private {
+        program = program.arg("-p");
+    }
+    Ok(program.spawn()?)
+}
 
-    /// Writes a private attribute of these nodes, all at the same time, and waits for each. `None` removes it.
-    pub(super) fn write_private(
-        &self,
-        name: &str,
-        value: Option<&str>,
-        nodes: &[NodeName],
-        deadline: Deadline,
-    ) -> Vec<Result<(), ClusterError>> {
-        let started: Vec<_> = nodes.iter().map(|node| self.write_attribute(name, value, Some(node), true)).collect();
-        started.into_iter().map(|running| finish(running, deadline)).collect()
-    }
+/// Writes a private attribute of these nodes, all at the same time, and waits for each. `None` removes it.
+pub(super) fn write_private(
+    cluster: &Cluster,
+    name: &str,
+    value: Option<&str>,
+    nodes: &[NodeName],
+    deadline: Deadline,
+) -> Vec<Result<(), ClusterError>> {
+    let started: Vec<_> = nodes.iter().map(|node| write_attribute(cluster, name, value, Some(node), true)).collect();
+    started.into_iter().map(|running| finish(running, deadline)).collect()
 }
 
 /// Reads lines of the form `name="x" host="srv1" value="1"`. Others are left out: they may belong to a

@@ -33,104 +33,102 @@ pub struct Addresses {
     pub of_nodes: BTreeMap<NodeName, String>,
 }
 
-impl Cluster {
-    /// The names of all nodes that the cluster knows, present or not.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn nodes(&self, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
-        let text = Program::new("crm_node").arg("-l").run(bounded(deadline))?;
-        Ok(text.lines().filter_map(|line| line.split_whitespace().nth(1)?.parse().ok()).collect())
-    }
+/// The names of all nodes that the cluster knows, present or not.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn nodes(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
+    let text = Program::new("crm_node").arg("-l").run(bounded(deadline))?;
+    Ok(text.lines().filter_map(|line| line.split_whitespace().nth(1)?.parse().ok()).collect())
+}
 
-    /// The nodes that are in the cluster now, this one included. Corosync's members (`crm_node -p`) may be more: one whose
-    /// Pacemaker does not run is pending, is neither fenced nor waited for (`determine_online_status_fencing` in unpack.c), and has
-    /// brought no configuration.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn present(&self, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
-        Ok(present(&parsed(&status(deadline)?)?))
-    }
+/// The nodes that are in the cluster now, this one included. Corosync's members (`crm_node -p`) may be more: one whose
+/// Pacemaker does not run is pending, is neither fenced nor waited for (`determine_online_status_fencing` in unpack.c), and has
+/// brought no configuration.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn present(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
+    Ok(present_in(&parsed(&status(deadline)?)?))
+}
 
-    /// Whether the nodes that are here may decide for the cluster.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn has_quorum(&self, deadline: Deadline) -> Result<bool, ClusterError> {
-        // Up to version 2.1.6 the exit status says it, too: `CRM_EX_QUORUM`.
-        match Program::new("crm_node").arg("-q").output(bounded(deadline))?.stdout.trim() {
-            "0" => Ok(false),
-            "1" => Ok(true),
-            _ => Err(ClusterError::Output("crm_node -q")),
-        }
-    }
-
-    /// The nodes that the cluster knows and has lost. One that it does not list, as a remote one, is none of them.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn lost(&self, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
-        let text = Program::new("crm_node").arg("-l").run(bounded(deadline))?;
-        Ok(lost(&text))
-    }
-
-    /// The nodes whose instance of this resource the cluster holds for promoted.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn promoted(&self, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
-        Ok(promoted(&parsed(&status(deadline)?)?, &self.resource))
-    }
-
-    /// The nodes whose instance of this resource the cluster holds for a standby.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn standbys(&self, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
-        Ok(hosts(&parsed(&status(deadline)?)?, &self.resource, |instance| {
-            matches!(instance.attribute("role"), Some("Unpromoted" | "Slave"))
-        }))
-    }
-
-    /// The nodes on which Pacemaker leaves the instance of this resource alone, and tells it nothing. With a node's maintenance
-    /// mode the instances there count as unmanaged (`native_add_running` in Pacemaker).
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn unmanaged(&self, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
-        Ok(hosts(&parsed(&status(deadline)?)?, &self.resource, is_unmanaged))
-    }
-
-    /// Whether Pacemaker leaves everything alone, or everything on this node, or this resource, or its primary: then nobody strikes
-    /// off a node that misses something.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn is_in_maintenance(&self, own: &NodeName, deadline: Deadline) -> Result<bool, ClusterError> {
-        Ok(is_in_maintenance(&parsed(&status(deadline)?)?, &self.resource, own))
-    }
-
-    /// The promoted nodes and the addresses of nodes that have another one than their name, in one look.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn addresses(&self, deadline: Deadline) -> Result<Addresses, ClusterError> {
-        let text = status(deadline)?;
-        let document = parsed(&text)?;
-        let attribute = self.address_name();
-        Ok(Addresses { promoted: promoted(&document, &self.resource), of_nodes: values(&document, &attribute) })
-    }
-
-    /// The node attribute that says where a node is, when that is not its name.
-    #[must_use]
-    pub fn address_name(&self) -> String {
-        format!("pgbaton-{}-address", self.resource)
+/// Whether the nodes that are here may decide for the cluster.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn has_quorum(deadline: Deadline) -> Result<bool, ClusterError> {
+    // Up to version 2.1.6 the exit status says it, too: `CRM_EX_QUORUM`.
+    match Program::new("crm_node").arg("-q").output(bounded(deadline))?.stdout.trim() {
+        "0" => Ok(false),
+        "1" => Ok(true),
+        _ => Err(ClusterError::Output("crm_node -q")),
     }
 }
 
+/// The nodes that the cluster knows and has lost. One that it does not list, as a remote one, is none of them.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn lost(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
+    let text = Program::new("crm_node").arg("-l").run(bounded(deadline))?;
+    Ok(lost_in(&text))
+}
+
+/// The nodes whose instance of this resource the cluster holds for promoted.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn promoted(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
+    Ok(promoted_in(&parsed(&status(deadline)?)?, &cluster.resource))
+}
+
+/// The nodes whose instance of this resource the cluster holds for a standby.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn standbys(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
+    Ok(hosts(&parsed(&status(deadline)?)?, &cluster.resource, |instance| {
+        matches!(instance.attribute("role"), Some("Unpromoted" | "Slave"))
+    }))
+}
+
+/// The nodes on which Pacemaker leaves the instance of this resource alone, and tells it nothing. With a node's maintenance
+/// mode the instances there count as unmanaged (`native_add_running` in Pacemaker).
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn unmanaged(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
+    Ok(hosts(&parsed(&status(deadline)?)?, &cluster.resource, is_unmanaged))
+}
+
+/// Whether Pacemaker leaves everything alone, or everything on this node, or this resource, or its primary: then nobody strikes
+/// off a node that misses something.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn is_in_maintenance(cluster: &Cluster, own: &NodeName, deadline: Deadline) -> Result<bool, ClusterError> {
+    Ok(shows_maintenance(&parsed(&status(deadline)?)?, &cluster.resource, own))
+}
+
+/// The promoted nodes and the addresses of nodes that have another one than their name, in one look.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn addresses(cluster: &Cluster, deadline: Deadline) -> Result<Addresses, ClusterError> {
+    let text = status(deadline)?;
+    let document = parsed(&text)?;
+    let attribute = address_name(cluster);
+    Ok(Addresses { promoted: promoted_in(&document, &cluster.resource), of_nodes: values(&document, &attribute) })
+}
+
+/// The node attribute that says where a node is, when that is not its name.
+#[must_use]
+pub fn address_name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-address", cluster.resource)
+}
+
 /// `1 srv1 member`, or `2 srv2 lost`.
-fn lost(text: &str) -> Vec<NodeName> {
+fn lost_in(text: &str) -> Vec<NodeName> {
     let words = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     words.filter_map(|words| matches!(words.as_slice(), [_, _, "lost"]).then(|| words[1].parse().ok())?).collect()
 }
@@ -146,7 +144,7 @@ fn parsed(xml: &str) -> Result<Document<'_>, ClusterError> {
 }
 
 /// Remote nodes and guests have no configuration, and no vote.
-fn present(document: &Document<'_>) -> Vec<NodeName> {
+fn present_in(document: &Document<'_>) -> Vec<NodeName> {
     let lists = document.root_element().children().filter(|element| element.has_tag_name("nodes"));
     let has_joined = |node: &Node<'_, '_>| {
         says(node, "online")
@@ -173,7 +171,7 @@ fn values(document: &Document<'_>, attribute: &str) -> BTreeMap<NodeName, String
     nodes.filter_map(value).into_map()
 }
 
-fn is_in_maintenance(document: &Document<'_>, resource: &str, own: &NodeName) -> bool {
+fn shows_maintenance(document: &Document<'_>, resource: &str, own: &NodeName) -> bool {
     let is_node = |element: Node<'_, '_>| {
         let is_own = element.has_tag_name("node") && element.attribute("name") == Some(own.as_str());
         says(&element, "maintenance-mode") || (is_own && says(&element, "maintenance"))
@@ -188,7 +186,7 @@ fn is_unmanaged(instance: &Node<'_, '_>) -> bool {
     instance.attribute("managed") == Some("false")
 }
 
-fn promoted(document: &Document<'_>, resource: &str) -> Vec<NodeName> {
+fn promoted_in(document: &Document<'_>, resource: &str) -> Vec<NodeName> {
     hosts(document, resource, is_promoted)
 }
 
@@ -222,7 +220,7 @@ mod tests {
             <resource id="pgsql2" role="Promoted"><node name="srv2"/></resource>
             <resource id="pgsql:2" role="Master"><node name="srv3"/></resource>
             </clone></resources></pacemaker-result>"#;
-        let names: Vec<_> = promoted(&parsed(xml).unwrap(), "pgsql").iter().map(ToString::to_string).collect();
+        let names: Vec<_> = promoted_in(&parsed(xml).unwrap(), "pgsql").iter().map(ToString::to_string).collect();
         assert_eq!(names, ["srv10", "srv3"]);
         let unmanaged = hosts(&parsed(xml).unwrap(), "pgsql", is_unmanaged);
         assert_eq!(unmanaged, ["srv1".parse().unwrap()]);
@@ -246,7 +244,7 @@ mod tests {
                 <resource id="pgsql" managed="false"/></resources>
                 </pacemaker-result>"#
             );
-            let is_in = |name: &&str| is_in_maintenance(&parsed(&xml).unwrap(), "pgsql", &name.parse().unwrap());
+            let is_in = |name: &&str| shows_maintenance(&parsed(&xml).unwrap(), "pgsql", &name.parse().unwrap());
             let found: Vec<_> = ["srv1", "srv2"].into_iter().filter(is_in).collect();
             assert_eq!(found.join(" "), expected, "{xml}");
         }
@@ -263,12 +261,12 @@ mod tests {
             <node name="srv5" online="false" pending="false" unclean="false" type="member"/>
             <node name="guest" online="true" pending="false" unclean="false" type="remote"/>
             </nodes></pacemaker-result>"#;
-        assert_eq!(present(&parsed(xml).unwrap()), ["srv1".parse().unwrap()]);
+        assert_eq!(present_in(&parsed(xml).unwrap()), ["srv1".parse().unwrap()]);
     }
 
     #[test]
     fn a_lost_node_is_told_to_be_lost() {
-        let names = lost("1 srv1 member\n2 srv2 lost\n\n3 srv3 member\n4 srv4\n");
+        let names = lost_in("1 srv1 member\n2 srv2 lost\n\n3 srv3 member\n4 srv4\n");
         assert_eq!(names, ["srv2".parse().unwrap()]);
     }
 

@@ -1,23 +1,20 @@
 //! Pacemaker: nodes, attributes, scores, votes. It knows nothing of PostgreSQL.
 
-mod attributes;
-mod durable;
-mod hold;
-mod members;
-mod record;
-mod scores;
-mod state;
-mod votes;
+pub mod attributes;
+pub mod ballots;
+pub mod hold;
+pub mod ledger;
+pub mod members;
+pub mod record;
+pub mod scores;
+pub mod state;
+
+pub use attributes::Entry;
+pub use members::{Addresses, own_name};
 
 use std::time::Duration;
 
 use roxmltree::Document;
-
-pub use attributes::Entry;
-pub use durable::Durable;
-pub use members::{Addresses, own_name};
-pub use record::Record;
-pub use votes::Paper;
 
 use crate::sys::{Deadline, Program, ProgramError, Running};
 use crate::types::NodeName;

@@ -12,29 +12,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Cluster, ClusterError, bounded};
-use crate::policy::rejoin::Reference;
+use super::{Cluster, ClusterError, attributes, bounded};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::{Gather, History, Lsn, NodeName, SystemId, Timeline};
-
-/// What a primary says of itself, as `<system identifier> <node> <history>`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Record {
-    /// The cluster of databases.
-    pub system: SystemId,
-    /// The primary.
-    pub primary: NodeName,
-    /// The history of the timeline that it writes.
-    pub history: History,
-}
-
-impl Record {
-    /// What an instance is compared with.
-    #[must_use]
-    pub fn reference(&self) -> Reference {
-        Reference { system: self.system, history: self.history.clone() }
-    }
-}
+use crate::types::{Gather, Lsn, NodeName, Record, Timeline};
 
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -56,190 +36,194 @@ impl FromStr for Record {
     }
 }
 
-impl Cluster {
-    /// What the promoted nodes say of themselves. Nonsense is left out, and named in the log.
-    ///
-    /// # Errors
-    /// When the attribute daemon does not answer.
-    pub fn primaries(&self, deadline: Deadline) -> Result<Vec<Record>, ClusterError> {
-        let entries = self.read_attribute(&self.timeline_name(), deadline)?;
-        let mut records = Vec::new();
-        for entry in entries {
-            match entry.value.parse::<Record>() {
-                Ok(record) if record.primary == entry.node => records.push(record),
-                _ => log::warn!("ignoring the attribute {} of {}: '{}'", self.timeline_name(), entry.node, entry.value),
-            }
+/// What the promoted nodes say of themselves. Nonsense is left out, and named in the log.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn primaries(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Record>, ClusterError> {
+    let entries = attributes::read_attribute(&timeline_name(cluster), deadline)?;
+    let mut records = Vec::new();
+    for entry in entries {
+        match entry.value.parse::<Record>() {
+            Ok(record) if record.primary == entry.node => records.push(record),
+            _ => log::warn!("ignoring the attribute {} of {}: '{}'", timeline_name(cluster), entry.node, entry.value),
         }
-        Ok(records)
     }
+    Ok(records)
+}
 
-    /// Starts publishing what this node is the primary of; `None` when it is none any more.
-    ///
-    /// # Errors
-    /// When the tool cannot be started.
-    pub fn begin_publishing_primary(&self, record: Option<&Record>) -> Result<Running, ClusterError> {
-        let value = record.map(ToString::to_string);
-        self.write_attribute(&self.timeline_name(), value.as_deref(), None, true)
-    }
+/// Starts publishing what this node is the primary of; `None` when it is none any more.
+///
+/// # Errors
+/// When the tool cannot be started.
+pub fn begin_publishing_primary(cluster: &Cluster, record: Option<&Record>) -> Result<Running, ClusterError> {
+    let value = record.map(ToString::to_string);
+    attributes::write_attribute(cluster, &timeline_name(cluster), value.as_deref(), None, true)
+}
 
-    /// The record in the cluster configuration; `None` when there is none that is understood.
-    ///
-    /// # Errors
-    /// When the cluster does not answer.
-    pub fn record(&self, deadline: Deadline) -> Result<Option<Record>, ClusterError> {
-        let output = self.record_tool().args(["--query", "--quiet"]).output(bounded(deadline))?;
-        // Exit status 105 (6 in 2.1.5 for some sections): there is none.
-        if !output.status.success() {
-            return Ok(None);
-        }
-        let record = output.stdout.trim().parse();
-        if record.is_err() && !output.stdout.trim().is_empty() {
-            log::warn!("ignoring the record in the cluster configuration: '{}'", output.stdout.trim());
-        }
-        Ok(record.ok())
+/// The record in the cluster configuration; `None` when there is none that is understood.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn last_primary(cluster: &Cluster, deadline: Deadline) -> Result<Option<Record>, ClusterError> {
+    let output = record_tool(cluster).args(["--query", "--quiet"]).output(bounded(deadline))?;
+    // Exit status 105 (6 in 2.1.5 for some sections): there is none.
+    if !output.status.success() {
+        return Ok(None);
     }
+    let record = output.stdout.trim().parse();
+    if record.is_err() && !output.stdout.trim().is_empty() {
+        log::warn!("ignoring the record in the cluster configuration: '{}'", output.stdout.trim());
+    }
+    Ok(record.ok())
+}
 
-    /// Writes the record to the cluster configuration.
-    ///
-    /// # Errors
-    /// When it is not written.
-    pub fn write_record(&self, record: &Record, deadline: Deadline) -> Result<(), ClusterError> {
-        let tool = self.record_tool().args(["--update", &record.to_string()]);
-        Ok(tool.run(bounded(deadline)).map(drop)?)
-    }
+/// Writes the record to the cluster configuration.
+///
+/// # Errors
+/// When it is not written.
+pub fn write_record(cluster: &Cluster, record: &Record, deadline: Deadline) -> Result<(), ClusterError> {
+    let tool = record_tool(cluster).args(["--update", &record.to_string()]);
+    Ok(tool.run(bounded(deadline)).map(drop)?)
+}
 
-    /// Puts on record that a promotion is about to make this timeline.
-    ///
-    /// # Errors
-    /// When it is not written.
-    pub fn announce(&self, timeline: Timeline, deadline: Deadline) -> Result<(), ClusterError> {
-        let words = self.property_words(&self.announced_name());
-        let tool = Program::new(&words[0]).args(&words[1..]).args(["--update", &format!("1 {timeline}")]);
-        Ok(tool.run(bounded(deadline)).map(drop)?)
-    }
+/// Puts on record that a promotion is about to make this timeline.
+///
+/// # Errors
+/// When it is not written.
+pub fn announce(cluster: &Cluster, timeline: Timeline, deadline: Deadline) -> Result<(), ClusterError> {
+    let words = property_words(cluster, &announced_name(cluster));
+    let tool = Program::new(&words[0]).args(&words[1..]).args(["--update", &format!("1 {timeline}")]);
+    Ok(tool.run(bounded(deadline)).map(drop)?)
+}
 
-    /// Starts removing that, if it is still no higher than this: a later promotion may have announced another one.
-    ///
-    /// # Errors
-    /// When the tool cannot be started.
-    pub fn begin_forgetting_announced(&self, timeline: Timeline) -> Result<Running, ClusterError> {
-        let name = self.announced_name();
-        let path = format!("//nvpair[@name='{name}'][substring-after(@value,' ') <= {timeline}]");
-        Ok(Program::new("cibadmin").args(["--delete", "--xpath", &path]).spawn()?)
-    }
+/// Starts removing that, if it is still no higher than this: a later promotion may have announced another one.
+///
+/// # Errors
+/// When the tool cannot be started.
+pub fn begin_forgetting_announced(cluster: &Cluster, timeline: Timeline) -> Result<Running, ClusterError> {
+    let name = announced_name(cluster);
+    let path = format!("//nvpair[@name='{name}'][substring-after(@value,' ') <= {timeline}]");
+    Ok(Program::new("cibadmin").args(["--delete", "--xpath", &path]).spawn()?)
+}
 
-    /// The command for a person who knows that the record is wrong.
-    #[must_use]
-    pub fn way_to_remove_record(&self) -> String {
-        format!("{} --delete", self.record_tool_words().join(" "))
-    }
+/// The command for a person who knows that the record is wrong.
+#[must_use]
+pub fn way_to_remove_record(cluster: &Cluster) -> String {
+    format!("{} --delete", record_tool_words(cluster).join(" "))
+}
 
-    /// The command for a person who knows that the last primary is to be another one.
-    #[must_use]
-    pub fn way_to_write_record(&self, record: &Record) -> String {
-        format!("{} --update \"{record}\"", self.record_tool_words().join(" "))
-    }
+/// The command for a person who knows that the last primary is to be another one.
+#[must_use]
+pub fn way_to_write_record(cluster: &Cluster, record: &Record) -> String {
+    format!("{} --update \"{record}\"", record_tool_words(cluster).join(" "))
+}
 
-    fn record_tool(&self) -> Program {
-        let words = self.record_tool_words();
-        Program::new(&words[0]).args(&words[1..])
-    }
+fn record_tool(cluster: &Cluster) -> Program {
+    let words = record_tool_words(cluster);
+    Program::new(&words[0]).args(&words[1..])
+}
 
-    fn record_tool_words(&self) -> [String; 7] {
-        self.property_words(&self.record_name())
-    }
+fn record_tool_words(cluster: &Cluster) -> [String; 7] {
+    property_words(cluster, &record_name(cluster))
+}
 
-    fn property_words(&self, name: &str) -> [String; 7] {
-        let set = format!("pgbaton-{}", self.resource);
-        ["crm_attribute", "--type", "crm_config", "--set-name", &set, "--name", name].map(str::to_owned)
-    }
+fn property_words(cluster: &Cluster, name: &str) -> [String; 7] {
+    let set = format!("pgbaton-{}", cluster.resource);
+    ["crm_attribute", "--type", "crm_config", "--set-name", &set, "--name", name].map(str::to_owned)
+}
 
-    /// What a promotion was about to make, in the same set.
-    pub(super) fn announced_name(&self) -> String {
-        format!("pgbaton-{}-announced", self.resource)
-    }
+/// What a promotion was about to make, in the same set.
+pub(super) fn announced_name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-announced", cluster.resource)
+}
 
-    /// The record's name in the property set.
-    pub(super) fn record_name(&self) -> String {
-        format!("pgbaton-{}-record", self.resource)
-    }
+/// The record's name in the property set.
+pub(super) fn record_name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-record", cluster.resource)
+}
 
-    /// The highest number of a timeline that a promotion was about to use.
-    ///
-    /// # Errors
-    /// When the attribute daemon does not answer.
-    pub fn reserved(&self, deadline: Deadline) -> Result<Option<Timeline>, ClusterError> {
-        Ok(self.witnessed(deadline)?.into_values().max())
-    }
+/// The highest number of a timeline that a promotion was about to use.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn reserved(cluster: &Cluster, deadline: Deadline) -> Result<Option<Timeline>, ClusterError> {
+    Ok(witnessed(cluster, deadline)?.into_values().max())
+}
 
-    /// The same, node by node.
-    ///
-    /// # Errors
-    /// When the attribute daemon does not answer.
-    pub fn witnessed(&self, deadline: Deadline) -> Result<BTreeMap<NodeName, Timeline>, ClusterError> {
-        let entries = self.read_attribute(&self.reserved_name(), deadline)?;
-        Ok(entries.into_iter().filter_map(|entry| Some((entry.node, entry.value.parse().ok()?))).into_map())
-    }
+/// The same, node by node.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn witnessed(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Timeline>, ClusterError> {
+    let entries = attributes::read_attribute(&reserved_name(cluster), deadline)?;
+    Ok(entries.into_iter().filter_map(|entry| Some((entry.node, entry.value.parse().ok()?))).into_map())
+}
 
-    /// Puts the number on these nodes, all at the same time. It is enough that one of them keeps it.
-    ///
-    /// # Errors
-    /// When there are some and it is on none of them.
-    pub fn reserve(&self, timeline: Timeline, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
-        let results = self.write_private(&self.reserved_name(), Some(&timeline.to_string()), nodes, deadline);
-        if results.iter().any(Result::is_ok) { Ok(()) } else { results.into_iter().collect() }
-    }
+/// Puts the number on these nodes, all at the same time. It is enough that one of them keeps it.
+///
+/// # Errors
+/// When there are some and it is on none of them.
+pub fn reserve(
+    cluster: &Cluster,
+    timeline: Timeline,
+    nodes: &[NodeName],
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let results =
+        attributes::write_private(cluster, &reserved_name(cluster), Some(&timeline.to_string()), nodes, deadline);
+    if results.iter().any(Result::is_ok) { Ok(()) } else { results.into_iter().collect() }
+}
 
-    /// The oldest WAL that this primary has told of. What an earlier one told may not have been withdrawn.
-    ///
-    /// # Errors
-    /// When the attribute daemon does not answer.
-    pub fn oldest_wal(&self, primary: &NodeName, deadline: Deadline) -> Result<Option<Lsn>, ClusterError> {
-        let entries = self.read_attribute(&self.oldest_name(), deadline)?;
-        let told = entries.into_iter().find(|entry| entry.node == *primary);
-        Ok(told.and_then(|entry| entry.value.parse().ok()))
-    }
+/// The oldest WAL that this primary has told of. What an earlier one told may not have been withdrawn.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn oldest_wal(cluster: &Cluster, primary: &NodeName, deadline: Deadline) -> Result<Option<Lsn>, ClusterError> {
+    let entries = attributes::read_attribute(&oldest_name(cluster), deadline)?;
+    let told = entries.into_iter().find(|entry| entry.node == *primary);
+    Ok(told.and_then(|entry| entry.value.parse().ok()))
+}
 
-    /// Starts publishing the oldest WAL of this primary, or withdrawing it.
-    ///
-    /// # Errors
-    /// When the tool cannot be started.
-    pub fn begin_publishing_oldest(&self, oldest: Option<&str>) -> Result<Running, ClusterError> {
-        self.write_attribute(&self.oldest_name(), oldest, None, true)
-    }
+/// Starts publishing the oldest WAL of this primary, or withdrawing it.
+///
+/// # Errors
+/// When the tool cannot be started.
+pub fn begin_publishing_oldest(cluster: &Cluster, oldest: Option<&str>) -> Result<Running, ClusterError> {
+    attributes::write_attribute(cluster, &oldest_name(cluster), oldest, None, true)
+}
 
-    /// What primaries say whose server refuses the agent: that they are alive, with another word each time.
-    ///
-    /// # Errors
-    /// When the attribute daemon does not answer.
-    pub fn blind_primaries(&self, deadline: Deadline) -> Result<BTreeMap<String, String>, ClusterError> {
-        let entries = self.read_attribute(&self.blind_name(), deadline)?;
-        Ok(entries.into_iter().map(|entry| (entry.node.to_string(), entry.value)).into_map())
-    }
+/// What primaries say whose server refuses the agent: that they are alive, with another word each time.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn blind_primaries(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<String, String>, ClusterError> {
+    let entries = attributes::read_attribute(&blind_name(cluster), deadline)?;
+    Ok(entries.into_iter().map(|entry| (entry.node.to_string(), entry.value)).into_map())
+}
 
-    /// Starts saying so of this node.
-    ///
-    /// # Errors
-    /// When the tool cannot be started.
-    pub fn begin_telling_blind(&self, word: &str) -> Result<Running, ClusterError> {
-        self.write_attribute(&self.blind_name(), Some(word), None, true)
-    }
+/// Starts saying so of this node.
+///
+/// # Errors
+/// When the tool cannot be started.
+pub fn begin_telling_blind(cluster: &Cluster, word: &str) -> Result<Running, ClusterError> {
+    attributes::write_attribute(cluster, &blind_name(cluster), Some(word), None, true)
+}
 
-    fn blind_name(&self) -> String {
-        format!("pgbaton-{}-blind", self.resource)
-    }
+fn blind_name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-blind", cluster.resource)
+}
 
-    fn oldest_name(&self) -> String {
-        format!("pgbaton-{}-oldest", self.resource)
-    }
+fn oldest_name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-oldest", cluster.resource)
+}
 
-    fn timeline_name(&self) -> String {
-        format!("pgbaton-{}-timeline", self.resource)
-    }
+fn timeline_name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-timeline", cluster.resource)
+}
 
-    fn reserved_name(&self) -> String {
-        format!("pgbaton-{}-reserved", self.resource)
-    }
+fn reserved_name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-reserved", cluster.resource)
 }
 
 #[cfg(test)]

@@ -1,70 +1,37 @@
 //! The local PostgreSQL: facts read from it, orders given to it. It knows nothing of the cluster.
 
-mod address;
-mod as_owner;
-mod conflict;
-mod control;
-mod crc32c;
-mod detour;
-mod environment;
-mod files;
-mod first_segment;
-mod first_words;
-mod following;
-mod launch;
-mod login;
-mod makeshift;
-mod misleading;
-mod observe;
-mod partial;
-mod pidfile;
-mod planted;
-mod position;
-mod processes;
-mod progress;
-mod promise;
-mod raised;
-mod reach;
+pub mod files;
+pub mod process;
 pub mod rejoin;
-mod replication;
-mod session;
-mod settings;
-mod shutdown;
-mod signal_file;
-mod slots;
-mod standbys;
-mod unarchived;
-mod upstream;
-mod volume;
-mod wal;
-mod wal_break;
-mod wal_end;
-mod wal_page;
-mod wal_records;
-mod words;
+pub mod server;
+pub mod wal;
+
+pub use files::as_owner::AsOwnerError;
+pub use files::control::{ControlData, ControlError};
+pub use files::pidfile::{PidFile, PostmasterStatus};
+pub use files::settings::SettingsError;
+pub use files::signal_file::SignalFileError;
+pub use process::launch::{LaunchError, Launched};
+pub use process::progress::Watch;
+pub use process::shutdown::{Decoding, EndError, Ending};
+pub use server::detour::{Detour, DetourError};
+pub use server::following::Following;
+pub use server::observe::Observation;
+pub use server::session::{Session, SqlError};
+pub use server::slots::SlotFacts;
+pub use server::standbys::{Receiver, Sending};
+pub use server::upstream::Upstream;
+pub use wal::planted::Archiving;
+pub use wal::timelines::WalError;
 
 use std::path::{Path, PathBuf};
 
-pub use as_owner::AsOwnerError;
-pub use control::{ControlData, ControlError};
-pub use detour::{Detour, DetourError};
-pub use following::Following;
-pub use launch::{LaunchError, Launched};
-pub use observe::Observation;
-pub use pidfile::{PidFile, PostmasterStatus};
-pub use planted::Archiving;
-pub use progress::Watch;
-pub use session::{Session, SqlError};
-pub use settings::SettingsError;
-pub use shutdown::{Decoding, EndError, Ending};
-pub use signal_file::SignalFileError;
-pub use slots::SlotFacts;
-pub use standbys::{Receiver, Sending};
-pub use upstream::Upstream;
-pub use wal::WalError;
-
-use crate::ocf::{Failure, Parameters};
+use crate::parameters::Parameters;
 use crate::sys::{Deadline, IdentityError, Owner, Program};
+use crate::types::Failure;
+use files::io;
+use process::processes;
+use rejoin::{abandon, nursery};
 
 /// What a new file system has in it.
 const LOST_AND_FOUND: &str = "lost+found";
@@ -117,7 +84,7 @@ impl Instance {
     /// The major version of the data directory, as `PG_VERSION` says it.
     #[must_use]
     pub fn version(&self) -> String {
-        let text = files::read_small(&self.data_directory().join("PG_VERSION"));
+        let text = io::read_small(&self.data_directory().join("PG_VERSION"));
         text.unwrap_or_default().trim().to_owned()
     }
 
@@ -138,7 +105,7 @@ impl Instance {
     pub fn has_empty_directory(&self) -> bool {
         let data = self.data_directory();
         match std::fs::read_dir(data) {
-            Ok(_) => !rejoin::nursery::is_in_use(data),
+            Ok(_) => !nursery::is_in_use(data),
             Err(_) => !data.exists() && data.parent().is_some_and(Path::is_dir),
         }
     }
@@ -148,7 +115,7 @@ impl Instance {
     pub fn missing(&self) -> Option<String> {
         let data = self.data_directory();
         if !data.join("PG_VERSION").is_file() {
-            if rejoin::was_abandoned(data) {
+            if abandon::was_abandoned(data) {
                 return Some(format!(
                     "{} is half rewound or cloned, and its return was ended by 'pgbaton abandon'; put a copy of the database \
                      there, or empty the directory and set rejoin=clone",
@@ -181,7 +148,7 @@ impl Instance {
     /// Whether any server process of the data directory is alive.
     #[must_use]
     pub fn is_running(&self) -> bool {
-        !self.processes().all().is_empty()
+        !processes::processes(self).all().is_empty()
     }
 
     /// Tells the server to leave recovery, and does not wait for that.

@@ -5,8 +5,8 @@ pub const META_DATA: &str = include_str!("metadata.xml");
 
 #[cfg(test)]
 mod tests {
-    use super::META_DATA;
-    use crate::ocf::Parameters;
+    use super::*;
+    use crate::parameters::Parameters;
 
     /// DTD processing is off in the parser, and the schemas are checked elsewhere.
     fn parse() -> roxmltree::Document<'static> {

@@ -1,6 +1,6 @@
 //! The variables that describe a transition ("Pacemaker Explained", clone notifications).
 
-use super::Environment;
+use super::environment::Environment;
 use crate::types::{Gather, NodeName};
 
 /// Before or after the operation.

@@ -1,43 +1,13 @@
 //! One call of the agent: the action and its environment.
 
-use std::collections::HashMap;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::{Notification, Parameters};
+use super::environment::Environment;
+use super::notification::Notification;
+use crate::parameters::Parameters;
 use crate::types::{NodeName, ParseNodeNameError};
-
-/// The variables that the agent was called with.
-#[derive(Clone, Debug, Default)]
-pub struct Environment(HashMap<String, String>);
-
-impl Environment {
-    /// The process's environment. Values that are not UTF-8 are kept as far as they are.
-    #[must_use]
-    pub fn of_this_process() -> Self {
-        let lossy = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
-        Environment(std::env::vars_os().map(|(name, value)| (lossy(name), lossy(value))).collect())
-    }
-
-    /// A variable that is set and not blank: Pacemaker passes an empty list as one blank.
-    #[must_use]
-    pub fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
-    }
-
-    /// A meta attribute, `OCF_RESKEY_CRM_meta_<name>`.
-    #[must_use]
-    pub fn meta(&self, name: &str) -> Option<&str> {
-        self.get(&format!("OCF_RESKEY_CRM_meta_{name}"))
-    }
-}
-
-impl<const N: usize> From<[(&str, &str); N]> for Environment {
-    fn from(variables: [(&str, &str); N]) -> Self {
-        Environment(variables.into_iter().map(|(n, v)| (n.to_owned(), v.to_owned())).collect())
-    }
-}
 
 /// The actions of this agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,7 +141,7 @@ impl Request {
         let resource: NodeName = resource.parse()?;
         Ok(Request {
             resource: resource.as_str().to_owned(),
-            parameters: Parameters::read(environment),
+            parameters: Parameters::read(|name| environment.get(&format!("OCF_RESKEY_{name}"))),
             meta: Meta::read(environment),
             notification: Notification::read(environment),
             run_directory: environment.get("HA_RSCTMP").unwrap_or("/run/resource-agents").into(),

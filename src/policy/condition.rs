@@ -17,7 +17,7 @@
 //! | primary, none does | `alone` | yes |
 //! | primary that a person has promoted | `promoted by hand` | yes |
 
-use super::raised::{Lower, in_words};
+use super::lifecycle::raised::{Lower, in_words};
 use crate::types::Role;
 
 /// A standby that is further behind than this is catching up: four WAL segments of the usual size.

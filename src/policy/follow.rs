@@ -12,8 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use super::conninfo::Conninfo;
-use crate::types::NodeName;
+use crate::types::{Conninfo, NodeName};
 
 /// The first version that reads `primary_conninfo` anew on a reload ("Release 13", replication).
 pub const FIRST_RELOADABLE_VERSION: u32 = 13;

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::policy::conninfo::Conninfo;
-use crate::types::NodeName;
+use crate::types::{Conninfo, NodeName};
 
 /// The settings that are asked for, by name.
 pub type Settings = BTreeMap<String, String>;

@@ -14,7 +14,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, fork, getpid, getppid, setsid};
 
-use super::{Deadline, Pace};
+use super::deadline::{Deadline, Pace};
 
 /// How long a process may take to end that has answered. One that hangs is left to init.
 const ENDS: Duration = Duration::from_millis(100);

@@ -3,11 +3,10 @@
 //! Whoever starts the server in a shell starts it in the scope of that login. At a shutdown systemd ends scopes and services at
 //! the same time: the server would get its signal before Pacemaker has handed its role over.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use super::read_text;
+use super::small_file::read_text;
 
 /// Below this are the logins.
 const SESSIONS: &str = "/user.slice/";

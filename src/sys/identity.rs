@@ -1,18 +1,18 @@
 //! The instance's owner, and how the agent becomes it.
 
 use std::ffi::CString;
-use std::fs;
-use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Duration;
+use std::{fs, io};
 
 use nix::libc;
 use nix::unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid};
 
-use super::{Ownership, read_text};
+use super::ownership::Ownership;
+use super::small_file::read_text;
 
 /// The operating system user that owns the instance, with all its groups: a server with a TLS key
 /// readable by Debian's group `ssl-cert` does not start without them.

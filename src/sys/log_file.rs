@@ -14,6 +14,7 @@ use super::ownership::{Ownership, follow};
 
 /// A file that is larger is cut.
 const LARGEST: u64 = 10 << 20;
+
 /// So much of its end is kept: all of it, unless the owner has made it longer than it is.
 const END: u64 = LARGEST + (1 << 20);
 
@@ -70,9 +71,10 @@ fn before(path: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use std::io::Write;
     use std::os::unix::fs::{PermissionsExt, symlink};
+
+    use super::*;
 
     fn length(path: &Path) -> u64 {
         fs::metadata(path).unwrap().len()

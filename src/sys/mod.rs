@@ -9,7 +9,6 @@ mod journal;
 mod json;
 mod log_file;
 mod mounts;
-mod notes;
 mod ownership;
 mod process_handle;
 mod program;
@@ -26,9 +25,6 @@ pub use journal::{flush_log, start_log};
 pub use json::read_object;
 pub use log_file::{cut_log_file, open_log_file};
 pub use mounts::{has_mount_point, is_mount_point, is_on_another_server, served_below};
-pub use notes::{
-    ArchiveNote, Notes, PromotionNote, RecoveryNote, RelaunchNote, Roster, ScoreMemory, SlotNotes, UnfedNote,
-};
 pub use ownership::Ownership;
 pub use process_handle::ProcessHandle;
 pub use program::{Output, Program, ProgramError, Running};

@@ -58,9 +58,10 @@ pub(super) fn follow(path: &Path) -> io::Result<(File, Ownership)> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use std::fs;
     use std::os::unix::fs::symlink;
+
+    use super::*;
 
     #[test]
     fn links_are_followed_as_the_kernel_follows_them() {

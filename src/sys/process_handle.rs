@@ -59,9 +59,10 @@ impl ProcessHandle {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use std::os::unix::process::ExitStatusExt;
     use std::process::Command;
+
+    use super::*;
 
     #[test]
     fn a_signal_reaches_the_process_that_is_held() {

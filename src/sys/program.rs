@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 
-use super::{Deadline, Owner};
+use super::deadline::Deadline;
+use super::identity::Owner;
 
 /// A program to run, with its arguments.
 #[derive(Clone, Debug)]
@@ -284,8 +285,9 @@ fn last_line(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use std::time::{Duration, Instant};
+
+    use super::*;
 
     fn soon() -> Deadline {
         Deadline::after(Duration::from_secs(10))

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Lsn, ParsePositionError, Timeline};
+use super::lsn::{Lsn, ParsePositionError, Timeline};
 
 /// PostgreSQL's "database system identifier": the same on a primary and on all copies of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

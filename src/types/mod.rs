@@ -1,19 +1,31 @@
 //! The values that every part of the agent speaks of.
 
+mod choice;
+mod conninfo;
+mod exit;
 mod gather;
 mod history;
+mod hold;
 mod lsn;
+mod members;
 mod node;
+mod record;
 mod score;
 mod slot;
 mod state;
 mod vote;
 
+pub use choice::{Degraded, Follow, Rejoin, UseSlots};
+pub use conninfo::{Conninfo, ConninfoError};
+pub use exit::{ExitCode, Failure};
 pub use gather::Gather;
 pub use history::{Common, History, PromotionId, Stretch, SystemId};
+pub use hold::Hold;
 pub use lsn::{Lsn, ParsePositionError, Position, Timeline};
+pub use members::Members;
 pub use node::{NodeName, ParseNodeNameError};
+pub use record::Record;
 pub use score::Score;
-pub use slot::SlotName;
+pub use slot::{Slot, SlotName};
 pub use state::{Role, State};
-pub use vote::{Reach, Vote};
+pub use vote::{Ballot, Reach, Vote};

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use super::NodeName;
+use super::lsn::Lsn;
+use super::node::NodeName;
 
 /// What the name of every slot of the agent begins with.
 const PREFIX: &str = "pgbaton_";
@@ -75,6 +76,29 @@ fn looks_hashed(name: &str) -> bool {
 fn hash(text: &str) -> u64 {
     let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
     text.bytes().fold(0xcbf2_9ce4_8422_2325, step)
+}
+
+/// A replication slot of the server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Slot {
+    /// `slot_name`.
+    pub name: String,
+    /// Whether it is a physical slot that outlives its connection.
+    pub lasting_physical: bool,
+    /// `active_pid`: the process that uses it.
+    pub user: Option<i32>,
+    /// `restart_lsn`: the oldest WAL that it retains.
+    pub restart: Option<Lsn>,
+    /// Whether `wal_status` is `lost`.
+    pub lost: bool,
+    /// Whether that is so because nobody used it for `idle_replication_slot_timeout`.
+    pub idled_out: bool,
+    /// It keeps VACUUM from removing rows, as `hot_standby_feedback` of the standby that used it last asked.
+    pub holds_rows: bool,
+    /// The server has told its process to end, because the slot retains too much, and waits for that. The checkpointer
+    /// does nothing else meanwhile: WAL is not removed, and no checkpoint ends (seen, 15: a sender whose standby has lost
+    /// power tries to send its last words until TCP gives up).
+    pub revoked: bool,
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! What a node says of itself before a promotion.
 
-use super::{Lsn, Position};
+use super::history::SystemId;
+use super::lsn::{Lsn, Position};
+use super::node::NodeName;
 
 /// How far a node's WAL reaches, and what speaks against promoting that very node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,4 +96,13 @@ impl Vote {
             Vote::Primary | Vote::Silent | Vote::Void | Vote::Fork(_) => None,
         }
     }
+}
+
+/// What one node has published.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Ballot {
+    /// Its vote, and the nodes among which the election is held.
+    Vote(Vec<NodeName>, Vote),
+    /// The last position of a primary that was stopped cleanly.
+    Final(Position, Option<SystemId>),
 }

@@ -4,20 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Keeper, QUESTION, RETRY, Surroundings, now, tell_of_cluster, tell_once, time_since};
-use crate::cluster::ClusterError;
+use crate::cluster::{ClusterError, hold, members, scores};
+use crate::instance::files::volume;
+use crate::instance::server::standbys;
 use crate::instance::{Receiver, SqlError};
-use crate::policy::hold::Hold;
-use crate::policy::primary_slot::{View, needs_the_primarys_word};
-use crate::policy::slots::{Members, Volume, left_behind, needs_look};
+use crate::policy::slots::plan::{left_behind, needs_look};
+use crate::policy::slots::primary_slot::{View, needs_the_primarys_word};
+use crate::policy::slots::view::Volume;
 use crate::sys::ms_since_boot;
-use crate::types::{Gather, Lsn, NodeName, Role, SlotName};
+use crate::types::{Gather, Hold, Lsn, Members, NodeName, Role, SlotName};
 
 /// How often the cluster is asked whether it still knows a node that is away.
 const NODES: Duration = Duration::from_secs(300);
 
 /// How often a standby asks for the primary's word while it cannot have what it wants.
 const WORD: Duration = Duration::from_secs(60);
-
 const READ_NODES: &str = "read the cluster's nodes";
 const READ_WORD: &str = "read what the primary published about slots";
 
@@ -29,7 +30,7 @@ impl Keeper<'_> {
 
     /// What the connected standbys have flushed. Where the cluster does not tell its nodes they are what their names say.
     pub(super) fn flushed(&self, members: Option<&Members>) -> Result<BTreeMap<NodeName, Lsn>, SqlError> {
-        let receivers = self.session.sending(self.deadline)?.receivers;
+        let receivers = standbys::sending(self.session, self.deadline)?.receivers;
         let node = |name: &str| match members {
             Some(members) => NodeName::of_application(name, &members.nodes).cloned(),
             None => name.parse().ok(),
@@ -66,11 +67,11 @@ impl Keeper<'_> {
     /// Every instance that was started has a promotion score, were it minus infinity.
     fn ask_for_members(&self) -> Result<Members, ClusterError> {
         let cluster = &self.agent.cluster;
-        let nodes: BTreeSet<_> = cluster.nodes(self.deadline.at_most(QUESTION))?.into_iter().into_set();
+        let nodes: BTreeSet<_> = members::nodes(self.deadline.at_most(QUESTION))?.into_iter().into_set();
         if !nodes.contains(&self.own) {
             return Err(ClusterError::Output("crm_node -l"));
         }
-        Ok(Members { nodes, instances: cluster.scores(self.deadline.at_most(QUESTION))?.into_keys().into_set() })
+        Ok(Members { nodes, instances: scores::read(cluster, self.deadline.at_most(QUESTION))?.into_keys().into_set() })
     }
 
     fn note(&mut self, members: &Members) {
@@ -93,7 +94,7 @@ impl Keeper<'_> {
 
     /// The volume of the WAL.
     pub(super) fn volume(&mut self) -> Option<Volume> {
-        let found = self.agent.instance.wal_volume();
+        let found = volume::wal_volume(&self.agent.instance);
         found.map_err(|cause| tell_once(&mut self.notes, "look at the volume of pg_wal", &cause.to_string())).ok()
     }
 
@@ -125,7 +126,7 @@ impl Keeper<'_> {
         if !(for_slots || for_name) || self.failed_lately(READ_WORD) {
             return None;
         }
-        let word = self.agent.cluster.hold(self.deadline.at_most(QUESTION));
+        let word = hold::of_primary(&self.agent.cluster, self.deadline.at_most(QUESTION));
         let word = word.map_err(|error| tell_of_cluster(&mut self.notes, READ_WORD, &error)).ok()?;
         self.notes.refused.remove(READ_WORD);
         if for_name {

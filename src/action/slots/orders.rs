@@ -3,8 +3,11 @@
 use std::time::Duration;
 
 use super::{Connection, Keeper, QUESTION, tell_of_cluster, tell_once};
+use crate::cluster::hold;
 use crate::instance::SqlError;
-use crate::policy::slots::{BOUNDED_FROM, Step, held_for_returns, of_returns};
+use crate::instance::process::processes;
+use crate::instance::server::slots;
+use crate::policy::slots::plan::{BOUNDED_FROM, Step, held_for_returns, of_returns};
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::SlotName;
 
@@ -48,22 +51,22 @@ impl Keeper<'_> {
     fn order(&mut self, step: &Step) -> Result<(), SqlError> {
         match step {
             Step::Create(name) => {
-                self.session.create_slot(name, self.deadline)?;
+                slots::create_slot(self.session, name, self.deadline)?;
                 log::info!("{step}");
             }
             Step::Drop(name, _) => {
-                if self.session.drop_slot(name, self.deadline)? {
+                if slots::drop_slot(self.session, name, self.deadline)? {
                     log::info!("{step}");
                 }
             }
             Step::Keep(_) => {}
             Step::Advance(name, to) => {
-                self.session.advance_slot(name, *to, self.deadline)?;
+                slots::advance_slot(self.session, name, *to, self.deadline)?;
                 log::debug!("{step} to {to}");
             }
             Step::Release(name, user) => {
                 log::warn!("{step}: its standby takes nothing, and no checkpoint can end meanwhile");
-                self.session.end_user_of_slot(*user, name, self.deadline)?;
+                slots::end_user_of_slot(self.session, *user, name, self.deadline)?;
             }
             Step::GiveUp { name, user, retained, free } => self.give_up(name, *user, *retained, *free)?,
         }
@@ -74,8 +77,8 @@ impl Keeper<'_> {
     fn give_up(&mut self, name: &SlotName, user: Option<i32>, retained: u64, free: u64) -> Result<(), SqlError> {
         self.notes.gave_up_ms = Some(ms_since_boot());
         let gone = match user {
-            Some(user) => self.session.take_slot_from(user, name, self.deadline)?,
-            None => self.session.drop_slot(name, self.deadline)?,
+            Some(user) => slots::take_slot_from(self.session, user, name, self.deadline)?,
+            None => slots::drop_slot(self.session, name, self.deadline)?,
         };
         if !gone {
             return Ok(());
@@ -116,7 +119,7 @@ impl Keeper<'_> {
                  pg_wal; the node may have to be made anew; give that volume more room",
                 volume.free
             );
-            self.agent.instance.end_process(pid);
+            processes::end_process(&self.agent.instance, pid);
         }
         self.notes.gave_up_ms = Some(ms_since_boot());
         self.remove_wal();
@@ -140,7 +143,7 @@ impl Keeper<'_> {
         if self.notes.written_name.as_ref().is_some_and(|(name, _)| *name == value) || self.failed_lately(&what) {
             return Ok(());
         }
-        match self.session.set_primary_slot(name, self.facts.version, self.deadline) {
+        match slots::set_primary_slot(self.session, name, self.facts.version, self.deadline) {
             Ok(()) => {
                 let when = if self.facts.version < BOUNDED_FROM { ", in effect from the next start on" } else { "" };
                 log::info!("{what}{when}");
@@ -163,7 +166,7 @@ impl Keeper<'_> {
             return;
         }
         let deadline = self.deadline.at_most(QUESTION);
-        let published = self.agent.cluster.begin_publishing_hold(word.as_deref());
+        let published = hold::begin_publishing_hold(&self.agent.cluster, word.as_deref());
         let published = published.and_then(|running| finish(running, deadline));
         match published {
             Ok(()) => {

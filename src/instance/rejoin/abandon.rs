@@ -8,12 +8,13 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::lock::take_lock;
-use super::marker::{Found, Marker, Phase, identity, marker_path};
-use super::{Instance, Task};
-use crate::instance::files::{beside, sync_directory, sync_parent};
-use crate::instance::signal_file::make_standby;
-use crate::ocf::Failure;
+use super::marker::{Found, Marker, Phase, Task, identity, marker_path};
+use crate::instance::Instance;
+use crate::instance::files::as_owner;
+use crate::instance::files::io::{beside, sync_directory, sync_parent};
+use crate::instance::files::signal_file::make_standby;
 use crate::sys::Deadline;
+use crate::types::Failure;
 
 const VERSION: &str = "PG_VERSION";
 pub(super) const ABANDONED: &str = "PG_VERSION.abandoned";
@@ -24,17 +25,15 @@ pub fn was_abandoned(data: &Path) -> bool {
     !data.join(VERSION).exists() && fs::symlink_metadata(data.join(ABANDONED)).is_ok()
 }
 
-impl Instance {
-    /// Ends the return of this instance, if one was begun and nobody is at work, and tells what there is now.
-    ///
-    /// # Errors
-    /// When somebody is at work, or a file cannot be renamed.
-    pub fn abandon_rejoin(&self, deadline: Deadline) -> Result<String, Failure> {
-        let data = self.data_directory().to_owned();
-        let shown = data.display().to_string();
-        let ended = self.as_owner(move || abandon(&data), deadline);
-        ended.map_err(|error| Failure::generic(format!("the return of {shown} is not ended: {error}")))
-    }
+/// Ends the return of this instance, if one was begun and nobody is at work, and tells what there is now.
+///
+/// # Errors
+/// When somebody is at work, or a file cannot be renamed.
+pub fn abandon_rejoin(instance: &Instance, deadline: Deadline) -> Result<String, Failure> {
+    let data = instance.data_directory().to_owned();
+    let shown = data.display().to_string();
+    let ended = as_owner::as_owner(instance, move || abandon(&data), deadline);
+    ended.map_err(|error| Failure::generic(format!("the return of {shown} is not ended: {error}")))
 }
 
 fn abandon(data: &Path) -> io::Result<String> {

@@ -16,17 +16,18 @@ use super::abandon::keep_from_start;
 use super::hold::Hold;
 use super::keep_aside::{self, SPARE, own_files_in, remove_oldest};
 use super::lock::Lock;
+use super::marker::{Marker, Phase};
 use super::nursery::{self, Nursery};
 use super::outside::{self, Move, Outside, resolve};
 use super::own_files;
 use super::source::Source;
-use super::{Marker, Phase};
-use crate::instance::files::sync_directory;
-use crate::instance::{Instance, signal_file, unarchived};
-use crate::policy::conninfo::Conninfo;
-use crate::policy::placing::{NewSite, Next, refusal_of_new};
+use crate::instance::Instance;
+use crate::instance::files::io::sync_directory;
+use crate::instance::files::{control, settings, signal_file};
+use crate::instance::wal::unarchived;
+use crate::policy::rejoin::placing::{NewSite, Next, refusal_of_new};
 use crate::sys::{Deadline, Owner};
-use crate::types::{Lsn, Timeline};
+use crate::types::{Conninfo, Lsn, Timeline};
 
 const SHORT: Duration = Duration::from_secs(60);
 
@@ -254,7 +255,7 @@ impl Clone<'_> {
     }
 
     fn timeline(&self) -> Timeline {
-        let control = self.instance.control_data(Deadline::after(SHORT));
+        let control = control::control_data(self.instance, Deadline::after(SHORT));
         control.map_or(Timeline(1), |control| control.timeline)
     }
 
@@ -318,7 +319,7 @@ impl Clone<'_> {
 
     /// Unless the configuration that came along, with what it includes on this node, is this node's already.
     fn make_conninfo_own(&self, node: &str, copy: &Path) -> io::Result<()> {
-        let settings = self.instance.settings_with(copy, &["primary_conninfo"], Deadline::after(SHORT));
+        let settings = settings::settings_with(self.instance, copy, &["primary_conninfo"], Deadline::after(SHORT));
         let theirs =
             settings.unwrap_or_default().get("primary_conninfo").and_then(|text| text.parse::<Conninfo>().ok());
         match theirs.as_ref().is_some_and(|theirs| theirs.get("application_name") == Some(node)) {

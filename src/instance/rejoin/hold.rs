@@ -3,7 +3,7 @@
 //! A checkpoint of the source may remove WAL that the copy needs, or the instance next, whose recovery may outlast many of them. A
 //! temporary replication slot keeps it, from the source's last checkpoint on, and goes with its connection. The source ends that when
 //! this node is lost: it is told to look for it, which by itself it does after two hours (`tcp_keepalive_time` in tcp(7)). The agent on
-//! the source ends it when the volume there is nearly full ([`crate::policy::slots::held_for_returns`]). Where the role may not make
+//! the source ends it when the volume there is nearly full ([`crate::policy::slots::plan::held_for_returns`]). Where the role may not make
 //! a slot, or there is none left, it is done without: what a rewind needs is looked for afterwards, and a copy that lacks WAL fails.
 
 use std::fs;
@@ -13,28 +13,35 @@ use std::process::{Child, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use super::Marker;
 use super::lock::Lock;
+use super::marker::Marker;
 use super::source::Source;
-use crate::instance::wal::parse_segment_name;
-use crate::instance::{Instance, SqlError};
-use crate::policy::slots::OF_RETURNS;
+use crate::instance::Instance;
+use crate::instance::process::progress;
+use crate::instance::server::session::SqlError;
+use crate::instance::server::{connect, following};
+use crate::instance::wal::timelines::parse_segment_name;
+use crate::policy::slots::plan::OF_RETURNS;
 use crate::sys::{Deadline, Owner, Pace};
 use crate::types::Lsn;
 
 /// How long the source may take to make the slot.
 const MAKING: Duration = Duration::from_secs(10);
+
 /// The source's own settings of TCP, for this session: 25 seconds after a loss of this node the slot is gone. Any role may set
 /// them, and over a Unix socket they are without effect.
 const ENDS_SOON: &str = "set tcp_keepalives_idle = 10; set tcp_keepalives_interval = 5; set tcp_keepalives_count = 3; \
                          set tcp_user_timeout = 25000;";
+
 /// What `psql` prints when it has done all that it was told, with or without success.
 const END: &str = "end of orders";
 
 /// How long the server of an instance that is ready may be down.
 const DOWN: Duration = Duration::from_secs(300);
+
 /// How long an instance may take until it streams.
 const LONGEST: Duration = Duration::from_secs(24 * 3600);
+
 /// One that lacks less than this has what it needs before a checkpoint removes it.
 const NEAR: u64 = 16 << 20;
 
@@ -131,12 +138,13 @@ fn begin_of(file: &fs::DirEntry) -> Option<Lsn> {
 }
 
 fn is_fed(instance: &Instance) -> bool {
-    let by_title = instance.streams_by_title();
+    let by_title = progress::streams_by_title(instance);
     if by_title == Some(false) {
         return false;
     }
     let deadline = Deadline::after(Duration::from_secs(5));
-    let following = instance.connect(deadline).and_then(|session| session.following(None, deadline));
+    let following =
+        connect::connect(instance, deadline).and_then(|session| following::following(&session, None, deadline));
     match following {
         Ok(now) if now.streams => {
             now.primary_end.zip(now.received).is_some_and(|(end, at)| end.bytes_beyond(at) < NEAR)

@@ -14,27 +14,34 @@ use nix::sys::statvfs::statvfs;
 
 use super::outside::{is_there, links, moved_with, resolve};
 use super::own_files::{self, copy_durably};
-use crate::instance::files::{beside, replace, sync_directory, sync_parent};
+use crate::instance::files::io::{beside, replace, sync_directory, sync_parent};
 use crate::sys::utc_now;
 use crate::types::{Gather, Lsn, Timeline};
 
 /// The text that tells a directory which the agent made from all others.
 pub(super) const LIST: &str = "README.txt";
+
 /// What a file of the node's own by that name is called in a data directory that was kept.
 const OWN_LIST: &str = "README.txt.of-the-node";
 const FIRST_LINE: &str = "Kept aside by pgbaton";
 const NUMBER: &str = "Number: ";
+
 /// Room that is left on the volume besides.
 const RESERVE: u64 = 64 << 20;
+
 /// The node's own files, and the list of them.
 const CONFIG: &str = "config";
 const NAMES: &str = "config.txt";
+
 /// What a rewind has brought of the primary's files that are no data.
 const CAME_ALONG: &str = "from-the-primary";
+
 /// What somebody has removed of the node's own files since they were kept.
 const REMOVED: &str = "config-removed";
+
 /// In the text of what the primary has, too.
 pub(super) const SPARE: &str = "The primary has all of it.";
+
 /// In the text of what was rewound, and had nothing that a client was told to be committed.
 pub(super) const NO_COMMIT: &str = "No transaction was committed beyond the fork.";
 
@@ -234,7 +241,7 @@ pub(super) fn is_list(path: &Path) -> bool {
 }
 
 fn text_of(list: &Path) -> Option<String> {
-    crate::instance::files::read_small(list).ok().filter(|text| text.starts_with(FIRST_LINE))
+    crate::instance::files::io::read_small(list).ok().filter(|text| text.starts_with(FIRST_LINE))
 }
 
 /// Refuses what is to be made in a place that is there, or is to be made.
@@ -411,16 +418,16 @@ fn is_worked_in(directory: &Path, used: &[PathBuf]) -> bool {
 /// Of a server of another user the working directory cannot be seen. The agent's own was dead when this was kept, but for
 /// a number that is another server's by now: then it is kept for longer than it need be.
 fn has_postmaster(directory: &Path) -> bool {
-    let text = crate::instance::files::read_small(&directory.join("postmaster.pid")).unwrap_or_default();
-    let Some(pid) = crate::instance::PidFile::parse(&text).pid else { return false };
+    let text = crate::instance::files::io::read_small(&directory.join("postmaster.pid")).unwrap_or_default();
+    let Some(pid) = crate::instance::files::pidfile::PidFile::parse(&text).pid else { return false };
     let command = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
     matches!(command.trim(), "postgres" | "postmaster" | "edb-postgres")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::own_wal;
     use super::*;
+    use crate::instance::rejoin::own_wal;
 
     fn directory_with_wal() -> (tempfile::TempDir, PathBuf) {
         let directory = tempfile::tempdir().unwrap();

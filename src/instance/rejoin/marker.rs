@@ -13,14 +13,14 @@ use std::time::UNIX_EPOCH;
 use serde::{Deserialize, Serialize};
 
 use super::outside::{Move, Places, resolve};
-use crate::instance::files::{beside, replace, sync_parent};
-use crate::instance::files::{read_bytes, read_up_to};
-use crate::policy::traces::{self, Control, Label, Origin, Traces};
+use crate::instance::files::io::{beside, read_bytes, read_up_to, replace, sync_parent};
+use crate::policy::rejoin::traces::{self, Control, Label, Origin, Traces};
 use crate::sys::read_object;
 use crate::types::{History, Lsn};
 
 /// The last version. An agent that reads a later one does not know what it means.
 const VERSION: u64 = 3;
+
 /// What is written unless it says what only version 3 understands: nodes are upgraded, and taken back, one by one.
 const USUAL_VERSION: u64 = 2;
 

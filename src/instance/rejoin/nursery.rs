@@ -1,5 +1,5 @@
 //! The directories in which the copies of a clone are made, each in the place that it is for, and how they come up from
-//! there. What is done next is decided in [`crate::policy::placing`].
+//! there. What is done next is decided in [`crate::policy::rejoin::placing`].
 //!
 //! Their name is random and in the marker. A place itself is never emptied: what is in it besides was put there by a person.
 
@@ -11,17 +11,18 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 
-use crate::instance::files::sync_directory;
-use crate::policy::placing::{self, Next, Place};
+use crate::instance::files::io::sync_directory;
+use crate::policy::rejoin::placing::{self, Next, Place};
 use crate::sys::is_mount_point;
 use crate::types::Gather;
 
 const PREFIX: &str = ".pgbaton-copy-";
+
 /// Without it no directory is an instance: it comes up last.
 const LAST: &str = "PG_VERSION";
 
 /// Whether a name is one of these directories'.
-pub(in crate::instance) fn is_name(name: &str) -> bool {
+pub(super) fn is_name(name: &str) -> bool {
     name.strip_prefix(PREFIX).is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_hexdigit()))
 }
 
@@ -137,7 +138,7 @@ pub(super) fn first_foreign(directory: &Path) -> Option<String> {
 }
 
 /// Whether there is anything in a directory but what the agent itself puts there for a while.
-pub(in crate::instance) fn is_in_use(directory: &Path) -> bool {
+pub(crate) fn is_in_use(directory: &Path) -> bool {
     first_foreign(directory).is_some()
 }
 

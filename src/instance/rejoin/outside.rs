@@ -1,20 +1,19 @@
 //! Moving an old data directory aside, with the directories outside of it that it leads to: `pg_wal` and tablespaces
 //! that are symbolic links. All of them get the same suffix, each beside itself, and the old directory's links are made
-//! to lead to the new names, so that it is whole. The order is decided in [`crate::policy::aside`].
+//! to lead to the new names, so that it is whole. The order is decided in [`crate::policy::rejoin::aside`].
 
-use std::fs;
-use std::io;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use nix::unistd::{AccessFlags, User, access};
 use serde::{Deserialize, Serialize};
 
 use super::keep_aside::{LIST, restore_own_list, spare_own_list, write_list};
 use super::nursery;
-use crate::instance::files::{beside, read_bytes, sync_parent};
-use crate::instance::unarchived::ASIDE;
-use crate::policy::aside::{self, Back, Old, Site, Step, next, next_back, refusal};
+use crate::instance::files::io::{beside, read_bytes, sync_parent};
+use crate::instance::wal::unarchived::ASIDE;
+use crate::policy::rejoin::aside::{self, Back, Old, Site, Step, next, next_back, refusal};
 use crate::sys::has_mount_point;
 use crate::types::Gather;
 
@@ -69,7 +68,7 @@ pub(super) fn names(directory: &Path) -> Vec<String> {
 
 /// With what the name of the instance's own directory in a tablespace begins.
 fn version_prefix(data: &Path) -> String {
-    let version = crate::instance::files::read_small(&data.join("PG_VERSION")).unwrap_or_default();
+    let version = crate::instance::files::io::read_small(&data.join("PG_VERSION")).unwrap_or_default();
     format!("PG_{}_", version.trim())
 }
 

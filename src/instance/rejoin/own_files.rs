@@ -17,7 +17,7 @@ use super::keep_aside::is_list;
 use super::nursery;
 use super::outside::links;
 use crate::instance::LOST_AND_FOUND;
-use crate::instance::files::{beside, in_place_of, read_small, remove_file, sync_directory};
+use crate::instance::files::io::{beside, in_place_of, read_small, remove_file, sync_directory};
 use crate::types::Gather;
 
 /// What PostgreSQL makes at the top of a data directory (storage.sgml, "Database File Layout"; the files of backups are
@@ -39,6 +39,7 @@ const OF_POSTGRESQL: [&str; 15] = [
     "tablespace_map.old",
     "backup_manifest",
 ];
+
 /// The directories besides (`subdirs` in initdb.c). One of them that is a link is the node's own, but for the WAL.
 const DIRECTORIES: [&str; 16] = [
     "pg_commit_ts",
@@ -59,12 +60,16 @@ const DIRECTORIES: [&str; 16] = [
     "pg_wal",
     "pg_xact",
 ];
+
 /// A later version may have more of them, whose names begin with `pg_`, too: data must not be taken for the node's own.
 const LAST: u32 = 19;
+
 /// What has it in its name is half written, by this agent or by PostgreSQL's `ALTER SYSTEM`.
 const UNFINISHED: [&str; 2] = [".pgbaton-new", "postgresql.auto.conf.tmp"];
+
 /// Without these no server starts: when the node has had none, those of the primary stay.
 const NEEDED: [&str; 4] = ["postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf"];
+
 /// Larger files get a second name instead of a copy: logs and dumps may be of any size.
 const LARGE: u64 = 1 << 20;
 

@@ -12,9 +12,9 @@ use std::path::{Path, PathBuf};
 
 use super::keep_aside::{add_own_files, refuse_without_room_beside, remove_own_files};
 use super::{own_files, shape};
-use crate::instance::files::{beside, in_place_of, sync_directory, sync_parent};
-use crate::instance::unarchived;
-use crate::instance::wal::{is_written, parse_segment_name};
+use crate::instance::files::io::{beside, in_place_of, sync_directory, sync_parent};
+use crate::instance::wal::timelines::{is_written, parse_segment_name};
+use crate::instance::wal::unarchived;
 use crate::types::{Gather, History, Lsn, Timeline};
 
 /// What the recovery has overwritten is kept below this name.

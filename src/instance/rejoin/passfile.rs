@@ -5,9 +5,9 @@
 
 use std::path::Path;
 
-use crate::instance::login::read_private;
-use crate::policy::conninfo::Conninfo;
-use crate::policy::passfile::{Wanted, password};
+use crate::instance::server::login::read_private;
+use crate::policy::login::passfile::{Wanted, password};
+use crate::types::Conninfo;
 
 /// The database that the lines for replication have.
 pub(super) const REPLICATION: &str = "replication";

@@ -23,25 +23,31 @@ use super::keep_aside::{
     restore_own_files, restore_wal, room, take_away_of_source,
 };
 use super::lock::Lock;
-use super::marker::identity;
+use super::marker::{Marker, Phase, identity};
 use super::outside::{links, refuse_encrypted, refuse_missing_tablespace, stranger_in_tablespaces, stranger_in_wal};
 use super::source::Source;
 use super::target_archive::{self, Lent};
-use super::{Marker, Phase, own_files, own_wal, shape};
-use crate::instance::launch::REWINDABLE;
-use crate::instance::signal_file::RECOVERY_SIGNAL;
-use crate::instance::standbys::WRITE_A_RECORD;
-use crate::instance::wal::{name_of_segment, parse_segment_name, read_history_by};
-use crate::instance::{ControlData, Instance, LOST_AND_FOUND, signal_file, unarchived, words};
-use crate::policy::attempt::first_gap;
+use super::{own_files, own_wal, shape};
+use crate::instance::files::control::{self, ControlData};
+use crate::instance::files::signal_file::{self, RECOVERY_SIGNAL};
+use crate::instance::files::{settings, words};
+use crate::instance::process::environment;
+use crate::instance::process::launch::{self, REWINDABLE};
+use crate::instance::server::standbys::WRITE_A_RECORD;
+use crate::instance::wal::timelines::{self, name_of_segment, parse_segment_name, read_history_by};
+use crate::instance::wal::{gap, reach, unarchived};
+use crate::instance::{Instance, LOST_AND_FOUND};
+use crate::policy::rejoin::attempt::first_gap;
 use crate::sys::{Deadline, Output, Owner, Pace, Program, ProgramError, sync_filesystem_of, sync_tells_errors};
 use crate::types::{Common, Gather, History, Lsn, ParsePositionError, SlotName, Timeline};
 
 /// A copy of any size must be able to end; the worker's end is the agent's business.
 const LONG: Duration = Duration::from_secs(7 * 24 * 3600);
 const SHORT: Duration = Duration::from_secs(60);
+
 /// How long a client is waited for to make room. Then a clone is begun where that is allowed, and else the cluster looked at again.
 const CROWDED: Duration = Duration::from_secs(120);
+
 /// How long the source may take for the checkpoint that follows its promotion.
 const CHECKPOINT: Duration = Duration::from_secs(300);
 
@@ -182,7 +188,7 @@ impl Rewind<'_> {
     /// The name is that of a slot on an earlier primary. Its server needs WAL before a monitor can ask it, and gets none by a slot that is
     /// not there; the first monitor that can sets it again.
     fn leave_slot(&self) -> io::Result<()> {
-        let name = self.instance.setting("primary_slot_name", Deadline::after(SHORT));
+        let name = settings::setting(self.instance, "primary_slot_name", Deadline::after(SHORT));
         if name.is_none_or(|name| SlotName::recognized(&name).is_none()) {
             return Ok(());
         }
@@ -266,7 +272,8 @@ impl Rewind<'_> {
         if !self.has_archive() {
             return Err(RewindError::Never(gap.to_string()));
         }
-        match gap.names(plan, own).iter().any(|name| self.instance.is_in_archive(&self.owner, name, SHORT)) {
+        match gap.names(plan, own).iter().any(|name| unarchived::is_in_archive(self.instance, &self.owner, name, SHORT))
+        {
             true => Ok(()),
             false => Err(RewindError::ByHand(format!("{gap}; restore_command does not bring it"))),
         }
@@ -325,7 +332,7 @@ impl Rewind<'_> {
     /// WAL of this instance that is gone from it may be in the archive.
     fn archive_options(&self) -> (Vec<String>, Option<Lent>) {
         let (major, data) = (self.instance.major_version().unwrap_or_default(), self.instance.data_directory());
-        let settings = self.instance.settings(&["restore_command", "config_file"], Deadline::after(SHORT));
+        let settings = settings::settings(self.instance, &["restore_command", "config_file"], Deadline::after(SHORT));
         let settings = settings.unwrap_or_default();
         let get = |name: &str| settings.get(name).map_or("", String::as_str);
         let config_file = get("config_file");
@@ -341,11 +348,11 @@ impl Rewind<'_> {
     }
 
     fn archive_mode(&self) -> Option<String> {
-        self.instance.setting("archive_mode", Deadline::after(SHORT))
+        settings::setting(self.instance, "archive_mode", Deadline::after(SHORT))
     }
 
     fn has_archive(&self) -> bool {
-        self.instance.setting("restore_command", Deadline::after(SHORT)).is_some()
+        settings::setting(self.instance, "restore_command", Deadline::after(SHORT)).is_some()
     }
 
     /// What it has written is on disk when this returns.
@@ -426,7 +433,7 @@ impl Rewind<'_> {
         refuse_encrypted(self.instance.data_directory()).map_err(RewindError::Never)?;
         let mut control = self.control_data()?;
         self.refuse_without_checksums(&control)?;
-        self.refuse_other_fork(marker, self.instance.youngest_timeline(&control))?;
+        self.refuse_other_fork(marker, timelines::youngest_timeline(self.instance, &control))?;
         self.refuse_break(&control)?;
         if !control.was_stopped_cleanly() || control.lags_behind_timeline() || self.has_more_than_replayed(&control)? {
             self.refuse_same_timeline(marker, &control)?;
@@ -474,14 +481,14 @@ impl Rewind<'_> {
     /// A standby that delays or has paused its replay. `pg_rewind` goes by what was replayed, and would find nothing to rewind.
     fn has_more_than_replayed(&self, control: &ControlData) -> Result<bool, String> {
         let Some(replayed) = control.min_recovery else { return Ok(false) };
-        let own = self.instance.whole_wal(control, Deadline::after(LONG))?;
+        let own = reach::whole_wal(self.instance, control, Deadline::after(LONG))?;
         Ok(own.end.is_some_and(|end| end > replayed.end))
     }
 
     /// `pg_rewind` rewinds nothing on a timeline of the source's number, and a recovery by itself would write a checkpoint where the
     /// source has written something else: the instance could never follow again.
     fn refuse_same_timeline(&self, marker: &Marker, control: &ControlData) -> Result<(), RewindError> {
-        let own = self.instance.whole_wal(control, Deadline::after(SHORT)).ok();
+        let own = reach::whole_wal(self.instance, control, Deadline::after(SHORT)).ok();
         match own.map(|own| own.history.last().timeline).filter(|own| own.0 == marker.timeline) {
             Some(own) => Err(RewindError::Never(format!(
                 "it is on timeline {own} as {} is, and pg_rewind cannot tell two timelines of the same number apart",
@@ -513,7 +520,7 @@ impl Rewind<'_> {
 
     /// The recovery would end there, and `pg_rewind` undo nothing of what came later.
     fn refuse_break(&self, control: &ControlData) -> Result<(), RewindError> {
-        self.instance.break_of_stopped(control, Deadline::after(LONG)).map_or(Ok(()), |at| {
+        gap::break_of_stopped(self.instance, control, Deadline::after(LONG)).map_or(Ok(()), |at| {
             Err(RewindError::ByHand(format!(
                 "its WAL at {at} is damaged or missing in pg_wal, and goes on after that; copy that segment and the next there from \
                  the archive, or set rejoin=clone"
@@ -541,7 +548,7 @@ impl Rewind<'_> {
     }
 
     fn control_data(&self) -> Result<ControlData, String> {
-        self.instance.control_data(Deadline::after(SHORT)).map_err(|e| e.to_string())
+        control::control_data(self.instance, Deadline::after(SHORT)).map_err(|e| e.to_string())
     }
 
     /// Crash recovery without listening to anybody, as `pg_rewind` itself would do it.
@@ -551,8 +558,8 @@ impl Rewind<'_> {
         for name in ["standby.signal", RECOVERY_SIGNAL] {
             let _ = fs::remove_file(instance.data_directory().join(name));
         }
-        instance.remove_stale_pid_file(Deadline::after(SHORT)).map_err(|e| e.to_string())?;
-        instance.make_statistics_directory();
+        signal_file::remove_stale_pid_file(instance, Deadline::after(SHORT)).map_err(|e| e.to_string())?;
+        launch::make_statistics_directory(instance);
         let options = words::split(&instance.parameters.start_opts).ok_or("parameter start_opts has an open quote")?;
         let program = Program::new(instance.program("postgres")).owned_by(&self.owner);
         let program = program.arg("--single").arg("-D").arg(&instance.parameters.pgdata);
@@ -567,7 +574,8 @@ impl Rewind<'_> {
             Some(..=12) => "wal_keep_segments=2147483647",
             _ => "wal_keep_size=2147483647",
         };
-        let program = instance.as_server(program.args(["-c", keep, "-c", "logging_collector=off", "template1"]));
+        let program =
+            environment::as_server(instance, program.args(["-c", keep, "-c", "logging_collector=off", "template1"]));
         let recovered = program.run(Deadline::after(LONG));
         // Whoever gives this return up and starts the server by hand has no second primary by that.
         signal_file::make_standby(instance.data_directory())
@@ -627,7 +635,7 @@ impl Rewind<'_> {
 
     fn keep_aside(&self, marker: &mut Marker, control: &ControlData, plan: &Plan) -> Result<(), RewindError> {
         let (instance, data) = (self.instance, self.instance.data_directory());
-        let own = instance.whole_wal(control, Deadline::after(LONG))?;
+        let own = reach::whole_wal(instance, control, Deadline::after(LONG))?;
         let end = own.end.unwrap_or(control.redo);
         let timeline = own.history.last().timeline;
         let way = Way { redo: self.redo_of(plan, control)?, fork: plan.fork };
@@ -661,7 +669,7 @@ impl Rewind<'_> {
         refuse_without_room(&wal, gone.iter().map(|_| size).sum())?;
         let name_of = |number: &u64| name_of_segment(own.timeline_at(Lsn((number + 1) * size)), *number, size);
         for name in gone.iter().filter_map(name_of) {
-            if !self.instance.restore_segment(&self.owner, &name, SHORT) {
+            if !unarchived::restore_segment(self.instance, &self.owner, &name, SHORT) {
                 return Err(format!("{name} is gone from pg_wal, and restore_command does not bring it"));
             }
             unarchived::mark_done(&wal, &name).map_err(|e| format!("cannot note what is in the archive: {e}"))?;
@@ -672,9 +680,10 @@ impl Rewind<'_> {
     /// Where the recovery of the rewound instance begins: the last common checkpoint's record has it.
     fn redo_of(&self, plan: &Plan, control: &ControlData) -> Result<Lsn, String> {
         let (instance, at) = (self.instance, plan.checkpoint);
-        let youngest = instance.youngest_timeline(control);
-        let timeline = instance.timeline_of_file(plan.timeline, youngest, at, control.segment_size);
-        let record = instance.waldump_record(timeline, at, control.segment_size).map_err(|e| e.to_string())?;
+        let youngest = timelines::youngest_timeline(instance, control);
+        let timeline = timelines::timeline_of_file(instance, plan.timeline, youngest, at, control.segment_size);
+        let record =
+            timelines::waldump_record(instance, timeline, at, control.segment_size).map_err(|e| e.to_string())?;
         let line = record.last_line(Deadline::after(SHORT)).map_err(|e| e.to_string())?;
         let unreadable = || format!("the checkpoint at {} cannot be read: {line}", plan.checkpoint);
         redo_in(&line).filter(|redo| *redo <= plan.checkpoint).ok_or_else(unreadable)
@@ -701,7 +710,7 @@ impl Rewind<'_> {
 
     /// The transactions and rows beyond the fork, counted by kind of WAL record.
     fn statistics(&self, timeline: Timeline, way: (Lsn, Lsn), segment_size: u64) -> String {
-        let Ok(program) = self.instance.waldump(timeline, way, segment_size) else { return String::new() };
+        let Ok(program) = timelines::waldump(self.instance, timeline, way, segment_size) else { return String::new() };
         // Without an end it would run into that of the WAL, which is an error.
         let counted = program.args(["--stats=record", "-e", &way.1.to_string()]).output(Deadline::after(LONG));
         let Ok(output) = counted else { return "pg_waldump could not count the records.".to_owned() };

@@ -12,7 +12,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use super::outside::{is_there, missing, names, refuse_missing_tablespace};
-use crate::instance::files::sync_directory;
+use crate::instance::files::io::sync_directory;
 use crate::types::Gather;
 
 const NAME: &str = "shape";

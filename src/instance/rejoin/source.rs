@@ -8,19 +8,23 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::keep_aside::own_files_in;
+use super::marker::{Marker, Task};
 use super::outside::resolve;
 use super::passfile::{REPLICATION, for_replication_only};
-use super::{Marker, Task};
-use crate::instance::files::beside;
-use crate::instance::{Instance, SettingsError};
-use crate::policy::conninfo::Conninfo;
+use crate::instance::Instance;
+use crate::instance::files::io::beside;
+use crate::instance::files::settings::{self, SettingsError};
+use crate::instance::process::environment;
 use crate::policy::follow::wanted;
 use crate::sys::{Deadline, Owner, Program};
+use crate::types::Conninfo;
 
 /// The options that name files. A server looks for them from its working directory, which is the data directory.
 const FILES: [&str; 6] = ["passfile", "sslcert", "sslkey", "sslrootcert", "sslcrl", "sslcrldir"];
+
 /// How long the source may take for one answer.
 const SHORT: Duration = Duration::from_secs(60);
+
 /// The section of the file that has the secrets which no variable of libpq's can have.
 const SERVICE: &str = "pgbaton";
 
@@ -61,9 +65,9 @@ impl Source {
         const NAMES: [&str; 1] = ["primary_conninfo"];
         let settings = match marker.kept.as_deref().filter(|kept| kept.is_dir()) {
             Some(kept) if marker.task == Task::Clone => {
-                instance.settings_with(kept, &NAMES, deadline).map_err(|e| unreadable(e, kept))?
+                settings::settings_with(instance, kept, &NAMES, deadline).map_err(|e| unreadable(e, kept))?
             }
-            _ => match instance.settings(&NAMES, deadline) {
+            _ => match settings::settings(instance, &NAMES, deadline) {
                 // There is an instance, which would not start with it either.
                 Err(error) if instance.missing().is_none() => {
                     return Err(unreadable(error, &instance.parameters.pgdata));
@@ -216,7 +220,7 @@ impl Source {
 
     /// One of PostgreSQL's programs that connects to the source.
     pub(super) fn program(&self, instance: &Instance, owner: &Owner, name: &str) -> Program {
-        let program = instance.as_server(Program::new(instance.program(name)).owned_by(owner));
+        let program = environment::as_server(instance, Program::new(instance.program(name)).owned_by(owner));
         let program = match &self.secrets {
             Some(file) => program.variable("PGSERVICEFILE", file.0.to_string_lossy()),
             None => program,

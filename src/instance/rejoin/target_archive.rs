@@ -15,9 +15,10 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::instance::files::{read_up_to, remove_file};
+use crate::instance::files::io::{read_up_to, remove_file};
 
 const NAME: &str = "postgresql.conf";
+
 /// What tells the file from anybody else's.
 const FIRST_LINE: &str = "# pgbaton has put this here for pg_rewind\n";
 

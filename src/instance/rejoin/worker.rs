@@ -7,13 +7,16 @@ use super::basebackup::Clone;
 use super::hold::Hold;
 use super::keep_aside::{keep_own_files_again, restore_own_files};
 use super::lock::{Lock, take_lock};
+use super::marker::{Marker, Phase, Task};
 use super::outside::resolve;
 use super::rewind::{Rewind, RewindError};
 use super::source::Source;
-use super::{Marker, Phase, Task, target_archive};
+use super::target_archive;
 use crate::instance::Instance;
-use crate::ocf::{Failure, Request};
+use crate::instance::wal::unarchived;
+use crate::ocf::Request;
 use crate::sys::{Deadline, Pace, flush_log, served_below};
+use crate::types::Failure;
 
 /// The server that is being stopped, and its WAL senders, have this long to end.
 const SERVER_ENDS: Duration = Duration::from_secs(120);
@@ -32,7 +35,7 @@ pub fn work(request: &Request, ticket: u64) -> Result<(), Failure> {
     let Some(lock) = take_lock(data).map_err(failed)? else { return Ok(()) };
     if ticket == ARCHIVE {
         // A command that hangs with its archive must not look like a worker that does not end.
-        return lock.without(|| instance.archive_unarchived()).map_err(failed);
+        return lock.without(|| unarchived::archive_unarchived(&instance)).map_err(failed);
     }
     let has_work = |phase| matches!(phase, Phase::Planned | Phase::Saved | Phase::Kept);
     let is_for_us = |marker: &Marker| has_work(marker.phase) && marker.ticket == ticket;

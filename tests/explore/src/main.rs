@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use pgbaton::policy::rejoin::Rejoin;
+use pgbaton::types::Rejoin;
 use pgbaton_explore::engine::{Limit, explore};
 use pgbaton_explore::fair::{Absent, all_end_well};
 use pgbaton_explore::model::{Cluster, Settings};

@@ -1,6 +1,6 @@
 //! The cluster as a model: which settings it has, and all that may happen in it.
 
-use pgbaton::policy::rejoin::Rejoin;
+use pgbaton::types::Rejoin;
 
 use crate::engine;
 use crate::rules::Rules;

@@ -1,12 +1,12 @@
 //! The rules that are explored: the agent's own functions, and any of them may be replaced, to show that it is missed.
 
-use pgbaton::policy::candidacy::{self, Objection, OnRecord};
-use pgbaton::policy::election::{self, Ballot, Verdict, Vote};
-use pgbaton::policy::leaving;
-use pgbaton::policy::rejoin::{self, OwnWal, Reference, Rejoin, Remedy, Standing, Trouble};
-use pgbaton::policy::score::{self, Plan, View};
-use pgbaton::policy::strike;
-use pgbaton::types::{NodeName, Position, Role, Score, Timeline};
+use pgbaton::policy::election::candidacy::{self, Objection, OnRecord};
+use pgbaton::policy::election::final_position;
+use pgbaton::policy::election::rules::{self as election, Poll, Verdict};
+use pgbaton::policy::election::scores::{self, Plan, View};
+use pgbaton::policy::election::strike;
+use pgbaton::policy::rejoin::standing::{self as rejoin, OwnWal, Reference, Remedy, Standing, Trouble};
+use pgbaton::types::{NodeName, Position, Rejoin, Role, Score, Timeline, Vote};
 
 /// What is left by whom counts: by the candidate, and by the votes.
 pub type Binding = fn(&[(NodeName, Position)], &NodeName, &[(NodeName, Vote)]) -> Vec<(NodeName, Position)>;
@@ -32,7 +32,7 @@ pub struct Correction<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
     /// Who may be promoted.
-    pub judge: fn(&NodeName, &Ballot<'_>, &OnRecord) -> Verdict,
+    pub judge: fn(&NodeName, &Poll<'_>, &OnRecord) -> Verdict,
     /// What becomes of the scores when the candidate may not.
     pub correct: fn(&Correction<'_>) -> Vec<(NodeName, Score)>,
     /// The scores that a primary gives.
@@ -59,9 +59,9 @@ pub struct Rules {
     /// The number of the next timeline, by the candidate's own and by the highest that is known to be used.
     pub next_timeline: fn(Timeline, Option<Timeline>) -> Timeline,
     /// What an instance leaves when it is stopped.
-    pub left: fn(&leaving::Facts) -> leaving::Left,
+    pub left: fn(&final_position::Facts) -> final_position::FinalPosition,
     /// Whether it leaves that for longer than its node is there, by whether it is started again.
-    pub is_permanent: fn(&leaving::Facts, bool) -> bool,
+    pub is_permanent: fn(&final_position::Facts, bool) -> bool,
     /// Whether nobody needs to know any more what a node left, by its role and timeline, the record, and who is a primary.
     pub is_overtaken: Overtaken,
     /// Among whom a promotion is decided at its last moment, by who voted among whom.
@@ -79,7 +79,7 @@ impl Default for Rules {
         Rules {
             judge: election::judge,
             correct,
-            plan: score::plan,
+            plan: scores::plan,
             strike: strike::plan,
             objection: candidacy::objection,
             passed_over: candidacy::may_have_been_passed_over,
@@ -90,9 +90,9 @@ impl Default for Rules {
             standing: rejoin::standing,
             remedy: rejoin::remedy,
             next_timeline,
-            left: leaving::left,
-            is_permanent: leaving::is_permanent,
-            is_overtaken: leaving::is_overtaken,
+            left: final_position::final_position,
+            is_permanent: final_position::is_permanent,
+            is_overtaken: final_position::is_overtaken,
             electorate: |papers| election::electorate(papers.iter().map(|(node, among)| (node, among.as_slice()))),
             binding: election::binding,
             discards_votes: true,

@@ -5,13 +5,13 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use pgbaton::policy::candidacy::{CAME_BACK_ALONE, Lacks, Objection, OnRecord};
-use pgbaton::policy::election::{Ballot, Reach, Verdict, Vote, insists};
-use pgbaton::policy::leaving::{Facts, Left, last_before};
-use pgbaton::policy::rejoin::{OwnWal, Reference, Rejoin, Remedy, Standing, Trouble};
-use pgbaton::policy::score::{Connected, GRACE, View};
-use pgbaton::policy::strike;
-use pgbaton::types::{History, Lsn, NodeName, Position, Role, Score, SystemId, Timeline};
+use pgbaton::policy::election::candidacy::{CAME_BACK_ALONE, Lacks, Objection, OnRecord};
+use pgbaton::policy::election::final_position::{Facts, FinalPosition, last_before};
+use pgbaton::policy::election::rules::{Poll, Verdict, insists};
+use pgbaton::policy::election::scores::{Connected, GRACE, View};
+use pgbaton::policy::election::strike;
+use pgbaton::policy::rejoin::standing::{OwnWal, Reference, Remedy, Standing, Trouble};
+use pgbaton::types::{History, Lsn, NodeName, Position, Reach, Rejoin, Role, Score, SystemId, Timeline, Vote};
 
 use crate::rules::{Correction, Rules};
 use crate::set::Quickly;
@@ -180,8 +180,8 @@ impl Advisor {
         let own = told(candidate, own);
         let (name, on_record) = (self.name(candidate), self.on_record(state));
         let judge = |insists| {
-            let ballot = Ballot { own: &own, votes: &votes, left: &left, timed_out, insists, can_fetch: true };
-            (self.rules.judge)(&name, &ballot, &on_record)
+            let poll = Poll { own: &own, votes: &votes, left: &left, timed_out, insists, can_fetch: true };
+            (self.rules.judge)(&name, &poll, &on_record)
         };
         let mut verdict = judge(pick == Pick::Promoting);
         let is_corrected = |to: &NodeName| {
@@ -252,9 +252,9 @@ impl Advisor {
             is_void: node.marker == Marker::Kept,
         };
         let at = match (self.rules.left)(&facts) {
-            Left::Nothing => return None,
-            Left::At(position) if Some(position) == facts.told => told?,
-            Left::At(_) | Left::EndOfWal(_) => node.tip,
+            FinalPosition::Nothing => return None,
+            FinalPosition::At(position) if Some(position) == facts.told => told?,
+            FinalPosition::At(_) | FinalPosition::EndOfWal(_) => node.tip,
         };
         Some((at, (self.rules.is_permanent)(&facts, stopped.restarts)))
     }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use pgbaton::policy::candidacy::{self, OnRecord};
-use pgbaton::policy::election::{self, Ballot, Verdict};
-use pgbaton::policy::leaving::{self, Left};
-use pgbaton::policy::strike;
+use pgbaton::policy::election::candidacy::{self, OnRecord};
+use pgbaton::policy::election::final_position::{self, FinalPosition};
+use pgbaton::policy::election::rules::{self as election, Poll, Verdict};
+use pgbaton::policy::election::strike;
 use pgbaton::types::{NodeName, Role, Timeline, Vote};
 use pgbaton_explore::engine::{Limit, Violation, explore};
 use pgbaton_explore::fair::{Absent, all_end_well};
@@ -35,37 +35,37 @@ fn missed(settings: Settings, rules: Rules, words: &str) {
     assert!(violation.what.contains(words), "another violation: {}", violation.what);
 }
 
-/// The election, with another ballot.
-fn judged(candidate: &NodeName, ballot: &Ballot<'_>, on_record: &OnRecord) -> Verdict {
-    election::judge(candidate, ballot, on_record)
+/// The election, with another poll.
+fn judged(candidate: &NodeName, poll: &Poll<'_>, on_record: &OnRecord) -> Verdict {
+    election::judge(candidate, poll, on_record)
 }
 
 #[test]
 fn the_votes_of_the_others() {
-    let judge = |candidate: &NodeName, ballot: &Ballot<'_>, record: &OnRecord| {
-        judged(candidate, &Ballot { votes: &[], ..ballot.clone() }, record)
+    let judge = |candidate: &NodeName, poll: &Poll<'_>, record: &OnRecord| {
+        judged(candidate, &Poll { votes: &[], ..poll.clone() }, record)
     };
     missed(ONE_FAULT, Rules { judge, ..Rules::default() }, "which is there");
 }
 
 #[test]
 fn the_wait_for_who_cannot_tell() {
-    let judge = |candidate: &NodeName, ballot: &Ballot<'_>, record: &OnRecord| {
-        let told: Vec<_> = ballot.votes.iter().filter(|(_, vote)| vote.reach().is_some()).cloned().collect();
-        judged(candidate, &Ballot { votes: &told, ..ballot.clone() }, record)
+    let judge = |candidate: &NodeName, poll: &Poll<'_>, record: &OnRecord| {
+        let told: Vec<_> = poll.votes.iter().filter(|(_, vote)| vote.reach().is_some()).cloned().collect();
+        judged(candidate, &Poll { votes: &told, ..poll.clone() }, record)
     };
     missed(Settings { lapses: 1, ..ONE_FAULT }, Rules { judge, ..Rules::default() }, "which is there");
 }
 
 #[test]
 fn what_who_cannot_tell_has_at_least() {
-    let judge = |candidate: &NodeName, ballot: &Ballot<'_>, record: &OnRecord| {
+    let judge = |candidate: &NodeName, poll: &Poll<'_>, record: &OnRecord| {
         let forget = |vote: &Vote| match vote {
             Vote::Unknown { why, .. } => Vote::Unknown { why: why.clone(), at_least: None },
             vote => vote.clone(),
         };
-        let votes: Vec<_> = ballot.votes.iter().map(|(node, vote)| (node.clone(), forget(vote))).collect();
-        match judged(candidate, &Ballot { votes: &votes, ..ballot.clone() }, record) {
+        let votes: Vec<_> = poll.votes.iter().map(|(node, vote)| (node.clone(), forget(vote))).collect();
+        match judged(candidate, &Poll { votes: &votes, ..poll.clone() }, record) {
             // Nobody is left out for whom more speaks than silence.
             Verdict::Promote { .. } => Verdict::Promote { left_out: Vec::new() },
             verdict => verdict,
@@ -76,7 +76,7 @@ fn what_who_cannot_tell_has_at_least() {
 
 #[test]
 fn the_timeline_before_the_position() {
-    let judge = |candidate: &NodeName, ballot: &Ballot<'_>, record: &OnRecord| {
+    let judge = |candidate: &NodeName, poll: &Poll<'_>, record: &OnRecord| {
         let flat = |vote: &Vote| match vote {
             Vote::At(reach) => {
                 let mut reach = reach.clone();
@@ -85,10 +85,10 @@ fn the_timeline_before_the_position() {
             }
             vote => vote.clone(),
         };
-        let votes: Vec<_> = ballot.votes.iter().map(|(node, vote)| (node.clone(), flat(vote))).collect();
+        let votes: Vec<_> = poll.votes.iter().map(|(node, vote)| (node.clone(), flat(vote))).collect();
         judged(
             candidate,
-            &Ballot { own: &flat(ballot.own), votes: &votes, ..ballot.clone() },
+            &Poll { own: &flat(poll.own), votes: &votes, ..poll.clone() },
             &OnRecord { last: None, ..record.clone() },
         )
     };
@@ -97,31 +97,31 @@ fn the_timeline_before_the_position() {
 
 #[test]
 fn what_a_stopped_node_left() {
-    missed(STOPS, Rules { left: |_| Left::Nothing, ..Rules::default() }, "which is there");
+    missed(STOPS, Rules { left: |_| FinalPosition::Nothing, ..Rules::default() }, "which is there");
 }
 
 #[test]
 fn what_a_standby_of_a_primary_left() {
-    let left = |facts: &leaving::Facts| match (facts.role, facts.primary_elsewhere) {
-        (Role::Standby, true) => Left::Nothing,
-        _ => leaving::left(facts),
+    let left = |facts: &final_position::Facts| match (facts.role, facts.primary_elsewhere) {
+        (Role::Standby, true) => FinalPosition::Nothing,
+        _ => final_position::final_position(facts),
     };
     missed(STOPS, Rules { left, ..Rules::default() }, "which is there");
 }
 
 #[test]
 fn what_a_crashed_primary_left() {
-    let left = |facts: &leaving::Facts| match (facts.role, facts.checkpoint) {
-        (Role::Primary, None) => Left::Nothing,
-        _ => leaving::left(facts),
+    let left = |facts: &final_position::Facts| match (facts.role, facts.checkpoint) {
+        (Role::Primary, None) => FinalPosition::Nothing,
+        _ => final_position::final_position(facts),
     };
     missed(STOPS, Rules { left, ..Rules::default() }, "which is there");
 }
 
 #[test]
 fn the_record_of_who_was_struck_off() {
-    let judge = |candidate: &NodeName, ballot: &Ballot<'_>, record: &OnRecord| {
-        judged(candidate, ballot, &OnRecord { lacks: Default::default(), ..record.clone() })
+    let judge = |candidate: &NodeName, poll: &Poll<'_>, record: &OnRecord| {
+        judged(candidate, poll, &OnRecord { lacks: Default::default(), ..record.clone() })
     };
     let objection = |node: &NodeName, timeline: Option<Timeline>, record: &OnRecord| {
         candidacy::objection(node, timeline, &OnRecord { lacks: Default::default(), ..record.clone() })

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pgbaton::policy::rejoin::Rejoin;
+use pgbaton::types::Rejoin;
 use pgbaton_explore::engine::{Limit, Report, explore};
 use pgbaton_explore::fair::{Absent, all_end_well};
 use pgbaton_explore::model::{Cluster, Kinds, Settings};

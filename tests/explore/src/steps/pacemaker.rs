@@ -1,6 +1,6 @@
 //! What Pacemaker does: it starts what is down, and plans promotions by the scores.
 
-use pgbaton::policy::candidacy::Objection;
+use pgbaton::policy::election::candidacy::Objection;
 use pgbaton::types::Role;
 
 use super::faults::stopped;

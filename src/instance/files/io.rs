@@ -1,0 +1,102 @@
+//! The server's small files, read as root in a directory that is not root's, and the agent's own, written as the owner so that
+//! a loss of power leaves the one that was there or the new one.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use nix::libc;
+
+/// The longest of these files, `postmaster.pid`, has 8 lines.
+const LIMIT: u64 = 8192;
+
+/// Reads a regular file up to a limit. A link, a pipe or a device in its place is an error and not a
+/// wait: neither may hold up a monitor.
+pub(crate) fn read_small(path: &Path) -> io::Result<String> {
+    read_up_to(path, LIMIT)
+}
+
+/// The same with another limit, in bytes.
+pub(crate) fn read_up_to(path: &Path, limit: u64) -> io::Result<String> {
+    read_bytes(path, limit).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// The same of a file that is no text.
+pub(crate) fn read_bytes(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
+    let file = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)?;
+    if !file.metadata()?.is_file() {
+        return Err(ErrorKind::InvalidInput.into());
+    }
+    // Into no room at all it would be read 32 bytes first.
+    let mut bytes = Vec::with_capacity(LIMIT as usize);
+    file.take(limit).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// A path beside another one, with its name and a suffix.
+pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.file_name().unwrap_or_default().to_owned();
+    name.push(suffix);
+    path.with_file_name(name)
+}
+
+/// Makes the entries of a directory durable.
+pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
+    File::open(directory)?.sync_all()
+}
+
+/// Makes the entries of the directory that holds `path` durable.
+pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
+    sync_directory(path.parent().unwrap_or(Path::new("/")))
+}
+
+/// A new file that is on disk but for its name. What somebody who was killed has left there goes.
+pub(crate) fn write_temporary(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<File> {
+    let _ = fs::remove_file(path);
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    Ok(file)
+}
+
+/// Puts a file in its place as a whole, by way of a temporary name.
+pub(crate) fn replace(path: &Path, temporary: &Path, mode: u32, bytes: &[u8]) -> io::Result<()> {
+    write_temporary(temporary, mode, bytes)?;
+    fs::rename(temporary, path)?;
+    sync_parent(path)
+}
+
+/// Makes something under a temporary name and gives it the name `to` then.
+pub(crate) fn in_place_of(to: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+    let temporary = beside(to, ".pgbaton-new");
+    remove_file(&temporary)?;
+    make(&temporary)?;
+    fs::rename(&temporary, to)?;
+    // Of two names of one file rename(2) leaves both.
+    remove_file(&temporary)
+}
+
+/// Removes a file, if it is there.
+pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_regular_files_are_read_and_not_to_any_length() {
+        let directory = tempfile::tempdir().unwrap();
+        let (file, link) = (directory.path().join("file"), directory.path().join("link"));
+        std::fs::write(&file, "x".repeat(100_000)).unwrap();
+        assert_eq!(read_small(&file).unwrap().len(), 8192);
+        std::os::unix::fs::symlink("/dev/zero", &link).unwrap();
+        assert!(read_small(&link).is_err());
+        assert!(read_small(directory.path()).is_err());
+    }
+}

@@ -1,0 +1,200 @@
+//! The youngest timeline that a promotion by the agent is known to have made, or was about to make, and one that a person was
+//! seen to have made.
+//!
+//! The record in the cluster configuration is written by the new primary's first monitor, and what is reserved goes with the nodes.
+//! Should all of them lose their power before that, this file tells the timeline from one that a person made. It lies beside
+//! the data directory: `<data directory>.timeline`, with the text `1 <timeline or -> [own=<timeline>]
+//! [byhand=<timeline>@<lsn>[#<id>]] [wrote=<timeline>,<lsn>,<directory>]`, in which 1 is the version of the text, `own` what a promotion
+//! of this very node was to make, and `wrote` from where on another node's timeline that directory was seen to take writes. A version before one of these words passes it over, and drops it when it writes the file.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use nix::fcntl::{AT_FDCWD, AtFlags};
+use nix::unistd::{AccessFlags, faccessat};
+
+use super::as_owner::{self, AsOwnerError};
+use super::io::{beside, read_small, replace};
+use crate::instance::Instance;
+use crate::instance::rejoin::identity;
+use crate::sys::Deadline;
+use crate::types::{History, Position, Stretch, Timeline};
+
+/// What the file says. What is not there, or not understood, says nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Promise {
+    timeline: Option<Timeline>,
+    own: Option<Timeline>,
+    by_hand: Option<History>,
+    wrote: Option<(Position, String)>,
+}
+
+/// The youngest timeline that the cluster made, or was about to make.
+#[must_use]
+pub fn promised_timeline(instance: &Instance) -> Option<Timeline> {
+    read(instance.data_directory()).timeline
+}
+
+/// The last timeline that a promotion of this node by the agent made, or was about to make.
+#[must_use]
+pub fn own_timeline(instance: &Instance) -> Option<Timeline> {
+    read(instance.data_directory()).own
+}
+
+/// The last timeline that a person was seen to have made of this instance.
+#[must_use]
+pub fn timeline_by_hand(instance: &Instance) -> Option<Stretch> {
+    read(instance.data_directory()).by_hand.map(|history| history.last())
+}
+
+/// From where on a timeline of another node's this instance was seen to take writes. A copy that is made in its place has not.
+#[must_use]
+pub fn wrote_on(instance: &Instance) -> Option<Position> {
+    let (from, of) = read(instance.data_directory()).wrote?;
+    (of == directory(instance.data_directory())?).then_some(from)
+}
+
+/// Notes that, or forgets it.
+///
+/// # Errors
+/// As [`Self::promise_timeline`].
+pub fn note_wrote_on(instance: &Instance, from: Option<Position>, deadline: Deadline) -> Result<(), AsOwnerError> {
+    let data = instance.data_directory().to_owned();
+    change_promise(instance, move |promise| promise.wrote = from.zip(directory(&data)), deadline)
+}
+
+/// Notes a timeline of the cluster's, durably and never half.
+///
+/// # Errors
+/// When the owner may not write beside the data directory.
+pub fn promise_timeline(instance: &Instance, timeline: Timeline, deadline: Deadline) -> Result<(), AsOwnerError> {
+    change_promise(instance, move |promise| promise.timeline = Some(timeline), deadline)
+}
+
+/// The same of one that this node is to make.
+///
+/// # Errors
+/// As [`Self::promise_timeline`].
+pub fn promise_own_timeline(instance: &Instance, timeline: Timeline, deadline: Deadline) -> Result<(), AsOwnerError> {
+    let (timeline, own) = (Some(timeline), Some(timeline));
+    change_promise(instance, move |promise| (promise.timeline, promise.own) = (timeline, own), deadline)
+}
+
+/// Notes a timeline that a person made, or forgets it, in the same way.
+///
+/// # Errors
+/// As [`Self::promise_timeline`].
+pub fn note_timeline_by_hand(
+    instance: &Instance,
+    made: Option<Stretch>,
+    deadline: Deadline,
+) -> Result<(), AsOwnerError> {
+    change_promise(instance, move |promise| promise.by_hand = made.map(History::of_stretch), deadline)
+}
+
+/// Whether the owner may write beside the data directory.
+///
+/// # Errors
+/// When that cannot be found out.
+pub fn may_write_beside(instance: &Instance, deadline: Deadline) -> Result<bool, AsOwnerError> {
+    let path = promise_path(instance.data_directory());
+    let parent = path.parent().unwrap_or(Path::new("/")).to_owned();
+    let wanted = AccessFlags::W_OK | AccessFlags::X_OK;
+    // By the effective user, which the owner is in that thread.
+    as_owner::as_owner(
+        instance,
+        move || Ok(faccessat(AT_FDCWD, &parent, wanted, AtFlags::AT_EACCESS).is_ok()),
+        deadline,
+    )
+}
+
+fn change_promise(
+    instance: &Instance,
+    change: impl FnOnce(&mut Promise) + Send + 'static,
+    deadline: Deadline,
+) -> Result<(), AsOwnerError> {
+    let data = instance.data_directory().to_owned();
+    let work = move || {
+        let mut promise = read(&data);
+        change(&mut promise);
+        write(&data, &promise)
+    };
+    as_owner::as_owner(instance, work, deadline)
+}
+
+fn promise_path(data: &Path) -> PathBuf {
+    beside(data, ".timeline")
+}
+
+/// What tells the directory from another one in its place, in one word.
+fn directory(data: &Path) -> Option<String> {
+    Some(identity(data)?.replace(' ', "-"))
+}
+
+fn read(data: &Path) -> Promise {
+    read_small(&promise_path(data)).map_or_else(|_| Promise::default(), |text| parse(&text))
+}
+
+fn write(data: &Path, promise: &Promise) -> io::Result<()> {
+    let timeline = promise.timeline.map_or_else(|| "-".to_owned(), |timeline| timeline.to_string());
+    let own = promise.own.map_or_else(String::new, |own| format!(" own={own}"));
+    let by_hand = promise.by_hand.as_ref().map_or_else(String::new, |made| format!(" byhand={made}"));
+    let wrote =
+        promise.wrote.as_ref().map_or_else(String::new, |(at, of)| format!(" wrote={},{},{of}", at.timeline, at.end));
+    let text = format!("1 {timeline}{own}{by_hand}{wrote}\n");
+    replace(&promise_path(data), &beside(data, ".timeline.new"), 0o600, text.as_bytes())
+}
+
+/// A later version may put more behind what is there.
+fn parse(text: &str) -> Promise {
+    let mut words = text.split_whitespace();
+    if words.next().is_none_or(|version| version.parse::<u32>().is_err()) {
+        return Promise::default();
+    }
+    let timeline = words.next().and_then(|word| word.parse().ok());
+    let own = words.clone().find_map(|word| word.strip_prefix("own=")?.parse().ok());
+    let wrote = words.clone().find_map(|word| {
+        let mut parts = word.strip_prefix("wrote=")?.split(',');
+        let from = Position { timeline: parts.next()?.parse().ok()?, end: parts.next()?.parse().ok()? };
+        Some((from, parts.next()?.to_owned()))
+    });
+    let by_hand = words.find_map(|word| word.strip_prefix("byhand=")?.parse().ok());
+    Promise { timeline, own, by_hand, wrote }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_promise_is_read_as_it_was_written() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("main");
+        let (path, temporary) = (directory.path().join("main.timeline"), directory.path().join("main.timeline.new"));
+        fs::write(&temporary, "1 7").unwrap();
+        let made: History = "3@0/500#a".parse().unwrap();
+        for (timeline, own, by_hand, text) in [
+            (Some(2), None, None, "1 2\n"),
+            (Some(3), Some(2), None, "1 3 own=2\n"),
+            (Some(12), Some(12), Some(made.clone()), "1 12 own=12 byhand=3@0/500#000000000000000a\n"),
+            (None, None, Some(made), "1 - byhand=3@0/500#000000000000000a\n"),
+            (None, None, None, "1 -\n"),
+        ] {
+            let promise = Promise { timeline: timeline.map(Timeline), own: own.map(Timeline), by_hand, wrote: None };
+            write(&data, &promise).unwrap();
+            assert_eq!((fs::read_to_string(&path).unwrap().as_str(), read(&data)), (text, promise));
+        }
+        assert!(!temporary.exists());
+    }
+
+    #[test]
+    fn what_another_version_wrote_is_read_for_what_is_known_in_it() {
+        let later = parse("2 5 color=blue byhand=3@0/500 and more");
+        assert_eq!((later.timeline, later.by_hand.unwrap().to_string()), (Some(Timeline(5)), "3@0/500".to_owned()));
+        for text in ["", "1", "1 0", "x 5", "1 -5", "1 - byhand=3", "x 5 byhand=3@0/500"] {
+            assert_eq!(parse(text), Promise::default(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! The settings that the instance would start with.
+
+use std::path::{Path, PathBuf};
+
+use super::io::read_up_to;
+use super::{as_owner, words};
+use crate::instance::Instance;
+use crate::policy::settings::Settings;
+use crate::sys::{Deadline, IdentityError, Program, ProgramError, Running};
+use crate::types::Gather;
+
+/// The longest file of rules that is looked at.
+const LONGEST_HBA: u64 = 1 << 20;
+
+/// Why a setting is not known.
+#[derive(Debug, thiserror::Error)]
+pub enum SettingsError {
+    /// The owner is unknown.
+    #[error(transparent)]
+    Owner(#[from] IdentityError),
+    /// `start_opts` cannot be split into words.
+    #[error("parameter start_opts has a quote that is not closed; close it")]
+    Options,
+    /// The server's configuration cannot be read.
+    #[error("cannot read setting {name}: {cause}")]
+    Read {
+        /// The setting.
+        name: &'static str,
+        /// What `postgres -C` said.
+        cause: ProgramError,
+    },
+}
+
+/// Asks `postgres -C` for each setting, all at the same time. The server itself reads its files,
+/// so includes and `postgresql.auto.conf` count as they will at the start.
+///
+/// # Errors
+/// When one of the settings cannot be read.
+pub fn settings(instance: &Instance, names: &[&'static str], deadline: Deadline) -> Result<Settings, SettingsError> {
+    settings_in(instance, &instance.parameters.pgdata, &[], names, deadline)
+}
+
+/// What one setting is; `None` when it is empty or cannot be read.
+#[must_use]
+pub fn setting(instance: &Instance, name: &'static str, deadline: Deadline) -> Option<String> {
+    settings(instance, &[name], deadline).ok()?.remove(name).filter(|value| !value.is_empty())
+}
+
+/// The file that says who is let in, and what it says, as far as its owner may read it.
+#[must_use]
+pub fn hba_file(instance: &Instance, deadline: Deadline) -> Option<(PathBuf, String)> {
+    let path = PathBuf::from(setting(instance, "hba_file", deadline)?);
+    let read = path.clone();
+    let text = as_owner::as_owner(instance, move || read_up_to(&read, LONGEST_HBA), deadline).ok()?;
+    Some((path, text))
+}
+
+/// The same with another data directory, whatever the configuration says of it, as Debian's does.
+///
+/// # Errors
+/// When one of the settings cannot be read.
+pub(crate) fn settings_with(
+    instance: &Instance,
+    data: &Path,
+    names: &[&'static str],
+    deadline: Deadline,
+) -> Result<Settings, SettingsError> {
+    let is_apart = instance.parameters.pgdata != instance.data_directory();
+    let pgdata = if is_apart { &instance.parameters.pgdata } else { data };
+    let place = format!("data_directory={}", data.display());
+    settings_in(instance, pgdata, &["-c", &place], names, deadline)
+}
+
+fn settings_in(
+    instance: &Instance,
+    pgdata: &Path,
+    besides: &[&str],
+    names: &[&'static str],
+    deadline: Deadline,
+) -> Result<Settings, SettingsError> {
+    let owner = instance.owner()?;
+    let options = words::split(&instance.parameters.start_opts).ok_or(SettingsError::Options)?;
+    let ask = |name: &'static str| -> Result<(&'static str, Running), SettingsError> {
+        let program = Program::new(instance.program("postgres")).owned_by(&owner);
+        let program = program.args(["-C", name, "-D"]).arg(pgdata).args(&options).args(besides);
+        program.spawn().map(|running| (name, running)).map_err(|cause| SettingsError::Read { name, cause })
+    };
+    let asked: Vec<_> = names.iter().map(|name| ask(name)).collect::<Result<_, _>>()?;
+    let answers = asked.into_iter().map(|(name, running)| {
+        let value = running.finish(deadline).map_err(|cause| SettingsError::Read { name, cause })?;
+        Ok((name.to_owned(), value.trim_end_matches('\n').to_owned()))
+    });
+    answers.collect::<Result<Vec<_>, SettingsError>>().map(|pairs| pairs.into_iter().into_map())
+}

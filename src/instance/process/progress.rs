@@ -1,0 +1,322 @@
+//! Watching whether server processes get anywhere, by what `/proc` counts of their work.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use super::processes::{self, begin_of_live, is_alive, is_client, is_suspended, postmaster_among, title};
+use crate::instance::Instance;
+use crate::instance::files::pidfile::PostmasterStatus;
+use crate::instance::server::observe;
+use crate::instance::server::session::Session;
+use crate::policy::lifecycle::progress::{Work, Works, has_worked, note_waits};
+use crate::sys::{Deadline, Pace, ms_since_boot, read_text};
+use crate::types::Gather;
+
+/// Between one look and the next.
+const STEP: Duration = Duration::from_millis(200);
+
+/// A clock tick, as `/proc` counts.
+const MS_PER_TICK: u64 = 10;
+
+/// Who is watched.
+#[derive(Debug)]
+enum Whom {
+    /// These, as long as they live.
+    These(Vec<i32>),
+    /// The processes of this data directory that have one of these titles, whichever they are at the moment.
+    Titled(Box<Instance>, &'static [&'static str]),
+}
+
+/// A watch over server processes and the programs that they run.
+#[derive(Debug)]
+pub struct Watch {
+    whom: Whom,
+    mark: Works,
+    begun: Instant,
+    worked: Instant,
+    looked: Instant,
+}
+
+impl Watch {
+    fn over(whom: Whom) -> Self {
+        let (mark, now) = (whom.works(), Instant::now());
+        Watch { whom, mark, begun: now, worked: now, looked: now }
+    }
+
+    /// How long nothing was done.
+    pub fn idle_for(&mut self) -> Duration {
+        if self.looked.elapsed() >= STEP {
+            self.looked = Instant::now();
+            let now = self.whom.works();
+            if has_worked(&self.mark, &now) {
+                (self.mark, self.worked) = (now, self.looked);
+            } else {
+                note_waits(&mut self.mark, &now);
+            }
+        }
+        self.worked.elapsed()
+    }
+
+    /// Whether anything was done since the watch began.
+    pub fn has_worked(&mut self) -> bool {
+        self.idle_for();
+        self.worked > self.begun
+    }
+
+    /// Begins anew, as if something had been done just now.
+    pub fn restart(&mut self) {
+        self.worked = Instant::now();
+    }
+}
+
+impl Whom {
+    fn works(&self) -> Works {
+        let pids = match self {
+            Whom::These(pids) => pids.clone(),
+            Whom::Titled(instance, titles) => titled(instance, titles),
+        };
+        let all = pids.iter().flat_map(|pid| family(*pid)).into_set();
+        all.into_iter().filter_map(|pid| Some((pid, work(pid)?))).into_map()
+    }
+}
+
+/// Watches the startup process, which replays and ends a recovery. What the checkpointer does beside it is no help to
+/// a promotion.
+#[must_use]
+pub fn watch_startup(instance: &Instance) -> Watch {
+    Watch::over(Whom::Titled(Box::new(instance.clone()), &["startup"]))
+}
+
+/// Whether the startup process is seen to replay, until the deadline. What is delayed on purpose is not: that a promotion ends.
+#[must_use]
+pub fn is_replaying(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> bool {
+    const DELAY: &str = "recovery_min_apply_delay";
+    let delay = session.map(|session| session.settings(&[DELAY], deadline));
+    let is_delayed =
+        delay.is_some_and(|settings| !settings.is_ok_and(|found| found.get(DELAY).is_some_and(|delay| delay == "0")));
+    let is_there = !titled(instance, &["startup"]).is_empty();
+    if !is_there || is_delayed || recovery_is_suspended(instance) {
+        return false;
+    }
+    let (mut watch, mut pace) = (watch_startup(instance), Pace::up_to(STEP));
+    while !watch.has_worked() {
+        if !pace.step(deadline) {
+            return false;
+        }
+    }
+    true
+}
+
+/// Watches a recovery that nothing can be asked of: its last checkpoint counts, too.
+#[must_use]
+pub fn watch_recovery(instance: &Instance) -> Watch {
+    Watch::over(Whom::Titled(Box::new(instance.clone()), &["startup", "checkpointer"]))
+}
+
+/// Watches a checkpoint.
+#[must_use]
+pub fn watch_checkpointer(instance: &Instance) -> Watch {
+    Watch::over(Whom::Titled(Box::new(instance.clone()), &["checkpointer"]))
+}
+
+/// Whether somebody has stopped the startup process by a signal or with a debugger.
+#[must_use]
+pub fn recovery_is_suspended(instance: &Instance) -> bool {
+    titled(instance, &["startup"]).into_iter().any(is_suspended)
+}
+
+/// The process that receives WAL or replays it, with its title, if somebody has stopped it by a signal or with a debugger.
+#[must_use]
+pub fn suspended_follower(instance: &Instance) -> Option<(i32, String)> {
+    let of_server = observe::postmaster(instance).map(children).unwrap_or_default();
+    let follows = |pid| ["startup", "walreceiver"].iter().any(|name| is_titled(pid, name));
+    let pid = of_server.into_iter().find(|pid| is_suspended(*pid) && follows(*pid))?;
+    Some((pid, title(pid)))
+}
+
+/// Ends the worker that copies the primary's slots (17 and newer). A promotion waits for it, and it for an answer of the primary that is lost
+/// (`ShutDownSlotSync` in slotsync.c).
+pub fn end_slot_sync(instance: &Instance) {
+    titled(instance, &["slotsync"]).into_iter().for_each(|pid| processes::end_process(instance, pid));
+}
+
+/// For how long the startup process has been running a program, as it does to ask its archive.
+#[must_use]
+pub fn fetches_for(instance: &Instance) -> Option<Duration> {
+    let waiting = titled(instance, &["startup"]).into_iter().filter(|pid| !is_suspended(*pid));
+    waiting.flat_map(children).filter_map(age_of).max()
+}
+
+/// For how long the startup process of a server that lets nobody in yet has been alive, unless it waits for its archive.
+#[must_use]
+pub fn starts_for(instance: &Instance) -> Option<Duration> {
+    observe::pid_file(instance).filter(|file| file.status == PostmasterStatus::Starting)?;
+    titled(instance, &["startup"]).into_iter().filter(|pid| children(*pid).is_empty()).find_map(age_of)
+}
+
+/// For how long the postmaster has been alive.
+#[must_use]
+pub fn age(instance: &Instance) -> Option<Duration> {
+    age_of(observe::postmaster(instance)?)
+}
+
+/// Watches what a shutdown has to wait for: the processes of now but the postmaster, which waits, the logging collector, which
+/// writes what clients are told meanwhile, the archiver, which may have hours of work, and clients: what one computes, in PL/Python for
+/// instance, may hear no signal.
+#[must_use]
+pub fn watch_shutdown(instance: &Instance) -> Watch {
+    let is_waited_for = |pid: &i32| !is_titled(*pid, "archiver") && !is_client(&title(*pid));
+    Watch::over(Whom::These(workers(instance).into_iter().filter(is_waited_for).collect()))
+}
+
+/// Watches the archiver and its command.
+#[must_use]
+pub fn watch_archiver(instance: &Instance) -> Watch {
+    Watch::over(Whom::Titled(Box::new(instance.clone()), &["archiver"]))
+}
+
+/// Whether the archiver has a file at hand (`archiver archiving 0000..`).
+#[must_use]
+pub fn is_archiving(instance: &Instance) -> bool {
+    titled(instance, &["archiver"]).into_iter().any(|pid| title(pid).contains("archiver archiving"))
+}
+
+/// Has the archiver finish the file at hand and begin no other (`pgarch_ArchiverCopyLoop` in pgarch.c): a command that is killed may leave half
+/// a file, and refuse it later.
+pub fn end_archiver(instance: &Instance) {
+    titled(instance, &["archiver"]).into_iter().for_each(|pid| processes::end_process(instance, pid));
+}
+
+/// The titles of the processes that a shutdown waits for.
+#[must_use]
+pub fn workers_in_words(instance: &Instance) -> String {
+    let titles = workers(instance).into_iter().map(|pid| format!("{pid} ({})", title(pid)));
+    titles.collect::<Vec<_>>().join(", ")
+}
+
+/// The process that replays, as it shows itself.
+#[must_use]
+pub fn startup_in_words(instance: &Instance) -> String {
+    let pid = titled(instance, &["startup"]).first().copied();
+    pid.map_or("not seen".to_owned(), |pid| {
+        let suspended = if is_suspended(pid) { ", suspended by a signal or a debugger" } else { "" };
+        format!("{pid}, '{}'{suspended}", title(pid))
+    })
+}
+
+/// Whether a WAL receiver streams, by what its process shows of itself: `walreceiver streaming 0/3000060` (PostgreSQL's
+/// `walreceiver.c`). Unknown while one is just trying, and where `update_process_title` is off.
+#[must_use]
+pub fn streams_by_title(instance: &Instance) -> Option<bool> {
+    let receivers = titled(instance, &["walreceiver"]);
+    let streams = receivers.iter().any(|pid| title(*pid).contains("walreceiver streaming"));
+    (streams || receivers.is_empty()).then_some(streams)
+}
+
+fn workers(instance: &Instance) -> Vec<i32> {
+    let all = processes::processes(instance).all();
+    let postmaster = observe::postmaster(instance).or_else(|| postmaster_among(&all));
+    all.into_iter().filter(|pid| Some(*pid) != postmaster && !is_titled(*pid, "logger")).collect()
+}
+
+pub(crate) fn titled(instance: &Instance, titles: &[&str]) -> Vec<i32> {
+    let is_meant = |pid: &i32| titles.iter().any(|title| is_titled(*pid, title));
+    processes::processes(instance).all().into_iter().filter(is_meant).collect()
+}
+
+/// When the live postmaster began, by the kernel's count, with its id: no other process has both.
+#[must_use]
+pub fn postmaster_identity(instance: &Instance) -> Option<(i32, u64)> {
+    let pid = observe::postmaster(instance)?;
+    Some((pid, begin_of_live(pid)?))
+}
+
+/// `postgres: startup recovering 00..`, with `cluster_name` `postgres: NAME: startup ..` (ps_status.c).
+fn is_titled(pid: i32, name: &str) -> bool {
+    let title = title(pid);
+    // A client's has the name of its role there.
+    let Some(rest) = title.strip_prefix("postgres: ").filter(|_| !is_client(&title)) else { return false };
+    let begins = |rest: &str| rest.split_whitespace().next() == Some(name);
+    begins(rest) || rest.split_once(": ").is_some_and(|(_, rest)| begins(rest))
+}
+
+/// The process and those that it has begun, `restore_command` and `archive_command` among them. What they do is of no use to
+/// one that is suspended.
+fn family(pid: i32) -> Vec<i32> {
+    if is_suspended(pid) {
+        return vec![pid];
+    }
+    std::iter::once(pid).chain(children(pid).into_iter().flat_map(family)).collect()
+}
+
+fn children(pid: i32) -> Vec<i32> {
+    let text = read_text(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
+    text.split_whitespace().filter_map(|pid| pid.parse().ok()).collect()
+}
+
+/// The kernel counts the beginning of a process in ticks since boot.
+fn age_of(pid: i32) -> Option<Duration> {
+    let begin = begin_of_live(pid)?;
+    Some(Duration::from_millis(ms_since_boot().saturating_sub(begin * MS_PER_TICK)))
+}
+
+/// None when the process is gone. One that waits for its disk reads and writes nothing, for minutes at the end of a large checkpoint, and is woken for
+/// each page that is done.
+fn work(pid: i32) -> Option<Work> {
+    if !is_alive(Path::new(&format!("/proc/{pid}"))) {
+        return None;
+    }
+    let fields = stat(pid)?;
+    let ticks = fields.get(11..15)?.iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum();
+    let waits_for_disk = fields.first().is_some_and(|state| state == "D");
+    Some(Work { bytes: bytes(pid), ticks, waits: if waits_for_disk { waits(pid) } else { None } })
+}
+
+/// How often the process has waited for something (proc(5)).
+fn waits(pid: i32) -> Option<u64> {
+    let status = read_text(format!("/proc/{pid}/status")).ok()?;
+    status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))?.trim().parse().ok()
+}
+
+/// The fields that follow the command: the first is the state, the third of proc(5).
+fn stat(pid: i32) -> Option<Vec<String>> {
+    let stat = read_text(format!("/proc/{pid}/stat")).ok()?;
+    let (_, rest) = stat.rsplit_once(')')?;
+    Some(rest.split_whitespace().map(str::to_owned).collect())
+}
+
+/// All that went through read and write calls, pages in memory included. A kernel without the count has no such file.
+fn bytes(pid: i32) -> Option<u64> {
+    let text = read_text(format!("/proc/{pid}/io")).ok()?;
+    let value = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());
+    Some(value("rchar:")?.saturating_add(value("wchar:")?))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn a_process_that_sleeps_does_nothing_and_its_program_is_seen() {
+        let script = "read -r line; dd if=/dev/zero of=/dev/null bs=8k count=2 2>/dev/null; exec sleep 60";
+        let mut shell = Command::new("sh");
+        let mut shell = shell.args(["-c", script]).stdin(std::process::Stdio::piped()).spawn().unwrap();
+        let pid = i32::try_from(shell.id()).unwrap();
+        let mut watch = Watch::over(Whom::These(vec![pid]));
+        std::thread::sleep(STEP * 3);
+        assert!(watch.idle_for() >= STEP * 3);
+        drop(shell.stdin.take());
+        let begin = Instant::now();
+        while watch.idle_for() >= STEP * 3 {
+            assert!(begin.elapsed() < Duration::from_secs(10), "the work is not seen");
+            std::thread::sleep(STEP / 4);
+        }
+        assert!(children(pid).is_empty());
+        assert!(age_of(pid).is_some_and(|age| age >= STEP && age < Duration::from_secs(60)), "{:?}", age_of(pid));
+        shell.kill().unwrap();
+        shell.wait().unwrap();
+        assert_eq!(work(pid), None);
+    }
+}

@@ -1,0 +1,97 @@
+//! The position of a standby whose connections are all taken.
+//!
+//! `max_connections` does not count replication connections (tried, 15), and `IDENTIFY_SYSTEM` tells the
+//! timeline and the larger of what was received and replayed. What there is beyond that, its files tell.
+
+use std::time::Duration;
+
+use super::observe;
+use super::session::LOCKED;
+use crate::instance::Instance;
+use crate::instance::files::control;
+use crate::instance::wal::page::Kind;
+use crate::instance::wal::{gap, reach};
+use crate::sys::{Deadline, Program};
+use crate::types::{Lsn, Position, Reach, Vote};
+
+/// How long it may take. The files tell as well how far the WAL reaches.
+const ANSWER: Duration = Duration::from_secs(5);
+
+/// Asks over a replication connection, and the files for the rest; the files alone when there is none.
+#[must_use]
+pub fn position_by_replication(instance: &Instance, deadline: Deadline) -> Vote {
+    let asked = match observe::login_waits_for_lock(instance) {
+        true => Err(LOCKED.to_owned()),
+        false => identify_system(instance, deadline.at_most(ANSWER.min(deadline.remaining() / 2))),
+    };
+    match asked {
+        Ok(position) => reach_from(instance, position, deadline),
+        Err(why) => {
+            log::info!("no connection is left, and none for replication: {why}; reading the WAL on disk");
+            reach::reach_by_files(instance, deadline)
+        }
+    }
+}
+
+fn reach_from(instance: &Instance, sent: Position, deadline: Deadline) -> Vote {
+    let unknown = |why| Vote::Unknown { why, at_least: Some(sent) };
+    let control = match control::control_data(instance, deadline) {
+        Ok(control) => control,
+        Err(error) => return unknown(error.to_string()),
+    };
+    let kind = Kind::of(&control);
+    match reach::end_from(instance, sent, kind, deadline) {
+        Ok(position) => {
+            let segment = reach::segment_by_title(instance, control.segment_size);
+            let to_replay = to_replay(position.end, segment, control.segment_size);
+            let reach = Reach { to_replay, serves: sent.end >= position.end, ..position.into() };
+            gap::unless_broken(instance, Vote::At(reach), segment, kind, deadline)
+        }
+        Err(why) => unknown(why),
+    }
+}
+
+fn identify_system(instance: &Instance, deadline: Deadline) -> Result<Position, String> {
+    let owner = instance.owner().map_err(|e| e.to_string())?;
+    let parameters = &instance.parameters;
+    let port = parameters.pgport().map_err(|e| e.to_string())?.to_string();
+    let program = Program::new(instance.program("psql")).owned_by(&owner);
+    let program = program.args(["-X", "-A", "-t", "-w", "-F", " ", "-h", &parameters.pghost, "-p", &port]);
+    // Over a Unix socket `psql` tells a password to the owner's server only.
+    let conninfo = format!("replication=true requirepeer={}", owner.name());
+    let program = program.args(["-U", &parameters.pguser, "-d", &conninfo, "-c", "IDENTIFY_SYSTEM"]);
+    let text = program.run(deadline).map_err(|e| e.to_string())?;
+    let (system, position) = parse(&text).ok_or("IDENTIFY_SYSTEM had no usable answer")?;
+    let own = control::control_data(instance, deadline).map_err(|e| e.to_string())?.system;
+    match system == own.to_string() {
+        true => Ok(position),
+        false => Err("the server that answers is another instance's; correct pghost or pgport".to_owned()),
+    }
+}
+
+/// By the segment that is being replayed: in the last one it is nothing worth mentioning.
+fn to_replay(end: Lsn, segment: Option<Lsn>, segment_size: u64) -> u64 {
+    let replays = segment.filter(|begin| end.segment(segment_size) > begin.0 / segment_size.max(1));
+    replays.map_or(0, |begin| end.bytes_beyond(begin))
+}
+
+/// `systemid timeline xlogpos dbname`
+fn parse(text: &str) -> Option<(&str, Position)> {
+    let mut words = text.split_whitespace();
+    let system = words.next()?;
+    Some((system, Position { timeline: words.next()?.parse().ok()?, end: words.next()?.parse().ok()? }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::Timeline;
+
+    #[test]
+    fn what_version_15_answers() {
+        let position = Position { timeline: Timeline(2), end: Lsn(0x532_8410) };
+        assert_eq!(parse("7412345678901234567 2 0/5328410 \n"), Some(("7412345678901234567", position)));
+        assert_eq!(parse("ERROR: x"), None);
+        assert_eq!(parse(""), None);
+    }
+}

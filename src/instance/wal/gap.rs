@@ -1,0 +1,155 @@
+//! Whether an instance can replay the WAL that it has.
+//!
+//! A segment that somebody has removed, or a record that the disk has damaged, holds up a standby until its primary sends that
+//! again. Without a primary it waits there, and a promotion ends the recovery there (`ReadRecord` in xlogrecovery.c), with all that
+//! comes later given up. That an archive has the segment is no excuse: it may lack the next one, or be too slow for the promotion.
+
+use std::io;
+use std::path::Path;
+use std::rc::Rc;
+
+use super::end::with_files;
+use super::page::{Kind, PAGE, Page};
+use super::reach;
+use super::records::{Pages, end_of_records, first_record};
+use super::timelines::{self, read_history};
+use crate::instance::Instance;
+use crate::instance::files::as_owner;
+use crate::instance::files::control::{self, ControlData};
+use crate::sys::Deadline;
+use crate::types::{Lsn, Position, Vote};
+
+/// So much of what is to be replayed next is read for a vote, which must not take longer when there is more.
+const NEXT: u64 = 16 << 20;
+
+/// In so much of a segment a record ends, as a rule.
+const SAMPLE: u64 = 1 << 20;
+
+/// The WAL that an instance has not replayed yet.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Unreplayed {
+    /// A record ends here, or a page begins.
+    pub from: Lsn,
+    pub until: Position,
+    pub kind: Kind,
+}
+
+/// A node that cannot replay what it has is not to be promoted, and nobody is without what it has beyond the break. The WAL up to
+/// `replayed` is not looked at.
+pub(crate) fn unless_broken(
+    instance: &Instance,
+    vote: Vote,
+    replayed: Option<Lsn>,
+    kind: Kind,
+    deadline: Deadline,
+) -> Vote {
+    let Some(until) = vote.reach().map(|reach| reach.position) else { return vote };
+    let found = find_break(instance, Unreplayed { from: replayed.unwrap_or(until.end), until, kind }, NEXT, deadline);
+    found.map_or(vote, |(at, until)| Vote::Unknown { why: in_words(at), at_least: Some(until) })
+}
+
+/// Why a promotion would not reach this end, of which so many bytes are to be replayed. All of them are read, if there is time.
+#[must_use]
+pub fn why_short_of(instance: &Instance, until: Position, to_replay: u64, deadline: Deadline) -> Option<String> {
+    if to_replay <= NEXT {
+        return None;
+    }
+    let kind = Kind::of(&control::control_data(instance, deadline).ok()?);
+    let from = Lsn(until.end.0.saturating_sub(to_replay));
+    find_break(instance, Unreplayed { from, until, kind }, u64::MAX, deadline).map(|(at, _)| in_words(at))
+}
+
+/// The end of what the files have beyond a break at this end, or where the recovery begins when there is no WAL from there on.
+#[must_use]
+pub fn beyond_break(
+    instance: &Instance,
+    end: Option<Lsn>,
+    control: &ControlData,
+    deadline: Deadline,
+) -> Option<Position> {
+    let wal = since_checkpoint(instance, end, control);
+    find_break(instance, Unreplayed { from: wal.until.end, ..wal }, NEXT, deadline).map(|(_, end)| end)
+}
+
+/// Where the recovery of this instance, which does not run, would stop short of changes that its data files may have.
+pub(crate) fn break_of_stopped(instance: &Instance, control: &ControlData, deadline: Deadline) -> Option<Lsn> {
+    let end = reach::end_by_files(instance, control, deadline).ok().flatten().map(|found| found.end);
+    find_break(instance, since_checkpoint(instance, end, control), u64::MAX, deadline).map(|(at, _)| at)
+}
+
+fn since_checkpoint(instance: &Instance, end: Option<Lsn>, control: &ControlData) -> Unreplayed {
+    let until =
+        Position { timeline: timelines::youngest_timeline(instance, control), end: end.unwrap_or(control.redo) };
+    Unreplayed { from: control.redo, until, kind: Kind::of(control) }
+}
+
+/// What cannot be looked at in time counts as whole: the server has said that it is there.
+fn find_break(instance: &Instance, wal: Unreplayed, bytes: u64, deadline: Deadline) -> Option<(Lsn, Position)> {
+    let pg_wal = instance.data_directory().join("pg_wal");
+    let found = as_owner::as_owner(instance, move || break_in(&pg_wal, wal, bytes), deadline);
+    found.map_err(|e| log::warn!("cannot see whether its WAL can be replayed: {e}")).ok()?
+}
+
+fn in_words(at: Lsn) -> String {
+    format!(
+        "its WAL at {at} is not replayed, and is damaged or missing in its pg_wal; copy that segment and the next there from another \
+         node or the archive, or give up all that follows: move the later segments away, and restart the resource there"
+    )
+}
+
+/// Where the replay would stop, and where the WAL ends beyond that. A server that was started since it received that knows nothing of it.
+pub(super) fn break_in(pg_wal: &Path, wal: Unreplayed, bytes: u64) -> io::Result<Option<(Lsn, Position)>> {
+    let history = read_history(pg_wal, wal.until.timeline).map_err(io::Error::other)?;
+    with_files(pg_wal, &history, wal.kind, |files| {
+        let until = Position { end: files.end_beyond(wal.until.end).unwrap_or(wal.until.end), ..wal.until };
+        first_break(files, wal.from.0, until.end.0, bytes).map(|at| (Lsn(at), until))
+    })
+}
+
+/// Records are read for so many bytes; of the segments after them it is asked whether they are there.
+fn first_break(pages: &mut dyn Pages, from: u64, end: u64, bytes: u64) -> Option<u64> {
+    let size = pages.segment_size().max(PAGE);
+    let missing = (from.div_ceil(size)..end.div_ceil(size)).find(|number| !pages.has_segment(*number));
+    let missing = missing.map(|number| number * size);
+    let damaged = stop_between(pages, from, missing.unwrap_or(end).min(from.saturating_add(bytes)));
+    damaged.filter(|at| *at > from || !is_encrypted(pages, from.saturating_sub(1) / size * size)).or(missing)
+}
+
+/// Whether a segment that the server has read has pages, and no record that makes sense here: some builds encrypt them.
+fn is_encrypted(pages: &mut dyn Pages, segment: u64) -> bool {
+    pages.page(segment).is_some() && stop_between(pages, segment, segment + SAMPLE) == Some(segment)
+}
+
+/// Where the whole records end, if that is before `until`. One that goes on beyond it is only not received yet: a sender stops at the
+/// end of a record or of a page (`XLogSendPhysical` in walsender.c).
+fn stop_between(pages: &mut dyn Pages, from: u64, until: u64) -> Option<u64> {
+    let mut pages = Before { pages, until, was_passed: from >= until };
+    let begin = if from % PAGE == 0 { first_record(&mut pages, from) } else { Some(from) };
+    let end = begin
+        .and_then(|begin| end_of_records(&mut pages, begin).or(Some(begin).filter(|begin| *begin >= until)))
+        .unwrap_or(from);
+    (end < until && !pages.was_passed).then_some(end)
+}
+
+/// The pages that begin before an address.
+struct Before<'a> {
+    pages: &'a mut dyn Pages,
+    until: u64,
+    /// A later one was asked for.
+    was_passed: bool,
+}
+
+impl Pages for Before<'_> {
+    fn page(&mut self, address: u64) -> Option<Rc<Page>> {
+        self.was_passed |= address >= self.until;
+        if self.was_passed { None } else { self.pages.page(address) }
+    }
+
+    fn has_segment(&self, number: u64) -> bool {
+        self.pages.has_segment(number)
+    }
+
+    fn segment_size(&self) -> u64 {
+        self.pages.segment_size()
+    }
+}

@@ -1,0 +1,106 @@
+//! History files in `pg_wal` that lead an instance away from its own timeline.
+//!
+//! A server goes for the youngest timeline of which there is one (`findNewestTimeLine` in timeline.c). When its own WAL is no part of
+//! that it ends ("requested timeline is not a child of this server's history"), or replays its own beyond the fork first. There are such
+//! files after a promotion that did not happen ([`super::planted`]), and where a standby has asked a primary that was given up since:
+//! the WAL receiver fetches them before it is told whether it may stream.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use super::end::{Begin, end_of_files};
+use super::page::Kind;
+use super::planted::{is_planted, number_of};
+use super::timelines::read_history;
+use crate::instance::Instance;
+use crate::instance::files::as_owner::{self, AsOwnerError};
+use crate::instance::files::control::ControlData;
+use crate::sys::Deadline;
+use crate::types::{Lsn, Position, Stretch, Timeline};
+
+/// Removes them and returns their paths. The server fetches each one again that it needs.
+///
+/// # Errors
+/// When the WAL cannot be read, or a file not be removed.
+pub fn remove_misleading_histories(
+    instance: &Instance,
+    control: &ControlData,
+    deadline: Deadline,
+) -> Result<Vec<PathBuf>, AsOwnerError> {
+    let (begin, kind) = (Begin::of(control), Kind::of(control));
+    let pg_wal = instance.data_directory().join("pg_wal");
+    let remove = move || {
+        let found = misleading(&pg_wal, begin, kind)?;
+        found.iter().try_for_each(fs::remove_file).map(|()| found)
+    };
+    as_owner::as_owner(instance, remove, deadline)
+}
+
+/// The beginnings of younger timelines than its own of which the instance has the history. The server goes for one of them, or did.
+#[must_use]
+pub fn younger_timelines(instance: &Instance, own: Timeline) -> Vec<Stretch> {
+    let pg_wal = instance.data_directory().join("pg_wal");
+    let found = histories(&pg_wal).unwrap_or_default().into_iter();
+    let found = found.filter(|(timeline, name)| *timeline > own && !is_planted(&pg_wal.join(name)));
+    found.filter_map(|(timeline, _)| Some(read_history(&pg_wal, timeline).ok()?.last())).collect()
+}
+
+/// The history files, those of the youngest timelines first.
+fn histories(pg_wal: &Path) -> io::Result<Vec<(Timeline, String)>> {
+    let names = fs::read_dir(pg_wal)?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+    let mut found: Vec<_> = names.filter_map(|name| Some((Timeline(number_of(&name)?), name))).collect();
+    found.sort_unstable_by_key(|(timeline, _)| std::cmp::Reverse(*timeline));
+    Ok(found)
+}
+
+/// The files above the youngest one that the instance's WAL leads to. Those below have to stay: the server takes one number after the
+/// other, and ends at the first that is missing.
+fn misleading(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Result<Vec<PathBuf>> {
+    let mut younger = histories(pg_wal)?;
+    younger.retain(|(timeline, _)| *timeline > begin.timeline);
+    if younger.is_empty() {
+        return Ok(Vec::new());
+    }
+    let at_least = begin.replayed.unwrap_or(Position { timeline: begin.timeline, end: Lsn(begin.at.0 + 1) });
+    let own = end_of_files(pg_wal, begin, kind)?.unwrap_or(at_least).max(at_least);
+    let leads_there = |timeline: Timeline| {
+        timeline <= own.timeline
+            || read_history(pg_wal, timeline).is_ok_and(|history| history.timeline_at(own.end) == own.timeline)
+    };
+    let away = younger.into_iter().take_while(|(timeline, _)| !leads_there(*timeline));
+    Ok(away.map(|(_, name)| pg_wal.join(name)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::instance::wal::planted::plant;
+
+    const KIND: Kind = Kind { segment_size: 16 << 20, system: None };
+
+    #[test]
+    fn only_what_the_instance_is_not_on_the_way_to_is_misleading() {
+        let wal = tempfile::tempdir().unwrap();
+        let write =
+            |number: u32, text: &str| fs::write(wal.path().join(format!("{number:08X}.history")), text).unwrap();
+        let found = |timeline: u32, end: u64| {
+            let replayed = Some(Position { timeline: Timeline(timeline), end: Lsn(end) });
+            let begin = Begin { timeline: Timeline(timeline), at: Lsn(0x400_0000), replayed };
+            let found = misleading(wal.path(), begin, KIND).unwrap();
+            found.iter().map(|path| number_of(path.file_name().unwrap().to_str().unwrap()).unwrap()).collect::<Vec<_>>()
+        };
+        write(2, "1\t0/5000000\tno recovery target specified\n");
+        assert_eq!((found(1, 0x500_0000), found(1, 0x500_0001), found(2, 0x600_0000)), (vec![], vec![2], vec![]));
+        // For a promotion that did not happen, the last one by half.
+        plant(wal.path(), Timeline(3)).unwrap();
+        write(4, "1\t0");
+        assert_eq!(
+            (found(1, 0x500_0000), found(2, 0x600_0000), found(3, 0x600_0000)),
+            (vec![4, 3], vec![4, 3], vec![4])
+        );
+        // It has happened.
+        write(5, "1\t0/5000000\tno recovery target specified\n2\t0/6000000\tno recovery target specified\n");
+        assert_eq!((found(1, 0x500_0000), found(2, 0x600_0000)), (vec![], vec![]));
+        assert_eq!((found(1, 0x500_0001), found(2, 0x600_0001)), (vec![5, 4, 3, 2], vec![5, 4, 3]));
+    }
+}

@@ -1,0 +1,14 @@
+//! The WAL on disk.
+
+pub mod crc32c;
+pub mod end;
+pub mod first_segment;
+pub mod gap;
+pub mod misleading;
+pub mod page;
+pub mod partial;
+pub mod planted;
+pub mod reach;
+pub mod records;
+pub mod timelines;
+pub mod unarchived;

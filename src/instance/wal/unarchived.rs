@@ -1,0 +1,524 @@
+//! WAL that is in no archive yet, set aside in `pg_wal/unarchived` where no restartpoint removes it. What is done with it when is
+//! decided in [`crate::policy::rejoin::unarchived`].
+//!
+//! The directory is like `pg_wal` itself, with an `archive_status` of its own: some archive commands look for more to do there. It
+//! is on the volume of the WAL, so that nothing is copied and no room is needed. `pg_wal` has a link in the place of a segment: recovery
+//! and standbys may still read it, and the server removes links, but never writes new WAL into what they lead to (`RemoveXlogFile`
+//! in xlog.c), as it would where a file has a second name.
+
+use std::fs::{self, DirBuilder, Metadata, OpenOptions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use super::planted::is_planted;
+use super::timelines::{is_written, parse_segment_name, segment_name};
+use crate::instance::Instance;
+use crate::instance::files::as_owner::{self, AsOwnerError};
+use crate::instance::files::io::{in_place_of, read_small, remove_file, replace, sync_directory};
+use crate::instance::files::{control, settings, signal_file};
+use crate::instance::process::environment;
+use crate::instance::rejoin::marker_path;
+use crate::instance::server::session::{Session, SqlError};
+use crate::policy::rejoin::unarchived::command_for;
+use crate::sys::{Deadline, Owner, Program, ProgramError};
+use crate::types::{Gather, Position};
+
+pub(crate) const ASIDE: &str = "unarchived";
+const STATUS: &str = "archive_status";
+
+/// Where `restore_command` is to put a file, as for the server.
+const BROUGHT: &str = "pg_wal/RECOVERYXLOG";
+
+/// Why the last file was not archived, below the directory.
+const FAILURE: &str = "failure.txt";
+
+/// The longest that one file may take, in seconds. Nobody waits for it.
+const LONGEST: &str = "600";
+
+/// How many of them may fail before it is left for a while, as the server's archiver does it (`NUM_ARCHIVE_RETRIES` in pgarch.c).
+const ATTEMPTS: usize = 3;
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+/// As long as the server's archiver waits after some failures (`PGARCH_AUTOWAKE_INTERVAL` in pgarch.c).
+const PAUSE: Duration = Duration::from_secs(60);
+
+/// `archive_mode`.
+///
+/// # Errors
+/// When the server does not answer.
+pub fn archive_mode(session: &Session, deadline: Deadline) -> Result<String, SqlError> {
+    let rows = session.query("select current_setting('archive_mode')", deadline)?;
+    let mode = rows.into_iter().flatten().flatten().next();
+    mode.ok_or_else(|| SqlError::Broken("the server did not tell its archive_mode".to_owned()))
+}
+
+/// Whether some is set aside.
+#[must_use]
+pub fn has_unarchived_aside(instance: &Instance) -> bool {
+    fs::symlink_metadata(instance.data_directory().join("pg_wal").join(ASIDE)).is_ok()
+}
+
+/// Whether there is some that the archiver of a primary would archive. Of one that `was_primary` that may be lost with its power.
+///
+/// # Errors
+/// When `pg_wal` cannot be read.
+pub fn has_unarchived(instance: &Instance, was_primary: Option<u64>, deadline: Deadline) -> Result<bool, AsOwnerError> {
+    let pg_wal = instance.data_directory().join("pg_wal");
+    let has_some = move || {
+        let unmarked = was_primary.map(|size| unmarked(&pg_wal, size)).transpose()?.unwrap_or_default();
+        Ok(!unmarked.is_empty() || !ready(&pg_wal)?.is_empty())
+    };
+    as_owner::as_owner(instance, has_some, deadline)
+}
+
+/// Sets it aside and returns how many files that were. No server may run: it would take a link for the segment that it has just
+/// seen there, and write new WAL into it.
+///
+/// # Errors
+/// When a file cannot be set aside.
+pub fn set_unarchived_aside(
+    instance: &Instance,
+    was_primary: Option<u64>,
+    deadline: Deadline,
+) -> Result<usize, AsOwnerError> {
+    let pg_wal = instance.data_directory().join("pg_wal");
+    let work = move || was_primary.map_or(Ok(()), |size| mark(&pg_wal, size)).and_then(|()| set_aside(&pg_wal));
+    as_owner::as_owner(instance, work, deadline)
+}
+
+/// Gives it back to the server's archiver.
+///
+/// # Errors
+/// When a file cannot be put in its place.
+pub fn give_unarchived_back(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
+    let pg_wal = instance.data_directory().join("pg_wal");
+    as_owner::as_owner(instance, move || give_back(&pg_wal), deadline)
+}
+
+/// Whether it is time to try again what has failed.
+#[must_use]
+pub fn archiving_is_due(instance: &Instance) -> bool {
+    let failed = fs::metadata(instance.data_directory().join("pg_wal").join(ASIDE).join(FAILURE));
+    let written = failed.and_then(|file| file.modified());
+    // A clock that was set back makes it due.
+    written.ok().and_then(|written| written.elapsed().ok()).is_none_or(|age| age >= PAUSE)
+}
+
+/// Archives what is set aside, one file after the other, for as long as this is a standby that need not be mended. The work of a
+/// process of its own.
+pub(crate) fn archive_unarchived(instance: &Instance) -> io::Result<()> {
+    let pg_wal = instance.data_directory().join("pg_wal");
+    let aside = pg_wal.join(ASIDE);
+    let is_standby = || signal_file::has_standby_signal(instance) && !marker_path(instance.data_directory()).exists();
+    let archive_all = || {
+        drop_shared(&pg_wal).map_err(|e| e.to_string())?;
+        let (command, mut failures) = (archive_command(instance)?, Vec::new());
+        let mut names = names(&aside).map_err(|e| e.to_string())?;
+        // An archive that refuses some may take the others: those come first the next time.
+        names.sort_by_key(|name| fs::metadata(status(&aside, name, "ready")).map_or(0, |status| status.len()));
+        for name in names.iter().take_while(|_| is_standby()) {
+            if let Err(why) = archive(instance, &command, &pg_wal, name) {
+                let _ = count_failure(&status(&aside, name, "ready"));
+                failures.push(why);
+            }
+            if failures.len() >= ATTEMPTS {
+                break;
+            }
+        }
+        failures.into_iter().next().map_or(Ok(()), Err)
+    };
+    if let Err(why) = archive_all() {
+        return note_failure(&aside, &why);
+    }
+    if remove_empty(&aside) {
+        log::info!("the WAL from before this instance became a standby is in the archive now");
+    }
+    Ok(())
+}
+
+fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Result<(), String> {
+    let owner = instance.owner().map_err(|e| e.to_string())?;
+    let command = command_for(command, &format!("pg_wal/{ASIDE}/{name}"), name);
+    match as_server_would(instance, &owner, &command, LONGEST).run(Deadline::after(DAY)) {
+        Ok(_) => let_go(pg_wal, name).map_err(|e| format!("{name} is archived, and cannot be moved: {e}")),
+        Err(ProgramError::Failed { status, message, .. }) => {
+            Err(format!("archive_command fails with {name} ({status}): {message}"))
+        }
+        Err(error) => Err(format!("archive_command fails with {name}: {error}")),
+    }
+}
+
+/// A command of the configuration, for so many seconds at most: `timeout` ends all that it has started. The server's working directory
+/// is the data directory.
+fn as_server_would(instance: &Instance, owner: &Owner, command: &str, longest: &str) -> Program {
+    let shell =
+        environment::as_server(instance, Program::new("timeout").owned_by(owner)).args(["--kill-after=10", longest]);
+    shell.args(["/bin/sh", "-c", "cd \"$0\" && eval \"$1\""]).arg(instance.data_directory()).arg(command)
+}
+
+/// Whether the archive has the segment in which an instance's WAL ends. One that does not answer in time counts as away.
+#[must_use]
+pub fn has_more_in_archive(instance: &Instance, own: Position, deadline: Deadline) -> bool {
+    let (Ok(owner), Ok(control)) = (instance.owner(), control::control_data(instance, deadline)) else { return false };
+    let name = segment_name(own.timeline, own.end, control.segment_size);
+    name.is_some_and(|name| is_in_archive(instance, &owner, &name, Duration::from_secs(10)))
+}
+
+/// Whether `restore_command` brings this file in time.
+pub(crate) fn is_in_archive(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
+    restore(instance, owner, name, &format!("rm {BROUGHT}"), longest)
+}
+
+/// Brings a segment back into `pg_wal`, for an instance that does not run. False when the archive does not give it in time.
+pub(crate) fn restore_segment(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
+    restore(instance, owner, name, &format!("mv {BROUGHT} pg_wal/{name}"), longest)
+}
+
+fn restore(instance: &Instance, owner: &Owner, name: &str, afterwards: &str, longest: Duration) -> bool {
+    let command = settings::setting(instance, "restore_command", Deadline::after(PAUSE)).unwrap_or_default();
+    let command = command_for(&command.replace("%r", name), BROUGHT, name);
+    let command = format!("(\n{command}\n) && {afterwards}");
+    let seconds = longest.as_secs().to_string();
+    // What reads a volume that hangs may obey no signal.
+    let limit = Deadline::after(longest + Duration::from_secs(1));
+    let brought = as_server_would(instance, owner, &command, &seconds).run(limit);
+    if let Err(error @ ProgramError::Timeout(_)) = &brought {
+        log::warn!("restore_command does not bring {name}: {error}");
+    }
+    brought.is_ok()
+}
+
+fn archive_command(instance: &Instance) -> Result<String, String> {
+    let by_library = instance.major_version().is_some_and(|major| major >= 15);
+    let names: &[_] = if by_library { &["archive_command", "archive_library"] } else { &["archive_command"] };
+    let settings = settings::settings(instance, names, Deadline::after(PAUSE)).map_err(|e| e.to_string())?;
+    let get = |name: &str| settings.get(name).filter(|value| !value.is_empty());
+    match (get("archive_library"), get("archive_command")) {
+        (None, Some(command)) => Ok(command.clone()),
+        _ => Err("there is no archive_command; it is archived when this instance is the primary again".to_owned()),
+    }
+}
+
+/// The status has as many bytes as there were failures. Nobody reads what is in it.
+fn count_failure(status: &Path) -> io::Result<()> {
+    OpenOptions::new().append(true).open(status)?.write_all(b"-")
+}
+
+/// Told once, and noted each time.
+fn note_failure(aside: &Path, why: &str) -> io::Result<()> {
+    let file = aside.join(FAILURE);
+    if read_small(&file).ok().as_deref() != Some(why) {
+        log::warn!(
+            "WAL from before this instance became a standby is not archived yet, and is kept in {}: {why}",
+            aside.display()
+        );
+    }
+    replace(&file, &aside.join("failure.new"), 0o600, why.as_bytes())
+}
+
+/// Segments and histories; what else is archived is of no use to a restore.
+fn is_wal(name: &str) -> bool {
+    let is_hex = |text: &str, length| text.len() == length && text.bytes().all(|b| b.is_ascii_hexdigit());
+    is_hex(name, 24) || name.strip_suffix(".history").is_some_and(|number| is_hex(number, 8))
+}
+
+/// The names of WAL files in a directory, the oldest first.
+fn names(directory: &Path) -> io::Result<Vec<String>> {
+    let names = fs::read_dir(directory)?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+    Ok(names.filter(|name| is_wal(name)).into_set().into_iter().collect())
+}
+
+/// What the archiver of a primary would archive. The history of a number that was only reserved is looked after elsewhere.
+pub(crate) fn ready(pg_wal: &Path) -> io::Result<Vec<String>> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(pg_wal.join(STATUS))? {
+        let name = entry?.file_name().into_string().unwrap_or_default();
+        if let Some(name) = name.strip_suffix(".ready").filter(|name| is_wal(name)) {
+            if !name.ends_with(".history") || !is_planted(&pg_wal.join(name)) {
+                found.push(name.to_owned());
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Segments of a primary that were finished and have no status. PostgreSQL does not bring that to disk, and makes it anew only as a
+/// primary (`XLogArchiveCheckDone` in xlogarchive.c). The last one is not finished.
+fn unmarked(pg_wal: &Path, segment_size: u64) -> io::Result<Vec<String>> {
+    let is_written = |name: &String| {
+        let number = parse_segment_name(name, segment_size).map(|(_, number)| number);
+        number.is_some_and(|number| is_written(&pg_wal.join(name), number, segment_size))
+    };
+    let has_status = |name: &str| ["ready", "done"].iter().any(|what| status(pg_wal, name, what).exists());
+    let names = names(pg_wal)?;
+    let last = names.iter().rev().find(|name| is_written(name)).cloned();
+    let finished = names.into_iter().filter(|name| Some(name) < last.as_ref() && !has_status(name));
+    Ok(finished.filter(is_written).collect())
+}
+
+/// Has them archived like the others.
+pub(crate) fn mark(pg_wal: &Path, segment_size: u64) -> io::Result<()> {
+    unmarked(pg_wal, segment_size)?.iter().try_for_each(|name| make_status(pg_wal, name))
+}
+
+/// Those that came from the archive since the others were marked.
+pub(crate) fn mark_rest_done(pg_wal: &Path, segment_size: u64) -> io::Result<()> {
+    unmarked(pg_wal, segment_size)?.iter().try_for_each(|name| mark_done(pg_wal, name))
+}
+
+fn status(pg_wal: &Path, name: &str, what: &str) -> PathBuf {
+    pg_wal.join(STATUS).join(format!("{name}.{what}"))
+}
+
+pub(crate) fn make_status(pg_wal: &Path, name: &str) -> io::Result<()> {
+    make(&status(pg_wal, name, "ready"))
+}
+
+/// The archive has it.
+pub(crate) fn mark_done(pg_wal: &Path, name: &str) -> io::Result<()> {
+    make(&status(pg_wal, name, "done"))
+}
+
+fn make(status: &Path) -> io::Result<()> {
+    OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(status).map(drop)
+}
+
+/// Each file has its second name on disk before the first one becomes a link. Killed anywhere it is gone on with.
+fn set_aside(pg_wal: &Path) -> io::Result<usize> {
+    let (names, aside) = (ready(pg_wal)?, pg_wal.join(ASIDE));
+    if names.is_empty() {
+        return Ok(0);
+    }
+    DirBuilder::new().recursive(true).mode(0o700).create(aside.join(STATUS))?;
+    let mut kept = Vec::new();
+    for name in names {
+        match fs::hard_link(pg_wal.join(&name), aside.join(&name)) {
+            // The server does not bring it to disk that it has removed a status with its segment; its archiver does the same (pgarch.c).
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                remove_file(&status(pg_wal, &name, "ready"))?;
+                continue;
+            }
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
+            _ => make_status(&aside, &name)?,
+        }
+        kept.push(name);
+    }
+    sync_directory(&aside)?;
+    for name in &kept {
+        // Histories stay, and nobody writes into them.
+        if !name.ends_with(".history") {
+            in_place_of(&pg_wal.join(name), |link| symlink(Path::new(ASIDE).join(name), link))?;
+        }
+        fs::rename(status(pg_wal, name, "ready"), status(pg_wal, name, "done"))?;
+    }
+    Ok(kept.len())
+}
+
+/// Takes back the second names of segments that are files in `pg_wal` still: setting them aside has failed half-way, and the server
+/// may have made another segment of the same file since. Nobody writes into histories.
+fn drop_shared(pg_wal: &Path) -> io::Result<()> {
+    let mut dropped = 0;
+    let files = fs::read_dir(pg_wal)?.filter_map(|entry| entry.ok()?.metadata().ok());
+    let in_use = files.filter(Metadata::is_file).map(|file| file.ino()).into_set();
+    let aside = pg_wal.join(ASIDE);
+    for name in names(&aside)?.iter().filter(|name| !name.ends_with(".history")) {
+        if fs::symlink_metadata(aside.join(name)).is_ok_and(|file| in_use.contains(&file.ino())) {
+            remove_file(&status(&aside, name, "ready"))?;
+            remove_file(&aside.join(name))?;
+            dropped += 1;
+        }
+    }
+    if dropped > 0 {
+        log::warn!("{dropped} files of WAL were set aside half, and may be in no archive: make a new base backup");
+    }
+    Ok(())
+}
+
+/// Everything is as it was before it was set aside.
+pub(crate) fn give_back(pg_wal: &Path) -> io::Result<()> {
+    let aside = pg_wal.join(ASIDE);
+    if !aside.exists() {
+        return Ok(());
+    }
+    drop_shared(pg_wal)?;
+    names(&aside)?.iter().try_for_each(|name| put_back(pg_wal, name))?;
+    remove_empty(&aside);
+    Ok(())
+}
+
+/// How many files of WAL in `pg_wal` and aside are in no archive yet.
+pub(crate) fn count(pg_wal: &Path) -> usize {
+    ready(pg_wal).unwrap_or_default().len() + names(&pg_wal.join(ASIDE)).unwrap_or_default().len()
+}
+
+/// What came with the WAL of a primary, which archives that itself.
+pub(crate) fn forget(pg_wal: &Path) -> io::Result<()> {
+    let aside = pg_wal.join(ASIDE);
+    if aside.exists() {
+        fs::remove_dir_all(aside)?;
+    }
+    ready(pg_wal)?.iter().try_for_each(|name| fs::rename(status(pg_wal, name, "ready"), status(pg_wal, name, "done")))
+}
+
+/// True when it is gone. What another process sets aside at this moment stays.
+fn remove_empty(aside: &Path) -> bool {
+    let _ = fs::remove_file(aside.join(FAILURE));
+    let _ = fs::remove_dir(aside.join(STATUS));
+    fs::remove_dir(aside).is_ok()
+}
+
+/// Has the server's archiver archive one file. It has a second name until the status tells the server to keep it: a checkpoint may be
+/// removing the link at this moment.
+fn put_back(pg_wal: &Path, name: &str) -> io::Result<()> {
+    let (here, there) = (pg_wal.join(ASIDE).join(name), pg_wal.join(name));
+    remove_file(&status(pg_wal, name, "done"))?;
+    in_place_of(&there, |second| fs::hard_link(&here, second))?;
+    make_status(pg_wal, name)?;
+    fs::symlink_metadata(&there)?;
+    fs::remove_file(&here)?;
+    remove_file(&status(&pg_wal.join(ASIDE), name, "ready"))
+}
+
+/// What is archived goes, or is in its place again when the server has not removed it yet: a recovery may need it.
+fn let_go(pg_wal: &Path, name: &str) -> io::Result<()> {
+    let (here, there) = (pg_wal.join(ASIDE).join(name), pg_wal.join(name));
+    if fs::symlink_metadata(&there).is_ok() {
+        fs::rename(&here, &there)?;
+    }
+    // Of two names of one file rename(2) leaves both.
+    remove_file(&here)?;
+    remove_file(&status(&pg_wal.join(ASIDE), name, "ready"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SEGMENT: &str = "000000010000000000000005";
+    const HISTORY: &str = "00000002.history";
+
+    fn scene() -> tempfile::TempDir {
+        let wal = tempfile::tempdir().unwrap();
+        fs::create_dir(wal.path().join(STATUS)).unwrap();
+        for name in [SEGMENT, HISTORY, "000000010000000000000005.00000028.backup"] {
+            fs::write(wal.path().join(name), name).unwrap();
+            make_status(wal.path(), name).unwrap();
+        }
+        // Removed with its segment, and there again after a loss of power.
+        make_status(wal.path(), "000000010000000000000001").unwrap();
+        wal
+    }
+
+    /// All files below a directory, and what they hold; of a link where it leads.
+    fn look(directory: &Path) -> Vec<String> {
+        let mut found = Vec::new();
+        for entry in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
+            let name = entry.strip_prefix(directory).unwrap().display();
+            match fs::read_link(&entry) {
+                Ok(to) => found.push(format!("{name} -> {}", to.display())),
+                Err(_) if entry.is_dir() => found.extend(look(&entry).iter().map(|below| format!("{name}/{below}"))),
+                Err(_) => found.push(format!("{name}: {}", fs::read_to_string(&entry).unwrap())),
+            }
+        }
+        found.sort();
+        found
+    }
+
+    /// The power was lost before the status was on disk. Of segments that were made in advance there is none, nor of the last one.
+    #[test]
+    fn a_finished_segment_without_a_status_is_in_no_archive_yet() {
+        let wal = scene();
+        for (number, address) in [(3_u64, 3_u64), (4, 4), (6, 6), (7, 7), (8, 2)] {
+            let header = [[0; 8], (address << 24).to_ne_bytes()].concat();
+            fs::write(wal.path().join(format!("0000000100000000{number:08X}")), header).unwrap();
+        }
+        fs::write(status(wal.path(), "000000010000000000000004", "done"), "").unwrap();
+        let names = ["000000010000000000000003", "000000010000000000000006"];
+        assert_eq!(unmarked(wal.path(), 16 << 20).unwrap(), names);
+        mark(wal.path(), 16 << 20).unwrap();
+        let ready = ready(wal.path()).unwrap();
+        assert!(names.iter().all(|name| ready.iter().any(|ready| ready == name)), "{ready:?}");
+    }
+
+    /// Setting aside has failed half-way, and the server went on with the file under another name.
+    #[test]
+    fn a_file_that_the_server_writes_into_is_not_archived_and_gets_no_old_name() {
+        let wal = scene();
+        let (aside, next) = (wal.path().join(ASIDE), wal.path().join("000000010000000000000009"));
+        DirBuilder::new().recursive(true).create(aside.join(STATUS)).unwrap();
+        fs::hard_link(wal.path().join(SEGMENT), aside.join(SEGMENT)).unwrap();
+        make_status(&aside, SEGMENT).unwrap();
+        fs::rename(wal.path().join(SEGMENT), &next).unwrap();
+        give_back(wal.path()).unwrap();
+        assert!(next.exists() && !wal.path().join(SEGMENT).exists() && !aside.exists());
+    }
+
+    #[test]
+    fn what_is_set_aside_is_read_as_before_and_comes_back() {
+        let wal = scene();
+        let mut before = look(wal.path());
+        before.retain(|file| !file.contains("000000010000000000000001"));
+        assert_eq!(set_aside(wal.path()).unwrap(), 2);
+        assert_eq!(fs::read_link(wal.path().join(SEGMENT)).unwrap(), Path::new(ASIDE).join(SEGMENT));
+        assert_eq!(fs::read_to_string(wal.path().join(SEGMENT)).unwrap(), SEGMENT);
+        assert!(status(wal.path(), SEGMENT, "done").exists() && wal.path().join(ASIDE).join(STATUS).is_dir());
+        assert_eq!((set_aside(wal.path()).unwrap(), ready(wal.path()).unwrap().len()), (0, 0));
+        give_back(wal.path()).unwrap();
+        assert_eq!(look(wal.path()), before);
+    }
+
+    /// It needs the segment no more, and the archive does.
+    #[test]
+    fn what_the_server_has_removed_comes_back_to_be_archived_and_goes_when_it_is() {
+        for is_archived in [false, true] {
+            let wal = scene();
+            set_aside(wal.path()).unwrap();
+            fs::remove_file(wal.path().join(SEGMENT)).unwrap();
+            remove_file(&status(wal.path(), SEGMENT, "done")).unwrap();
+            let done = if is_archived { let_go } else { put_back };
+            done(wal.path(), SEGMENT).unwrap();
+            assert_eq!(wal.path().join(SEGMENT).exists(), !is_archived);
+            assert_eq!(status(wal.path(), SEGMENT, "ready").exists(), !is_archived);
+            assert_eq!(names(&wal.path().join(ASIDE)).unwrap(), [HISTORY]);
+        }
+    }
+
+    /// Recovery may need it.
+    #[test]
+    fn what_is_archived_and_was_not_removed_is_a_file_again() {
+        let wal = scene();
+        set_aside(wal.path()).unwrap();
+        for name in [SEGMENT, HISTORY] {
+            let_go(wal.path(), name).unwrap();
+            assert!(fs::symlink_metadata(wal.path().join(name)).unwrap().is_file());
+            assert!(status(wal.path(), name, "done").exists());
+        }
+        assert!(remove_empty(&wal.path().join(ASIDE)));
+    }
+
+    /// Killed after each of its steps.
+    #[test]
+    fn an_interruption_is_gone_on_from() {
+        let whole = scene();
+        set_aside(whole.path()).unwrap();
+        for killed_after in 0..4 {
+            let wal = scene();
+            let aside = wal.path().join(ASIDE);
+            fs::create_dir_all(aside.join(STATUS)).unwrap();
+            if killed_after > 0 {
+                fs::hard_link(wal.path().join(SEGMENT), aside.join(SEGMENT)).unwrap();
+            }
+            if killed_after > 1 {
+                make_status(&aside, SEGMENT).unwrap();
+            }
+            if killed_after > 2 {
+                fs::remove_file(wal.path().join(SEGMENT)).unwrap();
+                symlink(Path::new(ASIDE).join(SEGMENT), wal.path().join(SEGMENT)).unwrap();
+            }
+            set_aside(wal.path()).unwrap();
+            assert_eq!(look(wal.path()), look(whole.path()), "{killed_after}");
+        }
+    }
+}

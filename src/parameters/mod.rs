@@ -1,0 +1,5 @@
+//! The resource's parameters.
+
+mod table;
+
+pub use table::Parameters;

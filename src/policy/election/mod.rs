@@ -1,0 +1,14 @@
+//! Who may be promoted: the rules of an election, and the scores and records that prepare it.
+
+pub mod candidacy;
+pub mod catch_up;
+pub mod durable;
+pub mod final_position;
+pub mod origin;
+pub mod patience;
+pub mod planted;
+pub mod rules;
+pub mod scores;
+pub mod strike;
+pub mod unfed;
+pub mod vote;

@@ -1,0 +1,9 @@
+//! The return of an instance that cannot follow the primary.
+
+pub mod archive;
+pub mod aside;
+pub mod attempt;
+pub mod placing;
+pub mod standing;
+pub mod traces;
+pub mod unarchived;

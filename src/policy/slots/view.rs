@@ -1,0 +1,114 @@
+//! What is known when the replication slots are looked after.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::types::{Hold, Lsn, Members, NodeName, Role, Slot, SlotName};
+
+/// A slot of the agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OwnSlot<'a> {
+    /// Its name.
+    pub name: SlotName,
+    /// The slot.
+    pub slot: &'a Slot,
+}
+
+/// The volume that holds `pg_wal`, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Volume {
+    /// What the server may still write.
+    pub free: u64,
+    /// All of it.
+    pub size: u64,
+}
+
+/// A standby's look at the primary's word.
+#[derive(Clone, Copy, Debug)]
+pub struct Look<'a> {
+    /// What the primary says.
+    pub hold: &'a Hold,
+    /// How far this standby had replayed at its look before.
+    pub replayed_before: Lsn,
+}
+
+/// What is known when the slots are looked after.
+#[derive(Clone, Debug)]
+pub struct View<'a> {
+    /// This node.
+    pub own: &'a NodeName,
+    /// What the instance is.
+    pub role: Role,
+    /// Whether slots are used, see [`is_used`].
+    pub used: bool,
+    /// Bytes that the server lets a slot retain at most, if it bounds that.
+    pub bound: Option<u64>,
+    /// The volume of `pg_wal`. A bound may be more than it has room for.
+    pub volume: Option<Volume>,
+    /// The end of the primary's WAL, or what the standby has replayed.
+    pub end: Lsn,
+    /// Bytes of a WAL segment.
+    pub segment: u64,
+    /// The server's last checkpoint.
+    pub checkpoint: Option<Checkpoint>,
+    /// All slots of the server.
+    pub slots: &'a [Slot],
+    /// The slots that `synchronized_standby_slots` names.
+    pub named: &'a BTreeSet<String>,
+    /// The nodes; none when the cluster did not tell.
+    pub members: Option<&'a Members>,
+    /// What the connected standbys have flushed; empty on a standby.
+    pub flushed: &'a BTreeMap<NodeName, Lsn>,
+    /// How long the cluster has not known the nodes of these slots.
+    pub left_for: &'a BTreeMap<SlotName, Duration>,
+    /// A standby's look, where there was reason for one.
+    pub look: Option<Look<'a>>,
+    /// How long ago a slot was given up.
+    pub gave_up: Option<Duration>,
+}
+
+/// The slots that belong to the agent.
+#[must_use]
+pub fn own_slots(slots: &[Slot]) -> Vec<OwnSlot<'_>> {
+    let lasting = slots.iter().filter(|slot| slot.lasting_physical);
+    lasting.filter_map(|slot| Some(OwnSlot { name: SlotName::recognized(&slot.name)?, slot })).collect()
+}
+
+impl View<'_> {
+    pub(super) fn names(&self, slot: &SlotName) -> bool {
+        self.named.contains(slot.as_str())
+    }
+}
+
+impl OwnSlot<'_> {
+    /// Bytes that it retains behind this position.
+    #[must_use]
+    pub fn retained(&self, end: Lsn) -> u64 {
+        self.slot.restart.map_or(0, |from| end.bytes_beyond(from))
+    }
+}
+
+impl Volume {
+    /// With less than this free, no slot may retain anything: 5 percent, or what the server lets a slot retain if that is less, and at
+    /// least 8 segments.
+    #[must_use]
+    pub fn limit(self, segment: u64, bound: Option<u64>) -> u64 {
+        (self.size / 20).min(bound.unwrap_or(u64::MAX)).max(8 * segment)
+    }
+
+    /// What a node that returns has to hold for its end to help: as much as is free, and any segment when 8 more do not fit. Of a large
+    /// volume 5 percent are enough for many returns, and a return that is ended is lost.
+    #[must_use]
+    pub fn worth_ending(self, segment: u64) -> u64 {
+        self.free.saturating_sub(8 * segment).max(segment)
+    }
+}
+
+/// A checkpoint of the server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Checkpoint {
+    /// Where its record is.
+    pub record: Lsn,
+    /// Where a recovery from it begins.
+    pub redo: Lsn,
+}
