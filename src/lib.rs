@@ -4,12 +4,13 @@
 //! nothing else; [`instance`] knows the local PostgreSQL, [`cluster`] knows Pacemaker, [`action`] is
 //! the only place that sees all three.
 
-pub mod action;
+pub mod agent;
 pub mod cluster;
 pub mod instance;
 pub mod ocf;
 pub mod operator;
 pub mod parameters;
 pub mod policy;
+pub mod survey;
 pub mod sys;
 pub mod types;

@@ -4,7 +4,7 @@ use clap::Parser;
 use pgbaton::ocf::{Environment, report};
 use pgbaton::operator::{Command, CommandLine};
 use pgbaton::types::Failure;
-use pgbaton::{action, sys};
+use pgbaton::{agent, operator, sys};
 
 fn main() {
     std::panic::set_hook(Box::new(|panic| {
@@ -35,13 +35,13 @@ fn exit_code() -> i32 {
 
 /// By a person, as root or as the instance's owner.
 fn abandon(data: &std::path::Path) -> i32 {
-    match action::abandon(data) {
+    match operator::abandon(data) {
         Ok(told) => {
-            println!("{}", action::for_terminal(&told));
+            println!("{}", sys::for_terminal(&told));
             0
         }
         Err(failure) => {
-            eprintln!("pgbaton: {}", action::for_terminal(&failure.to_string()));
+            eprintln!("pgbaton: {}", sys::for_terminal(&failure.to_string()));
             1
         }
     }
@@ -49,7 +49,7 @@ fn abandon(data: &std::path::Path) -> i32 {
 
 /// The worker: started by the agent, as the instance's owner.
 fn rejoin(ticket: u64) -> i32 {
-    let done = action::rejoin(&Environment::of_this_process(), ticket);
+    let done = agent::rejoin(&Environment::of_this_process(), ticket);
     if let Err(failure) = &done {
         log::error!("rejoin failed: {failure}");
     }
@@ -59,7 +59,7 @@ fn rejoin(ticket: u64) -> i32 {
 
 fn ocf(word: &str) -> i32 {
     let environment = Environment::of_this_process();
-    let answered = sys::apart(action::patience(&environment), || act(word, &environment));
+    let answered = sys::apart(agent::patience(&environment), || act(word, &environment));
     answered.unwrap_or_else(|why| {
         let failure = Failure::generic(why);
         report(&failure);
@@ -68,7 +68,7 @@ fn ocf(word: &str) -> i32 {
 }
 
 fn act(word: &str, environment: &Environment) -> i32 {
-    match action::run(word, environment) {
+    match agent::run(word, environment) {
         Ok(code) => {
             sys::flush_log();
             code.number()

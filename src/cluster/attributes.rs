@@ -2,7 +2,7 @@
 //!
 //! Only the spellings `-n -U -D -Q -A -N -p -R` are used: others were removed in Pacemaker 3.0.2.
 
-use super::{Cluster, ClusterError, bounded, finish};
+use super::{Cluster, ClusterError, bounded, complete};
 use crate::sys::{Deadline, Program, Running};
 use crate::types::NodeName;
 
@@ -68,7 +68,7 @@ pub(super) fn write_private(
     deadline: Deadline,
 ) -> Vec<Result<(), ClusterError>> {
     let started: Vec<_> = nodes.iter().map(|node| write_attribute(cluster, name, value, Some(node), true)).collect();
-    started.into_iter().map(|running| finish(running, deadline)).collect()
+    started.into_iter().map(|running| complete(running, deadline)).collect()
 }
 
 /// Reads lines of the form `name="x" host="srv1" value="1"`. Others are left out: they may belong to a

@@ -25,7 +25,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Cluster, ClusterError, attributes, finish};
+use super::{Cluster, ClusterError, attributes, complete};
 use crate::sys::{Deadline, Running};
 use crate::types::{Ballot, NodeName, Position, Reach, Vote};
 
@@ -153,7 +153,7 @@ pub fn all(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Ballo
 /// # Errors
 /// When the attribute daemon does not take it.
 pub fn publish(cluster: &Cluster, ballot: &Ballot, deadline: Deadline) -> Result<(), ClusterError> {
-    finish(begin_publishing(cluster, Some(ballot)), deadline)
+    complete(begin_publishing(cluster, Some(ballot)), deadline)
 }
 
 /// Starts publishing this node's ballot, or withdrawing it, for a caller that has something else to
@@ -188,7 +188,7 @@ pub fn here(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, Clus
 /// # Errors
 /// When the attribute daemon does not take it.
 pub fn note_here(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
-    finish(attributes::write_attribute(cluster, &here_name(cluster), Some("1"), None, true), deadline)
+    complete(attributes::write_attribute(cluster, &here_name(cluster), Some("1"), None, true), deadline)
 }
 
 fn here_name(cluster: &Cluster) -> String {

@@ -56,7 +56,7 @@ impl FromStr for Hold {
     }
 }
 
-pub(crate) fn word(text: &str) -> Result<(NodeName, Option<Lsn>), ()> {
+fn word(text: &str) -> Result<(NodeName, Option<Lsn>), ()> {
     let (node, at) = text.rsplit_once('=').ok_or(())?;
     let at = if at == "-" { None } else { Some(at.parse().map_err(drop)?) };
     Ok((node.parse().map_err(drop)?, at))

@@ -58,6 +58,12 @@ impl Cluster {
         Cluster { own, ..self }
     }
 
+    /// This node's name, where Pacemaker has given it.
+    #[must_use]
+    pub fn given_name(&self) -> Option<&NodeName> {
+        self.own.as_ref()
+    }
+
     /// The names of this resource's attributes are `pgbaton-<resource>` and `pgbaton-<resource>-<word>`. The resource, if its own
     /// name ends with such a word, that would take this one's first for its own.
     ///
@@ -92,11 +98,16 @@ impl Cluster {
 }
 
 /// Waits for a tool that was started, if it was.
-fn finish(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<(), ClusterError> {
+fn complete(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<(), ClusterError> {
     Ok(begun?.finish(bounded(deadline)).map(drop)?)
 }
 
 /// The longest that one call of a cluster tool may take: each needs about 10 ms when all is well.
 fn bounded(deadline: Deadline) -> Deadline {
     deadline.at_most(Duration::from_secs(5))
+}
+
+/// Waits for one of the cluster's tools that was started, if it was.
+pub fn finish(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<(), ClusterError> {
+    Ok(begun?.finish(deadline).map(drop)?)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Cluster, ClusterError, attributes, bounded, finish};
+use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::sys::{Deadline, Pace, Program, Running};
 use crate::types::{Gather, NodeName, Score};
 
@@ -27,7 +27,8 @@ pub fn write(cluster: &Cluster, scores: &[(NodeName, Option<Score>)], deadline: 
         attributes::write_attribute(cluster, &name, value.as_deref(), Some(node), false)
     };
     let started: Vec<_> = scores.iter().map(write).collect();
-    let results: Vec<Result<(), ClusterError>> = started.into_iter().map(|running| finish(running, deadline)).collect();
+    let results: Vec<Result<(), ClusterError>> =
+        started.into_iter().map(|running| complete(running, deadline)).collect();
     results.into_iter().collect()
 }
 
@@ -42,7 +43,7 @@ pub fn begin_writing(cluster: &Cluster, node: &NodeName, score: Score) -> Result
 /// Waits until the cluster configuration shows these scores: Pacemaker plans by it, and the attribute
 /// daemon takes a score before it has written it there (seen, 2.1.5: a promotion began in between).
 /// False when it does not show them at the deadline.
-pub fn await_scores(cluster: &Cluster, scores: &[(NodeName, Score)], deadline: Deadline) -> bool {
+fn await_scores(cluster: &Cluster, scores: &[(NodeName, Score)], deadline: Deadline) -> bool {
     let mut pace = Pace::up_to(Duration::from_millis(50));
     loop {
         if scores.iter().all(|(node, score)| is_in_configuration(cluster, node, *score, deadline)) {
@@ -65,4 +66,15 @@ fn is_in_configuration(cluster: &Cluster, node: &NodeName, score: Score, deadlin
 /// `pcmk_promotion_score_name` in Pacemaker's sources.
 fn score_name(cluster: &Cluster) -> String {
     format!("master-{}", cluster.resource)
+}
+
+/// What is planned begins when this notification ends, unless Pacemaker has noticed the new scores by then.
+/// That its controller has read them cannot be asked, hence the moment at the end. False when they are not even in the
+/// configuration.
+pub fn let_pacemaker_notice(cluster: &Cluster, scores: &[(NodeName, Score)], deadline: Deadline) -> bool {
+    let are_there = await_scores(cluster, scores, deadline.at_most(Duration::from_secs(2)));
+    if are_there {
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    are_there
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cluster, ClusterError, attributes, bounded, finish};
+use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::sys::{Deadline, Program, Running};
 use crate::types::{Gather, NodeName};
 
@@ -11,7 +11,7 @@ use crate::types::{Gather, NodeName};
 /// # Errors
 /// When it is not written.
 pub fn show_state(cluster: &Cluster, words: Option<&str>, deadline: Deadline) -> Result<(), ClusterError> {
-    finish(begin_showing_state(cluster, words), deadline)
+    complete(begin_showing_state(cluster, words), deadline)
 }
 
 /// What the nodes show.

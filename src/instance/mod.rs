@@ -156,7 +156,7 @@ impl Instance {
     /// # Errors
     /// When `pg_ctl` cannot be run or refuses.
     pub fn promote(&self, deadline: Deadline) -> Result<(), Failure> {
-        let owner = self.owner().map_err(|e| Failure::generic(e.to_string()))?;
+        let owner = self.owner().map_err(Failure::of)?;
         let program = Program::new(self.program("pg_ctl")).owned_by(&owner);
         let program = program.args(["promote", "--no-wait", "--silent", "-D"]).arg(self.data_directory());
         program.run(deadline).map(drop).map_err(|e| Failure::generic(format!("cannot promote: {e}")))

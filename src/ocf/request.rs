@@ -130,6 +130,13 @@ pub struct Request {
 }
 
 impl Request {
+    /// Whether Pacemaker runs the resource as a promotable clone. Outside of a cluster, under ocf-tester
+    /// for instance, there is nobody to ask and no score to write.
+    #[must_use]
+    pub fn in_cluster(&self) -> bool {
+        self.meta.promotable
+    }
+
     /// Reads the environment.
     ///
     /// # Errors

@@ -1,5 +1,9 @@
 //! Commands for people.
 
+mod abandon;
+
+pub use abandon::abandon;
+
 use clap::{Parser, Subcommand};
 
 /// The command line.

@@ -211,11 +211,12 @@ fn malformed(name: &str, value: &str, expected: &str) -> Failure {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+    use crate::ocf::Environment;
+
     fn read(environment: &Environment) -> Parameters {
         Parameters::read(|name| environment.get(&format!("OCF_RESKEY_{name}")))
     }
-    use super::*;
-    use crate::ocf::Environment;
 
     #[test]
     fn the_defaults_are_those_of_paf() {

@@ -1,6 +1,7 @@
 //! Can an instance with these settings take part in the cluster?
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use crate::types::{Conninfo, NodeName};
 
@@ -110,6 +111,21 @@ fn complaint_of_conninfo(conninfo: &str, node: &NodeName) -> Option<String> {
 /// A value for a message: short, on one line.
 fn shown(value: &str) -> String {
     value.chars().take(60).flat_map(char::escape_debug).collect()
+}
+
+/// Whether a server with this setting listens to its own node alone. With none it is reached by its socket, on purpose.
+pub(crate) fn is_local(addresses: &str) -> bool {
+    !addresses.is_empty()
+        && addresses.split(',').all(|address| ["localhost", "127.0.0.1", "::1"].contains(&address.trim()))
+}
+
+pub(crate) fn complaint_of_version(data: &Path, version: &str) -> Option<String> {
+    let major = version.split('.').next().and_then(|major| major.parse::<u32>().ok());
+    let supported = major.is_some_and(|major| major >= OLDEST_VERSION);
+    let version: String = version.chars().take(20).flat_map(char::escape_default).collect();
+    (!supported).then(|| {
+        format!("{} is of PostgreSQL '{version}'; version {OLDEST_VERSION} or newer is needed", data.display())
+    })
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ mod ownership;
 mod process_handle;
 mod program;
 mod small_file;
+mod terminal;
 mod utc;
 mod volume;
 
@@ -29,5 +30,6 @@ pub use ownership::Ownership;
 pub use process_handle::ProcessHandle;
 pub use program::{Output, Program, ProgramError, Running};
 pub use small_file::read_text;
+pub use terminal::for_terminal;
 pub use utc::utc_now;
 pub use volume::{sync_filesystem_of, sync_tells_errors};

@@ -55,6 +55,11 @@ impl Failure {
         Failure::new(ExitCode::Generic, reason)
     }
 
+    /// A generic failure whose reason is what an error says.
+    pub fn of(error: impl ToString) -> Self {
+        Failure::generic(error.to_string())
+    }
+
     /// The exit code.
     #[must_use]
     pub fn code(&self) -> ExitCode {

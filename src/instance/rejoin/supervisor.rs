@@ -197,7 +197,7 @@ pub fn end_worker(instance: &Instance, deadline: Deadline) -> Result<(), Failure
     end_working(instance, deadline)?;
     let ended = match rejoining(instance) {
         Ok(Rejoining::Interrupted(marker)) => new_ticket(instance, &marker, deadline).map(drop),
-        Ok(Rejoining::Waiting(_)) => finish_rejoin(instance, deadline).map_err(|e| Failure::generic(e.to_string())),
+        Ok(Rejoining::Waiting(_)) => finish_rejoin(instance, deadline).map_err(Failure::of),
         _ => Ok(()),
     };
     if let Err(failure) = ended {

@@ -14,7 +14,6 @@ use super::source::Source;
 use super::target_archive;
 use crate::instance::Instance;
 use crate::instance::wal::unarchived;
-use crate::ocf::Request;
 use crate::sys::{Deadline, Pace, flush_log, served_below};
 use crate::types::Failure;
 
@@ -28,8 +27,8 @@ pub(super) const ARCHIVE: u64 = 0;
 ///
 /// # Errors
 /// When it is not done; the marker has the reason, too.
-pub fn work(request: &Request, ticket: u64) -> Result<(), Failure> {
-    let instance = Instance::new(&request.parameters, &request.resource);
+pub fn work(parameters: &crate::parameters::Parameters, resource: &str, ticket: u64) -> Result<(), Failure> {
+    let instance = Instance::new(parameters, resource);
     let data = instance.data_directory();
     let failed = |error: std::io::Error| Failure::generic(format!("rejoin of {}: {error}", data.display()));
     let Some(lock) = take_lock(data).map_err(failed)? else { return Ok(()) };

@@ -1,7 +1,9 @@
 //! Who may be promoted: the rules of an election, and the scores and records that prepare it.
 
+pub mod ballots;
 pub mod candidacy;
 pub mod catch_up;
+pub mod correction;
 pub mod durable;
 pub mod final_position;
 pub mod origin;
@@ -12,3 +14,4 @@ pub mod scores;
 pub mod strike;
 pub mod unfed;
 pub mod vote;
+pub mod words;

@@ -31,6 +31,7 @@ use std::time::Duration;
 
 use super::progress::STALLED;
 use super::start;
+use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::types::{NodeName, Position, Role, State, Vote};
 
 /// The next step of `promote`.
@@ -104,6 +105,10 @@ pub fn prospect(idle: Duration, stand_ins: &[NodeName], is_suspended: bool) -> P
         None if is_suspended => Prospect::StartsAnew,
         None => Prospect::Waits,
     }
+}
+
+pub(crate) fn has_replayed(vote: &Vote) -> bool {
+    vote.reach().is_some_and(|reach| reach.to_replay <= REPLAY_TOLERANCE)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! line that rejects the node itself comes before the first one that lets replication in. Only what is plain is judged: the file
 //! as it stands, without what it includes, and not what a loopback address is let in for.
 
-use std::net::IpAddr;
+use core::net::IpAddr;
 
 /// The number of the first line that lets replication in from other hosts, if none before it rejects any.
 #[must_use]

@@ -57,7 +57,6 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
 
     use super::*;
-
     use crate::types::{Members, NodeName, Role, Slot};
     use proptest::prelude::*;
 

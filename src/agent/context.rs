@@ -1,0 +1,49 @@
+//! What every action works with, and how it answers.
+
+use std::time::Duration;
+
+use super::notes::Notebook;
+use crate::ocf::Request;
+use crate::survey::node::Node;
+use crate::sys::{Deadline, for_terminal};
+use crate::types::{ExitCode, Failure};
+
+/// What every action returns: an exit code that is no failure, or a failure with its reason.
+pub(crate) type Outcome = Result<ExitCode, Failure>;
+
+/// The time that is kept for answering: Pacemaker kills an action at its timeout, and its reason is lost.
+pub(super) fn reserve(timeout: Duration) -> Duration {
+    (timeout / 10).clamp(Duration::from_millis(200), Duration::from_secs(3))
+}
+
+/// `println!` panics when nobody reads.
+pub(super) fn print(text: &str) -> Outcome {
+    use std::io::Write;
+    let written = std::io::stdout().write_all(for_terminal(text).as_bytes());
+    written.map(|()| ExitCode::Success).map_err(|e| Failure::generic(format!("cannot write to stdout: {e}")))
+}
+
+/// Everything that an action works with. Each subject takes from it what it needs.
+#[derive(Debug)]
+pub(super) struct Context {
+    pub(crate) request: Request,
+    pub(crate) node: Node,
+    pub(crate) notes: Notebook,
+}
+
+impl Context {
+    /// Its deadline is a little before Pacemaker's.
+    pub(crate) fn new(request: Request) -> Self {
+        let deadline = Deadline::after(request.meta.timeout.saturating_sub(reserve(request.meta.timeout)));
+        let node = Node::new(&request.resource, &request.parameters, request.meta.node.clone(), deadline);
+        Self { node, notes: Notebook::new(&request.run_directory, &request.resource), request }
+    }
+}
+
+/// The failure of an action whose time is over while it waits for this.
+pub(super) fn out_of_time(request: &Request, waits_for: &str) -> Failure {
+    let ms = request.meta.timeout.as_millis();
+    Failure::generic(format!(
+        "not done within the action's timeout of {ms} ms: {waits_for}; raise the timeout if that is normal here"
+    ))
+}

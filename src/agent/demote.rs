@@ -1,0 +1,207 @@
+//! `demote`: the primary becomes a standby, and what it wrote last is on record.
+
+use std::time::Duration;
+
+use super::context::{Context, Outcome, out_of_time};
+use super::notes::{Notebook, PromotionNote};
+use super::steps::election::final_position::FinalPositions;
+use super::steps::elsewhere::Elsewhere;
+use super::steps::primary::record::Publisher;
+use super::steps::primary::strikes::Strikes;
+use super::steps::server::give_way::Check;
+use super::steps::server::launch::Launch;
+use super::steps::server::relaunch::{Launching, Relaunch};
+use super::steps::server::shutdown::Shutdown;
+use super::steps::slots::upkeep::Slots;
+use super::steps::transition::Transition;
+use crate::instance::files::signal_file;
+use crate::instance::process::{progress, shutdown};
+use crate::instance::server::{observe, standbys};
+use crate::instance::{Ending, Instance, Session};
+use crate::ocf::Request;
+use crate::policy::lifecycle::demote::{Manner, Promotion, Step, gone_counts_as_demoted, next, recovering};
+use crate::policy::lifecycle::elsewhere::CLOSE;
+use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::stop::budget;
+use crate::survey::directory::Directory;
+use crate::survey::node::{Node, ONE_LOOK};
+use crate::survey::peers::Peers;
+use crate::sys::{Deadline, Pace, Running};
+use crate::types::{ExitCode, Failure};
+
+/// The tools that withdraw what this node has told as a primary.
+struct Withdrawing {
+    /// Of the slots.
+    hold: Option<Running>,
+    /// Of its WAL.
+    published: Vec<Running>,
+}
+
+/// The action `demote`.
+pub(super) struct Demote<'a> {
+    request: &'a Request,
+    node: &'a Node,
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    directory: Directory<'a>,
+    elsewhere: Elsewhere<'a>,
+    final_position: FinalPositions<'a>,
+    launch: Launch<'a>,
+    peers: Peers<'a>,
+    publisher: Publisher<'a>,
+    relaunch: Relaunch<'a>,
+    shutdown: Shutdown<'a>,
+    slots: Slots<'a>,
+    strikes: Strikes<'a>,
+    transition: Transition<'a>,
+}
+
+impl<'a> Demote<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            node: &context.node,
+            instance: &context.node.instance,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            directory: Directory::new(&context.node),
+            elsewhere: Elsewhere::new(context),
+            final_position: FinalPositions::new(context),
+            launch: Launch::new(context),
+            peers: Peers::new(&context.node),
+            publisher: Publisher::new(context),
+            relaunch: Relaunch::new(context),
+            shutdown: Shutdown::new(context),
+            slots: Slots::new(context),
+            strikes: Strikes::new(context),
+            transition: Transition::new(context),
+        }
+    }
+
+    pub(crate) fn run(&self) -> Outcome {
+        let time = self.deadline.remaining();
+        let mut pace = Pace::up_to(Duration::from_millis(50));
+        let mut elsewhere = None;
+        loop {
+            let found = observe::observe(self.instance, self.deadline.at_most(ONE_LOOK));
+            let step = match next(&found.state, signal_file::has_standby_signal(self.instance), self.promotion()) {
+                Step::Recovering => {
+                    let is_elsewhere = elsewhere.get_or_insert_with(|| self.elsewhere.successor(None)).is_some();
+                    recovering(is_elsewhere, self.deadline.remaining(), time)
+                }
+                step => step,
+            };
+            match step {
+                Step::Done => return Ok(ExitCode::Success),
+                Step::Gone | Step::RefuseAbsent(_) if self.directory.is_on_its_way() => return Ok(ExitCode::Success),
+                Step::Gone => return self.gone(),
+                Step::Restart(Manner::Fast) => return self.restart_as_standby(found.session.as_ref()),
+                Step::Restart(Manner::Force) => return self.restart_what_is_stuck(),
+                Step::EndOrphans => {
+                    // They may wait for a disk. The stop that follows decides how long that is borne.
+                    let ended = shutdown::end_orphans(self.instance, self.deadline.at_most(STALLED));
+                    ended.map_err(Failure::of)?;
+                }
+                Step::StopSilent => {
+                    log::warn!("the server does not answer; stopping it");
+                    let time = self.deadline.remaining().min(Duration::from_secs(10));
+                    let ended =
+                        shutdown::end(self.instance, budget(time), &[], &|| self.elsewhere.successor(None).is_some());
+                    ended.map_err(Failure::of)?;
+                }
+                Step::EndShutdown => self.shutdown.end_shutdown()?,
+                Step::RefuseAbsent(what) => return Err(Failure::new(ExitCode::NotInstalled, what)),
+                Step::Recovering | Step::Wait if pace.step(self.deadline) => {}
+                Step::Recovering | Step::Wait => {
+                    return Err(out_of_time(self.request, "the server does not come out of its recovery"));
+                }
+            }
+        }
+    }
+
+    /// Whether the server that runs was told to promote, by the agent or by a person.
+    fn promotion(&self) -> Promotion {
+        let noted = self.notes.load().promotion;
+        let is_of_this_server =
+            |note: &PromotionNote| progress::postmaster_identity(self.instance) == Some(note.postmaster);
+        match noted.filter(is_of_this_server) {
+            Some(note) if note.hangs => Promotion::Hangs,
+            Some(_) => Promotion::Ordered,
+            None if signal_file::has_promote_signal(self.instance) => Promotion::Ordered,
+            None => Promotion::None,
+        }
+    }
+
+    fn gone(&self) -> Outcome {
+        self.slots.finish_withdrawing_hold(self.slots.begin_withdrawing_hold());
+        if gone_counts_as_demoted(self.notes.load().stop_planned) {
+            log::info!("there is no server to demote; it is stopped");
+            return Ok(ExitCode::Success);
+        }
+        Err(Failure::new(
+            ExitCode::NotRunning,
+            "there is no server to demote: it is stopped; the cluster will start it as a standby",
+        ))
+    }
+
+    /// Most of the time is for the shutdown; the start that follows needs some of it, too.
+    fn restart_as_standby(&self, session: Option<&Session>) -> Outcome {
+        let time = self.deadline.remaining() * 6 / 10;
+        let close = session.map(|session| self.peers.close_standbys(session, CLOSE));
+        let is_elsewhere = || self.elsewhere.successor(close.as_deref()).is_some();
+        let handed = session.map(|session| self.strikes.struck_and_connected(session)).unwrap_or_default();
+        let decoding = session.and_then(|session| standbys::decoding(session, self.deadline.at_most(ONE_LOOK)).ok());
+        let is_last = self.is_the_clusters_primary();
+        let withdrawing = self.begin_stepping_down();
+        let ending = self.shutdown.end(time, &decoding.unwrap_or_default(), &is_elsewhere)?;
+        // A clean shutdown waits until all receivers have everything (`WalSndDone` in walsender.c).
+        self.notes.change(|notes| notes.handed_to = if ending == Ending::Fast { handed } else { Vec::new() });
+        let is_handed_over = is_last && ending == Ending::Fast;
+        let launching = if is_handed_over { Launching::after_handing_over() } else { self.relaunch.as_noted() };
+        self.start_after(ending, launching, withdrawing)
+    }
+
+    /// The agent has promoted this very server, that is on record, and Pacemaker knows of no other.
+    fn is_the_clusters_primary(&self) -> bool {
+        let notes = self.notes.load();
+        let is_ours =
+            notes.promoted_server.is_some() && notes.promoted_server == progress::postmaster_identity(self.instance);
+        is_ours
+            && notes.published_timeline.is_some()
+            && self.node.name().is_ok_and(|own| self.transition.is_the_only_primary(&own))
+    }
+
+    /// A promotion or a recovery that hangs, or a recovery that need not be waited for. Where this node is stopped in the same
+    /// transition, starting the server in between would only delay whoever is promoted instead.
+    fn restart_what_is_stuck(&self) -> Outcome {
+        let withdrawing = self.begin_stepping_down();
+        self.notes.change(|notes| notes.handed_to.clear());
+        log::warn!("stopping the server at once: {}", progress::startup_in_words(self.instance));
+        let ending = shutdown::end_by_force(self.instance, budget(self.deadline.remaining() * 6 / 10));
+        let ending = ending.map_err(Failure::of)?;
+        // That stop tells what this node has.
+        if self.notes.load().stop_planned == Some(true) {
+            self.slots.finish_withdrawing_hold(withdrawing.hold);
+            return self.gone();
+        }
+        self.start_after(ending, self.relaunch.as_noted(), withdrawing)
+    }
+
+    /// What the cluster's tools do while the server ends or starts costs an outage no time.
+    fn begin_stepping_down(&self) -> Withdrawing {
+        Withdrawing { hold: self.slots.begin_withdrawing_hold(), published: self.publisher.begin_withdrawing() }
+    }
+
+    fn start_after(&self, ending: Ending, launching: Launching, withdrawing: Withdrawing) -> Outcome {
+        if ending == Ending::Forced {
+            log::warn!("this demotion is no clean hand-over; the election will see to it that nothing is lost");
+        }
+        let left = self.final_position.record_checkpoint(ending);
+        let started = self.launch.launch_standby(Check::Nothing, launching);
+        self.final_position.finish_leaving(left);
+        self.publisher.finish_withdrawing(withdrawing.published);
+        self.slots.finish_withdrawing_hold(withdrawing.hold);
+        started.map(|()| ExitCode::Success)
+    }
+}

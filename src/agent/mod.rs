@@ -1,0 +1,103 @@
+//! The actions: facts, policy, one step, facts again, under one deadline.
+
+mod context;
+mod demote;
+mod monitor;
+mod notes;
+mod notify;
+mod promote;
+mod start;
+mod steps;
+mod stop;
+mod validate;
+
+use std::time::Duration;
+
+use crate::ocf::{Action, Environment, META_DATA, Meta, Request};
+use crate::types::{ExitCode, Failure};
+use context::{Context, Outcome, print, reserve};
+use demote::Demote;
+use monitor::Monitor;
+use notify::Notify;
+use promote::Promote;
+use start::Start;
+use steps::election::catch_up::CatchUp;
+use stop::Stop;
+use validate::Validate;
+
+/// Runs the action that Pacemaker asked for by `word`.
+///
+/// # Errors
+/// When the action fails or is unknown; the failure has the exit code and the reason.
+pub fn run(word: &str, environment: &Environment) -> Outcome {
+    let action = word.parse().map_err(|()| unknown_action(word))?;
+    match action {
+        Action::MetaData => return print(META_DATA),
+        Action::Methods => return print(&Action::ALL.map(|(name, _)| format!("{name}\n")).concat()),
+        _ => {}
+    }
+    let request = Request::read(environment);
+    let request = request.map_err(|e| Failure::new(ExitCode::Arguments, format!("OCF_RESOURCE_INSTANCE: {e}")))?;
+    crate::sys::start_log(&format!("pgbaton({})", request.resource), log::LevelFilter::Info);
+    act(action, &Context::new(request))
+}
+
+fn act(action: Action, context: &Context) -> Outcome {
+    if matches!(action, Action::Start | Action::Monitor | Action::Promote | Action::Demote) {
+        CatchUp::new(context).restore_interrupted();
+    }
+    match action {
+        Action::Start => Start::new(context).run(),
+        Action::Stop => Stop::new(context).run(),
+        Action::Monitor => Monitor::new(context).run(),
+        Action::Promote => Promote::new(context).run(),
+        Action::Demote => Demote::new(context).run(),
+        Action::Notify => Notify::new(context).run(),
+        Action::ValidateAll => Validate::new(context).run(),
+        Action::MetaData | Action::Methods => Ok(ExitCode::Success),
+    }
+}
+
+/// How long the agent's work is waited for. It answers before that unless it hangs.
+#[must_use]
+pub fn patience(environment: &Environment) -> Duration {
+    let timeout = Meta::read(environment).timeout;
+    timeout.saturating_sub(reserve(timeout) / 4).max(Duration::from_secs(1))
+}
+
+/// Does what the marker of a rejoin says: the work of a process of its own.
+///
+/// # Errors
+/// When it is not done.
+pub fn rejoin(environment: &Environment, ticket: u64) -> Result<(), Failure> {
+    let request = Request::read(environment).map_err(|e| Failure::generic(format!("OCF_RESOURCE_INSTANCE: {e}")))?;
+    crate::sys::start_log(&format!("pgbaton({})", request.resource), log::LevelFilter::Info);
+    crate::instance::rejoin::work(&request.parameters, &request.resource, ticket)
+}
+
+fn unknown_action(word: &str) -> Failure {
+    let word: String = word.chars().take(40).flat_map(char::escape_default).collect();
+    let known = Action::ALL.map(|(name, _)| name).join(", ");
+    Failure::new(ExitCode::Unimplemented, format!("action '{word}' is not known; the actions are {known}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_action_exits_with_3() {
+        for word in ["", "reload", "migrate_to", "start\n"] {
+            let failure = run(word, &Environment::default()).unwrap_err();
+            assert_eq!(failure.code(), ExitCode::Unimplemented, "{word:?}");
+        }
+    }
+
+    #[test]
+    fn the_answer_comes_before_the_timeout() {
+        for ms in [300, 1_000, 10_000, 60_000, 3_600_000] {
+            let timeout = Duration::from_millis(ms);
+            assert!(reserve(timeout) < timeout && reserve(timeout) <= Duration::from_secs(3));
+        }
+    }
+}

@@ -1,0 +1,270 @@
+//! `monitor`: what the instance is. On the primary it also keeps the promotion scores right.
+
+use std::time::Duration;
+
+use super::context::{Context, Outcome};
+use super::notes::{Notebook, Notes};
+use super::steps::archiving::Archiving;
+use super::steps::blind::Blind;
+use super::steps::election::candidacy::Candidacy;
+use super::steps::election::final_position::FinalPositions;
+use super::steps::election::unwatched::Unwatched;
+use super::steps::elsewhere::Elsewhere;
+use super::steps::follow::Follower;
+use super::steps::primary::origin::Provenance;
+use super::steps::primary::scores::Scoring;
+use super::steps::rejoin::mending::Mending;
+use super::steps::rejoin::monitor::RejoinMonitor;
+use super::steps::report::{Report, healthy};
+use super::steps::server::recovery::CrashRecovery;
+use super::steps::server::unarchived::Unarchived;
+use super::steps::slots::upkeep::Slots;
+use super::steps::standby::Standby;
+use crate::cluster::attributes;
+use crate::instance::files::signal_file;
+use crate::instance::process::{launch, processes, progress};
+use crate::instance::server::observe;
+use crate::instance::{Instance, Session, Watch};
+use crate::ocf::Request;
+use crate::policy::condition::Condition;
+use crate::policy::lifecycle::monitor::{Answer, Recovery, SUSPENDED, answer, recovering};
+use crate::sys::{Deadline, Pace, ms_since_boot};
+use crate::types::{ExitCode, Failure, Role, State, Timeline};
+
+/// How long a state that will change by itself is looked at. Notifications wait behind a monitor.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The action `monitor`.
+pub(super) struct Monitor<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    archiving: Archiving<'a>,
+    blind: Blind<'a>,
+    candidacy: Candidacy<'a>,
+    elsewhere: Elsewhere<'a>,
+    final_position: FinalPositions<'a>,
+    follow: Follower<'a>,
+    mending: Mending<'a>,
+    provenance: Provenance<'a>,
+    recovery: CrashRecovery<'a>,
+    rejoin: RejoinMonitor<'a>,
+    report: Report<'a>,
+    scores: Scoring<'a>,
+    slots: Slots<'a>,
+    standby: Standby<'a>,
+    unarchived: Unarchived<'a>,
+    unwatched: Unwatched<'a>,
+}
+
+impl<'a> Monitor<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            archiving: Archiving::new(context),
+            blind: Blind::new(context),
+            candidacy: Candidacy::new(context),
+            elsewhere: Elsewhere::new(context),
+            final_position: FinalPositions::new(context),
+            follow: Follower::new(context),
+            mending: Mending::new(context),
+            provenance: Provenance::new(context),
+            recovery: CrashRecovery::new(context),
+            rejoin: RejoinMonitor::new(context),
+            report: Report::new(context),
+            scores: Scoring::new(context),
+            slots: Slots::new(context),
+            standby: Standby::new(context),
+            unarchived: Unarchived::new(context),
+            unwatched: Unwatched::new(context),
+        }
+    }
+
+    pub(crate) fn run(&self) -> Outcome {
+        if self.request.meta.probe {
+            // This node may have been away, and its instance has run on.
+            self.notes.change(|notes| notes.here = false);
+        }
+        let answer = self.look();
+        if self.request.meta.probe && answer.as_ref().is_ok_and(|code| *code == ExitCode::NotRunning) {
+            self.final_position.record_after_probe();
+            self.unwatched.record_down_in_maintenance();
+        }
+        if !self.request.meta.probe && answer.as_ref().is_ok_and(|code| *code != ExitCode::NotRunning) {
+            self.unwatched.note_watched();
+        }
+        answer
+    }
+
+    fn look(&self) -> Outcome {
+        launch::cut_log(self.instance);
+        if let Some(answer) = self.rejoin.answer() {
+            return answer;
+        }
+        let patience = self.deadline.at_most(PATIENCE);
+        let mut pace = Pace::up_to(Duration::from_millis(100));
+        let mut recovery = None;
+        loop {
+            let found = observe::observe(self.instance, self.deadline);
+            let answer = answer(&found.state, self.request.meta.probe);
+            if let Answer::Running(Role::Standby) | Answer::RunningWithWarning(Role::Standby, _) = answer {
+                self.fail_when_suspended()?;
+            }
+            let failure = match answer {
+                Answer::Running(role) => {
+                    self.report.note_shut_out(None);
+                    self.warn_of_renamed();
+                    return self.running(role, found.session.as_ref(), None);
+                }
+                Answer::RunningWithWarning(role, why) => {
+                    let shown = self.report.note_shut_out(Some((role, &why)));
+                    return self.running(role, None, shown);
+                }
+                Answer::NotRunning => return Ok(ExitCode::NotRunning),
+                Answer::LookAgain(why) => Failure::generic(why),
+                // A connection that broke may be a backend's crash, from which the server recovers.
+                Answer::Failed(code, why) if matches!(found.state, State::Silent { .. }) => Failure::new(code, why),
+                Answer::Failed(code, why) => return Err(Failure::new(code, why)),
+            };
+            let is_recovering = found.state == State::Starting;
+            if is_recovering {
+                let watch = recovery.get_or_insert_with(|| progress::watch_recovery(self.instance));
+                // A standby need not be waited for: it serves nobody yet.
+                if signal_file::has_standby_signal(self.instance) && self.recovery.gets_somewhere(watch) {
+                    return self.recovering(watch);
+                }
+            }
+            if !pace.step(patience) {
+                return match recovery.as_mut().filter(|_| is_recovering) {
+                    Some(watch) => self.recovering(watch),
+                    None => Err(failure),
+                };
+            }
+        }
+    }
+
+    /// The server goes on as it is, and does not come back from a restart.
+    fn warn_of_renamed(&self) {
+        let data = self.instance.data_directory();
+        if !data.exists() {
+            let data = data.display();
+            self.notes.warn_once(&format!(
+                "{data} is not there any more, and its server goes on: give the directory its name back before the server is stopped"
+            ));
+        }
+    }
+
+    /// A standby whose receiver or startup process is suspended looks well and gets nothing.
+    fn fail_when_suspended(&self) -> Result<(), Failure> {
+        let found = progress::suspended_follower(self.instance);
+        let now = ms_since_boot();
+        let before = self.notes.load();
+        let noted = |pid| before.suspended.filter(|(noted, _)| *noted == pid).map_or(now, |(_, since)| since);
+        let suspended = found.as_ref().map(|(pid, _)| (*pid, noted(*pid)));
+        self.notes.save(&Notes { suspended, ..before.clone() }, &before);
+        match found.zip(suspended) {
+            Some(((pid, title), (_, since))) if Duration::from_millis(now.saturating_sub(since)) >= SUSPENDED => {
+                Err(Failure::generic(format!(
+                    "process {pid} ({title}) is suspended by a signal or a debugger, and this standby gets nothing; it has to be started \
+                     anew"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The answer for a server whose recovery takes longer than a look. A recovery is remembered from one monitor to the next.
+    fn recovering(&self, watch: &mut Watch) -> Outcome {
+        let role = if signal_file::has_standby_signal(self.instance) { Role::Standby } else { Role::Primary };
+        let recovery = Recovery {
+            role,
+            idle: self.recovery.idle_recovery(watch),
+            is_suspended: progress::recovery_is_suspended(self.instance),
+            is_elsewhere: role == Role::Primary && self.elsewhere.successor(None).is_some(),
+        };
+        match recovering(&recovery) {
+            Answer::Failed(code, why) => Err(Failure::new(code, why)),
+            _ if self.request.meta.probe || !self.request.in_cluster() => Ok(healthy(role)),
+            _ => {
+                if let Some(condition) = self.mending.end_makeshift_of_shut()? {
+                    return Ok(self.report.answer(&condition));
+                }
+                let why_not = if role == Role::Standby { self.candidacy.stand_while_recovering() } else { None };
+                Ok(self
+                    .report
+                    .answer(&why_not.map_or_else(|| Condition::recovering(role), Condition::not_to_be_promoted)))
+            }
+        }
+    }
+
+    fn running(&self, role: Role, session: Option<&Session>, shut_out: Option<Condition>) -> Outcome {
+        if !self.request.in_cluster() || self.request.meta.probe {
+            self.show_again(role);
+            return Ok(healthy(role));
+        }
+        if self.report.note_deep_monitor() {
+            return Ok(healthy(role));
+        }
+        self.recovery.recovered();
+        processes::take_out_of_session(self.instance);
+        if role == Role::Standby {
+            self.candidacy.stand_again();
+        }
+        let condition = match session {
+            Some(session) => self.look_after(role, session)?,
+            None => self.blind.look_after(role),
+        };
+        let condition = condition.or(shut_out);
+        Ok(condition.map_or(healthy(role), |condition| self.report.answer(&condition)))
+    }
+
+    /// A probe that finds the instance running is the first question after Pacemaker, or its controller alone, was started
+    /// anew. What was published before may be gone, and the promotion scores are what a failover needs first.
+    fn show_again(&self, role: Role) {
+        self.notes.change(Notes::tell_all_again);
+        if !self.request.in_cluster() {
+            return;
+        }
+        if let Err(error) = attributes::resend_attributes(self.deadline.at_most(Duration::from_secs(2))) {
+            log::warn!("the node's attributes may be missing in the cluster configuration: {error}");
+        }
+        if role == Role::Primary {
+            self.blind.keep_score_of_promoted();
+        }
+    }
+
+    /// What a recurring monitor does besides looking. Of it only WAL that does not get to disk fails the monitor.
+    fn look_after(&self, role: Role, session: &Session) -> Result<Option<Condition>, Failure> {
+        let disowned = if role == Role::Primary { self.provenance.disown(session) } else { None };
+        if disowned.is_some() {
+            return Ok(disowned);
+        }
+        let condition = match role {
+            Role::Primary => {
+                let condition = self.scores.update(session);
+                // What follows may need the disk.
+                if condition.is_some() {
+                    self.scores.fail_when_unflushed(session)?;
+                }
+                let published = self.notes.load().published_timeline;
+                self.candidacy.note_here(role, published.map(Timeline));
+                condition
+            }
+            Role::Standby => {
+                self.follow.follow_unless_streaming(session);
+                self.standby.look_after(session)
+            }
+        };
+        self.slots.maintain(role, session);
+        self.archiving.archive_past_partial(session);
+        if role == Role::Primary {
+            self.archiving.archive_planted(session);
+            self.unarchived.look_after(session, role, false);
+        }
+        Ok(condition)
+    }
+}

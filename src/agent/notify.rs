@@ -1,0 +1,115 @@
+//! `notify`: the election before a promotion, what eases a demotion, whom to follow afterwards.
+
+use super::context::{Context, Outcome};
+use super::notes::{Notebook, Notes};
+use super::steps::election::lineage::Lineage;
+use super::steps::election::poll::Election;
+use super::steps::follow::Follower;
+use super::steps::primary::handover::Handover;
+use super::steps::transition::Transition;
+use crate::instance::Instance;
+use crate::instance::files::signal_file;
+use crate::ocf::{Moment, Operation, Request};
+use crate::survey::node::Node;
+use crate::types::ExitCode;
+
+/// The action `notify`.
+pub(super) struct Notify<'a> {
+    request: &'a Request,
+    node: &'a Node,
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    election: Election<'a>,
+    follow: Follower<'a>,
+    handover: Handover<'a>,
+    lineage: Lineage<'a>,
+    transition: Transition<'a>,
+}
+
+impl<'a> Notify<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            node: &context.node,
+            instance: &context.node.instance,
+            notes: &context.notes,
+            election: Election::new(context),
+            follow: Follower::new(context),
+            handover: Handover::new(context),
+            lineage: Lineage::new(context),
+            transition: Transition::new(context),
+        }
+    }
+
+    /// Pacemaker ignores a notification's failure, so there is none: what went wrong is in the log, and
+    /// `promote` is the guard.
+    pub(crate) fn run(&self) -> Outcome {
+        let event = self.request.notification.event;
+        if let Some((Moment::Post, operation)) = event {
+            self.notes.change(|notes| outdate(notes, operation));
+        }
+        match event {
+            Some((Moment::Pre, Operation::Promote)) => self.election.hold(),
+            Some((Moment::Post, Operation::Promote)) => self.after_promotion(),
+            Some((Moment::Pre, Operation::Demote)) => self.handover.prepare_demotion(),
+            Some((Moment::Post, Operation::Start)) => self.follow.follow_after_start(),
+            Some((Moment::Pre, Operation::Stop)) => self.prepare_stop(),
+            Some((Moment::Pre, Operation::Start) | (Moment::Post, Operation::Demote | Operation::Stop)) | None => {}
+        }
+        Ok(ExitCode::Success)
+    }
+
+    /// Pacemaker sends this after a promotion that has failed, too (seen, 2.1.5), and the election's timeout runs over all attempts. One that
+    /// was decided has reserved a new number on the nodes that voted. Not knowing is as good as that: nobody is left out too soon.
+    fn after_promotion(&self) {
+        if self.transition.is_candidate() {
+            if !signal_file::has_standby_signal(self.instance) {
+                self.notes.change(Notes::forget_election);
+            }
+            return;
+        }
+        let reserved = std::thread::scope(|scope| {
+            let reserved = scope.spawn(|| self.lineage.promise_what_is_reserved());
+            self.follow.follow_after_promotion();
+            reserved.join().ok().and_then(Result::ok)
+        });
+        self.notes.change(|notes| {
+            let number = reserved.flatten().map(|timeline| timeline.0);
+            if reserved.is_none() || number > notes.reserved_timeline {
+                notes.forget_election();
+            }
+            notes.reserved_timeline = number;
+        });
+    }
+
+    /// A stop that is the first half of a recovery, or of a restart, is told from one for good.
+    fn prepare_stop(&self) {
+        let Ok(own) = self.node.name() else { return };
+        let planned = &self.request.notification;
+        if planned.stop.contains(&own) {
+            self.notes.change(|notes| notes.start_planned = Some(planned.start.contains(&own)));
+        }
+    }
+}
+
+/// Takes out of the notes what does not hold any more after this was done somewhere in the cluster.
+fn outdate(notes: &mut Notes, done: Operation) {
+    notes.unlist_degraded_anew();
+    if done != Operation::Demote {
+        notes.slots.forget_the_cluster();
+    }
+    match done {
+        Operation::Promote => {
+            notes.roster = None;
+            notes.handed_to.clear();
+        }
+        // A receiver that was a stranger may be a node now, and a node may have struck itself off before.
+        Operation::Start => {
+            notes.ignored.clear();
+            notes.roster = None;
+        }
+        // It was the primary, or may have been: a stream from it is no sign of life any more.
+        Operation::Demote => (notes.stop_planned, notes.fed_until_ms) = (None, 0),
+        Operation::Stop => notes.fed_until_ms = 0,
+    }
+}

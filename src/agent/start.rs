@@ -1,0 +1,92 @@
+//! `start`: the instance runs as a standby, whatever it was.
+
+use std::time::Duration;
+
+use super::context::{Context, Outcome};
+use super::notes::Notebook;
+use super::steps::checks::Checks;
+use super::steps::election::candidacy::Candidacy;
+use super::steps::election::unwatched::Unwatched;
+use super::steps::follow::Follower;
+use super::steps::server::give_way::Check;
+use super::steps::server::launch::Launch;
+use crate::instance::Instance;
+use crate::ocf::Request;
+use crate::survey::directory::Directory;
+use crate::survey::ledger::Ledger;
+use crate::survey::rejoin::Comparison;
+use crate::sys::{Deadline, Pace};
+use crate::types::ExitCode;
+
+/// The action `start`.
+pub(super) struct Start<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    candidacy: Candidacy<'a>,
+    checks: Checks<'a>,
+    comparison: Comparison<'a>,
+    directory: Directory<'a>,
+    follow: Follower<'a>,
+    launch: Launch<'a>,
+    ledger: Ledger<'a>,
+    unwatched: Unwatched<'a>,
+}
+
+impl<'a> Start<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            candidacy: Candidacy::new(context),
+            checks: Checks::new(context),
+            comparison: Comparison::new(&context.node),
+            directory: Directory::new(&context.node),
+            follow: Follower::new(context),
+            launch: Launch::new(context),
+            ledger: Ledger::new(&context.node),
+            unwatched: Unwatched::new(context),
+        }
+    }
+
+    pub(crate) fn run(&self) -> Outcome {
+        if !self.request.in_cluster() {
+            return self.launch.become_standby(Check::Configuration).map(|()| ExitCode::Success);
+        }
+        self.unwatched.strike_off_if_unwatched();
+        self.notes.change(|notes| {
+            (notes.state_seen, notes.state_shown, notes.looks_without_stream) = (None, None, 0);
+            notes.handed_to.clear();
+            notes.followed_timeline = None;
+            (notes.by_hand, notes.cloned_behind, notes.here, notes.fed_until_ms) = (false, false, false, 0);
+        });
+        let stands = self.directory.has_instance();
+        // The score is written while the server starts: a change of it makes Pacemaker plan anew once the
+        // starts have ended, and not once more after them. Nothing delays the server's own work, which takes longer.
+        std::thread::scope(|scope| {
+            let durable = scope.spawn(|| {
+                self.await_launch();
+                let durable = self.ledger.durable();
+                self.candidacy.stand_if_nobody_is_promoted(stands, durable.as_ref());
+                durable
+            });
+            self.launch.become_standby(Check::Configuration)?;
+            let durable = durable.join().unwrap_or_default();
+            let last_primary = durable.as_ref().and_then(|durable| durable.record.as_ref());
+            self.checks
+                .stop_for(last_primary.and_then(|last| self.comparison.complaint_of_foreign(last)).as_slice())?;
+            self.follow.follow_after_start();
+            Ok(ExitCode::Success)
+        })
+    }
+
+    /// Waits a moment until a server process is there. A start that is refused has none.
+    fn await_launch(&self) {
+        let mut pace = Pace::up_to(Duration::from_millis(10));
+        let moment = self.deadline.at_most(Duration::from_secs(1));
+        while !self.instance.is_running() && pace.step(moment) {}
+    }
+}

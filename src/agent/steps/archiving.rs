@@ -1,0 +1,123 @@
+//! The numbers of timelines that a promotion has skipped, in the archive. Looked after by the primary's monitor until all are
+//! there, and by that of a standby whose own archiver fails with one; nothing here fails it.
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::agent::notes::{Notebook, Notes};
+use crate::instance::wal::{partial, planted};
+use crate::instance::{Instance, Session};
+use crate::policy::election::planted::{Facts, Step, in_doubt, next};
+use crate::sys::{Deadline, ms_since_boot};
+use crate::types::Role;
+
+/// The longest that one look may take.
+const LOOK: Duration = Duration::from_secs(2);
+
+/// How long the archiver may fail with a file. It tries three times, a second apart, then waits for a minute (pgarch.c).
+const REFUSED: Duration = Duration::from_secs(20);
+
+/// Keeps the archiver going.
+pub(crate) struct Archiving<'a> {
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+}
+
+impl<'a> Archiving<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self { instance: &context.node.instance, notes: &context.notes, deadline: context.node.deadline }
+    }
+
+    /// Has the history files archived that this primary's promotion has planted, one with each monitor.
+    pub(crate) fn archive_planted(&self, session: &Session) {
+        let notes = self.notes.load();
+        if notes.published_timeline.is_some() && notes.planted_archived != notes.published_timeline {
+            self.archive_next(session, Role::Primary);
+        }
+    }
+
+    /// Right after the promotion: its monitor has those archived, too, that the last primary may not have got to.
+    pub(crate) fn doubt_planted(&self) {
+        let deadline = self.deadline.at_most(LOOK);
+        let files = planted::history_files(self.instance).unwrap_or_default();
+        let doubted =
+            in_doubt(&files).into_iter().try_for_each(|number| planted::doubt_history(self.instance, number, deadline));
+        doubted.unwrap_or_else(|error| log::warn!("the numbers of skipped timelines may be in no archive: {error}"));
+    }
+
+    /// Sees to it that none of them holds up the archiver of this standby, which has one with `archive_mode=always`.
+    pub(crate) fn archive_past_planted(&self, session: &Session, fails_with_history: bool) {
+        if fails_with_history || self.notes.load().planted_since_ms.is_some() {
+            self.archive_next(session, Role::Standby);
+        }
+    }
+
+    /// Sees to it that the rest of a timeline, which the archive refuses, holds up nothing else.
+    pub(crate) fn archive_past_partial(&self, session: &Session) {
+        let (ready, deadline) = (partial::ready_partials(self.instance), self.deadline.at_most(LOOK));
+        let refused =
+            if ready.is_empty() { None } else { partial::refused_by_archive(session, deadline).ok().flatten() };
+        let Some(name) = refused.filter(|name| ready.contains(name)) else { return };
+        match partial::leave_partial_to_archive(self.instance, &name, deadline) {
+            Ok(()) => log::warn!(
+                "the archive does not take {name}, and may have another file by that name; it is archived no longer: the first \
+                 segment of the next timeline has all of it"
+            ),
+            Err(error) => self.notes.warn_once(&format!("{name} holds up the archiver: {error}")),
+        }
+    }
+
+    fn archive_next(&self, session: &Session, role: Role) {
+        let before = self.notes.load();
+        let mut notes = before.clone();
+        match self.next_planted(session, role, &mut notes) {
+            Ok(Step::Nothing) => {
+                notes.planted_archived = before.published_timeline;
+                (notes.planted_since_ms, notes.planted_once_more) = (None, None);
+            }
+            Ok(_) => {}
+            Err(why) => self.notes.warn_once(&format!("the numbers of skipped timelines are not archived yet: {why}")),
+        }
+        notes.refused = self.notes.load().refused;
+        self.notes.save(&notes, &before);
+    }
+
+    fn next_planted(&self, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
+        let files = planted::history_files(self.instance).map_err(|e| format!("cannot look into pg_wal: {e}"))?;
+        if !files.iter().any(|file| file.is_planted) {
+            return Ok(Step::Nothing);
+        }
+        let deadline = self.deadline.at_most(LOOK);
+        let archiving = planted::archiving(session, deadline).map_err(|e| e.to_string())?;
+        if !archiving.is_on {
+            return Ok(Step::Nothing);
+        }
+        let since = *notes.planted_since_ms.get_or_insert(ms_since_boot());
+        let for_long = Duration::from_millis(ms_since_boot().saturating_sub(since)) >= REFUSED;
+        let (is_primary, once_more) = (role == Role::Primary, notes.planted_once_more);
+        let step = next(&Facts { files: &files, is_primary, last: archiving.last, for_long, once_more });
+        match step {
+            Step::Archive(number) | Step::ArchiveOnceMore(number) => {
+                notes.planted_since_ms = Some(ms_since_boot());
+                notes.planted_once_more = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
+                planted::archive_history(self.instance, number, deadline).map_err(|e| e.to_string())?;
+                log::info!(
+                    "timeline {number} was skipped: archiving its history file, so that a restore finds what follows"
+                );
+            }
+            Step::SetAside(number) => {
+                planted::set_history_aside(self.instance, number, deadline).map_err(|e| e.to_string())?;
+            }
+            Step::GiveUp(number) => {
+                planted::leave_history_to_archive(self.instance, number, deadline).map_err(|e| e.to_string())?;
+                log::warn!(
+                    "the archive refuses {number:08X}.history, probably because it has another file by that name, of a primary \
+                     that was lost; it is archived no longer, so that nothing else waits for it"
+                );
+            }
+            Step::Nothing | Step::Wait => {}
+        }
+        Ok(step)
+    }
+}

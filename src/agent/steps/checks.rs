@@ -1,0 +1,169 @@
+//! What would keep this node from doing its part: the checks of `start` and `validate-all`.
+
+use super::follow::Follower;
+use crate::agent::context::Context;
+use crate::cluster::{Cluster, members, record};
+use crate::instance::files::settings;
+use crate::instance::process::shutdown;
+use crate::instance::{Instance, Session};
+use crate::ocf::Request;
+use crate::policy::lifecycle::stop::budget;
+use crate::policy::settings::{NEEDED_TO_START, Settings, complaint_of_version, complaints};
+use crate::survey::node::{Node, ONE_LOOK};
+use crate::sys::Deadline;
+use crate::types::{ExitCode, Failure};
+
+/// Checks parameters and settings.
+pub(crate) struct Checks<'a> {
+    request: &'a Request,
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    deadline: Deadline,
+    follow: Follower<'a>,
+}
+
+impl<'a> Checks<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            deadline: context.node.deadline,
+            follow: Follower::new(context),
+        }
+    }
+
+    pub(crate) fn advice_on_order(&self) -> Option<String> {
+        let order = self.cluster.reversed_order(self.deadline.at_most(ONE_LOOK)).ok()??;
+        Some(format!(
+            "the order constraint {order} is symmetrical: what comes after the promotion is stopped before the primary is demoted or recovered, \
+             which waits for that, and standbys that stream through an address among it do not get the last WAL; give it symmetrical=false"
+        ))
+    }
+
+    /// What `start` refuses before it starts the server.
+    pub(crate) fn refuse_bad_environment(&self) -> Result<(), Failure> {
+        all_in_one(&self.complaints_of_start())
+    }
+
+    /// What `start` refuses of a server that it has just started: one that could not do its part. Asked of
+    /// the server itself, this costs a millisecond, and before the start a program for each setting.
+    pub(crate) fn stop_if_misconfigured(&self, session: Option<&Session>) -> Result<(), Failure> {
+        session.iter().for_each(|session| self.follow.correct_own_name(session));
+        let asked = session.and_then(|session| session.settings(&NEEDED_TO_START, self.deadline).ok());
+        let complete = asked.filter(|settings| settings.len() == NEEDED_TO_START.len());
+        let complaints = match complete {
+            Some(settings) => self.complaints_of(&settings),
+            None => self.complaints_of_settings(&NEEDED_TO_START),
+        };
+        if !complaints.is_empty() && self.has_lost_its_primary() {
+            let tell = |complaint| {
+                log::warn!("{complaint}; it goes on, since there is no primary and it may have what is needed")
+            };
+            complaints.iter().for_each(tell);
+            return Ok(());
+        }
+        self.stop_for(&complaints)
+    }
+
+    /// Whether the cluster has had a primary, and has none now: what would keep this node from following is no reason to be
+    /// without it.
+    fn has_lost_its_primary(&self) -> bool {
+        let deadline = self.deadline.at_most(ONE_LOOK);
+        let has_had_one = || record::last_primary(self.cluster, deadline).is_ok_and(|last| last.is_some());
+        self.request.in_cluster()
+            && has_had_one()
+            && members::promoted(self.cluster, deadline).is_ok_and(|promoted| promoted.is_empty())
+    }
+
+    /// A server with `hot_standby` off never takes connections, so it is not asked but its files.
+    pub(crate) fn stop_if_not_hot_standby(&self) -> Result<(), Failure> {
+        self.stop_for(&self.complaints_of_settings(&["hot_standby"]))
+    }
+
+    pub(crate) fn stop_for(&self, complaints: &[Failure]) -> Result<(), Failure> {
+        if !complaints.is_empty() {
+            log::warn!("stopping the server that was just started: it could not do its part");
+            let ended = shutdown::end(self.instance, budget(self.deadline.remaining()), &[], &|| false);
+            ended.map_err(Failure::of)?;
+        }
+        all_in_one(complaints)
+    }
+
+    pub(crate) fn complaints_of_start(&self) -> Vec<Failure> {
+        let installed = |text: String| Failure::new(ExitCode::NotInstalled, text);
+        let arguments = |text: &str| Failure::new(ExitCode::Arguments, text);
+        let mut failures: Vec<Failure> =
+            self.instance.configured_owner().err().map(|e| installed(e.to_string())).into_iter().collect();
+        failures.extend(self.instance.missing().map(installed));
+        if failures.is_empty() {
+            failures
+                .extend(complaint_of_version(self.instance.data_directory(), &self.instance.version()).map(installed));
+        }
+        if self.request.parameters.recovery_template.is_some() {
+            failures.push(arguments(
+                "parameter recovery_template is set: PostgreSQL 12 and newer read no recovery.conf; remove the parameter and set primary_conninfo in postgresql.conf",
+            ));
+        }
+        let meta = &self.request.meta;
+        if meta.promotable && meta.notify == Some(false) {
+            failures.push(arguments("the clone has notify=false, and without notifications no election can be held; set the meta attribute notify=true"));
+        }
+        if let Some(max) = meta.promoted_max.filter(|max| *max != 1) {
+            failures.push(arguments(&format!(
+                "the clone has promoted-max={max}, and there can be one primary; set the meta attribute promoted-max=1"
+            )));
+        }
+        failures.extend(self.complaint_of_names());
+        failures
+    }
+
+    /// Names that could not be told from others. Where none looks so, nobody is asked.
+    fn complaint_of_names(&self) -> Option<Failure> {
+        let resource = &self.request.resource;
+        if let Ok(Some(other)) = self.cluster.namesake(self.deadline) {
+            return Some(Failure::new(
+                ExitCode::Arguments,
+                format!(
+                    "the resources {other} and {resource} share the name of a node attribute, pgbaton-{resource}; give one of them \
+                     another name"
+                ),
+            ));
+        }
+        let own = self.node.name().ok().filter(|own| own.application_name() != own.as_str())?;
+        let nodes = members::nodes(self.deadline).ok()?;
+        let other = nodes.into_iter().find(|node| *node != own && node.application_name() == own.application_name())?;
+        Some(Failure::new(
+            ExitCode::NotInstalled,
+            format!(
+                "PostgreSQL cannot tell {own} from {other}: it cuts an application_name after 63 bytes, and these are the same \
+                 up to there; give one of the nodes another name"
+            ),
+        ))
+    }
+
+    pub(crate) fn complaints_of_settings(&self, names: &[&'static str]) -> Vec<Failure> {
+        match settings::settings(self.instance, names, self.deadline) {
+            Ok(settings) => self.complaints_of(&settings),
+            Err(error) => vec![Failure::new(ExitCode::NotInstalled, error.to_string())],
+        }
+    }
+
+    fn complaints_of(&self, settings: &Settings) -> Vec<Failure> {
+        match self.node.name() {
+            Ok(node) => {
+                complaints(settings, &node).into_iter().map(|text| Failure::new(ExitCode::NotInstalled, text)).collect()
+            }
+            Err(failure) => vec![failure],
+        }
+    }
+}
+
+/// One failure with all reasons and the exit code of the first.
+pub(crate) fn all_in_one(failures: &[Failure]) -> Result<(), Failure> {
+    let Some(first) = failures.first() else { return Ok(()) };
+    let reasons: Vec<_> = failures.iter().map(ToString::to_string).collect();
+    Err(Failure::new(first.code(), reasons.join(" | ")))
+}

@@ -1,0 +1,233 @@
+//! Whether this node stands for election: at its start, and again when what stood against it is gone.
+
+use std::time::Duration;
+
+use super::exclusion::{Exclusion, QUESTIONS};
+use super::final_position::FinalPositions;
+use crate::agent::context::Context;
+use crate::agent::notes::{Notebook, Notes};
+use crate::cluster::{Cluster, ballots, ledger, members, scores};
+use crate::instance::Instance;
+use crate::instance::process::progress;
+use crate::instance::wal::reach;
+use crate::policy::election::candidacy::{score_at_start, stands_again};
+use crate::policy::election::durable::Durable;
+use crate::policy::election::patience::{Noted, may_stand_again};
+use crate::policy::lifecycle::promote::has_replayed;
+use crate::survey::node::Node;
+use crate::sys::{Deadline, ms_since_boot};
+use crate::types::{Failure, NodeName, Role, Score, Timeline};
+
+/// How long it is looked for how far a server has replayed that lets nobody in.
+const REPLAY: Duration = Duration::from_secs(2);
+
+/// How long a standby without a promotion score believes that there is a primary which it has seen.
+const BELIEVED_MS: u64 = 30_000;
+
+/// What came of standing for election.
+#[derive(Debug, PartialEq, Eq)]
+enum Standing {
+    /// It has a score that allows its promotion.
+    Stands,
+    /// Something speaks against it.
+    Refused(String),
+    /// There is a primary, or it is to wait.
+    NotNow,
+}
+
+/// Gives this node a promotion score while there is no primary.
+pub(crate) struct Candidacy<'a> {
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    exclusion: Exclusion<'a>,
+    final_position: FinalPositions<'a>,
+}
+
+impl<'a> Candidacy<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            exclusion: Exclusion::new(context),
+            final_position: FinalPositions::new(context),
+        }
+    }
+
+    /// For `start`. A failure is a warning: the instance runs.
+    pub(crate) fn stand_if_nobody_is_promoted(&self, has_instance: bool, durable: Option<&Durable>) {
+        if let Err(error) = self.update_own_score(has_instance, durable, self.deadline.at_most(QUESTIONS)) {
+            log::warn!("cannot set this node's promotion score: {error}; a primary's monitor will set it");
+        }
+    }
+
+    fn update_own_score(
+        &self,
+        has_instance: bool,
+        durable: Option<&Durable>,
+        deadline: Deadline,
+    ) -> Result<(), Failure> {
+        let own = self.node.name()?;
+        // With a score it would look like a standby that is away.
+        if self.instance.missing_program().is_some() {
+            return scores::write(self.cluster, &[(own, None)], deadline).map_err(Failure::of);
+        }
+        let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
+        // The score of a primary may be left of one that is stopped.
+        let high: Vec<_> = scores.iter().filter(|(node, score)| **node != own && **score >= Score::PRIMARY).collect();
+        let promoted = if high.is_empty() { Ok(Vec::new()) } else { members::promoted(self.cluster, deadline) };
+        let elsewhere = promoted.as_ref().map_or(true, |nodes| high.iter().any(|(node, _)| nodes.contains(node)));
+        let mut may_stand = has_instance && !elsewhere;
+        // What is not known now may speak against this node: a monitor asks again, and this one is not noted to have been here.
+        if durable.is_none() {
+            may_stand = false;
+        }
+        if let Some(durable) = durable.filter(|_| may_stand) {
+            if let Some(found) = self.exclusion.settle_objection(&own, durable, deadline)? {
+                log::warn!("{}", self.exclusion.objection_in_words(&own, &found));
+                may_stand = false;
+            }
+        }
+        // A node without an instance is not back yet: see [`takes_itself_back`].
+        let has_come = durable.is_some() && has_instance;
+        let noted = if has_come { ballots::note_here(self.cluster, deadline).map_err(Failure::of) } else { Ok(()) };
+        let wanted = score_at_start(scores.get(&own).copied(), may_stand).map(|score| (own, Some(score)));
+        scores::write(self.cluster, wanted.as_slice(), deadline).map_err(Failure::of).and(noted)
+    }
+
+    /// A node that follows, or serves as the cluster's primary, has not just come back, whoever started its instance: this agent,
+    /// an earlier version, or Pacemaker before it was started anew. What it left when it was stopped is withdrawn. Told once, and
+    /// again when it may be lost.
+    pub(crate) fn note_here(&self, role: Role, timeline: Option<Timeline>) {
+        if self.notes.load().here {
+            return;
+        }
+        if let Err(error) = ballots::note_here(self.cluster, self.deadline.at_most(QUESTIONS / 4)) {
+            return log::warn!("cannot note that this node has been in the cluster since before now: {error}");
+        }
+        match self.final_position.withdraw(role, timeline) {
+            Ok(true) => self.notes.change(|notes| (notes.here, notes.cut_off_ms) = (true, None)),
+            Ok(false) => {}
+            Err(error) => log::warn!("cannot withdraw the position that this node left when it stopped: {error}"),
+        }
+    }
+
+    /// A candidate that an election excluded stands again at its next monitor: what stood against it may
+    /// be gone, and if it is not, the next election says so again.
+    pub(crate) fn stand_again(&self) {
+        if self.notes.load().candidate {
+            self.stand_if_possible();
+        }
+    }
+
+    /// Whether a standby's stream comes from a primary that the cluster has: a receiver believes one whose node has lost its power for
+    /// `wal_receiver_timeout`, or for ever. One that has a promotion score need not know: it is promoted without standing by itself.
+    /// Not knowing is as good as there being a primary.
+    pub(crate) fn is_fed(&self) -> bool {
+        let now = ms_since_boot();
+        if now < self.notes.load().fed_until_ms {
+            return true;
+        }
+        let (own, deadline) = (self.node.name(), self.deadline.at_most(QUESTIONS / 4));
+        let (Ok(own), Ok(scores)) = (own, scores::read(self.cluster, deadline)) else { return true };
+        let would_stand = |promoted: &[NodeName]| {
+            stands_again(scores.get(&own).copied(), promoted.iter().any(|node| *node != own), false)
+        };
+        let until = if would_stand(&[]) {
+            let Ok(promoted) = members::promoted(self.cluster, deadline) else { return true };
+            if would_stand(&promoted) {
+                return false;
+            }
+            now + BELIEVED_MS
+        } else {
+            u64::MAX
+        };
+        self.notes.change(|notes| notes.fed_until_ms = until);
+        true
+    }
+
+    /// For a standby that lets nobody in yet: it may wait for the end of a transaction of a primary that is lost. It stands like
+    /// any other when little is left to replay. Returns what speaks against it.
+    pub(crate) fn stand_while_recovering(&self) -> Option<String> {
+        let is_fed = progress::streams_by_title(self.instance) == Some(true) && self.is_fed();
+        let is_away = self.note_stream(is_fed) >= 2;
+        if !is_away && !self.notes.load().candidate {
+            return None;
+        }
+        self.stand_if(&|| has_replayed(&reach::reach_by_files(self.instance, self.deadline.at_most(REPLAY))))
+    }
+
+    /// Stands for election if nobody is promoted and nothing speaks against this node, which does not stream. Returns what
+    /// does.
+    pub(crate) fn stand_if_possible(&self) -> Option<String> {
+        self.stand_if(&|| true)
+    }
+
+    /// The same if it `is_ready`, too.
+    pub(crate) fn stand_if(&self, is_ready: &dyn Fn() -> bool) -> Option<String> {
+        let standing = self.try_to_stand(is_ready, self.deadline.at_most(QUESTIONS / 2));
+        let standing = standing.unwrap_or_else(|failure| {
+            log::warn!("this node cannot stand for election again: {failure}");
+            Standing::NotNow
+        });
+        if standing != Standing::NotNow {
+            self.notes.change(|notes| notes.candidate = false);
+        }
+        let Standing::Refused(why) = standing else { return None };
+        self.notes.warn_once(&why);
+        Some(why)
+    }
+
+    fn may_stand_again(&self) -> bool {
+        let notes = self.notes.load();
+        let noted = Noted { since: notes.undecided_since_ms, seen: notes.undecided_seen_ms };
+        may_stand_again(noted, ms_since_boot())
+    }
+
+    fn try_to_stand(&self, is_ready: &dyn Fn() -> bool, deadline: Deadline) -> Result<Standing, Failure> {
+        if !self.may_stand_again() {
+            return Ok(Standing::NotNow);
+        }
+        let own = self.node.name()?;
+        let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
+        let now = scores.get(&own).copied();
+        if !stands_again(now, false, false) {
+            return Ok(Standing::Stands);
+        }
+        let promoted = members::promoted(self.cluster, deadline).map_err(Failure::of)?;
+        if !stands_again(now, promoted.iter().any(|node| *node != own), false) || !is_ready() {
+            return Ok(Standing::NotNow);
+        }
+        let durable = ledger::query(self.cluster, deadline).map_err(Failure::of)?;
+        let why = match self.exclusion.settle_objection(&own, &durable, deadline)? {
+            None => "nothing on record speaks against this node",
+            Some(found) if self.exclusion.may_fetch(&own, &found, &durable, deadline)? => {
+                "this node can fetch what it lacks from another standby"
+            }
+            Some(found) => return Ok(Standing::Refused(self.exclusion.objection_in_words(&own, &found))),
+        };
+        log::info!("standing for election again: there is no primary, and {why}");
+        scores::write(self.cluster, &[(own, Some(Score::CANDIDATE))], deadline).map_err(Failure::of)?;
+        Ok(Standing::Stands)
+    }
+
+    /// Counts the monitors that found no stream.
+    pub(crate) fn note_stream(&self, streams: bool) -> u32 {
+        let before = self.notes.load();
+        let looks = if streams { 0 } else { before.looks_without_stream.saturating_add(1).min(9) };
+        let refused = before.refused.clone().filter(|_| !streams);
+        let cloned_behind = before.cloned_behind && !streams;
+        let relaunch = before.relaunch.clone().filter(|_| !streams);
+        let fed_until_ms = if streams { before.fed_until_ms } else { 0 };
+        self.notes.save(
+            &Notes { looks_without_stream: looks, refused, cloned_behind, relaunch, fed_until_ms, ..before.clone() },
+            &before,
+        );
+        looks
+    }
+}

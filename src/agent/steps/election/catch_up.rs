@@ -1,0 +1,238 @@
+//! The candidate fetches what a better node has, which is not the one to be promoted, and is promoted then.
+//!
+//! The other node is a standby as well: its walsender serves what it has received or replayed, and every node lets the replication
+//! role of every other in. Whatever becomes of it, the candidate's settings are afterwards what they were; what was fetched stays,
+//! so that an attempt that was cut short is not in vain.
+
+use std::time::{Duration, Instant};
+
+use crate::agent::context::Context;
+use crate::agent::steps::follow;
+use crate::agent::steps::follow::{FIXED, Follower, Problem, parsed, problem};
+use crate::agent::steps::server::recovery::CrashRecovery;
+use crate::cluster::{Cluster, ballots, members};
+use crate::instance::process::progress;
+use crate::instance::server::{detour, following, position, upstream};
+use crate::instance::wal::reach;
+use crate::instance::{Detour, Instance, Session};
+use crate::policy::follow::{address, redirected, wanted};
+use crate::sys::{Deadline, Pace, Program};
+use crate::types::{Ballot, Conninfo, Lsn, NodeName, Position, Vote};
+
+/// How long nothing may come before it is given up. A connection that is refused is tried again every
+/// `wal_retrieve_retry_interval`, 5 s, and another node's recovery may have to wait for the end of this.
+const STALLED: Duration = Duration::from_secs(8);
+
+/// How often it is looked at whether the other node is still there, and told how far it is.
+const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+const BETWEEN_WORDS: Duration = Duration::from_secs(5);
+
+/// How long an address may be looked up.
+const LOOKUP: Duration = Duration::from_secs(2);
+
+/// For taking back what was changed.
+const ENDING: Duration = Duration::from_secs(5);
+
+/// Fetches WAL from another standby.
+pub(crate) struct CatchUp<'a> {
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    deadline: Deadline,
+    follow: Follower<'a>,
+    recovery: CrashRecovery<'a>,
+}
+
+impl<'a> CatchUp<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            deadline: context.node.deadline,
+            follow: Follower::new(context),
+            recovery: CrashRecovery::new(context),
+        }
+    }
+
+    /// Has this standby receive from another one until it has what that one has. False when the other node leaves the
+    /// cluster meanwhile: the election is for the caller to hold. Of a server that lets the agent not in its files tell.
+    pub(crate) fn fetch(
+        &self,
+        from: &NodeName,
+        theirs: Position,
+        session: Option<&Session>,
+        deadline: Deadline,
+    ) -> Result<bool, Problem> {
+        let begin = Instant::now();
+        let addresses = members::addresses(self.cluster, deadline).map_err(problem)?;
+        let host = address(from, &addresses.of_nodes);
+        let conninfo = self.conninfo_to(session, host, deadline)?;
+        session.map_or(Ok(()), |session| end_pause(session, deadline))?;
+        let detour = detour::begin_detour(self.instance, &conninfo, deadline).map_err(problem)?;
+        let fetched = self.await_position(from, theirs, host, session, deadline);
+        self.end_catching_up(detour)?;
+        let fetched = fetched?;
+        if fetched {
+            log::info!("has all that {from} has, after {} ms", begin.elapsed().as_millis());
+        }
+        Ok(fetched)
+    }
+
+    fn end_catching_up(&self, detour: Detour) -> Result<(), Problem> {
+        let ended = detour::end_detour(self.instance, detour, Deadline::after(ENDING));
+        ended.map_err(|e| {
+            format!("what was changed for fetching WAL could not be taken back, the next action tries again: {e}")
+        })
+    }
+
+    /// Looks until the position is reached. False when the other node has left.
+    fn await_position(
+        &self,
+        from: &NodeName,
+        theirs: Position,
+        host: &str,
+        session: Option<&Session>,
+        deadline: Deadline,
+    ) -> Result<bool, Problem> {
+        let mut pace = Pace::up_to(Duration::from_millis(50));
+        let (mut looked, mut told, mut held_up) = (Instant::now(), Instant::now(), Instant::now());
+        let (mut end, mut replayed, mut moved) = (Lsn(0), Lsn(0), Instant::now());
+        let mut watch = progress::watch_startup(self.instance);
+        loop {
+            // A look at the files may take long, and tells of when it began.
+            let asked = Instant::now();
+            let (now, replays) = self.fetched_so_far(session, deadline)?;
+            if now >= theirs.end && self.reaches(theirs, session, deadline)? {
+                return Ok(true);
+            }
+            // The server asks the other node only when it has replayed what it has.
+            if now > end || replays > replayed {
+                (end, replayed, moved) = (now.max(end), replays, Instant::now());
+            }
+            if looked.elapsed() >= BETWEEN_LOOKS {
+                looked = Instant::now();
+                if !self.is_still_there(from, deadline) {
+                    log::warn!("{from} has left while its WAL was fetched, at {end}");
+                    return Ok(false);
+                }
+            }
+            if told.elapsed() >= BETWEEN_WORDS {
+                told = Instant::now();
+                log::info!("fetching from {from}: at {end} of {}", theirs.end);
+            }
+            // A startup process that waits for a query does not learn whom to follow.
+            self.recovery.end_queries_in_the_way(session, watch.idle_for(), &mut held_up);
+            if asked.duration_since(moved) >= STALLED || !pace.step(deadline) {
+                return Err(self.why_nothing_comes(from, host, end, session, deadline));
+            }
+        }
+    }
+
+    /// Where the WAL ends, and how far it is replayed.
+    fn fetched_so_far(&self, session: Option<&Session>, deadline: Deadline) -> Result<(Lsn, Lsn), Problem> {
+        // Files that are being written may be read in vain once.
+        let Some(session) = session else {
+            return Ok(reach::recovery_by_files(self.instance, deadline).unwrap_or((Lsn(0), Lsn(0))));
+        };
+        let following = following::following(session, None, deadline).map_err(problem)?;
+        let replayed = following.replayed.unwrap_or(Lsn(0));
+        Ok((following.received.map_or(replayed, |received| received.max(replayed)), replayed))
+    }
+
+    fn reaches(&self, theirs: Position, session: Option<&Session>, deadline: Deadline) -> Result<bool, Problem> {
+        let vote = position::position_by(self.instance, session, deadline).map_err(problem)?;
+        Ok(matches!(vote, Vote::At(reach) if reach.position >= theirs))
+    }
+
+    /// Its ballot goes with it.
+    fn is_still_there(&self, node: &NodeName, deadline: Deadline) -> bool {
+        let ballots = ballots::all(self.cluster, deadline.at_most(BETWEEN_LOOKS));
+        ballots.map_or(true, |ballots| {
+            ballots.iter().any(|(from, ballot)| from == node && matches!(ballot, Ballot::Vote(..)))
+        })
+    }
+
+    fn why_nothing_comes(
+        &self,
+        from: &NodeName,
+        host: &str,
+        end: Lsn,
+        session: Option<&Session>,
+        deadline: Deadline,
+    ) -> Problem {
+        let streams = match session {
+            Some(session) => {
+                following::following(session, None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams)
+            }
+            None => progress::streams_by_title(self.instance) == Some(true),
+        };
+        match streams {
+            true => {
+                format!("nothing more comes from {from} ({host}) than up to {end}: it may have to replay that first")
+            }
+            false => format!(
+                "it does not stream from {from} ({host}), and is at {end}; the server's log tells why: where {from} has removed that WAL, \
+                 let {from} be promoted (lift the ban or the rule, or make room there); otherwise pg_hba.conf of {from} has to let the \
+                 replication role in as the primary's does, the node attribute {} or the node's name has to be its address, and its timeline \
+                 has to begin where this node's WAL ends, or later",
+                members::address_name(self.cluster)
+            ),
+        }
+    }
+
+    /// The present connection string, to another node.
+    fn conninfo_to(&self, session: Option<&Session>, host: &str, deadline: Deadline) -> Result<Conninfo, Problem> {
+        let upstream = match session {
+            Some(session) => follow::upstream(session, deadline)?,
+            None => upstream::upstream_by_files(self.instance, deadline).map_err(problem)?,
+        };
+        if upstream.fixed {
+            return Err(FIXED.to_owned());
+        }
+        let present = parsed(upstream.conninfo)?;
+        // Who follows the promoted node by name has passwords and certificates for all nodes.
+        let addresses =
+            if self.follow.follows_promoted() { Vec::new() } else { self.addresses_like(&present, host, deadline) };
+        let redirected = redirected(&present, host, &addresses).or_else(|| wanted(&present, host));
+        // It is a standby.
+        Ok(redirected.unwrap_or(present).without(&["target_session_attrs"]))
+    }
+
+    /// The address of the primary tells of which kind `pg_hba.conf` lets in: libpq tries no other one after a refusal.
+    fn addresses_like(&self, present: &Conninfo, host: &str, deadline: Deadline) -> Vec<String> {
+        let known = present.get("hostaddr").or(present.get("host")).unwrap_or_default();
+        let find = |name: &str| addresses_of(name, deadline.at_most(LOOKUP));
+        let (mut addresses, known) = (find(host), find(known.split(',').next().unwrap_or_default()));
+        let is_long = |address: &String| address.contains(':');
+        addresses.sort_by_key(|address| known.first().is_some_and(|known| is_long(known) != is_long(address)));
+        addresses
+    }
+
+    /// Takes back what an action that was killed has left. Nothing of it fails an action.
+    pub(crate) fn restore_interrupted(&self) {
+        match detour::end_left_detour(self.instance, self.deadline.at_most(ENDING)) {
+            Ok(false) => {}
+            Ok(true) => log::info!("took back the settings that an interrupted promotion had changed for fetching WAL"),
+            Err(error) => {
+                log::warn!("the settings that a promotion had changed for fetching WAL are still so: {error}")
+            }
+        }
+    }
+}
+
+fn end_pause(session: &Session, deadline: Deadline) -> Result<(), Problem> {
+    if following::following(session, None, deadline).map_err(problem)?.paused {
+        detour::resume_replay(session, deadline)
+            .map_err(|e| format!("its replay is paused and cannot be resumed: {e}"))?;
+    }
+    Ok(())
+}
+
+/// By a program: a name server that does not answer would keep this process.
+fn addresses_of(host: &str, deadline: Deadline) -> Vec<String> {
+    if host.starts_with('/') {
+        return Vec::new();
+    }
+    let found = Program::new("getent").args(["ahosts", "--", host]).run(deadline).unwrap_or_default();
+    let streams = found.lines().filter(|line| line.contains("STREAM"));
+    streams.filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect()
+}

@@ -1,0 +1,249 @@
+//! The last guard: `promote` reads the votes once more, and fetches what another node has more.
+
+use std::time::Duration;
+
+use super::catch_up::CatchUp;
+use super::exclusion::Exclusion;
+use super::lineage::Lineage;
+use super::poll::Election;
+use super::reservation::{Reservation, Reserved};
+use super::voter::Voter;
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::cluster::{Cluster, ballots, members, record};
+use crate::instance::files::promise;
+use crate::instance::wal::gap;
+use crate::instance::{Instance, Session};
+use crate::policy::election::ballots::{ballot_of, electors, others_among, vote_of};
+use crate::policy::election::patience::is_waited_for;
+use crate::policy::election::rules::{Verdict, electorate};
+use crate::policy::election::words::unsent_in_words;
+use crate::policy::lifecycle::promote::stand_ins;
+use crate::survey::ledger::Ledger;
+use crate::survey::node::Node;
+use crate::sys::{Deadline, Pace};
+use crate::types::{Ballot, Failure, NodeName, Position, Reach, Timeline, Vote};
+
+/// How long after its attributes a node may still be held for present.
+const NOTICED: Duration = Duration::from_secs(3);
+
+/// An election that this node has won.
+#[derive(Debug)]
+pub(crate) struct Elected {
+    /// The timeline that it is on.
+    timeline: Timeline,
+    /// Whose votes there are.
+    voters: Vec<NodeName>,
+    /// Who may be promoted as well.
+    stand_ins: Vec<NodeName>,
+    /// The highest number of a timeline that is on record.
+    on_record: Option<Timeline>,
+}
+
+/// What is left for the promotion itself when room was waited for, or WAL.
+pub(crate) const PROMOTION: Duration = Duration::from_secs(5);
+
+/// Confirms the election in `promote`.
+pub(crate) struct Confirmation<'a> {
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    catch_up: CatchUp<'a>,
+    election: Election<'a>,
+    exclusion: Exclusion<'a>,
+    ledger: Ledger<'a>,
+    lineage: Lineage<'a>,
+    reservation: Reservation<'a>,
+    voter: Voter<'a>,
+}
+
+impl<'a> Confirmation<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            catch_up: CatchUp::new(context),
+            election: Election::new(context),
+            exclusion: Exclusion::new(context),
+            ledger: Ledger::new(&context.node),
+            lineage: Lineage::new(context),
+            reservation: Reservation::new(context),
+            voter: Voter::new(context),
+        }
+    }
+
+    /// The last guard: reads the votes once more, with this node's position of now, discards them, and reserves the
+    /// number of the new timeline. What the cluster's tools do at the same time costs an outage no time. Returns who may be
+    /// promoted as well, should this node not get there, and that number. What the votes came to `before` in this action still
+    /// holds: the server was only started anew, and has the same WAL.
+    ///
+    /// # Errors
+    /// When no election was held, or it does not allow the promotion.
+    pub(crate) fn confirm<'b>(
+        &self,
+        session: Option<&Session>,
+        before: &'b mut Option<Elected>,
+    ) -> Result<(&'b [NodeName], Reserved), Failure> {
+        let (elected, reserved) = std::thread::scope(|scope| {
+            let reserved = scope.spawn(|| record::reserved(self.cluster, self.deadline));
+            (before.take().map_or_else(|| self.elected(session), Ok), reserved.join())
+        });
+        let Elected { timeline: own, voters, stand_ins, on_record } = before.insert(elected?);
+        // The last outlives the nodes, and a new primary that was lost before it was on record.
+        let used = reserved
+            .unwrap_or(Ok(None))
+            .map_err(Failure::of)?
+            .max(*on_record)
+            .max(promise::promised_timeline(self.instance));
+        let (discarded, reserved) = std::thread::scope(|scope| {
+            let discarding =
+                scope.spawn(|| ballots::discard_votes(self.cluster, voters, self.deadline).map_err(Failure::of));
+            let reserved = self.reservation.reserve_timeline(*own, used, voters);
+            (discarding.join().unwrap_or(Ok(())), reserved)
+        });
+        discarded.and(reserved).map(|reserved| (stand_ins.as_slice(), reserved))
+    }
+
+    /// What the votes come to, if they allow the promotion. What another node has more is fetched first: Pacemaker promotes
+    /// this one whatever the scores say, and to refuse costs a failure and a restart.
+    fn elected(&self, session: Option<&Session>) -> Result<Elected, Failure> {
+        let own = self.node.name()?;
+        // What nodes alone had that were lost since they voted is not within reach.
+        let mut lost: Vec<NodeName> = Vec::new();
+        let mut has_fetched = false;
+        let mut hidden = None;
+        let (mut waiting, mut replaying) = (None, None);
+        loop {
+            let (ballots, durable) = self.ledger.while_reading_durable(|| ballots::all(self.cluster, self.deadline));
+            let ballots = ballots.map_err(Failure::of)?;
+            let Some(Ballot::Vote(voted_among, _)) = ballot_of(&own, &ballots) else {
+                let notify =
+                    "set the meta attribute notify=true on the clone; if it is set, the next attempt will hold one";
+                return Err(Failure::generic(format!("no election was held before this promotion: {notify}")));
+            };
+            let mut among = electorate(ballots.iter().filter_map(electors));
+            among.retain(|node| !lost.contains(node));
+            let durable = durable?;
+            let vote = self.lineage.in_line(self.voter.await_own_position(session)?, &durable);
+            let durable = self.exclusion.strike_off_in_minority((&own, &vote), &among, durable)?;
+            // Whatever becomes of this action, whoever is promoted next has to have what was fetched.
+            if std::mem::take(&mut has_fetched) {
+                let ballot = Ballot::Vote(voted_among.clone(), vote.clone());
+                ballots::publish(self.cluster, &ballot, self.deadline).map_err(Failure::of)?;
+            }
+            if let Some(source) = hidden.take().filter(|source: &NodeName| !lost.contains(source)) {
+                return Err(Failure::generic(format!(
+                    "{source} could not tell where its WAL ends; what it is known to have was fetched, and the next election asks it anew"
+                )));
+            }
+            if let Some(other) = among.iter().find(|node| !lost.is_empty() && **node != own) {
+                return Err(Failure::generic(format!(
+                    "a node was lost while its WAL was fetched, and {other} may have received more from it since it voted; the next \
+                     election asks it anew"
+                )));
+            }
+            let verdict = self.election.judge(&own, &vote, &among, (&ballots, &durable), true)?;
+            let words = self.election.in_words(&verdict, &own);
+            match (&verdict, &vote) {
+                (Verdict::Promote { .. }, Vote::At(Reach { position, to_replay, .. })) => {
+                    self.read_unreplayed(*position, *to_replay)?;
+                    log::info!("election of {own}: {words}");
+                    let voters = ballots.iter().filter(|(_, ballot)| matches!(ballot, Ballot::Vote(..)));
+                    let voters: Vec<_> = voters.map(|(node, _)| node.clone()).collect();
+                    let last = durable.record.as_ref().map(|record| &record.primary);
+                    let followers = voters.iter().chain(last).filter(|node| **node != own).map(ToString::to_string);
+                    self.notes.change(|notes| notes.followers = followers.collect());
+                    let stand_ins = stand_ins(*position, &others_among(&own, &among, &ballots));
+                    return Ok(Elected {
+                        timeline: position.timeline,
+                        voters,
+                        stand_ins,
+                        on_record: durable.highest_timeline(),
+                    });
+                }
+                (Verdict::CatchUp { from, theirs, .. }, _) => {
+                    log::info!("election of {own}: {words}");
+                    let fetched = self.fetch(from, *theirs, session);
+                    has_fetched = true;
+                    hidden = matches!(vote_of(from, &ballots), Vote::Unknown { .. }).then(|| from.clone());
+                    let hint = unsent_in_words(from, &ballots);
+                    if !fetched.map_err(|why| Failure::generic(format!("{words}: {hint}{why}")))? {
+                        lost = self.lost_with(from)?;
+                        if !lost.contains(from) {
+                            let why = format!("{from} is in the cluster, and its position is no longer told");
+                            return Err(Failure::generic(format!("{words}: {why}; the next attempt asks it anew")));
+                        }
+                    }
+                }
+                (Verdict::Replays { other: None, .. }, _) if self.has_time_to_wait(&mut replaying, &words) => {}
+                (Verdict::Wait { others }, _) if self.goes_on_waiting(&mut waiting, others, &words) => {}
+                _ => return Err(Failure::generic(words)),
+            }
+        }
+    }
+
+    /// What is not read in a quarter of the time is not replayed in the rest of it.
+    fn read_unreplayed(&self, until: Position, to_replay: u64) -> Result<(), Failure> {
+        let why =
+            gap::why_short_of(self.instance, until, to_replay, self.deadline.at_most(self.deadline.remaining() / 4));
+        why.map_or(Ok(()), |why| Err(Failure::generic(format!("a promotion would not reach {until}: {why}"))))
+    }
+
+    /// Waits a moment for nodes that did not vote, as long as there is time for the promotion after that.
+    fn goes_on_waiting(&self, waiting: &mut Option<Pace>, others: &[(NodeName, Vote)], words: &str) -> bool {
+        if waiting.is_none() {
+            let picked = self.notes.load().picked_times;
+            let unmanaged = members::unmanaged(self.cluster, self.deadline).unwrap_or_default();
+            if !is_waited_for(others, picked, &unmanaged) {
+                return false;
+            }
+            let unmanaged = others.iter().map(|(node, _)| node).filter(|node| unmanaged.contains(node));
+            let unmanaged: Vec<_> = unmanaged.map(NodeName::as_str).collect();
+            let why = if unmanaged.is_empty() { "" } else { "; unmanaged, or in maintenance: " };
+            log::warn!("{words}{why}{}", unmanaged.join(", "));
+        }
+        self.has_time_to_wait(waiting, words)
+    }
+
+    /// Waits a moment, where there is time for the promotion after that.
+    fn has_time_to_wait(&self, waiting: &mut Option<Pace>, words: &str) -> bool {
+        if waiting.is_none() {
+            log::info!("{words}");
+        }
+        let patience = self.deadline.at_most(self.deadline.remaining().saturating_sub(PROMOTION));
+        waiting.get_or_insert_with(|| Pace::up_to(Duration::from_secs(1))).step(patience)
+    }
+
+    fn fetch(&self, from: &NodeName, theirs: Position, session: Option<&Session>) -> Result<bool, String> {
+        let deadline = self.deadline.at_most(self.deadline.remaining().saturating_sub(PROMOTION));
+        self.catch_up.fetch(from, theirs, session, deadline)
+    }
+
+    /// The nodes that the cluster has lost, once this one is among them. Its attributes may go a moment earlier.
+    fn lost_with(&self, node: &NodeName) -> Result<Vec<NodeName>, Failure> {
+        let deadline = self.deadline.at_most(NOTICED);
+        let mut pace = Pace::up_to(Duration::from_millis(100));
+        loop {
+            let lost = members::lost(self.deadline).map_err(Failure::of)?;
+            if lost.contains(node) || !pace.step(deadline) {
+                return Ok(lost);
+            }
+        }
+    }
+
+    /// Who may be promoted instead of this node by the votes as they are; nobody, when this node's own position is not known.
+    pub(crate) fn stand_ins_by_votes(&self) -> Vec<NodeName> {
+        let (Ok(own), Ok(ballots)) = (self.node.name(), ballots::all(self.cluster, self.deadline)) else {
+            return Vec::new();
+        };
+        match ballot_of(&own, &ballots) {
+            Some(Ballot::Vote(among, Vote::At(ours))) => stand_ins(ours.position, &others_among(&own, among, &ballots)),
+            _ => Vec::new(),
+        }
+    }
+}

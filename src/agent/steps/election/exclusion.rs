@@ -1,0 +1,271 @@
+//! What speaks against the promotion of this node, and what it puts on record against itself.
+
+use std::time::Duration;
+
+use super::lineage::Lineage;
+use crate::agent::context::Context;
+use crate::agent::notes::{Notebook, UnfedNote, time_since};
+use crate::cluster::{Cluster, ballots, finish, ledger, members, record, scores};
+use crate::instance::Instance;
+use crate::instance::files::promise;
+use crate::policy::election::candidacy::{
+    CAME_BACK_ALONE, Lacks, Objection, OnRecord, are_too_few, may_fetch, may_have_been_passed_over, objection,
+};
+use crate::policy::election::durable::Durable;
+use crate::policy::election::scores::GRACE;
+use crate::policy::election::unfed::{Step, step};
+use crate::policy::follow::FIRST_RELOADABLE_VERSION;
+use crate::survey::ledger::Ledger;
+use crate::survey::node::Node;
+use crate::survey::rejoin::Comparison;
+use crate::survey::timeline::Timelines;
+use crate::sys::{Deadline, ms_since_boot, utc_now};
+use crate::types::{Failure, NodeName, Score, Timeline, Vote};
+
+/// How long all questions of one decision may take.
+pub(super) const QUESTIONS: Duration = Duration::from_secs(8);
+
+/// How long a node has to have been without quorum when it starts, for others to have gone on without it meanwhile: its start waits until
+/// they are fenced, which is part of that time.
+const CUT_OFF: Duration = Duration::from_secs(90);
+
+/// Why a node strikes itself off that may have been passed over.
+fn came_back(own: &NodeName, on_record: &OnRecord) -> String {
+    match on_record.last.as_ref().map(|(last, _)| last).filter(|last| *last != own) {
+        None => format!("{own} {CAME_BACK_ALONE}"),
+        Some(last) => format!(
+            "{own} came back without more than half of the nodes: {last}, the last primary that it knows, or another one may have gone \
+             on without it"
+        ),
+    }
+}
+
+/// How long it may take.
+pub(crate) const TIME: Duration = Duration::from_secs(3);
+
+/// Excludes this node from promotion, and takes that back.
+pub(crate) struct Exclusion<'a> {
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    comparison: Comparison<'a>,
+    ledger: Ledger<'a>,
+    lineage: Lineage<'a>,
+    timelines: Timelines<'a>,
+}
+
+impl<'a> Exclusion<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            comparison: Comparison::new(&context.node),
+            ledger: Ledger::new(&context.node),
+            lineage: Lineage::new(context),
+            timelines: Timelines::new(&context.node),
+        }
+    }
+
+    /// For a standby: whether it streams, if that can be seen.
+    pub(crate) fn note_fed(&self, streams: Option<bool>) {
+        let before = self.notes.load().unfed;
+        let now = ms_since_boot();
+        // What seems to come from the future was noted before a boot.
+        let noted = before.clone().filter(|note| note.since_ms <= now);
+        let note = noted.unwrap_or_else(|| UnfedNote { since_ms: now, ..UnfedNote::default() });
+        let away = Duration::from_millis(now - note.since_ms);
+        let asks = streams == Some(false) && away >= GRACE;
+        let said = if asks { record::blind_primaries(self.cluster, self.deadline.at_most(TIME)).ok() } else { None };
+        let said = said.unwrap_or_else(|| note.words.clone());
+        let after = match step(streams, away, &note.words, &said) {
+            Step::Anew => None,
+            Step::Wait if streams.is_none() => before.clone(),
+            Step::Wait => Some(note),
+            Step::Remember => Some(UnfedNote { words: said, ..note }),
+            Step::StrikeOff(primary) => {
+                let s = GRACE.as_secs();
+                let why = format!(
+                    "it had not streamed for {s} s, and {primary} went on as the primary, which cannot see that"
+                );
+                if let Err(failure) = self.strike_off_self(why, self.deadline.at_most(TIME)) {
+                    log::warn!("it is not on record yet that this standby may lack something: {failure}");
+                }
+                Some(note)
+            }
+        };
+        if after != before {
+            self.notes.change(|notes| notes.unfed = after);
+        }
+    }
+
+    /// Strikes this node off: on record before the score tells, as the primary would do it.
+    pub(crate) fn strike_off_self(&self, why: String, deadline: Deadline) -> Result<(), Failure> {
+        let own = self.node.name()?;
+        if ledger::query(self.cluster, deadline).map_err(Failure::of)?.lacks.contains_key(&own) {
+            return Ok(());
+        }
+        let lacks = Lacks { from: None, since: utc_now(), why };
+        log::warn!("{own} is not to be promoted: {lacks}");
+        finish(ledger::begin_striking_off(self.cluster, &own, Some(&lacks)), deadline).map_err(Failure::of)?;
+        scores::write(self.cluster, &[(own, Some(Score::NEVER))], deadline).map_err(Failure::of)
+    }
+
+    /// What speaks against this node. One that has just come back and may have been passed over is struck off, by
+    /// itself, before anything else.
+    pub(crate) fn settle_objection(
+        &self,
+        own: &NodeName,
+        durable: &Durable,
+        deadline: Deadline,
+    ) -> Result<Option<Objection>, Failure> {
+        let timeline = self.timelines.own_timeline(deadline);
+        let mut on_record = self.ledger.on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
+        let is_judged = !on_record.lacks.contains_key(own);
+        if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
+            let lacks = self.strike_itself_off(own, came_back(own, &on_record), &on_record, deadline)?;
+            // Once: a person may take that back.
+            ballots::note_here(self.cluster, deadline).map_err(Failure::of)?;
+            on_record.lacks.insert(own.clone(), lacks);
+        } else if self.ledger.nobody_is_away(own, durable, &on_record, deadline)? {
+            finish(ledger::begin_striking_off(self.cluster, own, None), deadline).map_err(Failure::of)?;
+            log::info!(
+                "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
+            );
+            on_record.lacks.remove(own);
+        }
+        if is_judged {
+            self.notes.change(|notes| notes.cut_off_ms = None);
+        }
+        let made_by_hand = || {
+            let until = timeline.and_then(|timeline| self.lineage.fork_of(timeline, durable))?;
+            Some(Objection::MadeByHand { until })
+        };
+        let found = objection(own, timeline, &on_record).or_else(made_by_hand);
+        if let Some(Objection::LacksTimeline { theirs, .. }) = found {
+            self.remember_lost_timeline(theirs);
+        }
+        Ok(found)
+    }
+
+    /// A person who gives up the last primary removes the record, and with it all that tells of its timeline's number: the next one
+    /// may not have the same.
+    fn remember_lost_timeline(&self, timeline: Timeline) {
+        if promise::promised_timeline(self.instance) < Some(timeline) {
+            self.lineage.promise(timeline, QUESTIONS);
+        }
+    }
+
+    fn may_have_been_passed_over(
+        &self,
+        own: &NodeName,
+        durable: &Durable,
+        on_record: &OnRecord,
+        deadline: Deadline,
+    ) -> Result<bool, Failure> {
+        // Most often it is not so, whoever is present. The attribute goes with its daemon, too; the note goes with the probe or start
+        // that each return begins with.
+        let alone = std::slice::from_ref(own);
+        if !may_have_been_passed_over(own, &durable.nodes, alone, on_record) {
+            return Ok(false);
+        }
+        let notes = self.notes.load();
+        // Who was cut off for a moment was not passed over, nor was the last primary: somebody would have fenced it first.
+        let was_another = on_record.last.as_ref().is_some_and(|(last, _)| last != own);
+        let was_cut_off = was_another && notes.cut_off_ms.is_some_and(|since| time_since(since) >= CUT_OFF);
+        if !was_cut_off && (notes.here || ballots::here(self.cluster, deadline).map_err(Failure::of)?.contains(own)) {
+            return Ok(false);
+        }
+        let present = members::present(deadline).map_err(Failure::of)?;
+        Ok(may_have_been_passed_over(own, &durable.nodes, &present, on_record))
+    }
+
+    /// For a node that votes among these: see [`are_too_few`].
+    pub(crate) fn strike_off_in_minority(
+        &self,
+        (own, vote): (&NodeName, &Vote),
+        among: &[NodeName],
+        mut durable: Durable,
+    ) -> Result<Durable, Failure> {
+        let on_record = Ledger::on_record(&durable);
+        let is_judged = || {
+            let last = on_record.last.as_ref().map(|(_, timeline)| timeline.0);
+            on_record.lacks.contains_key(own) || self.notes.load().doubted_timeline == last
+        };
+        let without_last = |nodes: &[NodeName]| -> Vec<_> {
+            nodes.iter().filter(|node| on_record.last.as_ref().is_none_or(|(last, _)| last != *node)).cloned().collect()
+        };
+        if !are_too_few(&durable.nodes, &without_last(among), &on_record) || is_judged() {
+            return Ok(durable);
+        }
+        let speaks = self.ledger.last_primary_speaks((own, vote.at_least()), among, &durable)?;
+        let is_too_few = |nodes: &[NodeName]| {
+            are_too_few(&durable.nodes, &if speaks { nodes.to_vec() } else { without_last(nodes) }, &on_record)
+        };
+        if is_too_few(among) && is_too_few(&members::present(self.deadline).map_err(Failure::of)?) {
+            let why = format!("{own} is among fewer than half of the nodes, and a standby that is away may have more");
+            durable.lacks.insert(own.clone(), self.strike_itself_off(own, why, &on_record, self.deadline)?);
+        }
+        Ok(durable)
+    }
+
+    fn strike_itself_off(
+        &self,
+        own: &NodeName,
+        why: String,
+        on_record: &OnRecord,
+        deadline: Deadline,
+    ) -> Result<Lacks, Failure> {
+        let lacks = Lacks { from: None, since: utc_now(), why };
+        finish(ledger::begin_striking_off(self.cluster, own, Some(&lacks)), deadline).map_err(Failure::of)?;
+        self.notes.change(|notes| notes.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
+        Ok(lacks)
+    }
+
+    /// The reason, and what a person may do.
+    pub(crate) fn objection_in_words(&self, node: &NodeName, found: &Objection) -> String {
+        match found {
+            Objection::StruckOff(lacks) => format!(
+                "{node} is not promoted: {lacks}; start the node that has it (once that is given up, only together with \
+                 {node}), or give it up with: {}",
+                ledger::way_to_take_back(self.cluster, node)
+            ),
+            Objection::LacksTimeline { ours, theirs, primary } => format!(
+                "{node} is not promoted: it is on timeline {ours}, and {primary} was the primary on timeline {theirs} while {node} \
+                 was away; start {primary} again (once its data is given up, only together with {node}), or give its data up with: {}",
+                record::way_to_remove_record(self.cluster)
+            ),
+            Objection::InMaintenance { primary } => format!(
+                "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end that with: pcs \
+                 node unmaintenance {primary}"
+            ),
+            Objection::MadeByHand { until } => format!(
+                "{node} is not promoted: it left the cluster's timelines at {until} for one that no promotion by Pacemaker made; if \
+                 that is the one to keep, forget the last primary: {}",
+                record::way_to_remove_record(self.cluster)
+            ),
+        }
+    }
+
+    /// Whether this node can fetch what it lacks from another standby: see [`may_fetch`].
+    pub(crate) fn may_fetch(
+        &self,
+        own: &NodeName,
+        found: &Objection,
+        durable: &Durable,
+        deadline: Deadline,
+    ) -> Result<bool, Failure> {
+        if self.instance.major_version().is_none_or(|major| major < FIRST_RELOADABLE_VERSION) {
+            return Ok(false);
+        }
+        let standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
+        let has_diverged = || durable.record.as_ref().is_none_or(|last| self.comparison.of_stopped(last).is_some());
+        let older = if let Objection::LacksTimeline { ours, .. } = found { Some(*ours) } else { None };
+        let on_record = self.ledger.on_record_for(durable, older.into_iter()).map_err(Failure::of)?;
+        Ok(may_fetch(own, found, &on_record, &standbys) && !has_diverged())
+    }
+}

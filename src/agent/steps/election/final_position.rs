@@ -1,0 +1,340 @@
+//! What a stopped instance leaves on record. Nothing here may fail a stop or a demotion: each step is bounded and warns.
+
+use std::time::Duration;
+
+use super::lineage::Lineage;
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::agent::steps::elsewhere::Elsewhere;
+use crate::agent::steps::primary::strikes::Strikes;
+use crate::agent::steps::server::shutdown::Shutdown;
+use crate::cluster::{Cluster, ClusterError, ballots, finish, ledger, record, scores};
+use crate::instance::files::control;
+use crate::instance::wal::reach;
+use crate::instance::{ControlData, Ending, Instance};
+use crate::ocf::Request;
+use crate::policy::election::durable::Durable;
+use crate::policy::election::final_position::{
+    Facts, FinalPosition, final_position, is_overtaken, is_permanent, last_before,
+};
+use crate::policy::lifecycle::progress::STALLED;
+use crate::survey::directory::Directory;
+use crate::survey::ledger::{Ledger, STEP, Told};
+use crate::survey::node::Node;
+use crate::survey::primary::Primaries;
+use crate::sys::{Deadline, Running};
+use crate::types::{Ballot, Failure, Lsn, NodeName, Position, Role, Score, SystemId, Timeline, Vote};
+
+/// The last position of a primary, while the attribute daemon takes it.
+pub(super) type Leaving = (Position, Running);
+
+/// How long the end of the WAL is looked for on disk, at least. A disk that made the server crash may be slow, and what is not
+/// found is not on record: so all of the time, but for [`REST`].
+const LOOK: Duration = Duration::from_secs(2);
+
+/// What the steps after it need.
+const REST: Duration = Duration::from_secs(6);
+
+/// How a stop found the instance, and how it ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ended {
+    /// By this stop, cleanly.
+    Fast,
+    /// By this stop, by force.
+    Forced,
+    /// It was down.
+    Before,
+    /// Not at all: processes wait for a disk, and obey no signal.
+    Never,
+}
+
+impl From<Ending> for Ended {
+    fn from(ending: Ending) -> Ended {
+        match ending {
+            Ending::Fast | Ending::CutShort => Ended::Fast,
+            Ending::Forced => Ended::Forced,
+        }
+    }
+}
+
+/// Records and withdraws the final position of this instance.
+pub(crate) struct FinalPositions<'a> {
+    request: &'a Request,
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    directory: Directory<'a>,
+    elsewhere: Elsewhere<'a>,
+    ledger: Ledger<'a>,
+    lineage: Lineage<'a>,
+    primaries: Primaries<'a>,
+    shutdown: Shutdown<'a>,
+    strikes: Strikes<'a>,
+}
+
+impl<'a> FinalPositions<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            directory: Directory::new(&context.node),
+            elsewhere: Elsewhere::new(context),
+            ledger: Ledger::new(&context.node),
+            lineage: Lineage::new(context),
+            primaries: Primaries::new(&context.node),
+            shutdown: Shutdown::new(context),
+            strikes: Strikes::new(context),
+        }
+    }
+
+    /// Leaves what the others have to know of this instance, which was stopped. `restarts`: the same transition starts it
+    /// again, and may promote it or another one, so that nothing may make Pacemaker plan anew.
+    pub(crate) fn record(&self, ended: Ended, restarts: bool) {
+        let control = self.control_of_stopped(ended, true);
+        if !self.request.in_cluster() {
+            return;
+        }
+        let Some(own) = self.node.name().map_err(|e| log::warn!("{e}; nothing is left on record")).ok() else { return };
+        let left = self.find(ended, control.as_ref(), &own, restarts);
+        let excluding = if restarts { None } else { self.begin_excluding_nobody(&own) };
+        let system = control.map(|control| control.system);
+        match left {
+            Some((at, true)) => self.leave_permanently(&own, at, system),
+            Some((at, false)) => self.finish_leaving(self.begin_leaving(at, system)),
+            None => self.withdraw_vote(&own),
+        }
+        if let Some(Err(error)) = excluding.map(|running| running.finish(self.deadline.at_most(STEP))) {
+            log::warn!("this stopped node keeps its promotion score: {error}");
+        }
+    }
+
+    /// The same of a server that nobody stops, and whose score stays: it may be started again by hand.
+    pub(crate) fn record_unstopped(&self) {
+        let (Ok(own), control) = (self.node.name(), self.control_of_stopped(Ended::Before, true)) else { return };
+        if let Some((at, _)) = self.find(Ended::Before, control.as_ref(), &own, false) {
+            self.leave_permanently(&own, at, control.map(|control| control.system));
+        }
+    }
+
+    /// For a probe that has found the server down. On a node in standby mode, or under a ban, neither a start nor a stop follows, and
+    /// nobody asks for its vote.
+    pub(crate) fn record_after_probe(&self) {
+        let own =
+            if self.request.in_cluster() && self.instance.missing().is_none() { self.node.name().ok() } else { None };
+        let Some(own) = own else { return };
+        let control = match control::control_data(self.instance, self.deadline.at_most(self.time_for_wal())) {
+            Ok(control) => control,
+            Err(error) => return log::warn!("{error}; what this instance has binds no election before it is started"),
+        };
+        if let Some((at, _)) = self.find(Ended::Before, Some(&control), &own, true) {
+            self.finish_leaving(self.begin_leaving(at, Some(control.system)));
+        }
+    }
+
+    /// Others would wait for the next word of a node that has voted, and fetch from it what it had.
+    pub(crate) fn withdraw_vote(&self, own: &NodeName) {
+        let ballots = ballots::all(self.cluster, self.deadline.at_most(STEP)).unwrap_or_default();
+        if ballots.iter().any(|(node, ballot)| node == own && matches!(ballot, Ballot::Vote(..))) {
+            let withdrawn = finish(ballots::begin_publishing(self.cluster, None), self.deadline.at_most(STEP));
+            withdrawn.unwrap_or_else(|error| log::warn!("the vote of this instance is not withdrawn: {error}"));
+        }
+    }
+
+    /// The disk of a crashed primary is waited for, and a busy standby for a moment, where that holds up no start.
+    fn control_of_stopped(&self, ended: Ended, waits: bool) -> Option<ControlData> {
+        let was_primary = self.seen_as_primary().is_some();
+        let read = |time| control::control_data(self.instance, self.deadline.at_most(time));
+        let control = match read(STEP) {
+            Err(_) if was_primary && waits => read(self.time_for_disk()),
+            Err(_) if waits => read(2 * LOOK),
+            control => control,
+        };
+        let control = match control {
+            Err(_) if ended == Ended::Before && !was_primary => return None,
+            Err(error) => {
+                log::warn!("{error}; the last position is not known");
+                return None;
+            }
+            Ok(control) => control,
+        };
+        match ended {
+            Ended::Fast => log::info!("stopped, the control file says '{}'", control.state),
+            Ended::Forced => log::warn!(
+                "stopped by force, not cleanly: the control file says '{}'; the next start recovers from the WAL",
+                control.state
+            ),
+            Ended::Before | Ended::Never => {}
+        }
+        Some(control)
+    }
+
+    /// What this node had on disk as a primary, as its last monitor saw it.
+    pub(crate) fn seen_as_primary(&self) -> Option<Position> {
+        let (timeline, end) = self.notes.load().flushed?;
+        Some(last_before(Position { timeline: Timeline(timeline), end: Lsn(end) }))
+    }
+
+    fn time_for_wal(&self) -> Duration {
+        self.deadline.remaining().saturating_sub(REST).max(LOOK)
+    }
+
+    /// All of the time, but where another node has what this one had.
+    fn time_for_disk(&self) -> Duration {
+        let all = self.time_for_wal();
+        if self.elsewhere.successor(None).is_some() { all.min(STALLED) } else { all }
+    }
+
+    /// What is left, and whether that is permanent.
+    fn find(
+        &self,
+        ended: Ended,
+        control: Option<&ControlData>,
+        own: &NodeName,
+        restarts: bool,
+    ) -> Option<(Position, bool)> {
+        let seen = self.seen_as_primary();
+        let role = control.map_or(if seen.is_some() { Role::Primary } else { Role::Standby }, ControlData::role);
+        let checkpoint = control.and_then(ControlData::left_by_primary);
+        // What a person's own primary wrote binds nobody.
+        if role == Role::Primary && self.shutdown.was_promoted_by_hand() {
+            return None;
+        }
+        // The end of a switchover, which clients wait for, asks nothing. Who was not seen as a primary may be another's.
+        let asks = ended != Ended::Fast || checkpoint.is_none() || seen.is_none();
+        let (told, durable) = if asks { self.ledger.told_and_on_record(own) } else { Default::default() };
+        // Another database may have been put into the directory since.
+        let is_of_this = |(_, of): &Told| of.zip(control).is_none_or(|(of, control)| of == control.system);
+        let told = told.filter(is_of_this).map(|(at, _)| at);
+        let fork = checkpoint.and_then(|checkpoint| self.lineage.fork_of(checkpoint.timeline, &durable));
+        let checkpoint = fork.map(last_before).or(checkpoint);
+        let systems = durable.record.as_ref().zip(control).map(|(record, control)| (record.system, control.system));
+        let is_foreign = systems.is_some_and(|(theirs, ours)| theirs != ours);
+        let is_void = is_foreign || (ended == Ended::Before && self.directory.holds_nothing());
+        // It would take the place of what is on record.
+        let is_more = |fork: &Position| durable.left.iter().all(|(node, at, _)| node != own || at < fork);
+        let at_fork = durable.had_at_fork().map(|(_, at)| at).filter(|at| is_void && !is_foreign && is_more(at));
+        let told = told.max(at_fork);
+        let primary_elsewhere = role == Role::Standby && !restarts && self.primaries.is_elsewhere(own);
+        let facts = Facts { role, checkpoint, told, primary_elsewhere, is_void };
+        let position = match final_position(&facts) {
+            FinalPosition::Nothing => return None,
+            FinalPosition::At(position) => position,
+            FinalPosition::EndOfWal(at_least) => {
+                let end = control.map_or(seen, |control| Some(self.end_of_stopped(control, seen, &durable)));
+                at_least.max(end)?
+            }
+        };
+        if durable.is_given_up(own, position) {
+            log::info!("nothing is left on record: the WAL that this node has, up to {position}, was given up");
+            return None;
+        }
+        Some((position, is_permanent(&facts, restarts)))
+    }
+
+    /// At least the last checkpoint, and what was seen, where the end of the WAL cannot be found in time.
+    fn end_of_stopped(&self, control: &ControlData, seen: Option<Position>, durable: &Durable) -> Position {
+        let checkpoint = Position { timeline: control.timeline, end: control.checkpoint };
+        let known = seen.map_or(checkpoint, |seen| seen.max(checkpoint));
+        let found = reach::reach_by_files(self.instance, self.deadline.at_most(self.time_for_wal()));
+        // What is on a timeline that a person made counts up to where that forked off.
+        if let Vote::Fork(until) = self.lineage.in_line(found.clone(), durable) {
+            return last_before(until);
+        }
+        if let Vote::Unknown { why, .. } | Vote::Incomplete { why, .. } = &found {
+            log::warn!("the end of this instance's WAL is not known: {why}; leaving on record what it has at least");
+        }
+        match found {
+            Vote::At(reach) => last_before(reach.position).max(checkpoint),
+            _ => found.at_least().map_or(known, |end| last_before(end).max(known)),
+        }
+    }
+
+    /// For a demotion: what a primary that was stopped cleanly has written last.
+    pub(crate) fn record_checkpoint(&self, ending: Ending) -> Option<Leaving> {
+        let control = self.control_of_stopped(ending.into(), false)?;
+        let position =
+            control.left_by_primary().filter(|_| self.request.in_cluster() && !self.shutdown.was_promoted_by_hand())?;
+        self.begin_leaving(position, Some(control.system))
+    }
+
+    fn begin_leaving(&self, position: Position, system: Option<SystemId>) -> Option<Leaving> {
+        let publishing = ballots::begin_publishing(self.cluster, Some(&Ballot::Final(position, system)));
+        let publishing = publishing.map_err(|e| log::warn!("cannot leave the last position {position}: {e}")).ok()?;
+        Some((position, publishing))
+    }
+
+    /// The permanent attribute takes the place of the private one, so that one command is enough to give it up.
+    fn leave_permanently(&self, own: &NodeName, at: Position, system: Option<SystemId>) {
+        match finish(ledger::begin_leaving(self.cluster, own, Some((at, system))), self.deadline.at_most(2 * STEP)) {
+            Ok(()) => {
+                log::info!("left on record: this node has WAL up to {at}");
+                self.strikes.take_back_handed(self.deadline);
+                let _ = finish(ballots::begin_publishing(self.cluster, None), self.deadline.at_most(STEP));
+            }
+            Err(error) => {
+                log::warn!("cannot put on record that this node has WAL up to {at}: {error}");
+                self.finish_leaving(self.begin_leaving(at, system));
+            }
+        }
+    }
+
+    /// For a node whose directory is gone: its next word is that it has nothing, and would take the place of what it has told.
+    pub(crate) fn keep_told_on_record(&self) {
+        let Ok(own) = self.node.name() else { return };
+        if let Some((at, system)) = self.ledger.told(&own) {
+            self.leave_permanently(&own, at, system);
+        }
+    }
+
+    /// The score of a primary that is stopped for good would look to others like a primary. Some score is left: it tells that
+    /// the node has an instance.
+    fn begin_excluding_nobody(&self, own: &NodeName) -> Option<Running> {
+        let scores = scores::read(self.cluster, self.deadline.at_most(STEP)).ok()?;
+        scores.get(own).filter(|score| **score >= Score::PRIMARY)?;
+        let writing = scores::begin_writing(self.cluster, own, Score::NEVER);
+        writing.map_err(|e| log::warn!("this stopped node keeps its promotion score: {e}")).ok()
+    }
+
+    /// For a monitor of a standby that streams, or of the cluster's primary: takes back what this node left when it was stopped,
+    /// once it is overtaken. Whether nothing is left on record.
+    pub(crate) fn withdraw(&self, role: Role, timeline: Option<Timeline>) -> Result<bool, Failure> {
+        let (own, shortly) = (self.node.name()?, self.deadline.at_most(3 * STEP));
+        let (ballots, durable) = std::thread::scope(|scope| {
+            let durable = scope.spawn(|| ledger::query(self.cluster, shortly));
+            (ballots::all(self.cluster, shortly), durable.join().unwrap_or(Err(ClusterError::Output("cibadmin"))))
+        });
+        let (ballots, durable) = (ballots.map_err(Failure::of)?, durable.map_err(Failure::of)?);
+        let is_private = ballots.iter().any(|(node, ballot)| *node == own && matches!(ballot, Ballot::Final(..)));
+        if !is_private && !durable.tells_of(&own) {
+            return Ok(true);
+        }
+        let there = record::primaries(self.cluster, shortly).map_err(Failure::of)?;
+        let there: Vec<_> =
+            there.iter().map(|record| (record.primary.clone(), record.history.last().timeline)).collect();
+        let on_record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
+        if !timeline.is_some_and(|timeline| is_overtaken((&own, role, timeline), on_record, &there)) {
+            return Ok(false);
+        }
+        if is_private {
+            finish(ballots::begin_publishing(self.cluster, None), shortly).map_err(Failure::of)?;
+        }
+        if durable.tells_of(&own) {
+            finish(ledger::begin_leaving(self.cluster, &own, None), shortly).map_err(Failure::of)?;
+        }
+        Ok(true)
+    }
+
+    /// Waits shortly until the position is published; that it is not is a warning.
+    pub(crate) fn finish_leaving(&self, leaving: Option<Leaving>) {
+        let Some((position, publishing)) = leaving else { return };
+        if let Err(error) = publishing.finish(self.deadline.at_most(STEP)) {
+            log::warn!("cannot leave the last position {position} as an attribute: {error}");
+        }
+    }
+}

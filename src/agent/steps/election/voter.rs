@@ -1,0 +1,181 @@
+//! This node's vote: its position, and what speaks against promoting it.
+
+use std::time::{Duration, Instant};
+
+use super::exclusion::Exclusion;
+use super::lineage::Lineage;
+use crate::agent::context::Context;
+use crate::agent::steps::rejoin::plan::Planner;
+use crate::agent::steps::transition::Transition;
+use crate::cluster::{Cluster, ballots};
+use crate::instance::process::progress;
+use crate::instance::server::{conflict, position};
+use crate::instance::{Instance, Session};
+use crate::ocf::Request;
+use crate::policy::election::ballots::ballot_of;
+use crate::policy::election::durable::Durable;
+use crate::policy::election::final_position::end_after;
+use crate::policy::election::rules::REPLAY_TOLERANCE;
+use crate::policy::lifecycle::progress::{LONG_START, takes_long};
+use crate::survey::ledger::Ledger;
+use crate::survey::position::{ONE_ATTEMPT, Positions};
+use crate::sys::{Deadline, Pace};
+use crate::types::{Ballot, Failure, NodeName, Reach, Vote};
+
+/// How long it is looked at how fast a server replays.
+const REPLAY: Duration = Duration::from_secs(2);
+
+/// Casts this node's vote.
+pub(super) struct Voter<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    deadline: Deadline,
+    exclusion: Exclusion<'a>,
+    ledger: Ledger<'a>,
+    lineage: Lineage<'a>,
+    planner: Planner<'a>,
+    positions: Positions<'a>,
+    transition: Transition<'a>,
+}
+
+impl<'a> Voter<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            deadline: context.node.deadline,
+            exclusion: Exclusion::new(context),
+            ledger: Ledger::new(&context.node),
+            lineage: Lineage::new(context),
+            planner: Planner::new(context),
+            positions: Positions::new(&context.node),
+            transition: Transition::new(context),
+        }
+    }
+
+    /// Publishes this node's vote. Returns what is on record, unless that has no bearing on it: each question costs a switchover
+    /// some percent of its outage.
+    pub(crate) fn cast_vote(
+        &self,
+        own: &NodeName,
+        among: &[NodeName],
+    ) -> Result<Option<Result<Durable, Failure>>, Failure> {
+        let publish = |vote| {
+            ballots::publish(self.cluster, &Ballot::Vote(among.to_vec(), vote), self.deadline).map_err(Failure::of)
+        };
+        let is_handed_over = self.request.notification.demote.iter().any(|primary| among.contains(primary));
+        let (vote, durable) = match is_handed_over.then(|| self.lineage.timeline_in_line()).flatten() {
+            None => self.ledger.while_reading_durable(|| self.await_own_vote()),
+            Some(timeline) => match self.await_own_vote() {
+                Vote::At(reach) if reach.position.timeline == timeline => {
+                    return publish(Vote::At(reach)).map(|()| None);
+                }
+                vote => self.ledger.while_reading_durable(|| vote),
+            },
+        };
+        let durable = durable.and_then(|durable| self.exclusion.strike_off_in_minority((own, &vote), among, durable));
+        let vote = durable.as_ref().map_or(vote.clone(), |durable| self.lineage.in_line(vote, durable));
+        publish(self.with_what_was_told(vote, own, durable.as_ref().ok())?)?;
+        Ok(Some(durable))
+    }
+
+    /// A vote takes the place of this node's last word. That it cannot tell now takes back nothing of that.
+    fn with_what_was_told(&self, vote: Vote, own: &NodeName, durable: Option<&Durable>) -> Result<Vote, Failure> {
+        let Vote::Unknown { why, at_least } = vote else { return Ok(vote) };
+        let ballots = ballots::all(self.cluster, self.deadline).map_err(Failure::of)?;
+        let told = match ballot_of(own, &ballots) {
+            Some(Ballot::Vote(_, before)) => before.at_least(),
+            Some(Ballot::Final(at, system)) => {
+                let counts =
+                    |durable: &Durable| durable.record.is_none() || durable.counts(&(own.clone(), *at, *system), None);
+                durable.is_none_or(counts).then(|| end_after(*at))
+            }
+            None => None,
+        };
+        Ok(Vote::Unknown { why, at_least: at_least.max(told) })
+    }
+
+    /// This node's vote, waiting a while for an instance that will know its position by itself.
+    fn await_own_vote(&self) -> Vote {
+        // The other half is for telling it.
+        let deadline = self.deadline.at_most(ONE_ATTEMPT.min(self.deadline.remaining() / 2));
+        // Nobody is promoted now, whom a worker could work with.
+        self.planner.end_untouched_work();
+        let mut pace = Pace::up_to(Duration::from_millis(100));
+        let mut session = None;
+        loop {
+            let (vote, may_change) = self.positions.own_vote(&mut session);
+            if !may_change || !pace.step(deadline) {
+                let look_again = || self.positions.own_vote(&mut None).0;
+                let vote = if session.is_none() { self.with_slow_start(vote) } else { vote };
+                return self.positions.with_room(self.with_replay(vote, session.as_ref(), look_again));
+            }
+        }
+    }
+
+    /// A node that has little to replay, and whose recovery has been at work for long all the same, says so.
+    fn with_slow_start(&self, vote: Vote) -> Vote {
+        let Some(reach) = vote.reach().filter(|reach| reach.to_replay <= REPLAY_TOLERANCE).cloned() else {
+            return vote;
+        };
+        if self.transition.is_candidate() {
+            self.await_short_start();
+        }
+        let is_long = progress::starts_for(self.instance).is_some_and(|time| time >= LONG_START)
+            && !self.positions.is_done_but_shut();
+        let replaying = is_long && progress::is_replaying(self.instance, None, self.deadline.at_most(REPLAY));
+        Vote::At(Reach { replaying, ..reach })
+    }
+
+    /// Until it is over, or long, or gets nowhere. The promotion would wait for it as well.
+    fn await_short_start(&self) {
+        let is_short = || progress::starts_for(self.instance).is_some_and(|time| time < LONG_START);
+        if !is_short() {
+            return;
+        }
+        let patience = self.deadline.at_most(self.deadline.remaining() / 2);
+        let (mut pace, mut watch) = (Pace::up_to(Duration::from_millis(25)), progress::watch_startup(self.instance));
+        while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
+    }
+
+    /// A node that has much to replay, and will be at it for long, says so.
+    fn with_replay(&self, vote: Vote, session: Option<&Session>, look_again: impl FnOnce() -> Vote) -> Vote {
+        let Some(before) = vote.reach().map(|reach| reach.to_replay).filter(|bytes| *bytes > REPLAY_TOLERANCE) else {
+            return vote;
+        };
+        // A promotion would end them as well, and find out only then how much there is to replay.
+        if self.transition.is_candidate()
+            && conflict::end_clients_in_the_way(self.instance, session, self.deadline.at_most(REPLAY))
+                .is_ok_and(|ended| ended > 0)
+        {
+            log::warn!("the connections of clients whose queries hold up the replay of this candidate are ended");
+        }
+        let (begin, deadline) = (Instant::now(), self.deadline.at_most(REPLAY));
+        if !progress::is_replaying(self.instance, session, deadline) {
+            return vote;
+        }
+        // It goes on with that meanwhile, so that a promotion comes no later.
+        std::thread::sleep(deadline.remaining());
+        match look_again() {
+            Vote::At(reach) => {
+                let replayed = before.saturating_sub(reach.to_replay);
+                let replaying = takes_long(reach.to_replay, replayed, begin.elapsed());
+                Vote::At(Reach { replaying, ..reach })
+            }
+            _ => vote,
+        }
+    }
+
+    pub(crate) fn await_own_position(&self, session: Option<&Session>) -> Result<Vote, Failure> {
+        let mut pace = Pace::up_to(Duration::from_millis(50));
+        let look = || position::position_by(self.instance, session, self.deadline);
+        loop {
+            let vote = look().map_err(Failure::of)?;
+            if !vote.may_change() || !pace.step(self.deadline) {
+                return Ok(self.with_replay(vote, session, || look().unwrap_or(Vote::Silent)));
+            }
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Whether Pacemaker made this instance the primary, and what becomes of one that a person has promoted.
+//!
+//! Pacemaker takes the answer 8 of an unpromoted instance's monitor for a failure: it demotes the instance, stops it and starts
+//! it as a standby (`unpack_rsc_op` and `remap_operation` in its scheduler). That is what is wanted, as long as the scores still
+//! say who the primary is. It then comes back as any instance that has diverged: what it wrote is kept aside.
+
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::agent::steps::election::lineage::Lineage;
+use crate::cluster::{Cluster, record};
+use crate::instance::files::promise;
+use crate::instance::process::progress;
+use crate::instance::server::standbys;
+use crate::instance::{Instance, Session};
+use crate::policy::condition::Condition;
+use crate::policy::election::origin::{Facts, Origin, made_by_hand, origin, writes_beside};
+use crate::survey::node::Node;
+use crate::survey::timeline::{QUESTIONS, Timelines};
+use crate::sys::Deadline;
+use crate::types::{Failure, History, Position, Timeline};
+
+/// Finds out who promoted this server.
+pub(crate) struct Provenance<'a> {
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    lineage: Lineage<'a>,
+    timelines: Timelines<'a>,
+}
+
+impl<'a> Provenance<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            lineage: Lineage::new(context),
+            timelines: Timelines::new(&context.node),
+        }
+    }
+
+    /// Who made this server the primary. Once it is known to be ours it needs no more questions.
+    pub(crate) fn settle_origin(&self, session: &Session, deadline: Deadline) -> Result<Origin, Failure> {
+        let server = progress::postmaster_identity(self.instance);
+        let ordered = server.is_some() && self.notes.load().promoted_server == server;
+        if ordered {
+            return Ok(Origin::Ours);
+        }
+        let own = self.node.name()?;
+        let timeline = standbys::sending(session, deadline).map_err(Failure::of)?.timeline;
+        let record = record::last_primary(self.cluster, deadline).map_err(Failure::of)?;
+        let primaries = record::primaries(self.cluster, deadline).map_err(Failure::of)?;
+        let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
+        let primary_elsewhere = primaries.iter().any(|record| record.primary != own);
+        let by_hand = promise::timeline_by_hand(self.instance).is_some_and(|noted| noted.timeline == timeline);
+        let was_ordered = !by_hand && promise::own_timeline(self.instance) == Some(timeline);
+        let found = match origin(&Facts { own: &own, timeline, record: last, was_ordered, primary_elsewhere }) {
+            Origin::ByHand
+                if !by_hand && !primary_elsewhere && self.timelines.goes_on_from_stop(timeline, deadline) =>
+            {
+                Origin::Ours
+            }
+            found => found,
+        };
+        self.notes.change(|notes| match found {
+            Origin::Ours => (notes.promoted_server, notes.by_hand) = (server, false),
+            Origin::ByHand => notes.by_hand = true,
+        });
+        // A person has said that it is the one to keep.
+        if found == Origin::Ours && by_hand {
+            self.lineage.forget_timeline_by_hand();
+        }
+        match (found, record.as_ref().or(primaries.first())) {
+            (Origin::ByHand, Some(theirs)) => self.note_timeline_by_hand(session, timeline, &theirs.history, deadline),
+            (Origin::ByHand, None) => {}
+            (Origin::Ours, _) => self.note_wrote_on(None, deadline),
+        }
+        Ok(found)
+    }
+
+    /// Noted durably: as a standby, this instance will be asked by the number of its timeline, which the cluster may have used.
+    fn note_timeline_by_hand(&self, session: &Session, timeline: Timeline, record: &History, deadline: Deadline) {
+        let noted = promise::timeline_by_hand(self.instance);
+        let Some(history) = self.timelines.identified(timeline, deadline) else { return };
+        if writes_beside(&history, record) {
+            let first = promise::wrote_on(self.instance).filter(|from| from.timeline == timeline);
+            let end = || standbys::began_to_write(session, deadline).unwrap_or(history.last().begin);
+            return self.note_wrote_on(first.or_else(|| Some(Position { timeline, end: end() })), deadline);
+        }
+        let made = made_by_hand(&history, record);
+        if made.is_none() || made == noted {
+            return;
+        }
+        if let Err(error) = promise::note_timeline_by_hand(self.instance, made, deadline) {
+            self.notes.warn_once(&format!(
+                "cannot note beside the data directory that timeline {timeline} is made by hand: {error}"
+            ));
+        }
+    }
+
+    /// Nothing in its WAL tells later where this instance began to write by itself.
+    fn note_wrote_on(&self, from: Option<Position>, deadline: Deadline) {
+        if promise::wrote_on(self.instance) == from {
+            return;
+        }
+        if let Err(error) = promise::note_wrote_on(self.instance, from, deadline) {
+            self.notes.warn_once(&format!("cannot note beside the data directory who has written in it: {error}"));
+        }
+    }
+
+    /// For the monitor of a primary: what is to be shown when it is none of the cluster's, or when that is not known. It
+    /// then writes nothing about itself or others.
+    pub(crate) fn disown(&self, session: &Session) -> Option<Condition> {
+        let (words, why) = match self.settle_origin(session, self.deadline.at_most(QUESTIONS)) {
+            Ok(Origin::Ours) => return None,
+            Ok(Origin::ByHand) => ("promoted by hand", self.by_hand_in_words()),
+            Err(failure) => {
+                let why = format!("cannot see whether the cluster has promoted this instance: {failure}");
+                log::warn!("the promotion scores were not updated: {why}");
+                return Some(Condition::primary("primary", why));
+            }
+        };
+        self.notes.warn_once(&why);
+        Some(Condition::primary(words, why))
+    }
+
+    pub(crate) fn by_hand_in_words(&self) -> String {
+        format!(
+            "this instance takes writes, and Pacemaker has not promoted it: a person has promoted it, or started it by hand; it \
+             writes no promotion scores and is to be demoted, and what it wrote is kept aside when it is rewound; if it \
+             is the one to keep, and no other node is the primary, forget the last primary: {}",
+            record::way_to_remove_record(self.cluster)
+        )
+    }
+}

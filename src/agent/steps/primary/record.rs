@@ -1,0 +1,160 @@
+//! What a primary says of its timeline: to the others, and for the time after it.
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::agent::notes::{Notebook, Notes};
+use crate::agent::steps::checks::Checks;
+use crate::cluster::{Cluster, finish, record};
+use crate::instance::files::control;
+use crate::instance::server::standbys;
+use crate::instance::wal::{planted, timelines};
+use crate::instance::{Instance, Sending, Session};
+use crate::ocf::Request;
+use crate::policy::election::durable::Durable;
+use crate::survey::node::Node;
+use crate::sys::{Deadline, Running};
+use crate::types::{Failure, Record, Timeline};
+
+/// Publishes this primary's timeline and oldest WAL.
+pub(crate) struct Publisher<'a> {
+    request: &'a Request,
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    checks: Checks<'a>,
+}
+
+impl<'a> Publisher<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            checks: Checks::new(context),
+        }
+    }
+
+    /// Publishes the timeline that this primary writes, once after each promotion. A failure is a warning,
+    /// and the next monitor tries again. `read` is what this monitor has found on record, if it has looked.
+    pub(crate) fn publish_timeline(&self, timeline: Timeline, read: Option<Durable>, deadline: Deadline) {
+        let before = self.notes.load();
+        if before.published_timeline == Some(timeline.0) {
+            return;
+        }
+        match self.write_record(timeline, read, deadline) {
+            Ok(()) => {
+                self.notes.save(&Notes { published_timeline: Some(timeline.0), ..before.clone() }, &before);
+                self.checks.advice_on_order().iter().for_each(|text| log::warn!("{text}"));
+            }
+            Err(failure) => {
+                self.notes.warn_once(&format!("the record of timeline {timeline} was not written: {failure}"))
+            }
+        }
+    }
+
+    fn write_record(&self, timeline: Timeline, read: Option<Durable>, deadline: Deadline) -> Result<(), Failure> {
+        let control = control::control_data(self.instance, deadline).map_err(Failure::of)?;
+        if let Err(why) = control.rewindable() {
+            log::warn!(
+                "this primary cannot be rewound when it loses the role: {why}, or have the cluster restart this server"
+            );
+        }
+        let history =
+            timelines::history_of(self.instance, timeline, control.segment_size, deadline).map_err(Failure::of)?;
+        let written = read
+            .map_or_else(|| record::last_primary(self.cluster, deadline), |read| Ok(read.record))
+            .map_err(Failure::of)?;
+        let known = written.as_ref().filter(|record| record.system == control.system);
+        let history = known.map_or(history.clone(), |record| history.with_ids_of(&record.history));
+        let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
+        let history = timelines::with_ids_since(self.instance, history, since, control.segment_size, deadline);
+        let record = Record { system: control.system, primary: self.node.name()?, history };
+        let publishing = record::begin_publishing_primary(self.cluster, Some(&record)).map_err(Failure::of)?;
+        if written.as_ref() != Some(&record) {
+            log::info!("the record in the cluster configuration: {record}");
+            record::write_record(self.cluster, &record, deadline).map_err(Failure::of)?;
+        }
+        publishing.finish(deadline).map(drop).map_err(Failure::of)
+    }
+
+    /// Withdraws what this node has published as a primary.
+    pub(crate) fn withdraw(&self) {
+        let has_oldest = self.request.in_cluster() && self.notes.load().published_oldest.is_some();
+        let mut started = self.begin_withdrawing();
+        started.extend(has_oldest.then(|| record::begin_publishing_oldest(self.cluster, None).ok()).flatten());
+        self.finish_withdrawing(started);
+        self.notes.change(|notes| notes.published_oldest = None);
+    }
+
+    /// Starts withdrawing its timeline, for a demotion, which has something else to do meanwhile. Its oldest WAL counts for nobody without.
+    pub(crate) fn begin_withdrawing(&self) -> Vec<Running> {
+        if !self.request.in_cluster() {
+            return Vec::new();
+        }
+        let published = self.notes.load().published_timeline;
+        published.and_then(|_| record::begin_publishing_primary(self.cluster, None).ok()).into_iter().collect()
+    }
+
+    /// Waits shortly until it is withdrawn; that it is not is a warning. An action that is killed before leaves its notes to the
+    /// next one.
+    pub(crate) fn finish_withdrawing(&self, started: Vec<Running>) {
+        let shortly = self.deadline.at_most(Duration::from_secs(1));
+        for running in started {
+            if let Err(error) = running.finish(shortly) {
+                log::warn!("cannot withdraw what this node has published as a primary: {error}");
+            }
+        }
+        self.notes.change(|notes| {
+            notes.published_timeline = None;
+            (notes.scores, notes.deep_interval_ms) = (None, None);
+            // Who was away from this primary says nothing about the next one.
+            notes.missing.clear();
+            notes.roster = None;
+        });
+    }
+
+    /// While a member of the cluster is not connected, it may want to know how far this primary's WAL goes
+    /// back.
+    pub(crate) fn publish_oldest(&self, session: &Session, sending: &Sending, deadline: Deadline) {
+        let before = self.notes.load();
+        let oldest = match standbys::oldest_wal(session, deadline) {
+            Ok(Some(oldest)) if oldest <= sending.end => oldest.to_string(),
+            Ok(_) => return,
+            Err(error) => return log::debug!("the oldest WAL is not known: {error}"),
+        };
+        if before.published_oldest.as_deref() == Some(oldest.as_str()) {
+            return;
+        }
+        match finish(record::begin_publishing_oldest(self.cluster, Some(&oldest)), deadline) {
+            Ok(()) => self.notes.save(&Notes { published_oldest: Some(oldest), ..before.clone() }, &before),
+            Err(error) => log::warn!("the oldest WAL was not published: {error}"),
+        }
+    }
+
+    /// A standby whose WAL ends with a segment, within a record, asks for the next one, which this primary has not before its timeline leaves
+    /// the segment that it began in ("ahead of the upstream server's flush position", where newer minor versions wait). On an idle one that may
+    /// take hours. Not for a node that is away: the sooner a segment is left, the sooner a checkpoint removes it.
+    pub(crate) fn leave_first_segment(&self, session: &Session, timeline: Timeline, deadline: Deadline) {
+        let Ok(history) = timelines::lineage_of(self.instance, timeline) else { return };
+        if let Err(error) = standbys::leave_segment_of(session, history.last().begin, deadline) {
+            log::debug!("the first segment of timeline {timeline} is left by and by: {error}");
+        }
+    }
+
+    /// A server may find the history of a lost primary's timeline in its archive while it is promoted, and name that as the parent. Its
+    /// sender then looks for the rest of the timeline before in a file that nobody has (`WalSndSegmentOpen` in walsender.c). Who lacks
+    /// some of that gets it from the archive, with this timeline's first segment.
+    pub(crate) fn archive_what_cannot_be_sent(&self, session: &Session, timeline: Timeline, deadline: Deadline) {
+        if timelines::has_unreached_parent(self.instance, timeline)
+            && planted::archiving(session, deadline).is_ok_and(|found| found.is_on)
+        {
+            self.leave_first_segment(session, timeline, deadline);
+        }
+    }
+}

@@ -1,0 +1,224 @@
+//! What the primary's monitor writes about nodes that do not follow it, and takes back.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::agent::notes::{Notebook, Notes, Roster};
+use crate::cluster::{Cluster, finish, ledger, members, record};
+use crate::instance::server::standbys;
+use crate::instance::wal::timelines;
+use crate::instance::{Instance, Session};
+use crate::policy::election::candidacy::Lacks;
+use crate::policy::election::durable::Durable;
+use crate::policy::election::scores::Connected;
+use crate::policy::election::strike::{Plan, View, plan};
+use crate::survey::primary::Primaries;
+use crate::sys::{Deadline, ms_since_boot, utc_now};
+use crate::types::{Gather, Lsn, NodeName, Position, Score, Timeline};
+
+/// How long one write may take.
+const WRITE: Duration = Duration::from_secs(2);
+
+/// What a monitor sees.
+pub(crate) struct Look<'a> {
+    pub(crate) own: &'a NodeName,
+    /// Where its WAL ends, if that can be seen.
+    pub(crate) at: Option<Position>,
+    pub(crate) connected: &'a [Connected],
+    pub(crate) scores: &'a BTreeMap<NodeName, Score>,
+    pub(crate) maxlag: Option<u64>,
+    pub(crate) away_for: &'a BTreeMap<NodeName, Duration>,
+}
+
+/// Strikes off the nodes that do not follow, and takes them back.
+pub(crate) struct Strikes<'a> {
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    primaries: Primaries<'a>,
+}
+
+impl<'a> Strikes<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            primaries: Primaries::new(&context.node),
+        }
+    }
+
+    /// Whom to strike off and to take back, and who is struck off then.
+    pub(crate) fn judge_strikes(&self, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
+        let roster = notes.roster.clone().unwrap_or_default();
+        let mut struck: BTreeSet<NodeName> = parsed(&roster.struck);
+        let nodes: BTreeSet<_> = parsed(&roster.nodes).into_iter().chain(look.scores.keys().cloned()).into_set();
+        let Look { own, connected, maxlag, away_for, .. } = *look;
+        let end = look.at.map_or(Lsn(0), |at| at.end);
+        let may_return = connected.iter().any(|standby| struck.contains(&standby.name));
+        let begin = look.at.filter(|_| may_return).map_or(Lsn(0), |at| self.begin_of(at.timeline));
+        let plan = plan(&View { own, end, begin, connected, maxlag, nodes: &nodes, struck: &struck, away_for });
+        struck.extend(plan.strike.iter().map(|(node, _)| node.clone()));
+        struck.retain(|node| !plan.take_back.contains(node));
+        (plan, struck)
+    }
+
+    fn begin_of(&self, timeline: Timeline) -> Lsn {
+        let lineage = timelines::lineage_of(self.instance, timeline);
+        lineage.map_or(Lsn(0), |history| history.last().begin)
+    }
+
+    /// Puts it on record, and notes who is away. A failure is a warning, and the next monitor tries again.
+    pub(crate) fn write_strikes(&self, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
+        let now = ms_since_boot();
+        let since = |node: &NodeName| notes.missing.get(node.as_str()).copied().unwrap_or(now);
+        notes.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).into_map();
+        let Some(roster) = notes.roster.as_mut() else { return };
+        let mut struck = parsed(&roster.struck);
+        for (node, is_struck) in self.write_lacks(look, plan.strike, &plan.take_back, deadline) {
+            if is_struck {
+                // The next monitor finds it unconfirmed.
+                roster.expire();
+                struck.insert(node)
+            } else {
+                struck.remove(&node)
+            };
+        }
+        roster.struck = names(&struck);
+    }
+
+    /// The nodes and who of them is struck off, from the notes while that is fresh: a person may take a node back. What a person
+    /// has done to the record, by restoring an old configuration for instance, is seen in the same look, and undone by
+    /// [`Self::publish_timeline`]. Returns what was read, if anything.
+    pub(crate) fn refresh_roster(
+        &self,
+        own: &NodeName,
+        timeline: Option<Timeline>,
+        notes: &mut Notes,
+        deadline: Deadline,
+    ) -> Option<Durable> {
+        if notes.roster.as_ref().is_some_and(Roster::is_fresh) {
+            return None;
+        }
+        let durable = ledger::query(self.cluster, deadline);
+        let durable = durable.map_err(|error| log::warn!("cannot see which nodes are struck off: {error}")).ok()?;
+        let is_old = |timeline| self.is_out_of_date(&durable, own, timeline, deadline);
+        if notes.published_timeline.is_some() && timeline.is_some_and(is_old) {
+            log::warn!("the record in the cluster configuration is out of date: it is written again");
+            notes.published_timeline = None;
+        }
+        self.forget_announced(&durable, deadline);
+        self.confirm_strikes(&durable, deadline);
+        let struck = durable.lacks.keys().map(ToString::to_string).collect();
+        let nodes = durable.nodes.iter().map(ToString::to_string).collect();
+        notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, struck });
+        Some(durable)
+    }
+
+    /// Quorum is asked for after they were read: see [`Lacks::confirmed`].
+    fn confirm_strikes(&self, durable: &Durable, deadline: Deadline) {
+        let strikes = durable.lacks.iter().filter_map(|(node, lacks)| Some((node, lacks.confirmed()?)));
+        let mut strikes = strikes.peekable();
+        if strikes.peek().is_none() || !members::has_quorum(deadline.at_most(WRITE)).unwrap_or(false) {
+            return;
+        }
+        for (node, lacks) in strikes {
+            if let Err(error) =
+                finish(ledger::begin_striking_off(self.cluster, node, Some(&lacks)), deadline.at_most(WRITE))
+            {
+                return log::warn!("it is not confirmed yet that {node} is struck off: {error}");
+            }
+        }
+    }
+
+    fn forget_announced(&self, durable: &Durable, deadline: Deadline) {
+        let Some(timeline) = durable.announced.filter(|_| durable.announced_is_on_record()) else { return };
+        match finish(record::begin_forgetting_announced(self.cluster, timeline), deadline.at_most(WRITE)) {
+            Ok(()) => log::info!("timeline {timeline}, which a promotion had announced, is on record"),
+            Err(error) => log::warn!("cannot remove that timeline {timeline} was announced: {error}"),
+        }
+    }
+
+    /// Whether the record is not this primary's. One that is younger may be another's, that takes writes as well.
+    fn is_out_of_date(&self, durable: &Durable, own: &NodeName, timeline: Timeline, deadline: Deadline) -> bool {
+        let Some(record) = &durable.record else { return true };
+        let last = record.history.last().timeline;
+        if record.primary == *own && last == timeline || last > timeline && self.primaries.published(deadline).is_some()
+        {
+            return false;
+        }
+        true
+    }
+
+    /// Who is struck off and receives WAL now. This primary's monitor would take it back in a moment.
+    pub(crate) fn struck_and_connected(&self, session: &Session) -> Vec<String> {
+        let struck = self.notes.load().roster.unwrap_or_default().struck;
+        if struck.is_empty() {
+            return struck;
+        }
+        let sending = standbys::sending(session, self.deadline.at_most(WRITE));
+        let receivers = sending.map(|sending| sending.receivers).unwrap_or_default();
+        let is_connected = |node: &NodeName| receivers.iter().any(|receiver| receiver.is_fed(node));
+        names(&parsed(&struck).into_iter().filter(is_connected).into_set())
+    }
+
+    /// Takes back who got all the rest when this node was demoted, once it is on record what that is: the cluster goes on with them, and
+    /// this node must know that when it comes back alone.
+    pub(crate) fn take_back_handed(&self, deadline: Deadline) {
+        for node in parsed(&self.notes.load().handed_to) {
+            match finish(ledger::begin_striking_off(self.cluster, &node, None), deadline.at_most(WRITE)) {
+                Ok(()) => log::info!("{node} received all that this primary wrote: it may be promoted again"),
+                Err(error) => {
+                    log::warn!("{node} stays struck off, though it received all that this primary wrote: {error}")
+                }
+            }
+        }
+    }
+
+    /// What was written, all at the same time.
+    fn write_lacks(
+        &self,
+        look: &Look<'_>,
+        strike: Vec<(NodeName, String)>,
+        take_back: &[NodeName],
+        deadline: Deadline,
+    ) -> Vec<(NodeName, bool)> {
+        let from = look.at;
+        let lacks = strike.into_iter().map(|(node, why)| (node, Some(Lacks::unconfirmed(from, utc_now(), &why))));
+        let changes = lacks.chain(take_back.iter().map(|node| (node.clone(), None)));
+        let begun: Vec<_> = changes
+            .map(|(node, lacks)| {
+                match &lacks {
+                    Some(lacks) => log::warn!("{node} is not to be promoted: {lacks}"),
+                    None => log::info!("{node} has what this primary has: it may be promoted again"),
+                }
+                let writing = ledger::begin_striking_off(self.cluster, &node, lacks.as_ref());
+                (node, lacks.is_some(), writing)
+            })
+            .collect();
+        let ended = begun.into_iter().filter_map(|(node, is_struck, writing)| {
+            let written = finish(writing, deadline.at_most(WRITE));
+            written.map_err(|error| log::warn!("that is not on record yet for {node}: {error}")).ok()?;
+            Some((node, is_struck))
+        });
+        ended.collect()
+    }
+}
+
+/// How long nodes have been away, as this primary's monitors have noted.
+pub(crate) fn away_for(notes: &Notes) -> BTreeMap<NodeName, Duration> {
+    let now = ms_since_boot();
+    let away = |since: &u64| Duration::from_millis(now.saturating_sub(*since));
+    notes.missing.iter().filter_map(|(name, since)| Some((name.parse().ok()?, away(since)))).into_map()
+}
+
+fn parsed(names: &[String]) -> BTreeSet<NodeName> {
+    names.iter().filter_map(|name| name.parse().ok()).into_set()
+}
+
+fn names(nodes: &BTreeSet<NodeName>) -> Vec<String> {
+    nodes.iter().map(ToString::to_string).collect()
+}

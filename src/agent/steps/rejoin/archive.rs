@@ -1,0 +1,73 @@
+//! A standby that needs WAL which the primary has no more, and which its archive may have.
+
+use crate::agent::context::Context;
+use crate::agent::notes::{ArchiveNote, Notebook, now, time_since};
+use crate::agent::steps::server::overrides::Overrides;
+use crate::instance::files::settings;
+use crate::instance::server::{conflict, following};
+use crate::instance::{Instance, Session};
+use crate::policy::condition::Condition;
+use crate::policy::rejoin::archive::{Before, FromArchive, Look, from_archive};
+use crate::policy::rejoin::standing::Trouble;
+use crate::sys::Deadline;
+use crate::types::Lsn;
+
+/// Leaves a standby to its archive while that helps.
+pub(super) struct ArchiveRecovery<'a> {
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    overrides: Overrides<'a>,
+}
+
+impl<'a> ArchiveRecovery<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self { instance: &context.node.instance, notes: &context.notes, overrides: Overrides::new(context) }
+    }
+
+    /// What this standby is doing, when it is too far behind for the primary and its archive may bring it what it needs.
+    pub(crate) fn catching_up_from_archive(
+        &self,
+        trouble: &Trouble,
+        session: &Session,
+        deadline: Deadline,
+    ) -> Option<Condition> {
+        if !matches!(trouble, Trouble::TooFarBehind { .. }) {
+            return None;
+        }
+        let look = following::recovery_from_archive(session, deadline);
+        let look = look.map_err(|e| log::warn!("cannot see whether this standby has an archive: {e}")).ok()?;
+        let is_paused = look.is_paused || conflict::replay_waits_for_clients(self.instance);
+        self.left_to_archive(trouble, Look { is_paused, ..look })
+    }
+
+    /// The same of one that takes no connections yet.
+    pub(crate) fn recovering_from_archive(
+        &self,
+        trouble: &Trouble,
+        replayed: Lsn,
+        deadline: Deadline,
+    ) -> Option<Condition> {
+        let has_command = settings::setting(self.instance, "restore_command", deadline).is_some();
+        self.left_to_archive(trouble, Look { has_command, is_paused: false, replayed })
+    }
+
+    fn left_to_archive(&self, trouble: &Trouble, mut look: Look) -> Option<Condition> {
+        let without = self.overrides.runs_without_archive();
+        look.has_command |= without;
+        let note = self.notes.load().archive;
+        let before =
+            note.as_ref().map(|note| Before { replayed: Lsn(note.replayed), since: time_since(note.since_ms) });
+        let verdict = from_archive(&look, before);
+        match verdict {
+            FromArchive::CatchesUp => self.notes.change(|notes| {
+                notes.archive = Some(ArchiveNote { replayed: look.replayed.0, since_ms: now() });
+            }),
+            FromArchive::Waits => {}
+            FromArchive::Cannot => return None,
+        }
+        if note.is_none() {
+            log::info!("{trouble}; it has a restore_command and is left to catch up from its archive");
+        }
+        Some(if without { Condition::too_far_behind() } else { Condition::catching_up_from_archive() })
+    }
+}

@@ -1,0 +1,182 @@
+//! What has to happen before the server of an instance that is down is launched: nothing, a rewind, or a clone.
+
+use std::time::Duration;
+
+use super::plan::{Planner, WayIn};
+use super::words::{WAITING, in_words};
+use crate::agent::context::Context;
+use crate::agent::steps::election::final_position::FinalPositions;
+use crate::agent::steps::server::overrides::Overrides;
+use crate::instance::Instance;
+use crate::instance::rejoin::supervisor::{self, Rejoining};
+use crate::instance::rejoin::{Marker, Task};
+use crate::ocf::Request;
+use crate::policy::rejoin::attempt::{self, Attempt};
+use crate::policy::rejoin::standing::Trouble;
+use crate::survey::directory::Directory;
+use crate::survey::primary::Primaries;
+use crate::survey::rejoin::Comparison;
+use crate::sys::Deadline;
+use crate::types::{Failure, Record};
+
+/// What a look at the promoted instance has shown.
+enum Compared {
+    /// There is none.
+    NoPrimary,
+    /// This instance can follow it.
+    CanFollow,
+    /// It cannot.
+    Trouble(Trouble, Record),
+}
+
+/// Decides what has to happen before a server is launched.
+pub(crate) struct Entry<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    deadline: Deadline,
+    comparison: Comparison<'a>,
+    directory: Directory<'a>,
+    final_position: FinalPositions<'a>,
+    overrides: Overrides<'a>,
+    planner: Planner<'a>,
+    primaries: Primaries<'a>,
+}
+
+impl<'a> Entry<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            deadline: context.node.deadline,
+            comparison: Comparison::new(&context.node),
+            directory: Directory::new(&context.node),
+            final_position: FinalPositions::new(context),
+            overrides: Overrides::new(context),
+            planner: Planner::new(context),
+            primaries: Primaries::new(&context.node),
+        }
+    }
+
+    /// Whatever was planned, the cluster of now decides.
+    fn resume(&self, marker: &Marker) -> Result<WayIn, Failure> {
+        let primary = self.primaries.promoted();
+        match attempt::next(&self.comparison.attempt_facts(marker, primary.as_ref())?) {
+            Attempt::Anew if self.request.in_cluster() => self.prepare_stopped(Some(marker)),
+            Attempt::Anew => self.planner.end_of_rejoin(),
+            Attempt::Wait => {
+                log::warn!("{} cannot go on: there is no primary", in_words(marker));
+                Ok(WayIn::UnderWay)
+            }
+            Attempt::Refuse(why) => Err(Failure::generic(why)),
+            going @ (Attempt::GoOn | Attempt::Clone) => {
+                log::info!("going on with what was interrupted: {}", marker.why);
+                self.planner.set_to_work(&self.planner.going_on(&going, marker, primary.as_ref())?)
+            }
+        }
+    }
+
+    /// What has to happen before the server of an instance that is down is launched.
+    pub(crate) fn prepare(&self) -> Result<WayIn, Failure> {
+        match supervisor::rejoining(self.instance)? {
+            Rejoining::No => self.prepare_without_marker(),
+            // A start looks anew: the directory may have been filled, the parameter changed.
+            Rejoining::Waiting(_) => self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker()),
+            // Somebody has emptied what was made.
+            Rejoining::Done(_) if self.instance.has_empty_directory() => {
+                self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
+            }
+            // The marker stays until the server answers: its recovery may outlast this action.
+            Rejoining::Done(marker) => match self.planner.replan_if_in_vain(&marker)? {
+                Some(again) => self.resume(&again),
+                None => Ok(WayIn::Launch(None)),
+            },
+            Rejoining::UnderWay(marker) => self.planner.await_worker(&marker),
+            Rejoining::Interrupted(marker) if supervisor::was_put_back(self.instance, &marker) => {
+                log::warn!(
+                    "{} was filled while it was to be cloned: that instance is looked at, and the copy goes",
+                    self.instance.data_directory().display()
+                );
+                let removed = supervisor::remove_copies(self.instance, &marker, self.deadline);
+                removed.map_err(|e| {
+                    Failure::generic(format!(
+                        "cannot remove the copy from {}: {e}",
+                        self.instance.data_directory().display()
+                    ))
+                })?;
+                self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
+            }
+            Rejoining::Interrupted(marker) if supervisor::was_replaced(self.instance, &marker) => {
+                log::info!("another directory is in the place of the one that could not follow; it is looked at anew");
+                self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
+            }
+            Rejoining::Interrupted(marker) => self.resume(&self.planner.renew_marker(&marker)?),
+        }
+    }
+
+    fn prepare_without_marker(&self) -> Result<WayIn, Failure> {
+        if self.request.in_cluster() { self.prepare_stopped(None) } else { Ok(WayIn::Launch(None)) }
+    }
+
+    /// A directory that is half rewound or cloned is never started.
+    pub(crate) fn refuse_half_made(&self) -> Result<(), Failure> {
+        match supervisor::rejoining(self.instance)? {
+            Rejoining::No | Rejoining::Done(_) => Ok(()),
+            Rejoining::Waiting(_) => {
+                let data = self.instance.data_directory().display();
+                Err(Failure::generic(format!(
+                    "{data} is empty and waits for a primary to be cloned from; this node cannot be the primary"
+                )))
+            }
+            Rejoining::UnderWay(marker) | Rejoining::Interrupted(marker) => {
+                let (data, why) = (self.instance.data_directory().display(), marker.why);
+                Err(Failure::generic(format!("{data} is being rewound or cloned and cannot be started yet: {why}")))
+            }
+        }
+    }
+
+    /// `old` is the marker of an attempt that has changed nothing.
+    fn prepare_stopped(&self, old: Option<&Marker>) -> Result<WayIn, Failure> {
+        if self.directory.may_wait_for_primary()? {
+            return self.clone_or_wait();
+        }
+        let makeshift = match self.compare_with_primary(old)? {
+            Compared::Trouble(trouble, primary) => return self.planner.mend(&trouble, &primary, old),
+            Compared::NoPrimary if old.is_some_and(|old| old.done_before().is_some()) => None,
+            Compared::NoPrimary => self.overrides.makeshift_without_primary(false),
+            Compared::CanFollow => None,
+        };
+        if old.is_some() {
+            log::info!("nothing keeps this instance from being started any more; what was planned is forgotten");
+            self.planner.end_of_rejoin()?;
+        }
+        Ok(WayIn::Launch(makeshift))
+    }
+
+    /// What keeps this instance, which is down, from following the promoted one.
+    fn compare_with_primary(&self, old: Option<&Marker>) -> Result<Compared, Failure> {
+        let primary = self.primaries.published(self.deadline.at_most(Duration::from_secs(5)));
+        let Some(primary) = primary else { return Ok(Compared::NoPrimary) };
+        let trouble = match old {
+            Some(old) => self.comparison.after_attempt(old, &primary),
+            None => self.comparison.of_stopped(&primary),
+        };
+        match trouble {
+            Some(trouble) if self.primaries.is_promoted(&primary.primary)? => Ok(Compared::Trouble(trouble, primary)),
+            Some(_) => Ok(Compared::NoPrimary),
+            None => Ok(Compared::CanFollow),
+        }
+    }
+
+    /// For `start`. What the cluster does not tell now it tells a later monitor.
+    fn clone_or_wait(&self) -> Result<WayIn, Failure> {
+        if let Some(primary) = self.primaries.promoted() {
+            return self.planner.mend(&Trouble::Empty, &primary, None);
+        }
+        self.final_position.keep_told_on_record();
+        let marker = self.planner.new_marker(Task::Clone, &Trouble::Empty)?;
+        supervisor::plan_rejoin(self.instance, marker, self.deadline)?;
+        let data = self.instance.data_directory().display();
+        log::warn!("{data} is empty and there is no primary: {WAITING}; this node has no say in elections until then");
+        Ok(WayIn::UnderWay)
+    }
+}

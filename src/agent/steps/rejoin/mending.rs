@@ -1,0 +1,219 @@
+//! A standby whose server runs and does not stream: it is restarted, rewound or cloned, or the reason is shown.
+
+use std::time::Duration;
+
+use super::archive::ArchiveRecovery;
+use super::plan::Planner;
+use super::words::{condition_of, state_of};
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::agent::steps::election::candidacy::Candidacy;
+use crate::agent::steps::server::give_way::Check;
+use crate::agent::steps::server::launch::Launch;
+use crate::agent::steps::server::overrides::{Overrides, QUESTIONS};
+use crate::agent::steps::server::relaunch::{Launching, Relaunch};
+use crate::agent::steps::server::shutdown::Shutdown;
+use crate::instance::process::{options, progress};
+use crate::instance::rejoin::Marker;
+use crate::instance::wal::{misleading, reach, timelines};
+use crate::instance::{Instance, Session};
+use crate::ocf::Request;
+use crate::policy::condition::Condition;
+use crate::policy::lifecycle::makeshift::{Archive, Makeshift};
+use crate::policy::lifecycle::monitor::STANDSTILL;
+use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::promote::has_replayed;
+use crate::policy::rejoin::standing::Trouble;
+use crate::survey::position::Positions;
+use crate::survey::primary::Primaries;
+use crate::survey::rejoin::Comparison;
+use crate::sys::Deadline;
+use crate::types::{Failure, Record};
+
+/// So many monitors in a row find a standby without a stream before it is started anew: a primary that recovers in place is back by then.
+const LOOKS: u32 = 6;
+
+/// Has a running standby rewound, cloned or restarted.
+pub(crate) struct Mending<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    archive: ArchiveRecovery<'a>,
+    candidacy: Candidacy<'a>,
+    comparison: Comparison<'a>,
+    launch: Launch<'a>,
+    overrides: Overrides<'a>,
+    planner: Planner<'a>,
+    positions: Positions<'a>,
+    primaries: Primaries<'a>,
+    relaunch: Relaunch<'a>,
+    shutdown: Shutdown<'a>,
+}
+
+impl<'a> Mending<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            archive: ArchiveRecovery::new(context),
+            candidacy: Candidacy::new(context),
+            comparison: Comparison::new(&context.node),
+            launch: Launch::new(context),
+            overrides: Overrides::new(context),
+            planner: Planner::new(context),
+            positions: Positions::new(&context.node),
+            primaries: Primaries::new(&context.node),
+            relaunch: Relaunch::new(context),
+            shutdown: Shutdown::new(context),
+        }
+    }
+
+    /// For a standby that nothing else keeps from following this primary: it is started anew for the primary's timeline.
+    fn head_for(&self, primary: &Record, session: &Session) -> Result<Option<Condition>, Failure> {
+        if self.notes.load().looks_without_stream < LOOKS {
+            return Ok(None);
+        }
+        let Some(own) = self.positions.whereabouts(session) else { return Ok(None) };
+        let wanted = primary.history.last().timeline;
+        let younger =
+            misleading::younger_timelines(self.instance, own.timeline).into_iter().map(|begin| begin.timeline);
+        let given_up = younger.chain([own.timeline]).find(|timeline| !primary.history.has(*timeline));
+        let Some(given_up) = given_up else { return Ok(None) };
+        // A server does not start for a timeline of which there is no history.
+        let may_go_there =
+            !options::keeps_to(self.instance, wanted) && timelines::lineage_of(self.instance, wanted).is_ok();
+        if !may_go_there || !self.positions.has_no_wal_left(session) || !self.primaries.is_promoted(&primary.primary)? {
+            return Ok(None);
+        }
+        log::warn!(
+            "this standby, at {own}, may go for timeline {given_up}, which was given up; it is started anew to follow to {wanted}"
+        );
+        let mut launching = Launching::default();
+        self.relaunch.keep_to(&mut launching, wanted)?;
+        self.launch.launch_standby(Check::Nothing, launching)?;
+        Ok(Some(Condition::standby("starting", None)))
+    }
+
+    /// For a standby that nothing keeps from following this primary but its archive, which PostgreSQL asks before it tries the
+    /// primary again.
+    fn leave_hanging_archive(&self, primary: &Record) -> Result<Option<Condition>, Failure> {
+        let hangs = progress::fetches_for(self.instance).is_some_and(|running| running >= STANDSTILL);
+        if !hangs || !self.primaries.is_promoted(&primary.primary)? || self.overrides.archive(STALLED) != Archive::Hangs
+        {
+            return Ok(None);
+        }
+        let mut launching = Launching::default();
+        self.relaunch.leave_archive(&mut launching)?;
+        self.launch.launch_standby(Check::Nothing, launching)?;
+        Ok(Some(Condition::standby("starting", None)))
+    }
+
+    /// For a standby that lets nobody in though it has replayed all that it has: it may wait for the end of a transaction, which only a younger
+    /// timeline has.
+    pub(crate) fn end_makeshift_of_shut(&self) -> Result<Option<Condition>, Failure> {
+        if options::makeshift(self.instance).is_none() || !self.positions.is_done_but_shut() {
+            return Ok(None);
+        }
+        let primary = self.primaries.published(self.deadline.at_most(QUESTIONS));
+        primary.map_or(Ok(None), |primary| self.end_makeshift(&primary, false))
+    }
+
+    /// For a standby that does not stream, though nothing keeps it from following this primary, or only WAL that its archive
+    /// may have.
+    fn end_makeshift(&self, primary: &Record, needs_archive: bool) -> Result<Option<Condition>, Failure> {
+        let waited = if needs_archive { progress::age(self.instance) } else { None };
+        let is_over = |makeshift: &Makeshift| makeshift.is_over(primary.history.last().timeline, waited);
+        let in_the_way = options::makeshift(self.instance).filter(is_over);
+        let in_the_way =
+            in_the_way.filter(|_| !self.request.parameters.start_opts.contains("recovery_target_timeline"));
+        let Some(makeshift) = in_the_way else { return Ok(None) };
+        if !self.primaries.is_promoted(&primary.primary)? {
+            return Ok(None);
+        }
+        log::info!("the server was started {makeshift}; it is started anew to follow {}", primary.primary);
+        self.shutdown.end_for_mending()?;
+        self.launch.become_standby(Check::Nothing)?;
+        Ok(Some(Condition::standby("starting", None)))
+    }
+
+    /// What keeps this running standby, which does not stream, from following; it is mended, or the reason
+    /// why not is returned.
+    pub(crate) fn mend_running(&self, session: &Session) -> Result<Option<Condition>, Failure> {
+        let deadline = self.deadline.at_most(Duration::from_secs(5));
+        let Some(primary) = self.primaries.published(deadline) else { return Ok(None) };
+        let trouble = self.comparison.of_running(session, &primary, deadline)?;
+        if matches!(trouble, None | Some(Trouble::TooFarBehind { .. })) {
+            if let Some(condition) = self.end_makeshift(&primary, trouble.is_some())? {
+                return Ok(Some(condition));
+            }
+        }
+        let Some(trouble) = trouble else {
+            let condition = self.head_for(&primary, session)?;
+            return condition.map_or_else(|| self.leave_hanging_archive(&primary), |condition| Ok(Some(condition)));
+        };
+        if let Some(condition) = self.archive.catching_up_from_archive(&trouble, session, deadline) {
+            return Ok(Some(condition));
+        }
+        if self.primaries.is_promoted(&primary.primary)? {
+            self.mend_or_refuse(&trouble, &primary, None).map(Some)
+        } else {
+            Ok(None)
+        }
+    }
+
+    /// The server of a rewound or cloned instance waits for ever for WAL that the primary has removed before it was sent, or
+    /// that it never had.
+    pub(crate) fn mend_recovering(&self, marker: &Marker) -> Result<Option<Condition>, Failure> {
+        if self.candidacy.note_stream(false) < 2 {
+            return Ok(None);
+        }
+        if self.comparison.is_in_vain(marker).is_some() {
+            self.shutdown.end_for_mending()?;
+            return Ok(Some(condition_of(marker)));
+        }
+        let deadline = self.deadline.at_most(Duration::from_secs(5));
+        let Some(primary) = self.primaries.promoted() else {
+            let vote = reach::reach_by_files(self.instance, deadline);
+            return Ok(self.candidacy.stand_if(&|| has_replayed(&vote)).map(Condition::not_to_be_promoted));
+        };
+        let Ok((end, replayed)) = reach::recovery_by_files(self.instance, deadline) else { return Ok(None) };
+        let trouble = self.comparison.too_far_behind(&primary.primary, end, deadline)?;
+        let Some(trouble) = trouble else { return self.leave_hanging_archive(&primary) };
+        if let Some(condition) = self.archive.recovering_from_archive(&trouble, replayed, deadline) {
+            return Ok(Some(condition));
+        }
+        self.mend_or_refuse(&trouble, &primary, Some(marker)).map(Some)
+    }
+
+    /// Has an instance mended whose server runs, or says why not.
+    fn mend_or_refuse(&self, trouble: &Trouble, primary: &Record, done: Option<&Marker>) -> Result<Condition, Failure> {
+        let was_cloned = done.is_some_and(|done| done.spare) || self.notes.load().cloned_behind;
+        let planned = match was_cloned && matches!(trouble, Trouble::TooFarBehind { .. }) {
+            true => Err(Failure::generic(cloned_in_vain(trouble, primary))),
+            false => self.planner.plan_mending(trouble, primary, done),
+        };
+        match planned {
+            Err(refused) => {
+                self.notes.warn_once(&refused.to_string());
+                Ok(Condition::standby(state_of(trouble), Some(refused.to_string())))
+            }
+            Ok(marker) => {
+                self.shutdown.end_for_mending()?;
+                self.planner.start_worker(&marker)?;
+                Ok(condition_of(&marker))
+            }
+        }
+    }
+}
+
+/// Another copy would fare no better than this one.
+fn cloned_in_vain(trouble: &Trouble, primary: &Record) -> String {
+    let primary = &primary.primary;
+    format!(
+        "this instance was cloned, and cannot follow {primary} again: {trouble}; have {primary} keep more WAL (wal_keep_size, or \
+         slots with max_slot_wal_keep_size), then restart the resource on this node to have it cloned once more"
+    )
+}

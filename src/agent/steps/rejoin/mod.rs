@@ -1,0 +1,9 @@
+//! The return of an instance that cannot follow the primary.
+
+pub(crate) mod archive;
+pub(crate) mod entry;
+pub(crate) mod mending;
+pub(crate) mod monitor;
+pub(crate) mod plan;
+pub(crate) mod waiting;
+pub(crate) mod words;

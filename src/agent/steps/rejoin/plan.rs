@@ -1,0 +1,318 @@
+//! Planning a rewind or a clone in the marker, and starting and ending the worker that does it.
+
+use std::time::Duration;
+
+use super::words::{doing, in_words};
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::agent::steps::election::lineage::Lineage;
+use crate::cluster::{Cluster, members};
+use crate::instance::Instance;
+use crate::instance::rejoin::supervisor::{self, Rejoining};
+use crate::instance::rejoin::{Marker, Phase, Task};
+use crate::instance::wal::reach;
+use crate::ocf::Request;
+use crate::policy::follow::address;
+use crate::policy::lifecycle::makeshift::Makeshift;
+use crate::policy::lifecycle::start::RETURN;
+use crate::policy::rejoin::attempt::Attempt;
+use crate::policy::rejoin::standing::{Remedy, Trouble, remedy};
+use crate::survey::node::Node;
+use crate::survey::rejoin::Comparison;
+use crate::sys::{Deadline, Pace};
+use crate::types::{ExitCode, Failure, Follow, NodeName, Record, Rejoin};
+
+/// How long a worker may take until it has its lock.
+const WORKER_BEGINS: Duration = Duration::from_secs(3);
+
+/// How long one may take to end.
+const WORKER_ENDS: Duration = Duration::from_secs(5);
+
+/// What a start has to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WayIn {
+    /// Launch the server, as it is configured or not.
+    Launch(Option<Makeshift>),
+    /// Nothing more: the instance is being rewound or cloned, and joins when that is done.
+    UnderWay,
+}
+
+/// Plans a rewind or a clone, and starts its worker.
+pub(crate) struct Planner<'a> {
+    request: &'a Request,
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    comparison: Comparison<'a>,
+    lineage: Lineage<'a>,
+}
+
+impl<'a> Planner<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            comparison: Comparison::new(&context.node),
+            lineage: Lineage::new(context),
+        }
+    }
+
+    /// The marker of a rewind that is done in vain, written as that of one that was interrupted. Nobody is at work, and no server
+    /// runs.
+    pub(crate) fn replan_if_in_vain(&self, done: &Marker) -> Result<Option<Marker>, Failure> {
+        let Some((source, end)) = self.comparison.is_in_vain(done) else { return Ok(None) };
+        let again = done.clone().again(reach::has_begun_to_recover(self.instance).then_some((&source, end)));
+        log::warn!(
+            "this instance was rewound to {}, which is lost, and needs WAL that only that one would give it, so it is half rewound",
+            done.primary
+        );
+        supervisor::plan_rejoin(self.instance, again.clone(), self.deadline)?;
+        Ok(Some(again))
+    }
+
+    /// The marker that counts: what was planned for a rewound instance, and refused, counts for nothing when that was done in vain.
+    pub(crate) fn renew_marker(&self, marker: &Marker) -> Result<Marker, Failure> {
+        let again = marker.done_before().map(|done| self.replan_if_in_vain(done)).transpose()?.flatten();
+        Ok(again.unwrap_or_else(|| marker.clone()))
+    }
+
+    /// The marker for the next attempt, with the parameters as they are now.
+    pub(crate) fn going_on(
+        &self,
+        attempt: &Attempt,
+        marker: &Marker,
+        primary: Option<&Record>,
+    ) -> Result<Marker, Failure> {
+        let rejoin = self.request.parameters.rejoin()?;
+        let marker = Marker {
+            may_clone: rejoin == Rejoin::Clone,
+            keep: self.request.parameters.keep_aside()?,
+            hopeless: None,
+            ..marker.clone()
+        };
+        let marker = match attempt {
+            Attempt::Clone => marker.clone_instead(),
+            _ => marker,
+        };
+        let Some(primary) = primary else { return Ok(marker) };
+        let was = marker.primary.clone();
+        let aimed = self.retarget(primary, marker)?;
+        if aimed.primary != was {
+            log::info!("{} from {} now, and no longer from {was}", doing(aimed.task), aimed.primary);
+        }
+        Ok(aimed)
+    }
+
+    /// The instance has answered: what its marker stood for is over.
+    pub(crate) fn forget_rejoin(&self) {
+        let Ok(Rejoining::Done(marker)) = supervisor::rejoining(self.instance) else { return };
+        if marker.spare {
+            self.notes.change(|notes| notes.cloned_behind = true);
+        }
+        self.lineage.forget_timeline_by_hand();
+        if let Err(failure) = self.end_of_rejoin() {
+            log::warn!("{failure}");
+        }
+    }
+
+    pub(crate) fn end_of_rejoin(&self) -> Result<WayIn, Failure> {
+        let removed = supervisor::finish_rejoin(self.instance, self.deadline);
+        removed.map_err(|e| Failure::generic(format!("cannot remove the marker of the rejoin: {e}")))?;
+        Ok(WayIn::Launch(None))
+    }
+
+    /// A worker may hang for hours on a source that has lost its power.
+    pub(crate) fn end_work_for_lost(&self, marker: &Marker) -> Option<Marker> {
+        let is_lost = || {
+            let promoted = members::promoted(self.cluster, self.deadline.at_most(Duration::from_secs(5)));
+            promoted.is_ok_and(|nodes| nodes.iter().all(|node| node.as_str() != marker.primary))
+        };
+        if marker.is_untouched() && is_lost() { self.end_untouched_work() } else { None }
+    }
+
+    /// Ends a worker that has changed nothing yet: the instance is still what it was, and may be all that is left of the data.
+    /// The marker, when nobody is at work any more.
+    pub(crate) fn end_untouched_work(&self) -> Option<Marker> {
+        match supervisor::rejoining(self.instance) {
+            Ok(Rejoining::UnderWay(marker)) if marker.is_untouched() => {}
+            _ => return None,
+        }
+        let ended = supervisor::end_worker(self.instance, self.deadline.at_most(WORKER_ENDS));
+        ended.unwrap_or_else(|failure| log::warn!("{failure}"));
+        match supervisor::rejoining(self.instance) {
+            Ok(Rejoining::Interrupted(marker)) => Some(marker),
+            _ => None,
+        }
+    }
+
+    /// Has an instance mended that cannot follow, if the parameter allows it.
+    pub(crate) fn mend(&self, trouble: &Trouble, primary: &Record, old: Option<&Marker>) -> Result<WayIn, Failure> {
+        let marker = self.plan_mending(trouble, primary, old)?;
+        self.set_to_work(&marker)
+    }
+
+    /// `old` is the marker of an earlier attempt that has changed nothing: what it found out, and how often it failed; or of a
+    /// return that is done and not over: what it has kept is not forgotten.
+    pub(crate) fn plan_mending(
+        &self,
+        trouble: &Trouble,
+        primary: &Record,
+        old: Option<&Marker>,
+    ) -> Result<Marker, Failure> {
+        let rejoin = self.request.parameters.rejoin()?;
+        let (kept_before, was_done) =
+            (old.and_then(Marker::first_kept), old.is_some_and(|old| old.phase == Phase::Done));
+        let restored = old.is_some_and(|old| was_done || old.restored);
+        let done = old.and_then(Marker::done_for_next);
+        let old = old.filter(|_| !was_done);
+        let hopeless = old
+            .map(|old| self.comparison.attempt_facts(old, Some(primary)))
+            .transpose()?
+            .and_then(|facts| facts.hopeless);
+        let trouble = &match (trouble, &hopeless) {
+            (Trouble::Diverged(at, Ok(())), Some(why)) => {
+                let again = format!(
+                    "{why} (if that was corrected, 'pgbaton abandon {}' has it tried again)",
+                    self.instance.data_directory().display()
+                );
+                Trouble::Diverged(*at, Err(again))
+            }
+            (trouble, _) => trouble.clone(),
+        };
+        let task = match remedy(trouble, rejoin) {
+            Remedy::Refuse(why) => {
+                let code = if *trouble == Trouble::Empty { ExitCode::NotInstalled } else { ExitCode::Generic };
+                return Err(Failure::new(code, format!("this instance cannot follow {}: {why}", primary.primary)));
+            }
+            Remedy::Rewind => Task::Rewind,
+            Remedy::Clone => Task::Clone,
+        };
+        let new = Marker {
+            failures: old.map_or(0, |old| old.failures),
+            last_failure: old.and_then(|old| old.last_failure.clone()),
+            kept_before: kept_before.cloned(),
+            done,
+            restored,
+            hopeless,
+            ..self.new_marker(task, trouble)?
+        };
+        let saved = old.is_some_and(|old| old.phase == Phase::Saved && task == Task::Rewind);
+        let new = if saved { Marker { phase: Phase::Saved, ..new } } else { new };
+        let marker = self.retarget(primary, new)?;
+        log::warn!("this instance cannot follow {}: {}; {}", marker.primary, marker.why, doing(task));
+        supervisor::plan_rejoin(self.instance, marker.clone(), self.deadline)?;
+        Ok(marker)
+    }
+
+    /// A marker without a primary.
+    pub(crate) fn new_marker(&self, task: Task, trouble: &Trouble) -> Result<Marker, Failure> {
+        Ok(Marker {
+            version: 0,
+            ticket: 0,
+            task,
+            phase: Phase::Waiting,
+            may_clone: self.request.parameters.rejoin()? == crate::types::Rejoin::Clone,
+            why: trouble.to_string(),
+            node: self.node.name()?.to_string(),
+            primary: String::new(),
+            timeline: 0,
+            host: None,
+            keep: self.request.parameters.keep_aside()?,
+            worked_in: Vec::new(),
+            kept: None,
+            outside: Default::default(),
+            kept_before: None,
+            done: None,
+            was_empty: *trouble == Trouble::Empty,
+            apart: *trouble == Trouble::Empty,
+            nursery: String::new(),
+            whole: false,
+            filled: String::new(),
+            system: String::new(),
+            own: None,
+            fork: None,
+            redo: None,
+            touched: false,
+            planned_for: None,
+            identity: None,
+            replayed: None,
+            restored: false,
+            spare: matches!(trouble, Trouble::TooFarBehind { .. }),
+            crowded: false,
+            hopeless: None,
+            percent: None,
+            failures: 0,
+            last_failure: None,
+        })
+    }
+
+    /// The marker with this primary as the source.
+    fn retarget(&self, primary: &Record, marker: Marker) -> Result<Marker, Failure> {
+        let phase = if marker.phase == Phase::Waiting { Phase::Planned } else { marker.phase };
+        Ok(Marker {
+            phase,
+            primary: primary.primary.to_string(),
+            timeline: primary.history.last().timeline.0,
+            system: primary.system.to_string(),
+            host: self.host_to_follow(&primary.primary)?,
+            ..marker
+        })
+    }
+
+    /// The primary's address where standbys follow the promoted node, and not whom `primary_conninfo` names.
+    fn host_to_follow(&self, primary: &NodeName) -> Result<Option<String>, Failure> {
+        if self.request.parameters.follow()? == Follow::Conninfo {
+            return Ok(None);
+        }
+        let addresses = members::addresses(self.cluster, self.deadline).map_err(Failure::of)?;
+        Ok(Some(address(primary, &addresses.of_nodes).to_owned()))
+    }
+
+    pub(crate) fn start_worker(&self, marker: &Marker) -> Result<(), Failure> {
+        let marker = Marker { worked_in: supervisor::kept_and_worked_in(self.instance), ..marker.clone() };
+        let ticket = supervisor::new_ticket(self.instance, &marker, self.deadline)?;
+        let started = supervisor::start_worker(self.instance, &self.request.resource, ticket);
+        started.map_err(|e| Failure::generic(format!("cannot start the rejoin: {e}")))
+    }
+
+    pub(crate) fn set_to_work(&self, marker: &Marker) -> Result<WayIn, Failure> {
+        self.start_worker(marker)?;
+        let begins = self.deadline.at_most(WORKER_BEGINS);
+        let mut pace = Pace::up_to(Duration::from_millis(50));
+        while matches!(supervisor::rejoining(self.instance)?, Rejoining::Interrupted(now) if now.failures == marker.failures)
+        {
+            if !pace.step(begins) {
+                break;
+            }
+        }
+        self.await_worker(marker)
+    }
+
+    /// Waits for the worker for a while, some of the time left for the start of the server.
+    pub(crate) fn await_worker(&self, marker: &Marker) -> Result<WayIn, Failure> {
+        let patience = self.deadline.at_most(RETURN.min(self.deadline.remaining() * 2 / 3));
+        let mut pace = Pace::up_to(Duration::from_millis(100));
+        loop {
+            match supervisor::rejoining(self.instance)? {
+                Rejoining::Done(_) | Rejoining::No => return Ok(WayIn::Launch(None)),
+                Rejoining::Waiting(_) => return Ok(WayIn::UnderWay),
+                Rejoining::UnderWay(_) if pace.step(patience) => {}
+                Rejoining::UnderWay(now) => {
+                    log::info!("{} goes on in the background; the instance joins when it is done", in_words(&now));
+                    return Ok(WayIn::UnderWay);
+                }
+                Rejoining::Interrupted(now) => {
+                    let why = now.last_failure.unwrap_or_else(|| marker.why.clone());
+                    log::warn!("{} has failed and is tried again: {why}", doing(now.task));
+                    return Ok(WayIn::UnderWay);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! A node without an instance, which is to be made from a primary, while there is none.
+//!
+//! Nobody is at work then: what the node waits for is in the marker beside the empty directory, and every monitor looks
+//! for a primary. `start` answers 0, as it does for a clone under way, so that nothing has to be cleaned up when the
+//! primary comes; `stop` ends the waiting by removing the marker, and the next `start` begins anew.
+
+use super::plan::Planner;
+use super::words::condition_of;
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::agent::steps::report::Report;
+use crate::instance::Instance;
+use crate::instance::rejoin::Marker;
+use crate::policy::condition::Condition;
+use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
+use crate::survey::peers::Peers;
+use crate::survey::primary::Primaries;
+use crate::types::{ExitCode, Failure};
+
+const NOBODY: &str = "empty, and no other node may become the primary";
+const FILLED: &str = "not started: the data directory was filled";
+
+/// Looks after an empty data directory.
+pub(super) struct Waiting<'a> {
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    peers: Peers<'a>,
+    planner: Planner<'a>,
+    primaries: Primaries<'a>,
+    report: Report<'a>,
+}
+
+impl<'a> Waiting<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            instance: &context.node.instance,
+            notes: &context.notes,
+            peers: Peers::new(&context.node),
+            planner: Planner::new(context),
+            primaries: Primaries::new(&context.node),
+            report: Report::new(context),
+        }
+    }
+
+    pub(crate) fn report_progress(&self, marker: &Marker) -> ExitCode {
+        self.report.answer(&condition_of(marker))
+    }
+
+    /// For `monitor`. It counts as running whatever it finds: a recovery would change nothing.
+    pub(crate) fn clone_or_go_on_waiting(&self, marker: &Marker) -> Result<ExitCode, Failure> {
+        let is_empty = self.instance.has_empty_directory();
+        let primary = if is_empty { self.primaries.promoted() } else { None };
+        let found = prospect(is_empty, primary.is_some(), self.peers.other_candidates());
+        let (words, why) = match (found, primary) {
+            (Prospect::Clone, Some(primary)) => {
+                let planned = self.planner.plan_mending(&Trouble::Empty, &primary, None)?;
+                self.planner.start_worker(&planned)?;
+                return Ok(self.report_progress(&planned));
+            }
+            (Prospect::Clone | Prospect::Wait, _) => {
+                self.notes.change(|notes| notes.refused = None);
+                return Ok(self.report_progress(marker));
+            }
+            (Prospect::Nobody, _) => (NOBODY, self.nobody_in_words()),
+            (Prospect::Filled, _) => return Ok(self.report_filled()),
+        };
+        self.notes.warn_once(&why);
+        Ok(self.report.answer(&Condition::standby(words, Some(why))))
+    }
+
+    /// Somebody has put an instance where one was to be cloned to.
+    pub(crate) fn report_filled(&self) -> ExitCode {
+        let why = self.filled_in_words();
+        self.notes.warn_once(&why);
+        self.report.answer(&Condition::standby(FILLED, Some(why)))
+    }
+
+    fn nobody_in_words(&self) -> String {
+        format!(
+            "{} is empty, there is no primary, and no other node has a promotion score above 0, so there is nothing to \
+             clone: start a node that has the database, or stop the resource and put a copy of it on one node",
+            self.instance.data_directory().display()
+        )
+    }
+
+    fn filled_in_words(&self) -> String {
+        format!(
+            "{} was filled, or has another directory in its place, so nothing is done to it; when it is complete, restart the \
+             resource on this node to have it started",
+            self.instance.data_directory().display()
+        )
+    }
+}

@@ -1,0 +1,57 @@
+//! A server that goes for a timeline which was given up: of a primary that was lost at once, or that a person made.
+//!
+//! It takes the youngest one of which it finds a history, in its archive, too, and leaves that for one of its children only
+//! (`rescanLatestTimeLine` in xlogrecovery.c).
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::instance::process::options;
+use crate::instance::wal::misleading;
+use crate::instance::{Instance, Session};
+use crate::survey::node::ONE_LOOK;
+use crate::survey::position::Positions;
+use crate::sys::{Deadline, Pace};
+use crate::types::Timeline;
+
+/// Turns a server away from an abandoned timeline.
+pub(crate) struct Heading<'a> {
+    instance: &'a Instance,
+    deadline: Deadline,
+    positions: Positions<'a>,
+}
+
+impl<'a> Heading<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            instance: &context.node.instance,
+            deadline: context.node.deadline,
+            positions: Positions::new(&context.node),
+        }
+    }
+
+    /// The own timeline of such a server that is about to be promoted. It would write the other one into the history of the new
+    /// timeline, as its parent (`writeTimeLineHistory` gets the target), and other nodes would not find where theirs part. What its archive has
+    /// is replayed first.
+    pub(crate) fn heads_elsewhere(&self, session: &Session) -> Option<Timeline> {
+        let own = self.positions.whereabouts(session)?;
+        let younger = misleading::younger_timelines(self.instance, own.timeline);
+        // It does not go for one that began before, but for one whose fork it has streamed past since its last connection: that cannot be
+        // told from the many that it never went for.
+        let elsewhere = younger.into_iter().find(|begin| begin.begin >= own.end)?.timeline;
+        if options::keeps_to(self.instance, own.timeline) {
+            return None;
+        }
+        // It may be looking into its archive at this moment.
+        let (mut pace, shortly) = (Pace::up_to(Duration::from_millis(50)), self.deadline.at_most(ONE_LOOK));
+        while !self.positions.has_no_wal_left(session) {
+            if !pace.step(shortly) {
+                return None;
+            }
+        }
+        log::warn!(
+            "the server, at {own}, may go for timeline {elsewhere}, which was given up; it is started anew to be promoted where it is"
+        );
+        Some(own.timeline)
+    }
+}

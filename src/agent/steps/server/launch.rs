@@ -1,0 +1,250 @@
+//! Bringing the instance up as a standby: for `start`, and within `demote`, `promote` and `monitor`.
+
+use std::process::ExitStatus;
+use std::time::{Duration, Instant};
+
+use super::give_way::{Check, GiveWay};
+use super::overrides::Overrides;
+use super::recovery::CrashRecovery;
+use super::relaunch::{Launching, Relaunch};
+use super::shutdown::Shutdown;
+use super::unarchived::Unarchived;
+use crate::agent::context::{Context, out_of_time};
+use crate::agent::notes::Notebook;
+use crate::agent::steps::checks::Checks;
+use crate::agent::steps::rejoin::entry::Entry;
+use crate::agent::steps::rejoin::plan::{Planner, WayIn};
+use crate::instance::files::{control, signal_file};
+use crate::instance::process::{launch, progress, shutdown};
+use crate::instance::server::{observe, sizes};
+use crate::instance::wal::{first_segment, misleading};
+use crate::instance::{ControlData, Instance};
+use crate::ocf::Request;
+use crate::policy::lifecycle::makeshift::Archive;
+use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::start::{self, Recovery, Step, is_left_to_itself};
+use crate::survey::node::ONE_LOOK;
+use crate::sys::{Deadline, Pace};
+use crate::types::{ExitCode, Failure, State};
+
+/// Brings the instance up as a standby.
+pub(crate) struct Launch<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    checks: Checks<'a>,
+    entry: Entry<'a>,
+    give_way: GiveWay<'a>,
+    overrides: Overrides<'a>,
+    planner: Planner<'a>,
+    recovery: CrashRecovery<'a>,
+    relaunch: Relaunch<'a>,
+    shutdown: Shutdown<'a>,
+    unarchived: Unarchived<'a>,
+}
+
+impl<'a> Launch<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            checks: Checks::new(context),
+            entry: Entry::new(context),
+            give_way: GiveWay::new(context),
+            overrides: Overrides::new(context),
+            planner: Planner::new(context),
+            recovery: CrashRecovery::new(context),
+            relaunch: Relaunch::new(context),
+            shutdown: Shutdown::new(context),
+            unarchived: Unarchived::new(context),
+        }
+    }
+
+    /// Goes through the steps of [`start::next`] until the instance is a standby that answers, or is on its way
+    /// to become one: rewound or cloned, which may take longer than this action.
+    pub(crate) fn become_standby(&self, check: Check) -> Result<(), Failure> {
+        self.launch_standby(check, self.relaunch.as_noted())
+    }
+
+    pub(crate) fn launch_standby(&self, check: Check, mut launched: Launching) -> Result<(), Failure> {
+        let mut pace = Pace::up_to(Duration::from_millis(10));
+        let begin = Instant::now();
+        let time = self.deadline.remaining();
+        let (mut recovery, mut answered) = (None, begin);
+        let mut hot_standby_asked = check == Check::Nothing;
+        loop {
+            let found = observe::observe(self.instance, self.deadline.at_most(ONE_LOOK));
+            let step = start::next(&found.state);
+            let is_down = matches!(step, Step::Launch | Step::RefuseAbsent(_));
+            if is_down && launched.server.is_none() && !launched.handed_over {
+                self.give_way.await_volumes(check)?;
+                self.refuse_unfinished_restore(check)?;
+                match self.entry.prepare()? {
+                    WayIn::UnderWay => return Ok(()),
+                    WayIn::Launch(makeshift) => launched.makeshift = launched.makeshift.or(makeshift),
+                }
+                // An empty directory may have been filled.
+                if matches!(step, Step::RefuseAbsent(_)) && self.instance.missing().is_none() {
+                    continue;
+                }
+            }
+            if step == Step::Done {
+                self.planner.forget_rejoin();
+                self.notes.change(|notes| notes.flushed = None);
+                let as_configured =
+                    launched.server.is_some() && launched.makeshift().is_none() && !launched.without_upstream;
+                let unchecked = check == Check::Configuration && as_configured;
+                return if unchecked { self.checks.stop_if_misconfigured(found.session.as_ref()) } else { Ok(()) };
+            }
+            let waits_for = self.take_step(step, check, &mut launched)?;
+            self.give_way.bear_silence(&found.state, &mut answered, check)?;
+            if !hot_standby_asked && launched.server.is_some() && begin.elapsed() > ONE_LOOK {
+                hot_standby_asked = true;
+                self.checks.stop_if_not_hot_standby()?;
+            }
+            if found.state == State::Starting {
+                let (since, watch) =
+                    recovery.get_or_insert_with(|| (Instant::now(), progress::watch_recovery(self.instance)));
+                if self.overrides.archive(watch.idle_for()) == Archive::Hangs {
+                    self.relaunch.leave_archive(&mut launched)?;
+                    recovery = None;
+                    continue;
+                }
+                let fetches = progress::fetches_for(self.instance).is_some();
+                let recovery = Recovery { waited: since.elapsed(), idle: watch.idle_for(), fetches };
+                if is_left_to_itself(recovery, time, self.deadline.remaining()) {
+                    self.recovery.note_recovery();
+                    log::info!(
+                        "the recovery goes on in the background, monitor tells; the instance joins when it is done"
+                    );
+                    return Ok(());
+                }
+            }
+            if !pace.step(self.deadline) {
+                return Err(out_of_time(self.request, &waits_for));
+            }
+        }
+    }
+
+    /// A backup that was restored with `recovery.signal` would not be brought to its target, but made a standby. That is
+    /// for a person to decide. A server that was running a moment ago has only left the file lying.
+    fn refuse_unfinished_restore(&self, check: Check) -> Result<(), Failure> {
+        if check == Check::Nothing || !signal_file::has_recovery_signal(self.instance) {
+            return Ok(());
+        }
+        let data = self.instance.data_directory().display();
+        Err(Failure::generic(format!(
+            "{data} has a recovery.signal, as a restored backup has: either finish the restore without the cluster (pg_ctl \
+             start, wait until it takes writes, pg_ctl stop), or remove {data}/recovery.signal to have it started as a standby"
+        )))
+    }
+
+    /// Takes one step and says what is waited for next.
+    pub(crate) fn take_step(&self, step: Step, check: Check, launched: &mut Launching) -> Result<String, Failure> {
+        match step {
+            Step::Done => Ok(String::new()),
+            Step::Wait(what) => Ok(what),
+            Step::RefuseAbsent(what) => {
+                self.entry.refuse_half_made()?;
+                Err(Failure::new(ExitCode::NotInstalled, what))
+            }
+            Step::RefusePrimary => Err(Failure::generic(
+                "the instance already runs as a primary, and start only makes standbys; stop it, then let the cluster start it",
+            )),
+            Step::EndOrphans => {
+                shutdown::end_orphans(self.instance, self.deadline).map_err(Failure::of)?;
+                Ok("ending the processes of a dead postmaster".to_owned())
+            }
+            Step::EndShutdown => self.shutdown.end_shutdown().map(|()| "the server was shutting down".to_owned()),
+            Step::Launch => self.launch_once(check, launched),
+        }
+    }
+
+    /// A server that was launched by this action and ended is not launched again, but with other options: its own words are
+    /// the reason.
+    fn launch_once(&self, check: Check, launched: &mut Launching) -> Result<String, Failure> {
+        let waiting = Ok("the server was started and has not answered yet".to_owned());
+        if let Some(server) = &mut launched.server {
+            let Some(status) = server.ended() else { return waiting };
+            let words = launch::last_words(self.instance, server);
+            self.launch_otherwise(launched, status, &words)?;
+        }
+        if check == Check::Configuration {
+            self.checks.refuse_bad_environment()?;
+        }
+        self.entry.refuse_half_made()?;
+        // Only its power takes the status of its WAL from a primary.
+        let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(self.instance);
+        self.give_way.write_standby_signal(check)?;
+        let begin = Instant::now();
+        self.prepare_files(was_primary).map_err(|failure| match begin.elapsed() >= STALLED {
+            true => self.give_way.fail_for_another(check, &failure.to_string()).err().unwrap_or(failure),
+            false => failure,
+        })?;
+        let log = self.instance.log_file().display();
+        log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
+        let server = launch::launch(self.instance, &launched.options());
+        launched.server = Some(server.map_err(Failure::of)?);
+        waiting
+    }
+
+    fn prepare_files(&self, was_primary: bool) -> Result<(), Failure> {
+        signal_file::remove_stale_pid_file(self.instance, self.deadline).map_err(Failure::of)?;
+        match control::control_data(self.instance, self.deadline) {
+            Ok(control) => self.clear_way_for_recovery(&control)?,
+            Err(why) => log::warn!("{why}; the server is started without a look at its WAL"),
+        }
+        self.unarchived.set_unarchived_aside(was_primary)
+    }
+
+    /// What the server that has ended needs to start, or why it is not tried again. Its settings may be too low once more when it has
+    /// replayed another change of the primary's.
+    fn launch_otherwise(&self, launched: &mut Launching, status: ExitStatus, words: &str) -> Result<(), Failure> {
+        let lower = sizes::configured_lower(self.instance, self.deadline.at_most(ONE_LOOK));
+        if !lower.is_empty() && lower != launched.raised {
+            launched.note_raised(lower);
+            return Ok(());
+        }
+        let again = if launched.again { None } else { self.overrides.makeshift_after_end(launched.makeshift, words) };
+        let log = self.instance.log_file().display();
+        let ended = || Failure::generic(format!("the server ended while it started ({status}): {words}; see {log}"));
+        (launched.makeshift, launched.again) = (again.ok_or_else(ended)?, true);
+        Ok(())
+    }
+
+    /// Takes out of `pg_wal` what the server would not start from, or be led astray by.
+    fn clear_way_for_recovery(&self, control: &ControlData) -> Result<(), Failure> {
+        let misleading = misleading::remove_misleading_histories(self.instance, control, self.deadline);
+        let misleading = misleading.map_err(|e| {
+            Failure::generic(format!(
+                "cannot remove the history files of timelines that this instance is no part of: {e}"
+            ))
+        })?;
+        for path in misleading {
+            log::warn!(
+                "removed {}: this instance is no part of that timeline, and the server would go for it",
+                path.display()
+            );
+        }
+        self.set_first_segment_aside(control);
+        Ok(())
+    }
+
+    /// That it cannot be found out keeps no server from trying.
+    fn set_first_segment_aside(&self, control: &ControlData) {
+        match first_segment::set_first_segment_aside(self.instance, control, self.deadline.at_most(ONE_LOOK)) {
+            Ok(None) => {}
+            Ok(Some(aside)) => log::warn!(
+                "the server went down while it received the first segment of a timeline; that part, from which it would not start, is \
+                 set aside as {} and is fetched again",
+                aside.display()
+            ),
+            Err(why) => {
+                log::warn!("cannot see whether the WAL has the first segment of a timeline in part only: {why}")
+            }
+        }
+    }
+}

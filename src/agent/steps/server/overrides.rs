@@ -1,0 +1,150 @@
+//! A server that is started with options of the agent's own, and started anew when they are in the way.
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::agent::steps::election::exclusion::Exclusion;
+use crate::agent::steps::election::lineage::Lineage;
+use crate::instance::Instance;
+use crate::instance::files::{control, settings};
+use crate::instance::process::{options, progress};
+use crate::instance::wal::timelines;
+use crate::policy::election::candidacy::{Objection, objection};
+use crate::policy::election::durable::Durable;
+use crate::policy::lifecycle::makeshift::{
+    Archive, Makeshift, Stopped, archive, misleading, second_try, without_primary,
+};
+use crate::policy::lifecycle::progress::STALLED;
+use crate::survey::ledger::Ledger;
+use crate::survey::node::Node;
+use crate::survey::rejoin::Comparison;
+use crate::survey::timeline::Timelines;
+use crate::sys::Deadline;
+use crate::types::{Failure, Timeline};
+
+pub(crate) const QUESTIONS: Duration = Duration::from_secs(5);
+
+/// Chooses the options that override the server's configuration.
+pub(crate) struct Overrides<'a> {
+    node: &'a Node,
+    instance: &'a Instance,
+    deadline: Deadline,
+    comparison: Comparison<'a>,
+    exclusion: Exclusion<'a>,
+    ledger: Ledger<'a>,
+    lineage: Lineage<'a>,
+    timelines: Timelines<'a>,
+}
+
+impl<'a> Overrides<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            node: &context.node,
+            instance: &context.node.instance,
+            deadline: context.node.deadline,
+            comparison: Comparison::new(&context.node),
+            exclusion: Exclusion::new(context),
+            ledger: Ledger::new(&context.node),
+            lineage: Lineage::new(context),
+            timelines: Timelines::new(&context.node),
+        }
+    }
+
+    /// For an instance that is down while there is no primary. One that `is_elected` is about to become it.
+    pub(crate) fn makeshift_without_primary(&self, is_elected: bool) -> Option<Makeshift> {
+        let deadline = self.deadline.at_most(QUESTIONS);
+        let control = control::control_data(self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
+        let own = timelines::youngest_timeline(self.instance, &control);
+        let durable = self.ledger.durable();
+        let last = durable.as_ref().and_then(|durable| durable.record.as_ref());
+        let last = last.filter(|last| last.history.last().timeline > own);
+        let may_restore = || is_elected || self.record_absence(own, durable.as_ref());
+        let leads_on = last.map(|last| self.comparison.of_stopped(last).is_none() && may_restore());
+        let fork = durable.as_ref().and_then(|durable| self.lineage.fork_of(own, durable));
+        let stopped = Stopped { is_fork: fork.is_some(), clean: control.was_stopped_cleanly(), leads_on, own };
+        let makeshift = without_primary(stopped, || self.restores_to_latest(deadline));
+        if let Some(fork) = fork {
+            log::warn!(
+                "this instance left the cluster's timelines at {} for one that no promotion by Pacemaker made: it is started \
+                 without an upstream, so that it does not mix that with another one's of the same number",
+                fork.end
+            );
+        }
+        makeshift
+    }
+
+    /// What an archive brings of the last primary's timeline hides that this instance was away then, and may lack the end. So that goes
+    /// on record before.
+    fn record_absence(&self, own: Timeline, durable: Option<&Durable>) -> bool {
+        let deadline = self.deadline.at_most(QUESTIONS);
+        let note = |durable: &Durable| {
+            let on_record = self.ledger.on_record_for(durable, std::iter::once(own)).map_err(Failure::of)?;
+            match objection(&self.node.name()?, Some(own), &on_record) {
+                Some(Objection::LacksTimeline { theirs, primary, .. }) if self.restores_to_latest(deadline) => {
+                    let why = format!(
+                        "{primary} was the primary on timeline {theirs} then, and the archive may lack the end of that"
+                    );
+                    self.exclusion.strike_off_self(why, deadline)
+                }
+                _ => Ok(()),
+            }
+        };
+        let noted = durable.map_or(Ok(()), note);
+        noted.map_err(|failure| log::warn!("it is not on record yet that this instance was away: {failure}")).is_ok()
+    }
+
+    /// For a server that has just ended while it started.
+    pub(crate) fn makeshift_after_end(&self, first: Option<Makeshift>, words: &str) -> Option<Option<Makeshift>> {
+        let deadline = self.deadline.at_most(QUESTIONS);
+        let second =
+            second_try(first, words, self.timelines.own_timeline(deadline)?, || self.restores_to_latest(deadline))?;
+        let how = second.map_or("as it is configured".to_owned(), |second| second.to_string());
+        let cause = misleading(words).map(|timeline| {
+            format!(
+                ": restore_command finds {:08X}.history, of a timeline that this instance is no part of",
+                timeline.0
+            )
+        });
+        let cause = cause.unwrap_or_default();
+        log::warn!("the server ended while it started: {words}; it is tried once more {how}{cause}");
+        Some(second)
+    }
+
+    fn restores_to_latest(&self, deadline: Deadline) -> bool {
+        let settings = settings::settings(self.instance, &["restore_command", "recovery_target_timeline"], deadline);
+        let settings = settings.map_err(|e| log::warn!("{e}")).unwrap_or_default();
+        let get = |name: &str| settings.get(name).map_or("", String::as_str);
+        !get("restore_command").is_empty() && get("recovery_target_timeline") == "latest"
+    }
+
+    /// What the archive does for a startup process that has done nothing for so long.
+    pub(crate) fn archive(&self, idle: Duration) -> Archive {
+        let found = if idle >= STALLED { archive(progress::fetches_for(self.instance), idle) } else { Archive::Quiet };
+        if found == Archive::Hangs && !self.gives_up_archive() { Archive::Quiet } else { found }
+    }
+
+    /// Whether the server can be started anew without its archive.
+    pub(crate) fn gives_up_archive(&self) -> bool {
+        // A recovery_end_command is a program of the startup process, too.
+        let settings = settings::settings(
+            self.instance,
+            &["restore_command", "recovery_end_command"],
+            self.deadline.at_most(QUESTIONS),
+        );
+        let settings = settings.map_err(|e| log::warn!("{e}")).unwrap_or_default();
+        let is_set = |name: &str| settings.get(name).is_some_and(|command| !command.is_empty());
+        if !is_set("restore_command") || is_set("recovery_end_command") {
+            return false;
+        }
+        let s = progress::fetches_for(self.instance).unwrap_or_default().as_secs();
+        log::warn!(
+            "restore_command has not come back for {s} s, and the server waits for it: it is started anew without its archive; \
+             when that works again, restart the resource on this node"
+        );
+        true
+    }
+
+    pub(crate) fn runs_without_archive(&self) -> bool {
+        matches!(options::makeshift(self.instance), Some(Makeshift::WithoutArchive(_)))
+    }
+}

@@ -1,0 +1,84 @@
+//! A recovery that outlasts an action, and a replay that is held up.
+
+use std::time::{Duration, Instant};
+
+use crate::agent::context::Context;
+use crate::agent::notes::{Notebook, RecoveryNote};
+use crate::instance::process::progress;
+use crate::instance::server::conflict;
+use crate::instance::{Instance, Session, Watch};
+use crate::survey::node::ONE_LOOK;
+use crate::sys::{Deadline, ms_since_boot};
+
+/// How long a replay has to wait for queries, and how often that is looked at. Locks are waited for a moment all the time.
+pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
+
+/// Follows a recovery from one action to the next.
+pub(crate) struct CrashRecovery<'a> {
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+}
+
+impl<'a> CrashRecovery<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self { instance: &context.node.instance, notes: &context.notes, deadline: context.node.deadline }
+    }
+
+    /// A standby that follows has nothing to do when its primary writes nothing, and may have to wait before it lets anybody in:
+    /// until a transaction with many subtransactions ends there.
+    pub(crate) fn gets_somewhere(&self, watch: &mut Watch) -> bool {
+        watch.has_worked() || progress::streams_by_title(self.instance) == Some(true)
+    }
+
+    /// How long the recovery has done nothing, as far as the monitors have seen.
+    pub(crate) fn idle_recovery(&self, watch: &mut Watch) -> Duration {
+        let noted = self.notes.load().recovery;
+        let now = progress::postmaster_identity(self.instance);
+        match noted.filter(|note| Some(note.postmaster) == now) {
+            Some(note) if !self.gets_somewhere(watch) => {
+                Duration::from_millis(ms_since_boot().saturating_sub(note.worked_ms))
+            }
+            _ => {
+                self.note_recovery();
+                Duration::ZERO
+            }
+        }
+    }
+
+    /// Notes that the server recovers, and was seen to get somewhere.
+    pub(crate) fn note_recovery(&self) {
+        let postmaster = progress::postmaster_identity(self.instance);
+        let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked_ms: ms_since_boot() });
+        if self.notes.load().recovery.is_none() {
+            log::warn!(
+                "the server recovers and takes no connections yet; it is left to that as long as it gets somewhere"
+            );
+        }
+        self.notes.change(|notes| notes.recovery = note);
+    }
+
+    /// The server has answered after a recovery that a start did not wait for.
+    pub(crate) fn recovered(&self) {
+        if self.notes.load().recovery.is_none() {
+            return;
+        }
+        self.notes.change(|notes| (notes.recovery, notes.flushed) = (None, None));
+        log::info!("the recovery is over, the server takes connections");
+    }
+
+    /// Queries go on after a promotion, but it waits for none of them.
+    pub(crate) fn end_queries_in_the_way(&self, session: Option<&Session>, idle: Duration, looked: &mut Instant) {
+        if idle < HELD_UP || looked.elapsed() < HELD_UP {
+            return;
+        }
+        *looked = Instant::now();
+        progress::end_slot_sync(self.instance);
+        let ended = conflict::end_clients_in_the_way(self.instance, session, self.deadline.at_most(ONE_LOOK));
+        if let Ok(clients @ 1..) = ended {
+            log::warn!(
+                "its replay waits for a query on this standby: the connections of its {clients} clients are ended"
+            );
+        }
+    }
+}

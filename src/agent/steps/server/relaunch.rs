@@ -1,0 +1,161 @@
+//! A server that has to be started once more, with other options.
+
+use super::overrides::Overrides;
+use super::shutdown::Shutdown;
+use crate::agent::context::Context;
+use crate::agent::notes::{Notebook, RelaunchNote};
+use crate::cluster::{Cluster, members};
+use crate::instance::process::shutdown;
+use crate::instance::{Instance, Launched};
+use crate::ocf::Request;
+use crate::policy::lifecycle::makeshift::{Makeshift, without_upstream};
+use crate::policy::lifecycle::raised::{self, Lower, in_words};
+use crate::policy::lifecycle::stop::budget;
+use crate::survey::node::ONE_LOOK;
+use crate::survey::timeline::Timelines;
+use crate::sys::Deadline;
+use crate::types::{Failure, Timeline};
+
+/// The server that this action has launched, and how.
+#[derive(Debug, Default)]
+pub(crate) struct Launching {
+    pub(super) server: Option<Launched>,
+    pub(super) makeshift: Option<Makeshift>,
+    /// It has ended once.
+    pub(super) again: bool,
+    /// Its archive hangs.
+    without_archive: bool,
+    /// Its WAL receiver hangs.
+    pub(super) without_upstream: bool,
+    /// Settings that are lower than the primary's: it gets the primary's.
+    pub(super) raised: Vec<Lower>,
+    /// It was the cluster's only primary a moment ago, and was stopped cleanly: there is nobody to compare it with.
+    pub(super) handed_over: bool,
+}
+
+impl Launching {
+    /// For the demotion of such a one.
+    pub(crate) fn after_handing_over() -> Launching {
+        Launching { handed_over: true, ..Launching::default() }
+    }
+
+    /// Whether this promotion, or the one before it, has given up the archive.
+    pub(crate) fn has_left_archive(&self) -> bool {
+        self.without_archive
+    }
+
+    pub(super) fn note_raised(&mut self, lower: Vec<Lower>) {
+        let why = in_words(&lower);
+        log::warn!(
+            "{why}: PostgreSQL does not go on so, and the server is started with the primary's; set the same in this node's configuration"
+        );
+        self.raised = lower;
+    }
+
+    pub(super) fn options(&self) -> Vec<String> {
+        let makeshift = self.makeshift().map(Makeshift::options).unwrap_or_default();
+        let upstream = if self.without_upstream { without_upstream() } else { Vec::new() };
+        [makeshift, upstream, raised::options(&self.raised)].concat()
+    }
+
+    pub(super) fn makeshift(&self) -> Option<Makeshift> {
+        if self.without_archive { Some(Makeshift::without_archive(self.makeshift)) } else { self.makeshift }
+    }
+}
+
+/// Ends the server so that it is started with other options.
+pub(crate) struct Relaunch<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    overrides: Overrides<'a>,
+    shutdown: Shutdown<'a>,
+    timelines: Timelines<'a>,
+}
+
+impl<'a> Relaunch<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            overrides: Overrides::new(context),
+            shutdown: Shutdown::new(context),
+            timelines: Timelines::new(&context.node),
+        }
+    }
+
+    /// For a promotion, which has no primary to compare with.
+    pub(crate) fn begin_without_primary(&self, launching: &mut Launching) {
+        if launching.server.is_none() && self.request.in_cluster() {
+            launching.makeshift = launching.makeshift.or_else(|| self.overrides.makeshift_without_primary(true));
+        }
+    }
+
+    /// Ends a server that goes for a timeline which was given up. It is started once more, for this one.
+    pub(crate) fn keep_to(&self, launching: &mut Launching, timeline: Timeline) -> Result<(), Failure> {
+        launching.makeshift = Some(Makeshift::OnTimeline(timeline));
+        self.start_anew(launching)
+    }
+
+    /// As a promotion that failed had to start the server, as long as nobody is promoted: the replay may have outlasted that, and would
+    /// have to begin once more.
+    pub(crate) fn as_noted(&self) -> Launching {
+        let nobody_is_promoted = |_: &RelaunchNote| {
+            members::promoted(self.cluster, self.deadline.at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
+        };
+        let note = self.notes.load().relaunch.filter(nobody_is_promoted).unwrap_or_default();
+        // The promotion may have happened after all.
+        let is_there =
+            |timeline: &Timeline| self.timelines.own_timeline(self.deadline.at_most(ONE_LOOK)) == Some(*timeline);
+        Launching {
+            makeshift: note.timeline.map(Timeline).filter(is_there).map(Makeshift::OnTimeline),
+            without_archive: note.without_archive,
+            without_upstream: note.without_upstream,
+            ..Launching::default()
+        }
+    }
+
+    /// For the next action, if this promotion does not get to the end.
+    pub(crate) fn note_relaunch(&self, launching: &Launching) {
+        let timeline = match launching.makeshift {
+            Some(Makeshift::OnTimeline(timeline)) => Some(timeline.0),
+            _ => None,
+        };
+        let (without_archive, without_upstream) = (launching.without_archive, launching.without_upstream);
+        self.notes.change(|notes| {
+            notes.relaunch = Some(RelaunchNote { without_archive, without_upstream, timeline });
+        });
+    }
+
+    /// Ends a server whose archive hangs. It is started once more, without that.
+    pub(crate) fn leave_archive(&self, launching: &mut Launching) -> Result<(), Failure> {
+        launching.without_archive = true;
+        self.start_anew(launching)
+    }
+
+    /// Ends a server whose WAL receiver hangs, which a fast shutdown would wait for. It is started once more, without an upstream.
+    pub(crate) fn leave_upstream(&self, launching: &mut Launching) -> Result<(), Failure> {
+        let ended = shutdown::end_by_force(self.instance, budget(self.deadline.remaining() / 2));
+        ended.map_err(Failure::of)?;
+        (launching.without_upstream, launching.server) = (true, None);
+        Ok(())
+    }
+
+    /// Ends the server, which is down then, and to be started.
+    pub(crate) fn start_anew(&self, launching: &mut Launching) -> Result<(), Failure> {
+        self.shutdown.end_for_mending()?;
+        launching.server = None;
+        Ok(())
+    }
+
+    /// The same for a server that would not go on with these settings.
+    pub(crate) fn raise(&self, launching: &mut Launching, lower: Vec<Lower>) -> Result<(), Failure> {
+        launching.note_raised(lower);
+        self.start_anew(launching)
+    }
+}

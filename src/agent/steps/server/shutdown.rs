@@ -1,0 +1,62 @@
+//! Ending the server, within the time that the action can spare.
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::agent::steps::elsewhere::Elsewhere;
+use crate::instance::process::shutdown;
+use crate::instance::{Decoding, Ending, Instance};
+use crate::policy::lifecycle::stop::budget;
+use crate::sys::Deadline;
+use crate::types::Failure;
+
+/// Ends the server.
+pub(crate) struct Shutdown<'a> {
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    elsewhere: Elsewhere<'a>,
+}
+
+impl<'a> Shutdown<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            instance: &context.node.instance,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            elsewhere: Elsewhere::new(context),
+        }
+    }
+
+    pub(crate) fn was_promoted_by_hand(&self) -> bool {
+        self.notes.load().by_hand
+    }
+
+    /// Ends the server in a monitor, which has to do more after that.
+    pub(crate) fn end_for_mending(&self) -> Result<(), Failure> {
+        let ended = shutdown::end(self.instance, budget(self.deadline.remaining() / 2), &[], &|| false);
+        ended.map(drop).map_err(Failure::of)
+    }
+
+    /// Ends the server within this time. The checkpoint of a fast shutdown removes WAL from before a promotion by hand, which a
+    /// rewind needs; and nobody is handed over to.
+    pub(crate) fn end(
+        &self,
+        time: Duration,
+        decoding: &[Decoding],
+        is_elsewhere: &dyn Fn() -> bool,
+    ) -> Result<Ending, Failure> {
+        let ending = match self.was_promoted_by_hand() {
+            true => shutdown::end_by_force(self.instance, budget(time)),
+            false => shutdown::end(self.instance, budget(time), decoding, is_elsewhere),
+        };
+        ending.map_err(Failure::of)
+    }
+
+    /// Makes a fast shutdown of one that somebody else has begun, in most of the time: the action has more to do.
+    pub(crate) fn end_shutdown(&self) -> Result<(), Failure> {
+        log::warn!("somebody is shutting the server down; its clients are not waited for");
+        self.end(self.deadline.remaining() * 6 / 10, &[], &|| self.elsewhere.successor(None).is_some()).map(drop)
+    }
+}

@@ -1,0 +1,107 @@
+//! WAL that is in no archive yet, of an instance that was a primary.
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::instance::files::{control, settings};
+use crate::instance::rejoin::supervisor;
+use crate::instance::wal::unarchived;
+use crate::instance::{Instance, Session};
+use crate::ocf::Request;
+use crate::policy::rejoin::unarchived::{Step, next};
+use crate::sys::Deadline;
+use crate::types::{Failure, Role};
+
+/// The longest that a monitor's look may take.
+const LOOK: Duration = Duration::from_secs(2);
+
+/// Saves WAL that is in no archive yet.
+pub(crate) struct Unarchived<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+}
+
+impl<'a> Unarchived<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+        }
+    }
+
+    /// Before the server is started as a standby: its first restartpoint would remove it. That this fails keeps no server from
+    /// starting, which may be the only one.
+    ///
+    /// # Errors
+    /// When it takes so long that it is still under way: no server may run beside that, and the next attempt goes on with it.
+    pub(crate) fn set_unarchived_aside(&self, was_primary: bool) -> Result<(), Failure> {
+        let deadline = self.deadline.at_most(self.deadline.remaining() / 2);
+        let set_aside = || {
+            let control = was_primary.then(|| control::control_data(self.instance, deadline)).transpose();
+            let control = control.map_err(|e| e.to_string())?.filter(|control| !control.was_stopped_cleanly());
+            let was_primary = control.map(|control| control.segment_size);
+            // Where no power was lost a look is cheaper than the question.
+            let has_some =
+                || unarchived::has_unarchived(self.instance, was_primary, deadline).map_err(|e| e.to_string());
+            if was_primary.is_none() && !has_some()? {
+                return Ok(0);
+            }
+            let settings = settings::settings(self.instance, &["archive_mode"], deadline).map_err(|e| e.to_string())?;
+            match settings.get("archive_mode").map(String::as_str) {
+                Some("on") => {
+                    unarchived::set_unarchived_aside(self.instance, was_primary, deadline).map_err(|e| e.to_string())
+                }
+                _ => Ok(0),
+            }
+        };
+        let pg_wal = self.instance.data_directory().join("pg_wal");
+        match set_aside() {
+            Ok(0) => {}
+            Ok(number) => log::warn!(
+                "{number} files of WAL are in no archive yet; they are kept in {}/unarchived, and archived when this instance follows a \
+                 primary or is one",
+                pg_wal.display()
+            ),
+            Err(why) if deadline.remaining().is_zero() => {
+                return Err(Failure::generic(format!(
+                    "WAL in {} that is in no archive yet is being set aside: {why}",
+                    pg_wal.display()
+                )));
+            }
+            Err::<_, String>(why) => log::warn!(
+                "WAL that is in no archive yet cannot be set aside: {why}; the server removes it in some minutes unless it is \
+                 promoted: copy what archive_status/*.ready names from {}",
+                pg_wal.display()
+            ),
+        }
+        Ok(())
+    }
+
+    /// In the monitor of a running server.
+    pub(crate) fn look_after(&self, session: &Session, role: Role, streams: bool) {
+        if !unarchived::has_unarchived_aside(self.instance) {
+            return;
+        }
+        let deadline = self.deadline.at_most(LOOK);
+        let looked_after = || {
+            let mode = unarchived::archive_mode(session, deadline).map_err(|e| e.to_string())?;
+            match next(&mode, role == Role::Primary, streams) {
+                // A command that is under way ends first: no archive gets a file from two at the same time.
+                Step::Archive | Step::GiveBack if supervisor::is_at_work(self.instance) => Ok(()),
+                Step::GiveBack => unarchived::give_unarchived_back(self.instance, deadline).map_err(|e| e.to_string()),
+                Step::Archive if unarchived::archiving_is_due(self.instance) => {
+                    supervisor::start_archiving(self.instance, &self.request.resource).map_err(|e| e.to_string())
+                }
+                Step::Archive | Step::Wait => Ok(()),
+            }
+        };
+        looked_after().unwrap_or_else(|why: String| {
+            self.notes.warn_once(&format!("cannot look after WAL that is in no archive yet: {why}"));
+        });
+    }
+}

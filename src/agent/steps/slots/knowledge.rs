@@ -1,0 +1,147 @@
+//! What the server does not tell: from the notes while it is fresh, else from the cluster, which costs a program.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::keeper::{Keeper, QUESTION, RETRY, Surroundings, tell_of_cluster, tell_once};
+use crate::agent::notes::{now, time_since};
+use crate::cluster::{ClusterError, hold, members, scores};
+use crate::instance::files::volume;
+use crate::instance::server::standbys;
+use crate::instance::{Receiver, SqlError};
+use crate::policy::slots::plan::{left_behind, needs_look};
+use crate::policy::slots::primary_slot::{View, needs_the_primarys_word};
+use crate::policy::slots::view::Volume;
+use crate::sys::ms_since_boot;
+use crate::types::{Gather, Hold, Lsn, Members, NodeName, Role, SlotName};
+
+/// How often the cluster is asked whether it still knows a node that is away.
+const NODES: Duration = Duration::from_secs(300);
+
+/// How often a standby asks for the primary's word while it cannot have what it wants.
+const WORD: Duration = Duration::from_secs(60);
+const READ_NODES: &str = "read the cluster's nodes";
+const READ_WORD: &str = "read what the primary published about slots";
+
+/// Whether this failed a moment ago.
+pub(super) fn failed_lately(keeper: &Keeper<'_>, what: &str) -> bool {
+    keeper.notes.refused.get(what).is_some_and(|since| time_since(*since) < RETRY)
+}
+
+/// What the connected standbys have flushed. Where the cluster does not tell its nodes they are what their names say.
+pub(super) fn flushed(keeper: &Keeper<'_>, members: Option<&Members>) -> Result<BTreeMap<NodeName, Lsn>, SqlError> {
+    let receivers = standbys::sending(keeper.session, keeper.deadline)?.receivers;
+    let node = |name: &str| match members {
+        Some(members) => NodeName::of_application(name, &members.nodes).cloned(),
+        None => name.parse().ok(),
+    };
+    let follows = |receiver: &Receiver| !["startup", "backup", "stopping"].contains(&receiver.state.as_str());
+    let standbys = receivers.into_iter().filter(follows);
+    Ok(standbys.filter_map(|receiver| Some((node(&receiver.name)?, receiver.flushed?))).into_map())
+}
+
+pub(super) fn surroundings(keeper: &mut Keeper<'_>, role: Role, somebody_is_away: bool) -> Surroundings {
+    let members = members(keeper, somebody_is_away);
+    let left_for = left_for(keeper, role, members.as_ref());
+    Surroundings { members, left_for, volume: volume(keeper) }
+}
+
+/// The nodes of the cluster: asked for when nothing is known, after a notification that something has changed, and
+/// now and then while a slot's node is away, which may have left for good, or while some node has no instance, which may
+/// have been cut off when the cluster was asked. `None` when nothing is known.
+fn members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Members> {
+    let may_have_changed =
+        somebody_is_away || !keeper.notes.left.is_empty() || keeper.notes.instances.len() < keeper.notes.nodes.len();
+    let due = keeper.notes.nodes_asked_ms.is_none_or(|asked| may_have_changed && time_since(asked) >= NODES);
+    if due && !failed_lately(keeper, READ_NODES) {
+        match ask_for_members(keeper) {
+            Ok(members) => note(keeper, &members),
+            Err(error) => tell_of_cluster(&mut keeper.notes, READ_NODES, &error),
+        }
+    }
+    let nodes = |names: &[String]| names.iter().filter_map(|name| name.parse().ok()).into_set();
+    let members = Members { nodes: nodes(&keeper.notes.nodes), instances: nodes(&keeper.notes.instances) };
+    (!members.nodes.is_empty()).then_some(members)
+}
+
+/// Every instance that was started has a promotion score, were it minus infinity.
+fn ask_for_members(keeper: &Keeper<'_>) -> Result<Members, ClusterError> {
+    let cluster = keeper.cluster;
+    let nodes: BTreeSet<_> = members::nodes(keeper.deadline.at_most(QUESTION))?.into_iter().into_set();
+    if !nodes.contains(&keeper.own) {
+        return Err(ClusterError::Output("crm_node -l"));
+    }
+    Ok(Members { nodes, instances: scores::read(cluster, keeper.deadline.at_most(QUESTION))?.into_keys().into_set() })
+}
+
+fn note(keeper: &mut Keeper<'_>, members: &Members) {
+    let names = |nodes: &BTreeSet<NodeName>| nodes.iter().map(ToString::to_string).collect();
+    keeper.notes.nodes = names(&members.nodes);
+    keeper.notes.instances = names(&members.instances);
+    keeper.notes.nodes_asked_ms = Some(now());
+    keeper.notes.refused.remove(READ_NODES);
+}
+
+/// How long the cluster has not known the nodes of some slots. It is noted.
+fn left_for(keeper: &mut Keeper<'_>, role: Role, members: Option<&Members>) -> BTreeMap<SlotName, Duration> {
+    let Some(members) = members else { return BTreeMap::new() };
+    let left = left_behind(&keeper.facts.slots, members, &keeper.own, role);
+    let since = |name: &SlotName| keeper.notes.left.get(name.as_str()).copied().unwrap_or_else(now);
+    let left: BTreeMap<_, _> = left.into_iter().map(|name| (since(&name), name)).map(|(s, n)| (n, s)).into_map();
+    keeper.notes.left = left.iter().map(|(name, since)| (name.to_string(), *since)).into_map();
+    left.into_iter().map(|(name, since)| (name, time_since(since))).into_map()
+}
+
+/// The volume of the WAL.
+pub(super) fn volume(keeper: &mut Keeper<'_>) -> Option<Volume> {
+    let found = volume::wal_volume(keeper.instance);
+    found.map_err(|cause| tell_once(&mut keeper.notes, "look at the volume of pg_wal", &cause.to_string())).ok()
+}
+
+/// How long no WAL receiver has been streaming. It is noted.
+pub(super) fn unfed_for(keeper: &mut Keeper<'_>) -> Duration {
+    if keeper.facts.streaming {
+        keeper.notes.unfed_since_ms = None;
+        return Duration::ZERO;
+    }
+    time_since(*keeper.notes.unfed_since_ms.get_or_insert_with(now))
+}
+
+/// When slots are worth a look at the primary's word: the replay position at the look before.
+pub(super) fn due_look(keeper: &mut Keeper<'_>) -> Option<Lsn> {
+    let end = keeper.facts.end;
+    let before = keeper.notes.looked_at.as_deref().and_then(|text| text.parse().ok()).filter(|at| *at <= end);
+    let Some(before) = before else {
+        keeper.notes.looked_at = Some(end.to_string());
+        return None;
+    };
+    let failed_lately = keeper.notes.look_failed_ms.is_some_and(|since| time_since(since) < WORD);
+    (!failed_lately && needs_look(&keeper.facts.slots, end, before, keeper.facts.segment)).then_some(before)
+}
+
+/// The primary's word, if there is reason to ask for it: the outer `None` is that it was not asked for or the cluster
+/// did not answer, the inner one that there is none.
+pub(super) fn word(keeper: &mut Keeper<'_>, unfed_for: Duration, for_slots: bool) -> Option<Option<Hold>> {
+    let for_name = wants_word_for_name(keeper, unfed_for);
+    if !(for_slots || for_name) || failed_lately(keeper, READ_WORD) {
+        return None;
+    }
+    let word = hold::of_primary(keeper.cluster, keeper.deadline.at_most(QUESTION));
+    let word = word.map_err(|error| tell_of_cluster(&mut keeper.notes, READ_WORD, &error)).ok()?;
+    keeper.notes.refused.remove(READ_WORD);
+    if for_name {
+        keeper.notes.name_asked_ms = Some(ms_since_boot());
+    }
+    if for_slots && word.is_some() {
+        keeper.notes.looked_at = Some(keeper.facts.end.to_string());
+    }
+    keeper.notes.look_failed_ms = word.is_none().then(ms_since_boot);
+    Some(word)
+}
+
+fn wants_word_for_name(keeper: &Keeper<'_>, unfed_for: Duration) -> bool {
+    let own = SlotName::of(&keeper.own);
+    let view = View { value: &keeper.facts.primary_slot_name, own: &own, used: true, unfed_for };
+    let asked_lately = keeper.notes.name_asked_ms.is_some_and(|asked| time_since(asked) < WORD);
+    needs_the_primarys_word(&view) && keeper.notes.written_name.is_none() && !asked_lately
+}

@@ -1,0 +1,216 @@
+//! What is done about slots: orders to the server, and the primary's word to the standbys.
+
+use std::time::Duration;
+
+use super::keeper::{Connection, Keeper, QUESTION, tell_of_cluster, tell_once};
+use super::knowledge;
+use crate::cluster::hold;
+use crate::instance::process::processes;
+use crate::instance::server::{connect, slots, standbys};
+use crate::instance::{Instance, Session, SqlError};
+use crate::policy::slots::plan::{BOUNDED_FROM, Step, held_for_returns, of_returns};
+use crate::sys::{Deadline, ms_since_boot};
+use crate::types::SlotName;
+
+/// How long a request for a checkpoint is waited for: the server goes on with it by itself.
+const CHECKPOINT: Duration = Duration::from_millis(300);
+
+/// Logical decoding waits for a slot that is named there and missing (`StandbySlotsHaveCaughtup` in slot.c).
+const NAMED: &str =
+    "synchronized_standby_slots names it, and logical decoding would wait for it; take it out there first";
+
+const PUBLISH: &str = "publish what the standbys need to know about slots";
+
+/// Takes the steps. One that the server refuses does not keep the others from being taken; any other failure does,
+/// because the connection is of no use then.
+pub(super) fn take(keeper: &mut Keeper<'_>, steps: Vec<Step>) -> Result<Connection, SqlError> {
+    let mut connection = Connection::Usable;
+    for step in steps {
+        let what = step.to_string();
+        if matches!(step, Step::Keep(_)) {
+            tell_once(&mut keeper.notes, &what, NAMED);
+            continue;
+        }
+        let is_last = matches!(step, Step::GiveUp { .. });
+        if is_last {
+            connection = Connection::Spent;
+        } else if knowledge::failed_lately(keeper, &what) {
+            continue;
+        }
+        match order(keeper, &step) {
+            Ok(()) => drop(keeper.notes.refused.remove(&what)),
+            Err(SqlError::Refused(words)) => {
+                tell_once(&mut keeper.notes, &what, &format!("{words}; {}", cure(&step)));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(connection)
+}
+
+fn order(keeper: &mut Keeper<'_>, step: &Step) -> Result<(), SqlError> {
+    match step {
+        Step::Create(name) => {
+            slots::create_slot(keeper.session, name, keeper.deadline)?;
+            log::info!("{step}");
+        }
+        Step::Drop(name, _) => {
+            if slots::drop_slot(keeper.session, name, keeper.deadline)? {
+                log::info!("{step}");
+            }
+        }
+        Step::Keep(_) => {}
+        Step::Advance(name, to) => {
+            slots::advance_slot(keeper.session, name, *to, keeper.deadline)?;
+            log::debug!("{step} to {to}");
+        }
+        Step::Release(name, user) => {
+            log::warn!("{step}: its standby takes nothing, and no checkpoint can end meanwhile");
+            slots::end_user_of_slot(keeper.session, *user, name, keeper.deadline)?;
+        }
+        Step::GiveUp { name, user, retained, free } => give_up(keeper, name, *user, *retained, *free)?,
+    }
+    Ok(())
+}
+
+/// The WAL that the slot retained is removed by the next checkpoint, so one is asked for.
+fn give_up(
+    keeper: &mut Keeper<'_>,
+    name: &SlotName,
+    user: Option<i32>,
+    retained: u64,
+    free: u64,
+) -> Result<(), SqlError> {
+    keeper.notes.gave_up_ms = Some(ms_since_boot());
+    let gone = match user {
+        Some(user) => slots::take_slot_from(keeper.session, user, name, keeper.deadline)?,
+        None => slots::drop_slot(keeper.session, name, keeper.deadline)?,
+    };
+    if !gone {
+        return Ok(());
+    }
+    log::warn!(
+        "gave up the replication slot {name}, which retained {retained} bytes of WAL: {free} bytes are free on the volume of pg_wal; \
+         its node may have to be made anew when it returns; give that volume more room, or set max_slot_wal_keep_size to less than that"
+    );
+    remove_wal(keeper);
+    Ok(())
+}
+
+/// A checkpoint is asked for only while they hold the WAL: with PostgreSQL's default `wal_keep_size` it removes what any other
+/// standby that is away needs next.
+pub(super) fn serve_returns(keeper: &mut Keeper<'_>) -> Connection {
+    if of_returns(&keeper.facts.slots).next().is_some() {
+        show_timeline_in_control_file(keeper.instance, keeper.session, keeper.deadline);
+    }
+    give_up_returns(keeper)
+}
+
+/// What nodes that return hold has no bound but this. Their processes are ended by a signal: the agent's role may not be allowed to.
+fn give_up_returns(keeper: &mut Keeper<'_>) -> Connection {
+    let (end, segment) = (keeper.facts.end, keeper.facts.segment);
+    let may_hold = !held_for_returns(&keeper.facts.slots, end, segment).is_empty();
+    let volume = if may_hold { knowledge::volume(keeper) } else { None };
+    let Some(volume) = volume.filter(|volume| volume.free < volume.limit(segment, keeper.facts.bound)) else {
+        return Connection::Usable;
+    };
+    let held = held_for_returns(&keeper.facts.slots, end, volume.worth_ending(segment));
+    let held: Vec<_> = held.into_iter().map(|(name, pid)| (name.to_owned(), pid)).collect();
+    if held.is_empty() {
+        return Connection::Usable;
+    }
+    for (name, pid) in held {
+        log::warn!(
+            "gave up the temporary replication slot {name}, by which a node that returns held WAL: {} bytes are free on the volume of \
+             pg_wal; the node may have to be made anew; give that volume more room",
+            volume.free
+        );
+        processes::end_process(keeper.instance, pid);
+    }
+    keeper.notes.gave_up_ms = Some(ms_since_boot());
+    remove_wal(keeper);
+    Connection::Spent
+}
+
+/// By a checkpoint, which goes on by itself. Whether it was in time does not matter; this is the last order over this connection.
+fn remove_wal(keeper: &Keeper<'_>) {
+    if let Err(error) = keeper.session.checkpoint(keeper.deadline.at_most(CHECKPOINT)) {
+        log::debug!("a checkpoint to remove WAL was asked for: {error}");
+    }
+}
+
+/// Sets `primary_slot_name`, or takes it back.
+pub(super) fn write_name(keeper: &mut Keeper<'_>, name: Option<&SlotName>) -> Result<(), SqlError> {
+    let value = name.map(ToString::to_string).unwrap_or_default();
+    let what = match name {
+        Some(name) => format!("set primary_slot_name to {name}"),
+        None => format!("take primary_slot_name '{}' back", keeper.facts.primary_slot_name),
+    };
+    if keeper.notes.written_name.as_ref().is_some_and(|(name, _)| *name == value)
+        || knowledge::failed_lately(keeper, &what)
+    {
+        return Ok(());
+    }
+    match slots::set_primary_slot(keeper.session, name, keeper.facts.version, keeper.deadline) {
+        Ok(()) => {
+            let when = if keeper.facts.version < BOUNDED_FROM { ", in effect from the next start on" } else { "" };
+            log::info!("{what}{when}");
+            keeper.notes.refused.remove(&what);
+            keeper.notes.written_name = Some((value, keeper.facts.primary_slot_name.clone()));
+            Ok(())
+        }
+        Err(SqlError::Refused(words)) => {
+            let cure = "the agent's role (pguser) needs to be a superuser, or set primary_slot_name yourself";
+            tell_once(&mut keeper.notes, &what, &format!("{words}; {cure}"));
+            Ok(())
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Publishes this primary's word, or withdraws it, when it differs from the last one.
+pub(super) fn publish(keeper: &mut Keeper<'_>, word: Option<String>) {
+    if keeper.notes.published == word || knowledge::failed_lately(keeper, PUBLISH) {
+        return;
+    }
+    let deadline = keeper.deadline.at_most(QUESTION);
+    let published = hold::begin_publishing_hold(keeper.cluster, word.as_deref());
+    let published = crate::cluster::finish(published, deadline);
+    match published {
+        Ok(()) => {
+            keeper.notes.published = word;
+            keeper.notes.refused.remove(PUBLISH);
+        }
+        Err(error) => tell_of_cluster(&mut keeper.notes, PUBLISH, &error),
+    }
+}
+
+fn cure(step: &Step) -> &'static str {
+    match step {
+        Step::Create(_) => {
+            "the agent's role (pguser) needs the attribute REPLICATION, and max_replication_slots room for a slot per node"
+        }
+        Step::Drop(..) | Step::Keep(_) | Step::Advance(..) => {
+            "the agent's role (pguser) needs the attribute REPLICATION"
+        }
+        Step::Release(..) => "the agent's role (pguser) needs pg_signal_backend",
+        Step::GiveUp { .. } => {
+            "the agent's role (pguser) needs the attribute REPLICATION and pg_signal_backend; free space on the volume of pg_wal"
+        }
+    }
+}
+
+/// For a node that is being rewound, whose role may not ask for it: a rewind has to wait until its source's control file shows the
+/// timeline that the source writes. By itself the server takes minutes for the checkpoint that follows a promotion. It goes on with
+/// one when nobody waits for it any more, and the connection that asked is of no use then: it has one of its own.
+fn show_timeline_in_control_file(instance: &Instance, session: &Session, deadline: Deadline) {
+    match standbys::control_file_lags(session, deadline.at_most(Duration::from_secs(1))) {
+        Ok(true) => {
+            let shortly = deadline.at_most(Duration::from_millis(200));
+            let own = connect::connect(instance, shortly);
+            drop(own.and_then(|own| own.checkpoint(shortly)));
+        }
+        Ok(false) => {}
+        Err(error) => log::warn!("cannot see whether the control file shows the present timeline: {error}"),
+    }
+}

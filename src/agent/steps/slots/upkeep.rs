@@ -1,0 +1,229 @@
+//! One look after the slots, on a primary or on a standby.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::keeper::{Connection, Keeper, Surroundings, tell_once};
+use super::{knowledge, orders};
+use crate::agent::context::Context;
+use crate::agent::notes::{Notebook, SlotNotes, time_since};
+use crate::cluster::Cluster;
+use crate::cluster::hold;
+use crate::instance::server::slots;
+use crate::instance::{Instance, Session, SqlError};
+use crate::ocf::Request;
+use crate::policy::slots::hold::{hold, is_away};
+use crate::policy::slots::plan::{Step, is_used, plan};
+use crate::policy::slots::primary_slot;
+use crate::policy::slots::view::{Look, View, own_slots};
+use crate::survey::node::Node;
+use crate::sys::{Deadline, Running};
+use crate::types::{Failure, Hold, Lsn, NodeName, Role, SlotName};
+
+/// The share of a monitor that slots may take.
+const TIME: Duration = Duration::from_secs(5);
+
+/// How long a failure is remembered. What still fails is tried, and remembered, again before that.
+const REMEMBERED: Duration = Duration::from_secs(600);
+
+static NOBODY: BTreeMap<NodeName, Lsn> = BTreeMap::new();
+
+static NOTHING: BTreeMap<SlotName, Duration> = BTreeMap::new();
+
+/// Looks after the replication slots.
+pub(crate) struct Slots<'a> {
+    request: &'a Request,
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+}
+
+impl<'a> Slots<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+        }
+    }
+
+    /// Makes, moves and removes the agent's slots; on a standby it keeps `primary_slot_name`, too.
+    pub(crate) fn maintain(&self, role: Role, session: &Session) {
+        let before = self.notes.load();
+        let mut notes = before.clone();
+        if let Err(failure) = self.look_after_slots(role, session, &mut notes.slots) {
+            tell_once(&mut notes.slots, "look after the replication slots", &failure.to_string());
+        }
+        self.notes.save(&notes, &before);
+    }
+
+    fn look_after_slots(&self, role: Role, session: &Session, notes: &mut SlotNotes) -> Result<(), Failure> {
+        let (wish, own) = (self.request.parameters.slots()?, self.node.name()?);
+        let deadline = self.deadline.at_most(TIME);
+        let Some(facts) = slots::slots(session, deadline).map_err(Failure::of)? else { return Ok(()) };
+        notes.refused.retain(|_, since| time_since(*since) < REMEMBERED);
+        let used = is_used(wish, facts.version, facts.bound.is_some());
+        let mut keeper = Keeper {
+            instance: self.instance,
+            cluster: self.cluster,
+            session,
+            deadline,
+            own,
+            facts,
+            notes: std::mem::take(notes),
+        };
+        let result = keep(&mut keeper, role, used);
+        *notes = keeper.notes;
+        result.map_err(Failure::of)
+    }
+
+    fn forget_published_hold(&self) {
+        self.notes.change(|notes| notes.slots.published = None);
+    }
+
+    /// Starts withdrawing what this node has published as the primary, when it ceases to be it.
+    pub(crate) fn begin_withdrawing_hold(&self) -> Option<Running> {
+        self.notes.load().slots.published?;
+        let begun = hold::begin_publishing_hold(self.cluster, None);
+        begun.map_err(|e| log::warn!("cannot withdraw what this node published about slots: {e}")).ok()
+    }
+
+    /// Waits shortly for the end of that. A monitor makes up for what fails.
+    pub(crate) fn finish_withdrawing_hold(&self, withdrawing: Option<Running>) {
+        let Some(running) = withdrawing else { return };
+        match running.finish(self.deadline.at_most(Duration::from_secs(1))) {
+            Ok(_) => self.forget_published_hold(),
+            Err(error) => log::warn!("cannot withdraw what this node published about slots: {error}"),
+        }
+    }
+}
+
+fn keep(keeper: &mut Keeper<'_>, role: Role, used: bool) -> Result<(), SqlError> {
+    if role == Role::Primary && orders::serve_returns(keeper) == Connection::Spent {
+        return Ok(());
+    }
+    if role == Role::Standby || !used {
+        orders::publish(keeper, None);
+    }
+    keeper.notes.written_name =
+        keeper.notes.written_name.take().filter(|(_, was)| *was == keeper.facts.primary_slot_name);
+    match role {
+        Role::Primary if used => keep_on_primary(keeper),
+        Role::Standby if used => keep_on_standby(keeper),
+        Role::Primary | Role::Standby => take_back(keeper, role),
+    }
+}
+
+fn keep_on_primary(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
+    let somebody_is_away = somebody_is_away(keeper);
+    let around = knowledge::surroundings(keeper, Role::Primary, somebody_is_away);
+    let members = around.members.as_ref();
+    let mut flushed = if somebody_is_away { knowledge::flushed(keeper, members)? } else { BTreeMap::new() };
+    let steps = plan(&View { flushed: &flushed, ..view_in(keeper, &around, Role::Primary) });
+    let makes_some = steps.iter().any(|step| matches!(step, Step::Create(_)));
+    if orders::take(keeper, steps)? == Connection::Spent {
+        return Ok(());
+    }
+    let made = if makes_some { slots::slots(keeper.session, keeper.deadline)? } else { None };
+    if let Some(facts) = made {
+        keeper.facts = facts;
+        flushed = knowledge::flushed(keeper, members)?;
+    }
+    tell_standbys(keeper, &around, &flushed);
+    Ok(())
+}
+
+/// Whether some slot is not in use: its node is away, or streams without it.
+fn somebody_is_away(keeper: &Keeper<'_>) -> bool {
+    let for_return = SlotName::of(&keeper.own);
+    own_slots(&keeper.facts.slots).iter().any(|own| own.slot.user.is_none() && own.name != for_return)
+}
+
+/// A standby asks for its slot only when it is told that the slot is there.
+fn tell_standbys(keeper: &mut Keeper<'_>, around: &Surroundings, flushed: &BTreeMap<NodeName, Lsn>) {
+    if around.members.is_some() {
+        let before: Option<Hold> = keeper.notes.published.as_deref().and_then(|text| text.parse().ok());
+        let view = View { flushed, ..view_in(keeper, around, Role::Primary) };
+        let word = hold(&view, &before.unwrap_or_default()).to_string();
+        orders::publish(keeper, Some(word));
+    }
+}
+
+fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
+    let unfed_for = knowledge::unfed_for(keeper);
+    let replayed_before = knowledge::due_look(keeper);
+    let word = knowledge::word(keeper, unfed_for, replayed_before.is_some());
+    let provided = word.as_ref().map(|word| word.as_ref().is_some_and(|word| word.lists(&keeper.own)));
+    keep_name(keeper, true, unfed_for, provided)?;
+    let word = word.flatten();
+    let is_away = |name: &SlotName| word.as_ref().map(|word| is_away(name, word));
+    let somebody_is_away = own_slots(&keeper.facts.slots).iter().any(|own| is_away(&own.name) == Some(true));
+    // One that is away would need a base backup for that.
+    for slot in &mut keeper.facts.slots {
+        slot.holds_rows &= SlotName::recognized(&slot.name).is_some_and(|name| is_away(&name) == Some(false));
+    }
+    let around = knowledge::surroundings(keeper, Role::Standby, somebody_is_away);
+    let look = word.as_ref().zip(replayed_before);
+    let look = look.map(|(hold, replayed_before)| Look { hold, replayed_before });
+    let steps = plan(&View { look, ..view_in(keeper, &around, Role::Standby) });
+    orders::take(keeper, steps).map(drop)
+}
+
+/// Slots are not used (any more).
+fn take_back(keeper: &mut Keeper<'_>, role: Role) -> Result<(), SqlError> {
+    keeper.notes.nodes_asked_ms = None;
+    keep_name(keeper, false, Duration::ZERO, None)?;
+    let steps = plan(&View { used: false, ..view(keeper, role) });
+    orders::take(keeper, steps).map(drop)
+}
+
+/// What the server tells, without what has to be asked for elsewhere.
+fn view<'b>(keeper: &'b Keeper<'_>, role: Role) -> View<'b> {
+    View {
+        own: &keeper.own,
+        role,
+        used: true,
+        bound: keeper.facts.bound,
+        volume: None,
+        end: keeper.facts.end,
+        segment: keeper.facts.segment,
+        checkpoint: keeper.facts.checkpoint,
+        slots: &keeper.facts.slots,
+        named: &keeper.facts.named,
+        members: None,
+        flushed: &NOBODY,
+        left_for: &NOTHING,
+        look: None,
+        gave_up: None,
+    }
+}
+
+fn view_in<'b>(keeper: &'b Keeper<'_>, around: &'b Surroundings, role: Role) -> View<'b> {
+    View {
+        members: around.members.as_ref(),
+        left_for: &around.left_for,
+        volume: around.volume,
+        gave_up: keeper.notes.gave_up_ms.map(time_since),
+        ..view(keeper, role)
+    }
+}
+
+/// Keeps `primary_slot_name`. What was written and is not in effect yet (version 12 before its next start, an option
+/// on the server's command line) is not written again.
+fn keep_name(keeper: &mut Keeper<'_>, used: bool, unfed_for: Duration, provided: Option<bool>) -> Result<(), SqlError> {
+    let slot = SlotName::of(&keeper.own);
+    let written = keeper.notes.written_name.clone().map(|(name, _)| name);
+    let value = written.filter(|name| !used && !name.is_empty()).unwrap_or(keeper.facts.primary_slot_name.clone());
+    let view = primary_slot::View { value: &value, own: &slot, used, unfed_for };
+    let wish = match primary_slot::next(&view, provided) {
+        primary_slot::Step::Keep => return Ok(()),
+        primary_slot::Step::Set => Some(&slot),
+        primary_slot::Step::Reset => None,
+    };
+    orders::write_name(keeper, wish)
+}

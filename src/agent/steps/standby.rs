@@ -1,0 +1,129 @@
+//! What a monitor does for a standby that answers.
+
+use super::archiving::Archiving;
+use super::election::candidacy::Candidacy;
+use super::election::exclusion::Exclusion;
+use super::election::final_position::FinalPositions;
+use super::election::lineage::Lineage;
+use super::rejoin::mending::Mending;
+use super::report::CALL;
+use super::server::overrides::Overrides;
+use super::server::unarchived::Unarchived;
+use crate::agent::context::Context;
+use crate::agent::notes::{Notebook, Notes};
+use crate::cluster::{Cluster, members};
+use crate::instance::process::{options, progress};
+use crate::instance::server::{following, sizes};
+use crate::instance::{Following, Instance, Session};
+use crate::policy::condition::Condition;
+use crate::survey::node::Node;
+use crate::sys::Deadline;
+use crate::types::Role;
+
+/// Looks after a running standby.
+pub(crate) struct Standby<'a> {
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    archiving: Archiving<'a>,
+    candidacy: Candidacy<'a>,
+    exclusion: Exclusion<'a>,
+    final_position: FinalPositions<'a>,
+    lineage: Lineage<'a>,
+    mending: Mending<'a>,
+    overrides: Overrides<'a>,
+    unarchived: Unarchived<'a>,
+}
+
+impl<'a> Standby<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            node: &context.node,
+            instance: &context.node.instance,
+            cluster: &context.node.cluster,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            archiving: Archiving::new(context),
+            candidacy: Candidacy::new(context),
+            exclusion: Exclusion::new(context),
+            final_position: FinalPositions::new(context),
+            lineage: Lineage::new(context),
+            mending: Mending::new(context),
+            overrides: Overrides::new(context),
+            unarchived: Unarchived::new(context),
+        }
+    }
+
+    /// A look at a standby: what it is doing, and whether it needs to be mended. `None` when it cannot be seen.
+    pub(crate) fn look_after(&self, session: &Session) -> Option<Condition> {
+        let deadline = self.deadline.at_most(CALL);
+        let following = match following::following(session, self.node.name().ok().as_ref(), deadline) {
+            Ok(following) => following,
+            Err(error) => {
+                log::warn!("cannot see how this standby follows: {error}");
+                return None;
+            }
+        };
+        self.archiving.archive_past_planted(session, following.fails_with_history);
+        let streams = following.streams && !following.from_itself;
+        self.unarchived.look_after(session, Role::Standby, streams);
+        let target =
+            following.paused.then(|| options::target_in_effect(self.instance, Some(session), deadline)).flatten();
+        let lower = if following.paused { sizes::pausing(self.instance, Some(session), deadline) } else { Vec::new() };
+        let condition = match target {
+            _ if following.from_itself => Condition::own_upstream(),
+            _ if !lower.is_empty() => Condition::paused_by(&lower),
+            Some(target) => Condition::at_target(&target),
+            None => condition_of(&following),
+        };
+        let condition = if self.overrides.runs_without_archive() { condition.without_archive() } else { condition };
+        if streams {
+            self.exclusion.note_fed(Some(true));
+            self.candidacy.note_here(Role::Standby, following.timeline);
+            self.lineage.promise_what_is_followed(following.timeline);
+            self.forget_decided_election();
+        } else {
+            self.exclusion.note_fed(if following.from_itself {
+                Some(false)
+            } else {
+                progress::streams_by_title(self.instance)
+            });
+        }
+        // A receiver tries again every few seconds, and the address moves with the primary.
+        if self.candidacy.note_stream(streams && self.candidacy.is_fed()) < 2 {
+            return Some(condition);
+        }
+        match self.mending.mend_running(session) {
+            Ok(None) => Some(self.stand_or_tell_why_not(condition)),
+            Ok(mending) => mending,
+            Err(failure) => {
+                log::warn!("this standby does not stream: {failure}");
+                Some(condition)
+            }
+        }
+    }
+
+    /// Where there is a primary the next election is another one, however soon it comes. A receiver believes a lost one for a while.
+    /// A vote is left where the election was refused, and the primary has gone on.
+    fn forget_decided_election(&self) {
+        let is_noted = self.notes.load().undecided_since_ms.is_some();
+        let promoted = || members::promoted(self.cluster, self.deadline.at_most(CALL)).unwrap_or_default();
+        if is_noted && !promoted().is_empty() {
+            self.node.name().iter().for_each(|own| self.final_position.withdraw_vote(own));
+            self.notes.change(Notes::forget_election);
+        }
+    }
+
+    /// There is nothing to follow, or nothing that keeps this standby from following.
+    fn stand_or_tell_why_not(&self, condition: Condition) -> Condition {
+        self.candidacy.stand_if_possible().map_or(condition, Condition::not_to_be_promoted)
+    }
+}
+
+fn condition_of(following: &Following) -> Condition {
+    let end = following.received.max(following.primary_end);
+    let behind = end.zip(following.replayed).map_or(0, |(end, replayed)| end.bytes_beyond(replayed));
+    Condition::of_standby(following.streams, following.paused, behind)
+}

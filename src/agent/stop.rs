@@ -1,0 +1,111 @@
+//! `stop`: no server process is left. It needs no SQL, no cluster and no valid configuration.
+
+use std::time::Duration;
+
+use super::context::{Context, Outcome};
+use super::notes::Notebook;
+use super::steps::election::final_position::{Ended, FinalPositions};
+use super::steps::election::unwatched::Unwatched;
+use super::steps::elsewhere::Elsewhere;
+use super::steps::primary::record::Publisher;
+use super::steps::report::Report;
+use super::steps::server::shutdown::Shutdown;
+use super::steps::slots::upkeep::Slots;
+use crate::cluster::members;
+use crate::instance::Instance;
+use crate::instance::rejoin::supervisor;
+use crate::ocf::Request;
+use crate::policy::lifecycle::stop::for_shutdown;
+use crate::sys::{Deadline, ms_since_boot};
+use crate::types::ExitCode;
+
+/// How long the cluster may take to say whether it has quorum.
+const QUORUM: Duration = Duration::from_secs(2);
+
+/// The action `stop`.
+pub(super) struct Stop<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    elsewhere: Elsewhere<'a>,
+    final_position: FinalPositions<'a>,
+    publisher: Publisher<'a>,
+    report: Report<'a>,
+    shutdown: Shutdown<'a>,
+    slots: Slots<'a>,
+    unwatched: Unwatched<'a>,
+}
+
+impl<'a> Stop<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            elsewhere: Elsewhere::new(context),
+            final_position: FinalPositions::new(context),
+            publisher: Publisher::new(context),
+            report: Report::new(context),
+            shutdown: Shutdown::new(context),
+            slots: Slots::new(context),
+            unwatched: Unwatched::new(context),
+        }
+    }
+
+    pub(crate) fn run(&self) -> Outcome {
+        supervisor::end_worker(self.instance, self.deadline)?;
+        let withdrawing = self.slots.begin_withdrawing_hold();
+        if self.request.in_cluster() {
+            self.unwatched.strike_off_if_unwatched();
+        }
+        let restarts = self.begin_stop();
+        let ended = match self.instance.is_running() {
+            true => {
+                let ended = self
+                    .shutdown
+                    .end(for_shutdown(self.deadline.remaining()), &[], &|| self.elsewhere.successor(None).is_some());
+                ended.inspect_err(|_| self.leave_before_fencing())?.into()
+            }
+            false => Ended::Before,
+        };
+        self.final_position.record(ended, restarts);
+        self.publisher.withdraw();
+        self.report.clear(restarts);
+        self.slots.finish_withdrawing_hold(withdrawing);
+        Ok(ExitCode::Success)
+    }
+
+    /// The node is fenced next, and what it has told goes with that. A primary that is fenced is one that was lost: what it alone had
+    /// holds up nobody.
+    fn leave_before_fencing(&self) {
+        if self.final_position.seen_as_primary().is_none() {
+            self.final_position.record(Ended::Never, false);
+        }
+    }
+
+    /// The others may go on without this node, and the cluster is not asked when it comes back whether it was there all the time.
+    fn note_loss_of_quorum(&self) {
+        if !members::has_quorum(self.deadline.at_most(QUORUM)).unwrap_or(true) {
+            self.notes.change(|notes| notes.cut_off_ms = notes.cut_off_ms.or_else(|| Some(ms_since_boot())));
+        }
+    }
+
+    /// Whether this transition starts the instance again. Without that, what was going on here is over: an election that this
+    /// node has waited in, too.
+    fn begin_stop(&self) -> bool {
+        let mut restarts = false;
+        self.notes.change(|notes| {
+            restarts = notes.start_planned.take().unwrap_or(false);
+            if !restarts {
+                notes.forget_election();
+                notes.relaunch = None;
+            }
+        });
+        if !restarts && self.request.in_cluster() {
+            self.note_loss_of_quorum();
+        }
+        restarts
+    }
+}

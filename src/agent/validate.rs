@@ -1,0 +1,207 @@
+//! `validate-all`: everything that can be checked before the first start.
+
+use std::path::Path;
+
+use super::context::{Context, Outcome, print};
+use super::steps::checks::{Checks, all_in_one};
+use crate::cluster::members;
+use crate::instance::files::{promise, settings};
+use crate::instance::server::connect;
+use crate::instance::{Instance, SqlError};
+use crate::ocf::Request;
+use crate::policy::follow::FIRST_RELOADABLE_VERSION;
+use crate::policy::login::hba::lets_itself_in;
+use crate::policy::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, is_local};
+use crate::policy::slots::plan::{BOUNDED_FROM, advice};
+use crate::survey::node::ONE_LOOK;
+use crate::sys::{Deadline, Ownership};
+use crate::types::{Conninfo, ExitCode, Failure, Follow};
+
+/// The action `validate-all`.
+pub(super) struct Validate<'a> {
+    request: &'a Request,
+    instance: &'a Instance,
+    deadline: Deadline,
+    checks: Checks<'a>,
+}
+
+impl<'a> Validate<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            request: &context.request,
+            instance: &context.node.instance,
+            deadline: context.node.deadline,
+            checks: Checks::new(context),
+        }
+    }
+
+    /// For `validate-all`: what would keep the agent from asking the server that runs now.
+    fn advice_on_login(&self) -> Option<String> {
+        if !self.instance.is_running() {
+            return None;
+        }
+        match connect::connect(self.instance, self.deadline) {
+            Err(SqlError::Refused(why)) => Some(format!("the server is alive and refuses the agent: {why}")),
+            Err(error @ SqlError::Stranger(_)) => Some(error.to_string()),
+            Err(_) | Ok(_) => None,
+        }
+    }
+
+    /// Everything that can be checked before the first start. Each complaint is logged; all of them are
+    /// in the reason.
+    pub(crate) fn run(&self) -> Outcome {
+        let mut failures = self.checks.complaints_of_start();
+        failures.extend(self.complaints_of_parameters());
+        failures.extend(self.complaint_of_owner());
+        failures.extend(self.complaint_of_socket());
+        if failures.is_empty() {
+            failures.extend(self.checks.complaints_of_settings(&[&NEEDED_TO_START[..], &NEEDED_TO_SERVE[..]].concat()));
+        }
+        for failure in &failures {
+            log::error!("{failure}");
+        }
+        if failures.is_empty() {
+            self.advise_on_slots();
+            let advice = [
+                self.advice_on_login(),
+                self.advice_on_parent(),
+                self.advice_on_hba(),
+                self.advice_on_programs(),
+                self.advice_on_upstream(),
+                self.advice_on_listening(),
+                self.checks.advice_on_order(),
+            ];
+            advice.iter().flatten().for_each(|text| advise(text));
+        }
+        all_in_one(&failures).map(|()| ExitCode::Success)
+    }
+
+    fn advise_on_slots(&self) {
+        let (Ok(wish), Ok(version)) = (self.request.parameters.slots(), self.instance.version().parse()) else {
+            return;
+        };
+        let bound = || settings::settings(self.instance, &["max_slot_wal_keep_size"], self.deadline).ok();
+        let unbounded = |settings: Settings| settings.values().any(|size| size == "-1");
+        let bounded = version >= BOUNDED_FROM && bound().is_some_and(|settings| !unbounded(settings));
+        if let Some(text) = advice(wish, version, bounded) {
+            advise(&text);
+        }
+    }
+
+    fn advice_on_hba(&self) -> Option<String> {
+        let (path, text) = settings::hba_file(self.instance, self.deadline)?;
+        let line = lets_itself_in(&text)?;
+        Some(format!(
+            "line {line} of {} lets the replication role in, and none before it rejects this node itself, which would stream from its \
+             own server while the address is still here; put 'host replication ROLE samehost reject' with its role before it",
+            path.display()
+        ))
+    }
+
+    /// The server runs without them, and a node does not come back. Some distributions have them in another package.
+    fn advice_on_programs(&self) -> Option<String> {
+        let missing = ["pg_waldump", "pg_rewind", "pg_basebackup"].map(|name| self.instance.program(name));
+        let missing = missing.iter().find(|path| !path.is_file())?.display();
+        Some(format!(
+            "{missing} is missing, without which a node cannot come back by itself: install the package that has it (postgresql-contrib)"
+        ))
+    }
+
+    /// `pg_basebackup -R` writes the node that it has copied from.
+    fn advice_on_upstream(&self) -> Option<String> {
+        if self.request.parameters.follow().ok()? != Follow::Conninfo {
+            return None;
+        }
+        let settings = settings::settings(self.instance, &["primary_conninfo"], self.deadline).ok()?;
+        let conninfo: Conninfo = settings.get("primary_conninfo")?.parse().ok()?;
+        let host = conninfo.get("host")?;
+        let nodes = members::nodes(self.deadline.at_most(ONE_LOOK)).ok()?;
+        nodes.iter().any(|node| node.is_named(host)).then(|| {
+            format!(
+                "primary_conninfo leads to {host} alone, also when another node is the primary: give it the virtual address, all nodes, or set \
+                 follow=promoted; pg_basebackup -R writes it to postgresql.auto.conf, which counts more than postgresql.conf"
+            )
+        })
+    }
+
+    /// As a standby it connects to others, and nobody notices.
+    fn advice_on_listening(&self) -> Option<String> {
+        let settings = settings::settings(self.instance, &["listen_addresses"], self.deadline).ok()?;
+        let addresses = settings.get("listen_addresses").filter(|addresses| is_local(addresses))?;
+        Some(format!(
+            "listen_addresses is '{addresses}': as the primary this node could be reached from no other one, standbys included; set it to '*'"
+        ))
+    }
+
+    fn advice_on_parent(&self) -> Option<String> {
+        let may = promise::may_write_beside(self.instance, self.deadline).unwrap_or(true);
+        let (owner, data) = (self.instance.configured_owner().ok()?, self.instance.data_directory());
+        let parent = data.parent().unwrap_or(Path::new("/")).display();
+        (!may).then(|| {
+            format!(
+                "{0} may not write in {parent}, beside the data directory: a promotion cannot note its timeline there, and nothing \
+                 can be kept aside, rewound, cloned or fetched from another node; move that into a directory of {0}'s",
+                owner.name()
+            )
+        })
+    }
+
+    fn complaints_of_parameters(&self) -> Vec<Failure> {
+        let parameters = &self.request.parameters;
+        let numbers = [parameters.pgport().err(), parameters.maxlag().err(), parameters.election_timeout().err()];
+        let words = [
+            parameters.rejoin().err(),
+            parameters.keep_aside().err(),
+            parameters.slots().err(),
+            parameters.degraded().err(),
+        ];
+        let follow = parameters.follow().map_or_else(Some, |follow| self.complaint_of_follow(follow));
+        numbers.into_iter().chain(words).flatten().chain(follow).collect()
+    }
+
+    fn complaint_of_follow(&self, follow: Follow) -> Option<Failure> {
+        let too_old = self.instance.major_version().is_some_and(|major| major < FIRST_RELOADABLE_VERSION);
+        (follow == Follow::Promoted && too_old).then(|| {
+            let text = format!(
+                "parameter follow is 'promoted', and this instance reads primary_conninfo only when it starts; \
+                 set follow=conninfo, or upgrade to PostgreSQL {FIRST_RELOADABLE_VERSION}"
+            );
+            Failure::new(ExitCode::Arguments, text)
+        })
+    }
+
+    fn complaint_of_owner(&self) -> Option<Failure> {
+        let (owner, data) = (self.instance.configured_owner().ok()?, self.instance.data_directory());
+        let (path, name) = (data.display(), owner.name());
+        let text = match Ownership::of(data) {
+            Ownership::Of(uid) if uid != owner.uid() => {
+                format!(
+                    "{path} belongs to user id {uid} and not to system_user '{name}'; chown it, or correct system_user"
+                )
+            }
+            // Whoever gave it to the owner would give away what the link leads to.
+            Ownership::Misled => {
+                format!("a link in {path} leads to what is not its maker's; see who made it, and remove it")
+            }
+            Ownership::Of(_) | Ownership::Unknown => return None,
+        };
+        Some(Failure::new(ExitCode::NotInstalled, text))
+    }
+
+    fn complaint_of_socket(&self) -> Option<Failure> {
+        let host = &self.request.parameters.pghost;
+        let missing = host.starts_with('/') && !Path::new(host).is_dir();
+        missing.then(|| {
+            let text = format!(
+                "the socket directory {host} does not exist; create it at boot (tmpfiles.d), or correct pghost"
+            );
+            Failure::new(ExitCode::NotInstalled, text)
+        })
+    }
+}
+
+/// What is no failure but good to know: on standard output, which the cluster's shells show, and in the log.
+fn advise(text: &str) {
+    log::info!("{text}");
+    let _ = print(&format!("{text}\n"));
+}

@@ -1,0 +1,49 @@
+//! This node, and the form of a fact that may be missing.
+
+use std::time::Duration;
+
+use crate::cluster::{Cluster, members};
+use crate::instance::Instance;
+use crate::instance::server::observe;
+use crate::parameters::Parameters;
+use crate::sys::Deadline;
+use crate::types::{Failure, NodeName, State};
+
+/// How long one look at a live server may take before the agent looks again.
+pub const ONE_LOOK: Duration = Duration::from_secs(2);
+
+/// This node for the time of one action or command: its instance, and its view of the cluster.
+#[derive(Debug)]
+pub struct Node {
+    /// The resource's parameters.
+    pub parameters: Parameters,
+    /// The local PostgreSQL.
+    pub instance: Instance,
+    /// Pacemaker.
+    pub cluster: Cluster,
+    /// When the answer is due.
+    pub deadline: Deadline,
+}
+
+impl Node {
+    /// The node of this resource; `name` is its name where Pacemaker has given it. Nothing is looked at yet.
+    #[must_use]
+    pub fn new(resource: &str, parameters: &Parameters, name: Option<NodeName>, deadline: Deadline) -> Self {
+        let (instance, cluster) = (Instance::new(parameters, resource), Cluster::new(resource).seen_from(name));
+        Self { parameters: parameters.clone(), instance, cluster, deadline }
+    }
+
+    /// This node's name.
+    ///
+    /// # Errors
+    /// When neither Pacemaker nor the host has one for it.
+    pub fn name(&self) -> Result<NodeName, Failure> {
+        members::own_name(self.cluster.given_name(), self.deadline).map_err(Failure::of)
+    }
+
+    /// The state of the instance, looked at with the patience of one look.
+    #[must_use]
+    pub fn state(&self) -> State {
+        observe::observe(&self.instance, self.deadline.at_most(ONE_LOOK)).state
+    }
+}

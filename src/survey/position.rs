@@ -1,0 +1,113 @@
+//! How far the WAL of this instance reaches, in whatever state it is.
+
+use std::time::Duration;
+
+use super::directory::Directory;
+use super::node::{Node, ONE_LOOK};
+use crate::instance::files::{control, volume};
+use crate::instance::rejoin::supervisor::{self, Rejoining};
+use crate::instance::server::{observe, position, replication};
+use crate::instance::wal::reach;
+use crate::instance::{Instance, Session};
+use crate::policy::election::vote::{Source, source};
+use crate::policy::lifecycle::promote::is_done;
+use crate::sys::Deadline;
+use crate::types::{Position, Reach, Role, State, Vote};
+
+/// How long a node waits for its own instance to know its position. Another node's recovery may have to
+/// wait for the end of this notification; the election's own timeout is kept over all attempts.
+pub(crate) const ONE_ATTEMPT: Duration = Duration::from_secs(15);
+
+/// How long a voter's volumes may take to answer. A snapshot freezes them for less, as a rule.
+const FROZEN: Duration = Duration::from_secs(2);
+
+/// Finds this instance's WAL position.
+#[derive(Debug)]
+pub struct Positions<'a> {
+    instance: &'a Instance,
+    deadline: Deadline,
+    directory: Directory<'a>,
+}
+
+impl<'a> Positions<'a> {
+    /// For this node.
+    #[must_use]
+    pub fn new(node: &'a Node) -> Self {
+        Self { instance: &node.instance, deadline: node.deadline, directory: Directory::new(node) }
+    }
+
+    /// A node that has no room for the promotion says so, and one that can write nothing.
+    pub fn with_room(&self, vote: Vote) -> Vote {
+        match vote {
+            Vote::At(reach) if reach.unfit.is_none() => {
+                let unfit = volume::lack_of_room_to_promote(self.instance, self.deadline.at_most(ONE_ATTEMPT));
+                let unfit = unfit.or_else(|| volume::stuck_volume(self.instance, self.deadline.at_most(FROZEN)));
+                Vote::At(Reach { unfit, ..reach })
+            }
+            vote => vote,
+        }
+    }
+
+    /// Whether this server, which lets nobody in, is done with its WAL all the same.
+    pub fn is_done_but_shut(&self) -> bool {
+        let control = control::control_data(self.instance, self.deadline);
+        let follows =
+            reach::recovers_as_standby(self.instance) && control.is_ok_and(|control| control.is_in_archive_recovery());
+        follows && is_done(&reach::reach_by_files(self.instance, self.deadline.at_most(ONE_ATTEMPT)))
+    }
+
+    /// This node's position now, and whether another look may tell more. The connection is kept.
+    pub fn own_vote(&self, session: &mut Option<Session>) -> (Vote, bool) {
+        let look = self.deadline.at_most(Duration::from_secs(2));
+        if session.is_none() {
+            if !self.instance.is_running() && self.directory.holds_nothing() {
+                return (Vote::Void, false);
+            }
+            if matches!(supervisor::rejoining(self.instance), Ok(Rejoining::UnderWay(_))) {
+                let at_least = reach::reach_by_files(self.instance, self.deadline.at_most(ONE_ATTEMPT)).at_least();
+                let why = "it is about to be rewound or cloned, and whoever is at work on that does not end".to_owned();
+                return (Vote::Unknown { why, at_least }, true);
+            }
+            let found = observe::observe(self.instance, look);
+            let Some(open) = found.session else { return self.vote_without_connection(&found.state) };
+            *session = Some(open);
+        }
+        // A disk may be slow.
+        let disk = self.deadline.at_most(ONE_ATTEMPT);
+        match session.as_ref().map(|session| position::position(self.instance, session, disk)) {
+            Some(Ok(vote)) => {
+                let may_change = vote.may_change();
+                (vote, may_change)
+            }
+            Some(Err(error)) => {
+                *session = None;
+                self.vote_without_connection(&State::Silent { was: Role::Standby, why: error.to_string() })
+            }
+            None => (Vote::Silent, true),
+        }
+    }
+
+    /// The vote of an instance that gives no connection: its files tell how far its WAL reaches.
+    fn vote_without_connection(&self, state: &State) -> (Vote, bool) {
+        let disk = self.deadline.at_most(ONE_ATTEMPT);
+        let unknown = |why: &str, at_least| Vote::Unknown { why: why.to_owned(), at_least };
+        let found = match source(state, reach::recovers_as_standby(self.instance)) {
+            Source::Primary => return (Vote::Primary, false),
+            Source::Nothing(why) => unknown(why, None),
+            Source::Replication => replication::position_by_replication(self.instance, disk),
+            Source::Files => reach::reach_by_files(self.instance, disk),
+            Source::AtLeastFiles(why) => unknown(why, reach::reach_by_files(self.instance, disk).at_least()),
+        };
+        let may_change = matches!(found, Vote::Unknown { .. }) && !matches!(state, State::Stopped | State::Absent(_));
+        (found, may_change)
+    }
+
+    /// Neither of its own nor in its archive.
+    pub fn has_no_wal_left(&self, session: &Session) -> bool {
+        position::waits_for_wal(session, self.deadline.at_most(ONE_LOOK)).unwrap_or(false)
+    }
+
+    pub fn whereabouts(&self, session: &Session) -> Option<Position> {
+        position::whereabouts(self.instance, session, self.deadline.at_most(ONE_LOOK))
+    }
+}

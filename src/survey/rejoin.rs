@@ -1,0 +1,226 @@
+//! What keeps this instance from following the primary, and how far an earlier rejoin has got.
+
+use std::time::Duration;
+
+use super::node::Node;
+use super::primary::Primaries;
+use crate::cluster::{Cluster, record};
+use crate::instance::files::{control, promise, settings};
+use crate::instance::rejoin::{Found, Marker, Task};
+use crate::instance::server::position;
+use crate::instance::wal::{gap, reach, timelines};
+use crate::instance::{ControlData, Instance, Session};
+use crate::policy::rejoin::attempt::{Facts, Progress, Source, fitness, is_in_vain};
+use crate::policy::rejoin::standing::{OwnWal, Standing, Trouble, standing_with};
+use crate::sys::Deadline;
+use crate::types::{Failure, History, Lsn, NodeName, Record, Rejoin, Timeline};
+
+/// Compares this instance with a primary.
+#[derive(Debug)]
+pub struct Comparison<'a> {
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    deadline: Deadline,
+    primaries: Primaries<'a>,
+}
+
+impl<'a> Comparison<'a> {
+    /// For this node.
+    #[must_use]
+    pub fn new(node: &'a Node) -> Self {
+        Self {
+            node,
+            instance: &node.instance,
+            cluster: &node.cluster,
+            deadline: node.deadline,
+            primaries: Primaries::new(node),
+        }
+    }
+
+    /// Whether a rewound instance will never be consistent with the primary that is there: the history of the source that it was
+    /// made from, and how far it may have been replayed.
+    pub fn is_in_vain(&self, done: &Marker) -> Option<(History, Lsn)> {
+        let primary = Some(done).filter(|done| done.task == Task::Rewind).and_then(|_| self.primaries.promoted())?;
+        let judged = || {
+            let control = control::control_data(self.instance, self.deadline).map_err(|e| e.to_string())?;
+            let Some(needed) = control.min_recovery else { return Ok(None) };
+            let end = reach::end_by_files(self.instance, &control, self.deadline)?.map(|found| found.end);
+            let history = timelines::history_of(self.instance, needed.timeline, control.segment_size, self.deadline);
+            let history = history.map_err(|e| e.to_string())?;
+            let source = OwnWal { system: control.system, history, end: Some(needed.end) };
+            // Its server goes on asking the node that its configuration names.
+            let asks_another = done.host.is_some() && done.primary != primary.primary.as_str();
+            let in_vain =
+                is_in_vain(end, &source, asks_another, &crate::policy::rejoin::standing::Reference::of(&primary));
+            Ok::<_, String>(in_vain.then_some((source.history, end.unwrap_or(needed.end))))
+        };
+        judged().unwrap_or_else(|why| {
+            log::warn!("cannot compare this rewound instance with {}: {why}", primary.primary);
+            None
+        })
+    }
+
+    /// What is known before another attempt.
+    pub fn attempt_facts(&self, marker: &Marker, primary: Option<&Record>) -> Result<Facts, Failure> {
+        let progress = match (marker.task, marker.find(self.instance.data_directory())) {
+            _ if marker.is_untouched() => Progress::Untouched,
+            (_, Found::Nothing) => Progress::Missing,
+            (_, Found::Another) => Progress::Replaced,
+            (Task::Clone, _) if marker.whole => Progress::Copied,
+            (Task::Rewind, _) => Progress::HalfRewound,
+            (Task::Clone, _) => Progress::HalfCloned,
+        };
+        let same = primary.is_some_and(|primary| {
+            primary.primary.as_str() == marker.primary && primary.history.last().timeline.0 == marker.timeline
+        });
+        let source = match (primary, marker.first_fork()) {
+            (None, _) => Source::Nobody,
+            (Some(primary), Some((history, fork))) if progress == Progress::HalfRewound => {
+                let system = control::control_data(self.instance, self.deadline)
+                    .map_or(primary.system, |control| control.system);
+                let wal = |history, end| OwnWal { system, history, end: Some(end) };
+                match marker.replayed() {
+                    Err(()) => Source::Unfit("what its server has replayed is not understood".to_owned()),
+                    Ok(replayed) => {
+                        let replayed = replayed.map(|(history, end)| wal(history, end));
+                        fitness(
+                            &wal(history, Lsn(u64::MAX)),
+                            fork,
+                            replayed.as_ref(),
+                            &crate::policy::rejoin::standing::Reference::of(primary),
+                        )
+                    }
+                }
+            }
+            // What an older agent has begun goes on with its own source only.
+            (Some(_), None) if progress == Progress::HalfRewound && !same => {
+                Source::Unfit("an older version of the agent has begun it, with another primary".to_owned())
+            }
+            (Some(_), _) => Source::Fit,
+        };
+        let hopeless = marker.hopeless.clone().filter(|_| same);
+        Ok(Facts { progress, source, rejoin: self.node.parameters.rejoin()?, hopeless })
+    }
+
+    /// What still keeps this instance from following. That it is too far behind is not seen in its own files alone.
+    pub fn after_attempt(&self, old: &Marker, primary: &Record) -> Option<Trouble> {
+        let deadline = self.deadline.at_most(Duration::from_secs(5));
+        let behind = || {
+            // One that was rewound may not be consistent yet.
+            let (end, _) = reach::recovery_by_files(self.instance, deadline).ok()?;
+            self.too_far_behind(&primary.primary, end, deadline).ok().flatten()
+        };
+        // What was rewound has changes of a WAL that it has yet to get, and looks as if it had gone on alone: see [`Self::is_in_vain`].
+        let trouble = if old.done_before().is_some() { None } else { self.of_stopped(primary) };
+        // An archive that was away when the clone was planned may have it now.
+        let is_still_wanted = || {
+            let has_archive = || settings::setting(self.instance, "restore_command", deadline).is_some();
+            self.node.parameters.rejoin() == Ok(Rejoin::Clone) && (old.done_before().is_some() || !has_archive())
+        };
+        trouble.or_else(|| if old.task == Task::Clone && is_still_wanted() { behind() } else { None })
+    }
+
+    /// Why this instance must not stand for election, if it belongs to another cluster than the last primary. One that
+    /// has diverged from that primary may be all that is left of the data: the election compares it with the others.
+    pub fn complaint_of_foreign(&self, last: &Record) -> Option<Failure> {
+        let shortly = self.deadline.at_most(Duration::from_secs(5));
+        let control = control::control_data(self.instance, shortly).ok()?;
+        if control.system == last.system {
+            return None;
+        }
+        let foreign = Trouble::Foreign { ours: control.system, theirs: last.system };
+        // After a major upgrade other nodes may have new and empty databases: without a record one of them could be promoted.
+        let history = timelines::history_of(self.instance, control.timeline, control.segment_size, shortly).ok();
+        let own = history.zip(self.node.name().ok());
+        let own = own.map(|(history, primary)| Record { system: control.system, primary, history });
+        let cure = own.map_or_else(
+            || record::way_to_remove_record(self.cluster),
+            |own| record::way_to_write_record(self.cluster, &own),
+        );
+        Some(Failure::generic(format!(
+            "{foreign}; correct pgdata or datadir, or, if this is the database to go on with, say so: {cure}"
+        )))
+    }
+
+    /// What keeps an instance that is down from following this primary. That it cannot be found out is no
+    /// trouble: the server itself follows or does not.
+    pub fn of_stopped(&self, primary: &Record) -> Option<Trouble> {
+        if self.instance.has_empty_directory() {
+            return Some(Trouble::Empty);
+        }
+        if self.instance.missing().is_some() {
+            return None;
+        }
+        self.compare_stopped(primary).unwrap_or_else(|why| {
+            log::warn!("cannot compare this instance with {}: {why}", primary.primary);
+            None
+        })
+    }
+
+    fn standing_to(&self, own: &OwnWal, primary: &Record) -> Standing {
+        standing_with(
+            own,
+            &crate::policy::rejoin::standing::Reference::of(primary),
+            promise::timeline_by_hand(self.instance),
+        )
+    }
+
+    fn compare_stopped(&self, primary: &Record) -> Result<Option<Trouble>, String> {
+        let control = control::control_data(self.instance, self.deadline).map_err(|e| e.to_string())?;
+        let own = timelines::own_wal(self.instance, &control, self.deadline).map_err(|e| e.to_string())?;
+        let mut found = self.standing_to(&own, primary);
+        if found == Standing::NeedsEnd {
+            let whole = reach::whole_wal(self.instance, &control, self.deadline);
+            let beyond =
+                gap::beyond_break(self.instance, whole.as_ref().ok().and_then(|own| own.end), &control, self.deadline);
+            let mut own = whole.or_else(|why| beyond.map(|_| own.clone()).ok_or(why))?;
+            // Its files hold changes up to there, whatever became of that WAL.
+            own.end = own.end.max(control.min_recovery.map(|needed| needed.end)).max(beyond.map(|found| found.end));
+            found = self.standing_to(&own, primary);
+        }
+        Ok(self.trouble(found, own.history.last().timeline, &control))
+    }
+
+    /// What comes of the comparison of this instance, which is on that timeline.
+    fn trouble(&self, standing: Standing, timeline: Timeline, control: &ControlData) -> Option<Trouble> {
+        match standing {
+            Standing::Foreign { ours, theirs } => Some(Trouble::Foreign { ours, theirs }),
+            _ if promise::wrote_on(self.instance).is_some_and(|from| from.timeline == timeline) => {
+                Some(Trouble::Wrote(timeline))
+            }
+            Standing::CanFollow | Standing::NeedsEnd => None,
+            Standing::Diverged(divergence) => Some(Trouble::Diverged(divergence, control.rewindable())),
+        }
+    }
+
+    pub fn of_running(
+        &self,
+        session: &Session,
+        primary: &Record,
+        deadline: Deadline,
+    ) -> Result<Option<Trouble>, Failure> {
+        let failed =
+            |why: String| Failure::generic(format!("cannot compare this instance with {}: {why}", primary.primary));
+        let Some(position) = position::whereabouts(self.instance, session, deadline) else { return Ok(None) };
+        let control = control::control_data(self.instance, deadline).map_err(|e| failed(e.to_string()))?;
+        let history = timelines::history_of(self.instance, position.timeline, control.segment_size, deadline);
+        let history = history.map_err(|e| failed(e.to_string()))?;
+        let own = OwnWal { system: control.system, history, end: Some(position.end) };
+        let found = match self.trouble(self.standing_to(&own, primary), position.timeline, &control) {
+            // A part of a record may have been received last, which nobody else has; the files tell where the last whole one ends.
+            Some(Trouble::Diverged(..)) => self.compare_stopped(primary).map_err(failed)?,
+            found => found,
+        };
+        match found {
+            Some(found) => Ok(Some(found)),
+            None => self.too_far_behind(&primary.primary, position.end, deadline),
+        }
+    }
+
+    /// The primary publishes its oldest WAL while a member of the cluster is not connected.
+    pub fn too_far_behind(&self, primary: &NodeName, end: Lsn, deadline: Deadline) -> Result<Option<Trouble>, Failure> {
+        let oldest = record::oldest_wal(self.cluster, primary, deadline).map_err(Failure::of)?;
+        Ok(oldest.filter(|oldest| end < *oldest).map(|oldest| Trouble::TooFarBehind { end, oldest }))
+    }
+}

@@ -1,0 +1,76 @@
+//! Which timeline this instance is on, and who made it.
+
+use std::time::Duration;
+
+use super::node::Node;
+use crate::cluster::{Cluster, ledger, record};
+use crate::instance::Instance;
+use crate::instance::files::{control, promise};
+use crate::instance::wal::timelines;
+use crate::policy::election::durable::Durable;
+use crate::policy::election::origin::goes_on;
+use crate::sys::Deadline;
+use crate::types::{History, Timeline};
+
+/// How long the questions may take.
+pub(crate) const QUESTIONS: Duration = Duration::from_secs(4);
+
+/// Looks at this instance's timelines.
+#[derive(Debug)]
+pub struct Timelines<'a> {
+    node: &'a Node,
+    instance: &'a Instance,
+    cluster: &'a Cluster,
+    deadline: Deadline,
+}
+
+impl<'a> Timelines<'a> {
+    /// For this node.
+    #[must_use]
+    pub fn new(node: &'a Node) -> Self {
+        Self { node, instance: &node.instance, cluster: &node.cluster, deadline: node.deadline }
+    }
+
+    pub fn own_timeline(&self, deadline: Deadline) -> Option<Timeline> {
+        let control = control::control_data(self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
+        Some(timelines::youngest_timeline(self.instance, &control))
+    }
+
+    /// Whether a person has run the last primary's database while the cluster was stopped.
+    pub fn goes_on_from_stop(&self, timeline: Timeline, deadline: Deadline) -> bool {
+        let (Ok(durable), Ok(own)) =
+            (ledger::query(self.cluster, deadline), timelines::lineage_of(self.instance, timeline))
+        else {
+            return false;
+        };
+        self.is_of_last_primary(&own, &durable)
+    }
+
+    /// Another node's may be a trial.
+    pub fn is_of_last_primary(&self, history: &History, durable: &Durable) -> bool {
+        let Some(record) = &durable.record else { return false };
+        let left: Vec<_> = durable.left.iter().map(|(_, left, _)| *left).collect();
+        goes_on(history, &record.history, &left) && self.node.name().is_ok_and(|own| own == record.primary)
+    }
+
+    /// The history of a timeline of this instance, with the promotion that made it where that can be told.
+    pub fn identified(&self, timeline: Timeline, deadline: Deadline) -> Option<History> {
+        let control = control::control_data(self.instance, deadline).map_err(|e| e.to_string());
+        let history = control.and_then(|control| {
+            timelines::history_of(self.instance, timeline, control.segment_size, deadline).map_err(|e| e.to_string())
+        });
+        history.map_err(|e| log::warn!("cannot see who made timeline {timeline}: {e}")).ok()
+    }
+
+    /// By this node's own note, which outlives it, by what is on record, or reserved on the nodes that are there.
+    pub fn is_promised(&self, timeline: Timeline, durable: &Durable) -> bool {
+        if promise::promised_timeline(self.instance).max(durable.announced) >= Some(timeline) {
+            return true;
+        }
+        let reserved = record::reserved(self.cluster, self.deadline.at_most(QUESTIONS)).unwrap_or_else(|error| {
+            log::warn!("cannot see which timelines are reserved: {error}");
+            None
+        });
+        reserved >= Some(timeline)
+    }
+}

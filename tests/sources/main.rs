@@ -1,0 +1,144 @@
+//! What the sources promise beyond what the compiler checks: the architecture of `src/lib.rs`, and the oldest Rust.
+//!
+//! Each rule is shown a made-up tree that breaks it, and then the real one.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+
+mod rules;
+mod tree;
+
+use std::fs;
+use std::path::Path;
+
+use syn::visit::{self, Visit};
+use syn::{Expr, ExprBinary};
+
+use tree::{Tree, rust_files};
+
+/// Files above 500 lines, and functions above 70 as `file: name`, each with its reason.
+const LONG: &[(&str, &str)] = &[(
+    "policy/election/rules.rs",
+    "more than half of it is the table that proves the rules, so that a rule and its row change in one file",
+)];
+
+const NOTHING: [&str; 0] = [];
+
+fn made_up(files: &[(&str, &str)]) -> Tree {
+    let roots = [("lib.rs", "")];
+    Tree::of(roots.iter().chain(files).map(|(path, text)| ((*path).to_owned(), (*text).to_owned())))
+}
+
+#[test]
+fn rooms_import_only_what_is_below_them() {
+    let broken = made_up(&[
+        ("policy/mod.rs", "fn f() { assert!(crate::sys::now() > 0) }"),
+        ("sys/mod.rs", "pub use crate::types::Lsn;"),
+        ("types/mod.rs", "mod tests { use crate::policy::f; }"),
+        ("ocf/mod.rs", "use crate::{types::Lsn, policy};"),
+        ("util.rs", ""),
+    ]);
+    let found = [
+        "ocf/mod.rs imports policy/mod.rs",
+        "policy/mod.rs imports sys/mod.rs",
+        "sys/mod.rs imports types/mod.rs",
+        "util.rs is in no room",
+    ];
+    assert_eq!(rules::forbidden_imports(&broken), found);
+    assert_eq!(rules::forbidden_imports(&Tree::of_the_crate()), NOTHING);
+}
+
+#[test]
+fn no_files_import_each_other_in_a_circle() {
+    let broken = made_up(&[
+        ("types/mod.rs", "pub use a::A; pub use b::B;"),
+        ("types/a.rs", "use super::B;"),
+        ("types/b.rs", "use super::c; fn f() { c::g() }"),
+        ("types/c.rs", "fn g(_: crate::types::A) {}"),
+    ]);
+    assert_eq!(rules::circles(&broken), ["types/a.rs -> types/b.rs -> types/c.rs -> types/a.rs"]);
+    assert_eq!(rules::circles(&Tree::of_the_crate()), NOTHING);
+}
+
+#[test]
+fn policies_types_and_parameters_have_no_clock_and_do_no_io() {
+    let broken = made_up(&[
+        ("parameters/mod.rs", "fn f() { format!(\"{:?}\", std::env::args()); log::warn!(\"\") }"),
+        ("policy/mod.rs", "use std::time::{self, Duration}; fn f() { time::Instant::now(); }"),
+        ("types/mod.rs", "use std::{fmt, fs::File};"),
+    ]);
+    let found = [
+        "parameters/mod.rs uses log",
+        "parameters/mod.rs uses std::env",
+        "policy/mod.rs uses std::time::Instant",
+        "types/mod.rs uses std::fs",
+    ];
+    assert_eq!(rules::effects_in_pure_rooms(&broken), found);
+    assert_eq!(rules::effects_in_pure_rooms(&Tree::of_the_crate()), NOTHING);
+}
+
+#[test]
+fn the_survey_logs_nothing() {
+    let broken = made_up(&[("survey/mod.rs", "use log::warn;")]);
+    assert_eq!(rules::output_in_the_survey(&broken), ["survey/mod.rs uses log"]);
+    assert_eq!(rules::output_in_the_survey(&Tree::of_the_crate()), NOTHING);
+}
+
+#[test]
+fn only_sys_has_unsafe_code() {
+    let code = "impl A { unsafe fn f() {} }";
+    let broken = made_up(&[("sys/mod.rs", code), ("agent/mod.rs", code), ("types/mod.rs", "// not unsafe")]);
+    assert_eq!(rules::unsafe_outside_of_sys(&broken), ["agent/mod.rs"]);
+    assert_eq!(rules::unsafe_outside_of_sys(&Tree::of_the_crate()), NOTHING);
+}
+
+/// An entry for what is short again fails, too.
+#[test]
+fn what_is_long_is_listed_with_its_reason() {
+    let function = |name: &str, lines: usize| format!("fn {name}() {{{}}}\n", "\n".repeat(lines - 1));
+    let (methods, file) = (format!("impl A {{ {}{} }}", function("f", 70), function("g", 71)), "\n".repeat(501));
+    let broken = made_up(&[("agent/mod.rs", &methods), ("sys/mod.rs", &file), ("types/mod.rs", &file[1..])]);
+    assert_eq!(rules::long_files_and_functions(&broken), ["agent/mod.rs: g", "sys/mod.rs"]);
+    let listed: Vec<_> = LONG.iter().filter(|(_, reason)| !reason.is_empty()).map(|(place, _)| *place).collect();
+    assert_eq!(rules::long_files_and_functions(&Tree::of_the_crate()), listed);
+}
+
+#[test]
+fn no_type_has_more_than_25_methods_or_any_in_another_file() {
+    let big = format!("struct A; impl A {{ {} }} impl A {{ fn g() {{}} }}", "fn f() {}".repeat(25));
+    let broken = made_up(&[("agent/mod.rs", &big), ("sys/mod.rs", "impl B { fn f() {} } impl Drop for C {}")]);
+    let found = ["agent/mod.rs: A has 26 methods", "sys/mod.rs: B is defined elsewhere"];
+    assert_eq!(rules::big_or_scattered_types(&broken), found);
+    assert_eq!(rules::big_or_scattered_types(&Tree::of_the_crate()), NOTHING);
+}
+
+/// Counts the conditions that join a `let` with something else.
+#[derive(Default)]
+struct LetChains(usize);
+
+impl<'ast> Visit<'ast> for LetChains {
+    fn visit_expr_binary(&mut self, expression: &'ast ExprBinary) {
+        let has_let = [&expression.left, &expression.right].iter().any(|side| matches!(***side, Expr::Let(_)));
+        self.0 += usize::from(has_let);
+        visit::visit_expr_binary(self, expression);
+    }
+}
+
+fn let_chains(text: &str) -> usize {
+    let mut found = LetChains::default();
+    found.visit_file(&syn::parse_file(text).unwrap());
+    found.0
+}
+
+/// Cargo.toml says Rust 1.85; `let` chains came with 1.88, and no lint of clippy's names them.
+#[test]
+fn the_sources_have_no_let_chains() {
+    let within = |condition: &str| let_chains(&format!("fn f() {{ if {condition} {{}} }}"));
+    assert_eq!(within("let Some(a) = b.filter(|c| d && e)"), 0);
+    assert_eq!(within("f && matches!(g, Some(_) if h)"), 0);
+    assert_eq!(within("a && let Some(b) = c"), 1);
+    assert_eq!(within("let Some(b) = c && d && e"), 1);
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    for file in ["src", "tests"].iter().flat_map(|directory| rust_files(&root.join(directory))) {
+        assert_eq!(let_chains(&fs::read_to_string(&file).unwrap()), 0, "{} needs Rust 1.88", file.display());
+    }
+}
