@@ -2,6 +2,7 @@
 
 mod context;
 mod demote;
+mod fallback;
 mod monitor;
 mod notes;
 mod notify;

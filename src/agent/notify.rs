@@ -10,6 +10,7 @@ use super::steps::transition::Transition;
 use crate::instance::Instance;
 use crate::instance::files::signal_file;
 use crate::ocf::{Moment, Operation, Request};
+use crate::policy::election::patience::is_decided;
 use crate::survey::node::Node;
 use crate::types::ExitCode;
 
@@ -59,8 +60,7 @@ impl<'a> Notify<'a> {
         Ok(ExitCode::Success)
     }
 
-    /// Pacemaker sends this after a promotion that has failed, too (seen, 2.1.5), and the election's timeout runs over all attempts. One that
-    /// was decided has reserved a new number on the nodes that voted. Not knowing is as good as that: nobody is left out too soon.
+    /// The promotion may have failed, and the election's timeout runs over all attempts.
     fn after_promotion(&self) {
         if self.transition.is_candidate() {
             if !signal_file::has_standby_signal(self.instance) {
@@ -74,11 +74,11 @@ impl<'a> Notify<'a> {
             reserved.join().ok().and_then(Result::ok)
         });
         self.notes.change(|notes| {
-            let number = reserved.flatten().map(|timeline| timeline.0);
-            if reserved.is_none() || number > notes.reserved_timeline {
+            let reserved = reserved.map(|known| known.map(|timeline| timeline.0));
+            if is_decided(reserved, notes.reserved_timeline) {
                 notes.forget_election();
             }
-            notes.reserved_timeline = number;
+            notes.reserved_timeline = reserved.flatten();
         });
     }
 

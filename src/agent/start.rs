@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::context::{Context, Outcome};
+use super::fallback::Fallback;
 use super::notes::Notebook;
 use super::steps::checks::Checks;
 use super::steps::election::candidacy::Candidacy;
@@ -69,7 +70,7 @@ impl<'a> Start<'a> {
         std::thread::scope(|scope| {
             let durable = scope.spawn(|| {
                 self.await_launch();
-                let durable = self.ledger.durable();
+                let durable = self.ledger.durable().known();
                 self.candidacy.stand_if_nobody_is_promoted(stands, durable.as_ref());
                 durable
             });

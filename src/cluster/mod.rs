@@ -2,6 +2,7 @@
 
 pub mod attributes;
 pub mod ballots;
+pub mod commands;
 pub mod hold;
 pub mod ledger;
 pub mod members;

@@ -2,6 +2,7 @@
 //! out. One file per question.
 
 pub mod condition;
+pub mod degraded;
 pub mod election;
 pub mod follow;
 pub mod lifecycle;

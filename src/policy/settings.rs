@@ -128,6 +128,18 @@ pub(crate) fn complaint_of_version(data: &Path, version: &str) -> Option<String>
     })
 }
 
+/// What is wrong with the clone's meta attributes, as far as Pacemaker has passed them.
+#[must_use]
+pub fn complaints_of_clone(promotable: bool, notify: Option<bool>, promoted_max: Option<u32>) -> Vec<String> {
+    let silent = (promotable && notify == Some(false)).then(|| {
+        "the clone has notify=false, and without notifications no election can be held; set the meta attribute notify=true".to_owned()
+    });
+    let several = promoted_max.filter(|max| *max != 1).map(|max| {
+        format!("the clone has promoted-max={max}, and there can be one primary; set the meta attribute promoted-max=1")
+    });
+    silent.into_iter().chain(several).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -217,6 +229,32 @@ mod tests {
         #[test]
         fn hostile_connection_strings_never_panic(text in "\\PC*|[=' \\\\a-z?&:/]*") {
             let _ = complaints_of(&[("primary_conninfo", &text)]);
+        }
+    }
+
+    #[test]
+    fn a_clone_needs_notifications_and_one_primary() {
+        let rows = [
+            (true, Some(true), Some(1), 0),
+            (true, None, None, 0),
+            (false, Some(false), None, 0),
+            (true, Some(false), Some(1), 1),
+            (true, Some(false), Some(2), 2),
+        ];
+        for (promotable, notify, max, complaints) in rows {
+            assert_eq!(complaints_of_clone(promotable, notify, max).len(), complaints, "{notify:?} {max:?}");
+        }
+    }
+
+    #[test]
+    fn versions_and_addresses() {
+        for (version, is_supported) in [("12", true), ("18", true), ("11", false), ("9.6", false), ("", false)] {
+            assert_eq!(complaint_of_version(Path::new("/data"), version).is_none(), is_supported, "{version}");
+        }
+        for (addresses, local) in
+            [("localhost", true), ("127.0.0.1, ::1", true), ("localhost,db1", false), ("*", false), ("", false)]
+        {
+            assert_eq!(is_local(addresses), local, "{addresses}");
         }
     }
 }

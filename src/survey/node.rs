@@ -1,4 +1,4 @@
-//! This node, and the form of a fact that may be missing.
+//! This node, as every survey sees it.
 
 use std::time::Duration;
 

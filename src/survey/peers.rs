@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::fact::{Fact, Unknown};
 use super::node::{Node, ONE_LOOK};
 use super::primary::LOOK;
 use crate::cluster::{Cluster, members, scores};
@@ -48,17 +49,12 @@ impl<'a> Peers<'a> {
         self.node.name().is_ok_and(|own| gives_way(&own, &running, &scores))
     }
 
-    /// How many other nodes may be promoted by their scores. When the cluster does not tell, there may be one.
-    pub fn other_candidates(&self) -> usize {
-        let Ok(own) = self.node.name() else { return 1 };
-        let is_other = |node: &NodeName| *node != own;
-        match scores::read(self.cluster, self.deadline.at_most(LOOK)) {
-            Ok(scores) => scores.iter().filter(|(node, score)| is_other(node) && score.allows_promotion()).count(),
-            Err(error) => {
-                log::warn!("cannot see which nodes may be promoted: {error}");
-                1
-            }
-        }
+    /// How many other nodes may be promoted by their scores.
+    pub fn other_candidates(&self) -> Fact<usize> {
+        let unknown = |why: String| Unknown(format!("cannot see which nodes may be promoted: {why}"));
+        let own = self.node.name().map_err(|e| unknown(e.to_string()))?;
+        let scores = scores::read(self.cluster, self.deadline.at_most(LOOK)).map_err(|e| unknown(e.to_string()))?;
+        Ok(scores.iter().filter(|(node, score)| **node != own && score.allows_promotion()).count())
     }
 }
 

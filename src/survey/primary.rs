@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::fact::{Fact, Unknown};
 use super::ledger::STEP;
 use super::node::Node;
 use crate::cluster::{Cluster, members, record};
@@ -39,22 +40,19 @@ impl<'a> Primaries<'a> {
     }
 
     /// The promoted instance of another node, by what it has published of itself. Of several, the youngest.
-    pub fn published(&self, deadline: Deadline) -> Option<Record> {
-        let own = self.node.name().ok()?;
-        let records = record::primaries(self.cluster, deadline);
-        let records = records.map_err(|e| log::warn!("cannot see who is the primary: {e}")).ok()?;
+    pub fn published(&self, deadline: Deadline) -> Fact<Option<Record>> {
+        let unknown = |why: String| Unknown(format!("cannot see who is the primary: {why}"));
+        let own = self.node.name().map_err(|e| unknown(e.to_string()))?;
+        let records = record::primaries(self.cluster, deadline).map_err(|e| unknown(e.to_string()))?;
         let others = records.into_iter().filter(|record| record.primary != own);
-        others.max_by_key(|record| record.history.last().timeline)
+        Ok(others.max_by_key(|record| record.history.last().timeline))
     }
 
-    /// The promoted instance of another node, as it says and as the cluster says. Not knowing is as good as none.
-    pub fn promoted(&self) -> Option<Record> {
-        let primary = self.published(self.deadline.at_most(LOOK))?;
-        let is_there = self.is_promoted(&primary.primary);
-        let is_there = is_there.unwrap_or_else(|failure| {
-            log::warn!("cannot see whether {} is promoted: {failure}", primary.primary);
-            false
-        });
-        is_there.then_some(primary)
+    /// The promoted instance of another node, where Pacemaker confirms what that node has published.
+    pub fn promoted(&self) -> Fact<Option<Record>> {
+        let Some(primary) = self.published(self.deadline.at_most(LOOK))? else { return Ok(None) };
+        let is_promoted = self.is_promoted(&primary.primary);
+        let unknown = |why| Unknown(format!("cannot see whether {} is promoted: {why}", primary.primary));
+        Ok(is_promoted.map_err(unknown)?.then_some(primary))
     }
 }

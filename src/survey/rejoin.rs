@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::fact::{Fact, Unknown};
 use super::node::Node;
 use super::primary::Primaries;
 use crate::cluster::{Cluster, record};
@@ -11,6 +12,8 @@ use crate::instance::server::position;
 use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Instance, Session};
 use crate::policy::rejoin::attempt::{Facts, Progress, Source, fitness, is_in_vain};
+use crate::policy::rejoin::diagnosis::diagnose;
+use crate::policy::rejoin::standing::Reference;
 use crate::policy::rejoin::standing::{OwnWal, Standing, Trouble, standing_with};
 use crate::sys::Deadline;
 use crate::types::{Failure, History, Lsn, NodeName, Record, Rejoin, Timeline};
@@ -40,8 +43,9 @@ impl<'a> Comparison<'a> {
 
     /// Whether a rewound instance will never be consistent with the primary that is there: the history of the source that it was
     /// made from, and how far it may have been replayed.
-    pub fn is_in_vain(&self, done: &Marker) -> Option<(History, Lsn)> {
-        let primary = Some(done).filter(|done| done.task == Task::Rewind).and_then(|_| self.primaries.promoted())?;
+    pub fn is_in_vain(&self, done: &Marker) -> Fact<Option<(History, Lsn)>> {
+        let primary = if done.task == Task::Rewind { self.primaries.promoted()? } else { None };
+        let Some(primary) = primary else { return Ok(None) };
         let judged = || {
             let control = control::control_data(self.instance, self.deadline).map_err(|e| e.to_string())?;
             let Some(needed) = control.min_recovery else { return Ok(None) };
@@ -51,14 +55,10 @@ impl<'a> Comparison<'a> {
             let source = OwnWal { system: control.system, history, end: Some(needed.end) };
             // Its server goes on asking the node that its configuration names.
             let asks_another = done.host.is_some() && done.primary != primary.primary.as_str();
-            let in_vain =
-                is_in_vain(end, &source, asks_another, &crate::policy::rejoin::standing::Reference::of(&primary));
+            let in_vain = is_in_vain(end, &source, asks_another, &Reference::of(&primary));
             Ok::<_, String>(in_vain.then_some((source.history, end.unwrap_or(needed.end))))
         };
-        judged().unwrap_or_else(|why| {
-            log::warn!("cannot compare this rewound instance with {}: {why}", primary.primary);
-            None
-        })
+        judged().map_err(|why| Unknown(format!("cannot compare this rewound instance with {}: {why}", primary.primary)))
     }
 
     /// What is known before another attempt.
@@ -84,12 +84,7 @@ impl<'a> Comparison<'a> {
                     Err(()) => Source::Unfit("what its server has replayed is not understood".to_owned()),
                     Ok(replayed) => {
                         let replayed = replayed.map(|(history, end)| wal(history, end));
-                        fitness(
-                            &wal(history, Lsn(u64::MAX)),
-                            fork,
-                            replayed.as_ref(),
-                            &crate::policy::rejoin::standing::Reference::of(primary),
-                        )
+                        fitness(&wal(history, Lsn(u64::MAX)), fork, replayed.as_ref(), &Reference::of(primary))
                     }
                 }
             }
@@ -104,7 +99,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// What still keeps this instance from following. That it is too far behind is not seen in its own files alone.
-    pub fn after_attempt(&self, old: &Marker, primary: &Record) -> Option<Trouble> {
+    pub fn after_attempt(&self, old: &Marker, primary: &Record) -> Fact<Option<Trouble>> {
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let behind = || {
             // One that was rewound may not be consistent yet.
@@ -112,13 +107,14 @@ impl<'a> Comparison<'a> {
             self.too_far_behind(&primary.primary, end, deadline).ok().flatten()
         };
         // What was rewound has changes of a WAL that it has yet to get, and looks as if it had gone on alone: see [`Self::is_in_vain`].
-        let trouble = if old.done_before().is_some() { None } else { self.of_stopped(primary) };
+        let trouble = if old.done_before().is_some() { Ok(None) } else { self.of_stopped(primary) };
         // An archive that was away when the clone was planned may have it now.
         let is_still_wanted = || {
             let has_archive = || settings::setting(self.instance, "restore_command", deadline).is_some();
             self.node.parameters.rejoin() == Ok(Rejoin::Clone) && (old.done_before().is_some() || !has_archive())
         };
-        trouble.or_else(|| if old.task == Task::Clone && is_still_wanted() { behind() } else { None })
+        let may_be_behind = !matches!(trouble, Ok(Some(_))) && old.task == Task::Clone && is_still_wanted();
+        may_be_behind.then(behind).flatten().map_or(trouble, |behind| Ok(Some(behind)))
     }
 
     /// Why this instance must not stand for election, if it belongs to another cluster than the last primary. One that
@@ -143,27 +139,21 @@ impl<'a> Comparison<'a> {
         )))
     }
 
-    /// What keeps an instance that is down from following this primary. That it cannot be found out is no
-    /// trouble: the server itself follows or does not.
-    pub fn of_stopped(&self, primary: &Record) -> Option<Trouble> {
+    /// What keeps an instance that is down from following this primary. Where that is unknown it can be started: the server
+    /// itself follows or does not.
+    pub fn of_stopped(&self, primary: &Record) -> Fact<Option<Trouble>> {
         if self.instance.has_empty_directory() {
-            return Some(Trouble::Empty);
+            return Ok(Some(Trouble::Empty));
         }
         if self.instance.missing().is_some() {
-            return None;
+            return Ok(None);
         }
-        self.compare_stopped(primary).unwrap_or_else(|why| {
-            log::warn!("cannot compare this instance with {}: {why}", primary.primary);
-            None
-        })
+        let unknown = |why| Unknown(format!("cannot compare this instance with {}: {why}", primary.primary));
+        self.compare_stopped(primary).map_err(unknown)
     }
 
     fn standing_to(&self, own: &OwnWal, primary: &Record) -> Standing {
-        standing_with(
-            own,
-            &crate::policy::rejoin::standing::Reference::of(primary),
-            promise::timeline_by_hand(self.instance),
-        )
+        standing_with(own, &Reference::of(primary), promise::timeline_by_hand(self.instance))
     }
 
     fn compare_stopped(&self, primary: &Record) -> Result<Option<Trouble>, String> {
@@ -184,16 +174,11 @@ impl<'a> Comparison<'a> {
 
     /// What comes of the comparison of this instance, which is on that timeline.
     fn trouble(&self, standing: Standing, timeline: Timeline, control: &ControlData) -> Option<Trouble> {
-        match standing {
-            Standing::Foreign { ours, theirs } => Some(Trouble::Foreign { ours, theirs }),
-            _ if promise::wrote_on(self.instance).is_some_and(|from| from.timeline == timeline) => {
-                Some(Trouble::Wrote(timeline))
-            }
-            Standing::CanFollow | Standing::NeedsEnd => None,
-            Standing::Diverged(divergence) => Some(Trouble::Diverged(divergence, control.rewindable())),
-        }
+        let wrote_on = promise::wrote_on(self.instance).map(|from| from.timeline).filter(|on| *on == timeline);
+        diagnose(standing, wrote_on, control.rewindable())
     }
 
+    /// The same of a standby that answers, which may be too far behind as well.
     pub fn of_running(
         &self,
         session: &Session,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::fact::{Fact, Unknown};
 use super::node::Node;
 use crate::cluster::{Cluster, ledger, record};
 use crate::instance::Instance;
@@ -31,9 +32,10 @@ impl<'a> Timelines<'a> {
         Self { node, instance: &node.instance, cluster: &node.cluster, deadline: node.deadline }
     }
 
-    pub fn own_timeline(&self, deadline: Deadline) -> Option<Timeline> {
-        let control = control::control_data(self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
-        Some(timelines::youngest_timeline(self.instance, &control))
+    /// The youngest timeline of this instance, by its files.
+    pub fn own_timeline(&self, deadline: Deadline) -> Fact<Timeline> {
+        let control = control::control_data(self.instance, deadline).map_err(|e| Unknown(e.to_string()))?;
+        Ok(timelines::youngest_timeline(self.instance, &control))
     }
 
     /// Whether a person has run the last primary's database while the cluster was stopped.
@@ -54,23 +56,30 @@ impl<'a> Timelines<'a> {
     }
 
     /// The history of a timeline of this instance, with the promotion that made it where that can be told.
-    pub fn identified(&self, timeline: Timeline, deadline: Deadline) -> Option<History> {
+    pub fn identified(&self, timeline: Timeline, deadline: Deadline) -> Fact<History> {
         let control = control::control_data(self.instance, deadline).map_err(|e| e.to_string());
         let history = control.and_then(|control| {
             timelines::history_of(self.instance, timeline, control.segment_size, deadline).map_err(|e| e.to_string())
         });
-        history.map_err(|e| log::warn!("cannot see who made timeline {timeline}: {e}")).ok()
+        history.map_err(|why| unknown_maker(timeline, &why))
     }
 
-    /// By this node's own note, which outlives it, by what is on record, or reserved on the nodes that are there.
-    pub fn is_promised(&self, timeline: Timeline, durable: &Durable) -> bool {
-        if promise::promised_timeline(self.instance).max(durable.announced) >= Some(timeline) {
-            return true;
-        }
-        let reserved = record::reserved(self.cluster, self.deadline.at_most(QUESTIONS)).unwrap_or_else(|error| {
-            log::warn!("cannot see which timelines are reserved: {error}");
-            None
-        });
-        reserved >= Some(timeline)
+    /// The same without the promotion, which takes no program.
+    pub fn lineage(&self, timeline: Timeline) -> Fact<History> {
+        timelines::lineage_of(self.instance, timeline).map_err(|e| unknown_maker(timeline, &e.to_string()))
     }
+
+    /// Whether a promotion by the agent was to make this timeline: by this node's own note, which outlives it, by what is on
+    /// record, or by what is reserved on the nodes that are present.
+    pub fn is_promised(&self, timeline: Timeline, durable: &Durable) -> Fact<bool> {
+        if promise::promised_timeline(self.instance).max(durable.announced) >= Some(timeline) {
+            return Ok(true);
+        }
+        let reserved = record::reserved(self.cluster, self.deadline.at_most(QUESTIONS));
+        Ok(reserved.map_err(|e| Unknown(format!("cannot see which timelines are reserved: {e}")))? >= Some(timeline))
+    }
+}
+
+fn unknown_maker(timeline: Timeline, why: &str) -> Unknown {
+    Unknown(format!("cannot see who made timeline {timeline}: {why}"))
 }

@@ -111,7 +111,7 @@ impl Tree {
         for part in name {
             match part.as_str() {
                 "crate" => at.clear(),
-                "super" => drop(at.pop()),
+                "super" => at.truncate(at.len() - 1),
                 "self" => {}
                 _ if self.0.contains_key(&[&at[..], std::slice::from_ref(part)].concat()) => at.push(part.clone()),
                 _ => match self.0[&at].names.imported.get(part) {
@@ -130,7 +130,7 @@ impl Names {
         let (alias, name) = match tree {
             UseTree::Path(path) => return self.import(&path.tree, &with(&path.ident), is_exported),
             UseTree::Group(group) => return group.items.iter().for_each(|tree| self.import(tree, before, is_exported)),
-            UseTree::Glob(_) => return drop(self.mentioned.insert(before.to_vec())),
+            UseTree::Glob(_) => return self.mentioned.extend([before.to_vec()]),
             UseTree::Name(name) if name.ident == "self" => (before.last().unwrap().clone(), before.to_vec()),
             UseTree::Name(name) => (name.ident.to_string(), with(&name.ident)),
             UseTree::Rename(rename) => (rename.rename.to_string(), with(&rename.ident)),

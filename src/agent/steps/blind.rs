@@ -8,6 +8,7 @@ use super::election::exclusion::{Exclusion, TIME};
 use super::primary::record::Publisher;
 use super::primary::strikes::{Look, Strikes, away_for};
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::cluster::{Cluster, finish, members, record, scores};
 use crate::instance::Instance;
@@ -89,7 +90,7 @@ impl<'a> Blind<'a> {
         self.strikes.write_strikes(&look, strikes, &mut notes, deadline);
         self.notes.save(&notes, &before);
         if let Some(timeline) =
-            notes.published_timeline.is_none().then(|| self.timelines.own_timeline(deadline)).flatten()
+            notes.published_timeline.is_none().then(|| self.timelines.own_timeline(deadline).known()).flatten()
         {
             self.publisher.publish_timeline(timeline, read, deadline);
         }

@@ -8,6 +8,7 @@ use crate::instance::process::shutdown;
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
 use crate::policy::lifecycle::stop::budget;
+use crate::policy::settings::complaints_of_clone;
 use crate::policy::settings::{NEEDED_TO_START, Settings, complaint_of_version, complaints};
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::sys::Deadline;
@@ -108,14 +109,9 @@ impl<'a> Checks<'a> {
             ));
         }
         let meta = &self.request.meta;
-        if meta.promotable && meta.notify == Some(false) {
-            failures.push(arguments("the clone has notify=false, and without notifications no election can be held; set the meta attribute notify=true"));
-        }
-        if let Some(max) = meta.promoted_max.filter(|max| *max != 1) {
-            failures.push(arguments(&format!(
-                "the clone has promoted-max={max}, and there can be one primary; set the meta attribute promoted-max=1"
-            )));
-        }
+        failures.extend(
+            complaints_of_clone(meta.promotable, meta.notify, meta.promoted_max).iter().map(|text| arguments(text)),
+        );
         failures.extend(self.complaint_of_names());
         failures
     }

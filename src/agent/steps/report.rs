@@ -20,6 +20,7 @@ use crate::agent::notes::{Notebook, Notes};
 use crate::cluster::{Cluster, ballots, state};
 use crate::ocf::Request;
 use crate::policy::condition::Condition;
+use crate::policy::degraded::{Memory, Step, step};
 use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Degraded, ExitCode, Failure, Role};
@@ -140,25 +141,25 @@ impl<'a> Report<'a> {
     /// The answer of a deep monitor for a degraded instance, once two monitors in a row have seen the same reason. Every
     /// monitor takes back what is no longer so.
     fn tell_if_degraded(&self, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
-        let deep = self.request.meta.deep;
-        let withdrawn = deep && std::mem::take(&mut notes.degraded_withdrawn);
         let reason = condition.degraded.clone().filter(|_| self.tells_degraded());
-        let lasts = reason.is_some() && notes.degraded_seen == reason;
-        notes.degraded_seen.clone_from(&reason);
-        if reason.is_none() || notes.degraded_told.as_ref().is_some_and(|told| reason.as_ref() != Some(told)) {
-            notes.degraded_withdrawn |= notes.degraded_told.take().is_some() && !deep;
+        let (seen, reported) = (notes.degraded_seen.take(), notes.degraded_told.take());
+        let before = Memory { seen, reported, withdrawn: notes.degraded_withdrawn };
+        let Step { withdraws, reports, memory } = step(&before, reason, self.request.meta.deep);
+        (notes.degraded_seen, notes.degraded_told, notes.degraded_withdrawn) =
+            (memory.seen, memory.reported, memory.withdrawn);
+        if withdraws {
             self.unlist_degraded(notes);
         }
-        let reason = reason.filter(|_| lasts && deep && !withdrawn)?;
-        if notes.degraded_told.as_ref() != Some(&reason) {
+        let reason = reports?;
+        if before.reported.as_ref() != Some(&reason) {
             log::warn!("degraded: {reason}");
         }
         let code = match condition.role {
             Role::Primary => ExitCode::DegradedPromoted,
             Role::Standby => ExitCode::Degraded,
         };
-        crate::ocf::report(&Failure::new(code, reason.clone()));
-        (notes.degraded_told, notes.degraded_unlisted_ms) = (Some(reason), Some(0));
+        crate::ocf::report(&Failure::new(code, reason));
+        notes.degraded_unlisted_ms = Some(0);
         Some(code)
     }
 

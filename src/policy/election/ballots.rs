@@ -1,28 +1,231 @@
-//! What the published ballots say.
+//! What do the published ballots say, together with what is on record?
+//!
+//! A node without a ballot has not voted, and neither has one that has published a final position only. The last primary is special:
+//!
+//! | the last primary | then |
+//! |---|---|
+//! | has no ballot and no final position, and its node is in maintenance | nobody is promoted: it may still take writes |
+//! | has neither, says that it is a primary, and this standby streams | nobody is promoted: it does |
+//! | takes part, or has a final position that covers this node's WAL | it stands for the standbys that are away |
 
-use crate::types::{Ballot, NodeName, Vote};
+use super::candidacy::{Objection, speaks_for_absent};
+use super::durable::Durable;
+use super::final_position::{end_after, last_before};
+use super::rules::Verdict;
+use crate::types::{Ballot, NodeName, Position, Record, SystemId, Vote};
 
-pub(crate) type Ballots = Vec<(NodeName, Ballot)>;
+/// What each node has published.
+pub type Ballots = Vec<(NodeName, Ballot)>;
 
-pub(crate) fn ballot_of<'a>(node: &NodeName, ballots: &'a Ballots) -> Option<&'a Ballot> {
+/// The ballot of one node.
+pub fn ballot_of<'a>(node: &NodeName, ballots: &'a Ballots) -> Option<&'a Ballot> {
     ballots.iter().find(|(from, _)| from == node).map(|(_, ballot)| ballot)
 }
 
-pub(crate) fn others_among(candidate: &NodeName, among: &[NodeName], ballots: &Ballots) -> Vec<(NodeName, Vote)> {
+/// The votes of these nodes, but for the candidate's.
+pub fn others_among(candidate: &NodeName, among: &[NodeName], ballots: &Ballots) -> Vec<(NodeName, Vote)> {
     let others = among.iter().filter(|node| *node != candidate);
     others.map(|node| (node.clone(), vote_of(node, ballots))).collect()
 }
 
-pub(crate) fn electors((node, ballot): &(NodeName, Ballot)) -> Option<(&NodeName, &[NodeName])> {
+/// For a vote: who gave it, and among which nodes.
+pub fn electors((node, ballot): &(NodeName, Ballot)) -> Option<(&NodeName, &[NodeName])> {
     match ballot {
         Ballot::Vote(among, _) => Some((node, among)),
         Ballot::Final(..) => None,
     }
 }
 
-pub(crate) fn vote_of(node: &NodeName, ballots: &Ballots) -> Vote {
+/// The vote of one node.
+pub fn vote_of(node: &NodeName, ballots: &Ballots) -> Vote {
     match ballot_of(node, ballots) {
         Some(Ballot::Vote(_, vote)) => vote.clone(),
         Some(Ballot::Final(..)) | None => Vote::Silent,
+    }
+}
+
+/// Whether all of these nodes have voted.
+#[must_use]
+pub fn is_complete(among: &[NodeName], ballots: &Ballots) -> bool {
+    among.iter().all(|node| matches!(ballot_of(node, ballots), Some(Ballot::Vote(..))))
+}
+
+/// A final position, and of which database, where that is known.
+pub type Told = (Position, Option<SystemId>);
+
+/// The least that the final position of a node with this ballot has to be.
+#[must_use]
+pub fn as_final_position(ballot: &Ballot) -> Option<Told> {
+    match ballot {
+        Ballot::Final(position, system) => Some((*position, *system)),
+        Ballot::Vote(_, Vote::Fork(until)) => Some((last_before(*until), None)),
+        Ballot::Vote(_, vote) => Some((last_before(vote.at_least()?), None)),
+    }
+}
+
+/// The least that a new vote of this node has to claim, since it replaces the node's ballot.
+#[must_use]
+pub fn published_minimum(own: &NodeName, ballots: &Ballots, durable: Option<&Durable>) -> Option<Position> {
+    match ballot_of(own, ballots)? {
+        Ballot::Vote(_, before) => before.at_least(),
+        Ballot::Final(at, system) => {
+            let counts =
+                |durable: &Durable| durable.record.is_none() || durable.counts(&(own.clone(), *at, *system), None);
+            durable.is_none_or(counts).then(|| end_after(*at))
+        }
+    }
+}
+
+/// The final positions of stopped nodes that count. This instance's `system` is asked for only when there are some.
+pub fn final_positions(
+    ballots: &Ballots,
+    durable: &Durable,
+    system: impl FnOnce() -> Option<SystemId>,
+) -> Vec<(NodeName, Position)> {
+    let private = ballots.iter().filter_map(|(node, ballot)| match ballot {
+        Ballot::Final(position, system) => Some((node.clone(), *position, *system)),
+        Ballot::Vote(..) => None,
+    });
+    let left: Vec<_> = private.chain(durable.left.iter().cloned()).collect();
+    let own = if left.is_empty() { None } else { system() };
+    left.into_iter().filter(|left| durable.counts(left, own)).map(|(node, at, _)| (node, at)).collect()
+}
+
+/// The refusal where the last primary has published nothing and may still be one. Pacemaker forgets that at a refresh, and plans a
+/// promotion beside the probe where it is to start nothing on that node. What a node has published goes when it is lost.
+pub fn unheard_primary(
+    ballots: &Ballots,
+    durable: &Durable,
+    is_sending: impl FnOnce(&NodeName) -> bool,
+) -> Option<Verdict> {
+    let last = durable.record.as_ref().map(|record| &record.primary);
+    let node = last.filter(|last| ballot_of(last, ballots).is_none() && !durable.tells_of(last))?.clone();
+    if durable.in_maintenance.contains(&node) {
+        return Some(Verdict::Barred { objection: Objection::InMaintenance { primary: node } });
+    }
+    is_sending(&node).then_some(Verdict::AnotherPrimary { node })
+}
+
+/// Whether the last primary stands for the standbys that are away ([`speaks_for_absent`]), or may yet.
+#[must_use]
+pub fn last_primary_speaks(
+    (own, ours): (&NodeName, Option<Position>),
+    among: &[NodeName],
+    ballots: &Ballots,
+    durable: &Durable,
+) -> bool {
+    let Some(Record { primary: last, history, .. }) = &durable.record else { return false };
+    // What a promotion has made since was never the last primary's to have.
+    let ours = ours.filter(|ours| ours.timeline <= history.last().timeline);
+    let left = durable.left.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
+    match ballot_of(last, ballots) {
+        _ if last == own => true,
+        Some(Ballot::Vote(_, vote)) => speaks_for_absent(Some(vote), left, ours),
+        _ if among.contains(last) => true,
+        Some(Ballot::Final(at, _)) => speaks_for_absent(None, left.max(Some(*at)), ours),
+        None => speaks_for_absent(None, left, ours),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::{History, Lsn, Timeline};
+
+    fn name(text: &str) -> NodeName {
+        text.parse().unwrap()
+    }
+
+    fn at(end: u64) -> Position {
+        Position { timeline: Timeline(1), end: Lsn(end) }
+    }
+
+    fn voted(vote: Vote) -> Ballot {
+        Ballot::Vote(Vec::new(), vote)
+    }
+
+    /// `old` was the last primary.
+    fn durable() -> Durable {
+        let record = Record { system: SystemId(7), primary: name("old"), history: History::of_first(Timeline(1)) };
+        Durable { record: Some(record), ..Durable::default() }
+    }
+
+    fn of_old(ballot: Option<Ballot>) -> Ballots {
+        ballot.map(|ballot| (name("old"), ballot)).into_iter().collect()
+    }
+
+    #[test]
+    fn a_final_position_is_no_vote() {
+        for (ballot, complete) in
+            [(None, false), (Some(Ballot::Final(at(1), None)), false), (Some(voted(Vote::Void)), true)]
+        {
+            assert_eq!(is_complete(&[name("old")], &of_old(ballot)), complete);
+        }
+    }
+
+    #[test]
+    fn what_replaces_a_ballot_claims_no_less() {
+        let rows = [
+            (voted(Vote::At(at(100).into())), Some(at(99)), Some(at(100))),
+            (voted(Vote::Fork(at(100))), Some(at(99)), None),
+            (voted(Vote::Void), None, None),
+            (Ballot::Final(at(100), Some(SystemId(7))), Some(at(100)), Some(at(101))),
+            (Ballot::Final(at(100), Some(SystemId(8))), Some(at(100)), None),
+        ];
+        for (ballot, final_position, minimum) in rows {
+            assert_eq!(as_final_position(&ballot).map(|(at, _)| at), final_position, "{ballot:?}");
+            assert_eq!(published_minimum(&name("old"), &of_old(Some(ballot)), Some(&durable())), minimum);
+        }
+    }
+
+    #[test]
+    fn final_positions_count_unless_given_up_or_of_another_database() {
+        let mut durable = durable();
+        durable.left = vec![
+            (name("a"), at(1), Some(SystemId(7))),
+            (name("b"), at(2), Some(SystemId(8))),
+            (name("c"), at(3), None),
+        ];
+        durable.given_up.insert(name("c"), at(3));
+        let found = final_positions(&of_old(Some(Ballot::Final(at(4), None))), &durable, || Some(SystemId(7)));
+        assert_eq!(found, [(name("old"), at(4)), (name("a"), at(1))]);
+    }
+
+    #[test]
+    fn a_last_primary_that_was_not_heard_may_still_be_one() {
+        let in_maintenance = Durable { in_maintenance: vec![name("old")], ..durable() };
+        let stopped = Durable { left: vec![(name("old"), at(1), None)], ..in_maintenance.clone() };
+        let barred = Verdict::Barred { objection: Objection::InMaintenance { primary: name("old") } };
+        let rows = [
+            (None, durable(), false, None),
+            (None, durable(), true, Some(Verdict::AnotherPrimary { node: name("old") })),
+            (None, in_maintenance.clone(), false, Some(barred)),
+            (None, stopped, true, None),
+            (Some(voted(Vote::Void)), in_maintenance, true, None),
+            (None, Durable::default(), true, None),
+        ];
+        for (ballot, durable, is_sending, verdict) in rows {
+            assert_eq!(unheard_primary(&of_old(ballot), &durable, |_| is_sending), verdict, "{durable:?}");
+        }
+    }
+
+    #[test]
+    fn the_last_primary_stands_for_the_absent_unless_it_is_known_to_have_less() {
+        let rows = [
+            (None, false, false),
+            (None, true, true),
+            (Some(voted(Vote::At(at(1).into()))), true, true),
+            (Some(voted(Vote::Void)), true, false),
+            (Some(Ballot::Final(at(5000), None)), false, true),
+            (Some(Ballot::Final(at(1000), None)), false, false),
+        ];
+        for (ballot, takes_part, speaks) in rows {
+            let (among, ballots) = (if takes_part { vec![name("old")] } else { Vec::new() }, of_old(ballot));
+            assert_eq!(
+                last_primary_speaks((&name("own"), Some(at(5000))), &among, &ballots, &durable()),
+                speaks,
+                "{ballots:?}"
+            );
+        }
     }
 }

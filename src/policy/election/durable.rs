@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::candidacy::Lacks;
+use super::candidacy::OnRecord;
 use super::final_position::{before_fork, is_given_up};
 use crate::types::{NodeName, Position, Record, SystemId, Timeline};
 
@@ -26,6 +27,13 @@ pub struct Durable {
 }
 
 impl Durable {
+    /// What speaks against nodes, without who witnessed which promotion: that has to be asked for.
+    #[must_use]
+    pub fn on_record(&self) -> OnRecord {
+        let last = self.record.as_ref().map(|last| (last.primary.clone(), last.history.last().timeline));
+        OnRecord { lacks: self.lacks.clone(), last, witnessed: BTreeMap::new() }
+    }
+
     /// Whether a person has given up what this node left.
     #[must_use]
     pub fn is_given_up(&self, node: &NodeName, left: Position) -> bool {

@@ -1,14 +1,18 @@
 //! Who may be promoted: the rules of an election, and the scores and records that prepare it.
 
+pub mod absence;
 pub mod ballots;
 pub mod candidacy;
 pub mod catch_up;
 pub mod correction;
 pub mod durable;
 pub mod final_position;
+pub mod grounds;
+pub mod lineage;
 pub mod origin;
 pub mod patience;
 pub mod planted;
+pub mod refetch;
 pub mod rules;
 pub mod scores;
 pub mod strike;

@@ -105,6 +105,21 @@ pub fn writes_beside(history: &History, record: &History) -> bool {
     history.last().is_same(&record.last())
 }
 
+/// The timeline that a promotion of an instance on its `own` has to make: one above the highest that is known to be `used`.
+#[must_use]
+pub fn next_timeline(own: Timeline, used: Option<Timeline>) -> Timeline {
+    Timeline(used.unwrap_or(own).max(own).0.saturating_add(1))
+}
+
+/// Whether this primary has to write the record again. A younger one may be of another node that takes writes as well, and stays then.
+pub fn is_record_stale(
+    (own, timeline): (&NodeName, Timeline),
+    record: Option<(&NodeName, Timeline)>,
+    primary_elsewhere: impl FnOnce() -> bool,
+) -> bool {
+    record.is_none_or(|(primary, last)| (primary, last) != (own, timeline) && !(last > timeline && primary_elsewhere()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -190,6 +205,30 @@ mod tests {
         ] {
             let found = made_by_hand(&history.parse().unwrap(), &record.parse().unwrap());
             assert_eq!(found.map(|stretch| stretch.timeline.0), expected, "{history} and {record}");
+        }
+    }
+
+    #[test]
+    fn no_number_of_a_timeline_is_used_twice() {
+        for (own, used, next) in [(3, None, 4), (3, Some(2), 4), (3, Some(5), 6)] {
+            assert_eq!(next_timeline(Timeline(own), used.map(Timeline)), Timeline(next));
+        }
+    }
+
+    #[test]
+    fn a_record_is_stale_unless_it_is_ours_or_of_a_younger_primary_that_is_there() {
+        let [own, other]: [NodeName; 2] = ["own", "other"].map(|name| name.parse().unwrap());
+        let rows = [
+            (None, true, true),
+            (Some((&own, 3)), false, false),
+            (Some((&own, 2)), true, true),
+            (Some((&other, 3)), true, true),
+            (Some((&other, 4)), false, true),
+            (Some((&other, 4)), true, false),
+        ];
+        for (record, elsewhere, stale) in rows {
+            let record = record.map(|(node, number)| (node, Timeline(number)));
+            assert_eq!(is_record_stale((&own, Timeline(3)), record, || elsewhere), stale, "{record:?}");
         }
     }
 }

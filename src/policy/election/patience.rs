@@ -85,6 +85,20 @@ pub fn may_stand_again(noted: Noted, now: u64) -> bool {
     age < EAGER || pause >= PAUSE
 }
 
+/// How often in a row this candidate was picked and not promoted, this time included; `before` was picked so many `times`.
+#[must_use]
+pub fn times_picked(candidate: &NodeName, before: Option<&str>, times: u32) -> u32 {
+    if before == Some(candidate.as_str()) { times.saturating_add(1).max(2) } else { 1 }
+}
+
+/// Whether the promotion of another node has decided the election. Pacemaker notifies after one that failed, too (seen, 2.1.5); one that
+/// got past the election has `reserved` a higher timeline than was `noted`. Where that is unknown it counts as decided: then nobody is
+/// left out of the next one too soon.
+#[must_use]
+pub fn is_decided(reserved: Option<Option<u32>>, noted: Option<u32>) -> bool {
+    reserved.is_none_or(|number| number > noted)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -160,5 +174,25 @@ mod tests {
         assert!(may(Some(1_000), Some(20_000), 20_400));
         assert!(!may(Some(1_000), Some(30_000), 30_400));
         assert!(may(Some(1_000), Some(30_000), 38_000));
+    }
+
+    #[test]
+    fn picks_are_counted_for_one_node_in_a_row() {
+        for (before, times, now) in [(None, 5, 1), (Some("b"), 5, 1), (Some("a"), 0, 2), (Some("a"), 2, 3)] {
+            assert_eq!(times_picked(&"a".parse().unwrap(), before, times), now);
+        }
+    }
+
+    #[test]
+    fn a_new_reserved_timeline_ends_the_election() {
+        let rows = [
+            (None, Some(2), true),
+            (Some(None), None, false),
+            (Some(Some(2)), Some(2), false),
+            (Some(Some(3)), Some(2), true),
+        ];
+        for (reserved, noted, decided) in rows {
+            assert_eq!(is_decided(reserved, noted), decided, "{reserved:?} after {noted:?}");
+        }
     }
 }

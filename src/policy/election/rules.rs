@@ -39,6 +39,7 @@
 use std::cmp::Reverse;
 
 use super::candidacy::{Objection, OnRecord, confirm};
+use super::grounds::Grounds;
 use crate::types::{Gather, History, Lsn, NodeName, Position, Reach, Timeline, Vote};
 
 /// Bytes to replay that speak for another node only beyond this: some seconds of replay, which a change of the candidate
@@ -81,6 +82,8 @@ pub struct Poll<'a> {
     pub votes: &'a [(NodeName, Vote)],
     /// What stopped instances left, of nodes that have not told their position.
     pub left: &'a [(NodeName, Position)],
+    /// The nodes of the cluster that take no part. They decide nothing, and are named in the grounds.
+    pub absent: &'a [NodeName],
     /// Whether the election timeout is over.
     pub timed_out: bool,
     /// Whether Pacemaker picks the candidate although the scores prefer the best: yielding is of no use.
@@ -92,11 +95,8 @@ pub struct Poll<'a> {
 /// What the candidate has to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Promote. The nodes named could not tell their position and are left out.
-    Promote {
-        /// Who was left out.
-        left_out: Vec<(NodeName, Vote)>,
-    },
+    /// Promote, for these reasons.
+    Promote(Grounds),
     /// Another node holds more, or as much and is the better choice.
     Yield {
         /// The better node.
@@ -175,7 +175,7 @@ pub enum Verdict {
 pub fn judge(candidate: &NodeName, poll: &Poll<'_>, on_record: &OnRecord) -> Verdict {
     let verdict = decide(poll);
     let position = match (&verdict, poll.own) {
-        (Verdict::Promote { .. }, Vote::At(ours)) => ours.position,
+        (Verdict::Promote(_), Vote::At(ours)) => ours.position,
         (Verdict::CatchUp { theirs, .. }, _) => *theirs,
         _ => return verdict,
     };
@@ -190,7 +190,7 @@ pub fn judge(candidate: &NodeName, poll: &Poll<'_>, on_record: &OnRecord) -> Ver
 pub fn decide(poll: &Poll<'_>) -> Verdict {
     let verdict = compare(poll);
     let waits_for = match &verdict {
-        Verdict::Promote { .. } | Verdict::Yield { .. } | Verdict::CatchUp { .. } => who_replays_first(&verdict, poll),
+        Verdict::Promote(_) | Verdict::Yield { .. } | Verdict::CatchUp { .. } => who_replays_first(&verdict, poll),
         _ => None,
     };
     let replays = |(other, reach): (Option<&NodeName>, &Reach)| Verdict::Replays {
@@ -245,7 +245,7 @@ fn compare(poll: &Poll<'_>) -> Verdict {
     if let Some((node, theirs)) = better_suited(ours, poll) {
         return Verdict::Yield { to: node.clone(), theirs: theirs.position, ours: poll.own.clone() };
     }
-    Verdict::Promote { left_out: unknown }
+    Verdict::Promote(Grounds::of(ours.position, poll.votes, poll.left, poll.absent))
 }
 
 fn known(votes: &[(NodeName, Vote)]) -> impl Iterator<Item = (&NodeName, &Reach)> {
@@ -454,12 +454,12 @@ mod tests {
     fn verdict(own: &Vote, votes: &[(&str, Vote)], left: &[(&str, Position)], timed_out: bool) -> Verdict {
         let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
         let left: Vec<_> = left.iter().map(|(name, position)| (node(name), *position)).collect();
-        decide(&Poll { own, votes: &votes, left: &left, timed_out, insists: false, can_fetch: true })
+        decide(&Poll { own, votes: &votes, left: &left, absent: &[], timed_out, insists: false, can_fetch: true })
     }
 
     fn verdict_of_insisted(own: &Vote, votes: &[(&str, Vote)], timed_out: bool) -> Verdict {
         let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
-        decide(&Poll { own, votes: &votes, left: &[], timed_out, insists: true, can_fetch: true })
+        decide(&Poll { own, votes: &votes, left: &[], absent: &[], timed_out, insists: true, can_fetch: true })
     }
 
     fn yielded_to(verdict: &Verdict) -> &str {
@@ -476,11 +476,19 @@ mod tests {
         }
     }
 
-    const PROMOTE: Verdict = Verdict::Promote { left_out: Vec::new() };
+    /// It is promoted, and nobody is left out.
+    fn promotes(verdict: &Verdict) -> bool {
+        matches!(verdict, Verdict::Promote(grounds) if grounds.left_out().next().is_none())
+    }
+
+    fn left_out(verdict: &Verdict) -> Option<Vec<(NodeName, Vote)>> {
+        let Verdict::Promote(grounds) = verdict else { return None };
+        Some(grounds.left_out().map(|(node, vote)| (node.clone(), vote.clone())).collect())
+    }
 
     #[test]
     fn the_only_node_left_is_promoted() {
-        assert_eq!(verdict(&at(1, 100), &[], &[], false), PROMOTE);
+        assert!(promotes(&verdict(&at(1, 100), &[], &[], false)));
     }
 
     #[test]
@@ -494,7 +502,7 @@ mod tests {
 
     #[test]
     fn the_candidate_wins_ties() {
-        assert_eq!(verdict(&at(1, 100), &[("a", at(1, 100)), ("b", at(1, 99))], &[], false), PROMOTE);
+        assert!(promotes(&verdict(&at(1, 100), &[("a", at(1, 100)), ("b", at(1, 99))], &[], false)));
     }
 
     #[test]
@@ -516,7 +524,7 @@ mod tests {
             let votes = [("a", vote.clone()), ("b", at(1, 90))];
             let named = vec![(node("a"), vote)];
             assert_eq!(verdict(&at(1, 100), &votes, &[], false), Verdict::Wait { others: named.clone() });
-            assert_eq!(verdict(&at(1, 100), &votes, &[], true), Verdict::Promote { left_out: named });
+            assert_eq!(left_out(&verdict(&at(1, 100), &votes, &[], true)), Some(named));
         }
     }
 
@@ -544,7 +552,7 @@ mod tests {
 
     #[test]
     fn who_holds_nothing_yields_at_once_and_is_never_waited_for() {
-        assert_eq!(verdict(&at(1, 100), &[("a", Vote::Void)], &[], false), PROMOTE);
+        assert!(promotes(&verdict(&at(1, 100), &[("a", Vote::Void)], &[], false)));
         let expected = Verdict::Yield { to: node("b"), theirs: position(1, 7), ours: Vote::Void };
         assert_eq!(verdict(&Vote::Void, &[("a", Vote::Void), ("b", at(1, 7))], &[], false), expected);
         for timed_out in [false, true] {
@@ -562,7 +570,7 @@ mod tests {
     #[test]
     fn a_stopped_primarys_checkpoint_must_have_been_received() {
         let checkpoint = position(1, 0x532_8398);
-        assert_eq!(verdict(&at(1, 0x532_8410), &[], &[("a", checkpoint)], false), PROMOTE);
+        assert!(promotes(&verdict(&at(1, 0x532_8410), &[], &[("a", checkpoint)], false)));
         let ours = position(1, 0x532_8398);
         let expected = Verdict::DataElsewhere { node: node("a"), theirs: checkpoint, ours };
         assert_eq!(verdict(&Vote::At(ours.into()), &[], &[("a", checkpoint)], false), expected);
@@ -586,7 +594,7 @@ mod tests {
 
     #[test]
     fn what_an_earlier_primary_left_does_not_bind_the_next_timeline() {
-        assert_eq!(verdict(&at(2, 200), &[], &[("a", position(1, 150))], false), PROMOTE);
+        assert!(promotes(&verdict(&at(2, 200), &[], &[("a", position(1, 150))], false)));
     }
 
     fn knows_no_more_than(end: u64) -> Vote {
@@ -603,12 +611,11 @@ mod tests {
         assert_eq!(hidden, expected, "who cannot tell is asked to be promoted, and cannot be");
         assert_eq!(fetches_from(&verdict_of_insisted(&at(1, 100), &votes, true)), ("b", position(1, 102)));
         let (own, votes) = (at(1, 100), votes.map(|(name, vote)| (node(name), vote)));
-        let old = Poll { own: &own, votes: &votes, left: &[], timed_out: true, insists: true, can_fetch: false };
+        let old =
+            Poll { own: &own, votes: &votes, left: &[], absent: &[], timed_out: true, insists: true, can_fetch: false };
         assert_eq!(decide(&old), expected);
         let as_much = [("a", knows_no_more_than(100))];
-        assert!(
-            matches!(verdict(&at(1, 100), &as_much, &[], true), Verdict::Promote { left_out } if left_out.len() == 1)
-        );
+        assert!(left_out(&verdict(&at(1, 100), &as_much, &[], true)).is_some_and(|nodes| nodes.len() == 1));
     }
 
     #[test]
@@ -618,9 +625,9 @@ mod tests {
             for insists in [false, true] {
                 let of = |own: &Vote, votes: &[(&str, Vote)]| {
                     let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
-                    decide(&Poll { own, votes: &votes, left: &[], timed_out, insists, can_fetch: true })
+                    decide(&Poll { own, votes: &votes, left: &[], absent: &[], timed_out, insists, can_fetch: true })
                 };
-                assert_eq!(of(&at(1, 100), &[("a", incomplete(100)), ("b", Vote::Void)]), PROMOTE);
+                assert!(promotes(&of(&at(1, 100), &[("a", incomplete(100)), ("b", Vote::Void)])));
                 let (why, ours) = ("it is not consistent".to_owned(), position(1, 100));
                 let hidden = Verdict::Hidden { node: node("a"), theirs: position(1, 101), why, ours };
                 assert_eq!(of(&at(1, 100), &[("a", incomplete(101))]), hidden, "nothing can be fetched from it");
@@ -650,7 +657,8 @@ mod tests {
         assert_eq!(fetches_from(&verdict_of_insisted(&at(1, 100), &votes, false)), ("b", position(1, 103)));
         let own = at(1, 100);
         let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
-        let old = Poll { own: &own, votes: &votes, left: &[], timed_out: true, insists: true, can_fetch: false };
+        let old =
+            Poll { own: &own, votes: &votes, left: &[], absent: &[], timed_out: true, insists: true, can_fetch: false };
         assert_eq!(yielded_to(&decide(&old)), "b");
     }
 
@@ -698,13 +706,13 @@ mod tests {
         // The unfit one is asked to yield to who can fetch, and is promoted when there is nobody.
         assert_eq!(yielded_to(&verdict(&unfit(101), &[("a", at(1, 100)), ("b", at(1, 99))], &[], false)), "a");
         assert_eq!(yielded_to(&verdict(&unfit(100), &[("a", unfit(101)), ("b", at(1, 99))], &[], false)), "b");
-        assert_eq!(verdict(&unfit(101), &[("a", unfit(100)), ("b", Vote::Void)], &[], false), PROMOTE);
-        assert_eq!(verdict_of_insisted(&unfit(101), &[("a", at(1, 100))], false), PROMOTE);
+        assert!(promotes(&verdict(&unfit(101), &[("a", unfit(100)), ("b", Vote::Void)], &[], false)));
+        assert!(promotes(&verdict_of_insisted(&unfit(101), &[("a", at(1, 100))], false)));
         // Of an older timeline it may not be able to.
         assert_eq!(yielded_to(&verdict(&unfit(101), &[("a", at(2, 50))], &[], false)), "a");
         let younger = Vote::At(Reach { unfit: Some("no room".to_owned()), ..position(2, 101).into() });
         assert_eq!(yielded_to(&verdict(&at(1, 100), &[("a", younger.clone())], &[], false)), "a");
-        assert_eq!(verdict(&younger, &[("a", at(1, 100))], &[], false), PROMOTE);
+        assert!(promotes(&verdict(&younger, &[("a", at(1, 100))], &[], false)));
         // Who cannot fetch yields to the one that can, and not to the one that would yield to that.
         let votes = [("a", younger.clone()), ("b", at(2, 50))];
         for ours in [at(1, 100), Vote::Void] {
@@ -718,9 +726,9 @@ mod tests {
             [(129, 0, true), (128, 0, false), (900, 700, true), (0, 900, false), (900, 900, false)]
         {
             let verdict = verdict(&replaying(100, ours), &[("a", replaying(100, theirs))], &[], false);
-            assert_eq!(verdict != PROMOTE, yields, "{ours} and {theirs}: {verdict:?}");
+            assert_eq!(!promotes(&verdict), yields, "{ours} and {theirs}: {verdict:?}");
         }
-        assert_eq!(verdict_of_insisted(&replaying(100, 900), &[("a", at(1, 100))], false), PROMOTE);
+        assert!(promotes(&verdict_of_insisted(&replaying(100, 900), &[("a", at(1, 100))], false)));
         let votes = [("a", replaying(100, 5)), ("b", replaying(100, 4)), ("c", replaying(100, 4))];
         assert_eq!(yielded_to(&verdict(&replaying(100, 900), &votes, &[], false)), "b");
         assert_eq!(yielded_to(&verdict(&at(1, 99), &votes, &[], false)), "b");
@@ -736,7 +744,7 @@ mod tests {
         let Vote::At(reach) = &hours else { panic!() };
         let mute = Vote::At(Reach { serves: false, ..reach.clone() });
         assert_eq!(yielded_to(&verdict(&near, &[("a", mute.clone())], &[], false)), "a");
-        assert_eq!(verdict(&mute, &[("a", near)], &[], false), PROMOTE);
+        assert!(promotes(&verdict(&mute, &[("a", near)], &[], false)));
         // Much is missing, or as much is to be replayed here.
         assert_eq!(yielded_to(&verdict(&at(1, 0), &[("a", replaying(4000 * MB, 5000))], &[], false)), "a");
         assert_eq!(yielded_to(&verdict(&replaying(99 * MB, 4900), &[("a", hours)], &[], false)), "a");
@@ -757,14 +765,14 @@ mod tests {
             assert_eq!(verdict(&at_it(100, 1, serves), &[], &[], false), replays(None, 1));
             // Who has as much and is done is promoted at once, whoever is picked.
             assert_eq!(yielded_to(&verdict(&far, &[("a", at(1, 100)), ("b", far.clone())], &[], false)), "a");
-            assert_eq!(verdict(&at(1, 100), &[("b", far.clone())], &[], false), PROMOTE);
+            assert!(promotes(&verdict(&at(1, 100), &[("b", far.clone())], &[], false)));
             // Of those that are not done each waits, for the one that has less to replay.
             assert_eq!(verdict(&at_it(100, 900, serves), &[("a", far.clone())], &[], false), replays(Some("a"), 129));
             assert_eq!(verdict(&far, &[("a", at_it(100, 900, serves))], &[], false), replays(None, 129));
             // Of one that is delayed, paused or down nobody knows that waiting helps.
             let Vote::At(reach) = far else { panic!() };
             let still = Vote::At(Reach { replaying: false, ..reach });
-            assert_eq!(verdict(&still, &[], &[], false), PROMOTE);
+            assert!(promotes(&verdict(&still, &[], &[], false)));
         }
     }
 
@@ -803,7 +811,7 @@ mod tests {
     fn a_timeline_that_a_person_made_is_never_better() {
         let fork = |end| Vote::Fork(position(1, end));
         for timed_out in [false, true] {
-            assert_eq!(verdict(&at(1, 100), &[("a", fork(100))], &[], timed_out), PROMOTE);
+            assert!(promotes(&verdict(&at(1, 100), &[("a", fork(100))], &[], timed_out)));
             let expected = Verdict::DataInFork { node: node("b"), theirs: position(1, 110), ours: position(1, 100) };
             assert_eq!(verdict(&at(1, 100), &[("a", fork(105)), ("b", fork(110))], &[], timed_out), expected);
             assert_eq!(yielded_to(&verdict(&fork(100), &[("a", at(1, 50))], &[], timed_out)), "a");
@@ -820,14 +828,14 @@ mod tests {
         let record = OnRecord { lacks: [(node("c"), lacks)].into(), ..OnRecord::default() };
         let of = |own: &Vote, votes: &[(&str, Vote)], insists: bool| {
             let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
-            let poll = Poll { own, votes: &votes, left: &[], timed_out: true, insists, can_fetch: true };
+            let poll = Poll { own, votes: &votes, left: &[], absent: &[], timed_out: true, insists, can_fetch: true };
             judge(&node("c"), &poll, &record)
         };
         assert!(matches!(of(&at(1, 100), &[], false), Verdict::Barred { .. }));
         assert!(matches!(of(&at(1, 100), &[("a", Vote::Silent)], false), Verdict::Barred { .. }));
         assert!(matches!(of(&at(1, 100), &[("a", Vote::Primary)], false), Verdict::AnotherPrimary { .. }));
         // With what the other one has, it lacks nothing.
-        assert_eq!(of(&at(1, 100), &[("a", at(1, 100))], false), PROMOTE);
+        assert!(promotes(&of(&at(1, 100), &[("a", at(1, 100))], false)));
         assert_eq!(yielded_to(&of(&at(1, 100), &[("a", at(1, 200))], false)), "a");
         assert_eq!(fetches_from(&of(&at(1, 100), &[("a", at(1, 200))], true)).0, "a");
     }
@@ -859,11 +867,11 @@ mod tests {
         fn nothing_is_promoted_over_an_unknown_or_higher_position(
             own in any_vote(), votes in any_votes(), timed_out: bool, insists: bool, can_fetch: bool,
         ) {
-            let verdict = decide(&Poll { own: &own, votes: &votes, left: &[], timed_out, insists, can_fetch });
+            let verdict = decide(&Poll { own: &own, votes: &votes, left: &[], absent: &[], timed_out, insists, can_fetch });
             if let Verdict::Yield { to, .. } = &verdict {
                 prop_assert!(votes.iter().any(|(name, vote)| name == to && vote.reach().is_some()), "{verdict:?}");
             }
-            let Verdict::Promote { left_out } = verdict else { return Ok(()) };
+            let Some(left_out) = left_out(&verdict) else { return Ok(()) };
             let Vote::At(Reach { position: ours, .. }) = own else { panic!("promoted without a position") };
             for (name, vote) in &votes {
                 prop_assert!(vote.at_least().is_none_or(|theirs| theirs <= ours));
@@ -888,8 +896,8 @@ mod tests {
                 turned.rotate_left(by);
             }
             let left = [];
-            let one = decide(&Poll { own: &own, votes: &votes, left: &left, timed_out, insists, can_fetch });
-            let other = decide(&Poll { own: &own, votes: &turned, left: &left, timed_out, insists, can_fetch });
+            let one = decide(&Poll { own: &own, votes: &votes, left: &left, absent: &[], timed_out, insists, can_fetch });
+            let other = decide(&Poll { own: &own, votes: &turned, left: &left, absent: &[], timed_out, insists, can_fetch });
             prop_assert_eq!(one, other);
         }
 
@@ -905,7 +913,7 @@ mod tests {
                     prop_assert!(!asked.contains(&candidate), "{candidate} is asked again after {asked:?}");
                     let own = known.iter().find(|(name, _)| *name == candidate).unwrap().1.clone();
                     let others: Vec<_> = known.iter().filter(|(name, _)| *name != candidate).cloned().collect();
-                    let poll = Poll { own: &own, votes: &others, left: &[], timed_out: false, insists: false, can_fetch };
+                    let poll = Poll { own: &own, votes: &others, left: &[], absent: &[], timed_out: false, insists: false, can_fetch };
                     asked.push(candidate);
                     candidate = match decide(&poll) {
                         Verdict::Yield { to, .. } => to,
@@ -920,7 +928,7 @@ mod tests {
                             break;
                         }
                         verdict => {
-                            prop_assert_eq!(verdict, PROMOTE);
+                            prop_assert!(promotes(&verdict));
                             prop_assert_eq!(own.at_least(), highest);
                             break;
                         }

@@ -1,59 +1,40 @@
-//! A verdict in one sentence, for the log and for the exit reason.
+//! A verdict in one sentence, for the log and for the exit reason: the values compared, and the way out.
 
-use super::ballots::{Ballots, vote_of};
+use std::fmt;
+
 use super::candidacy::Objection;
+use super::grounds::{Ground, Grounds};
 use super::rules::{REPLAY_TOLERANCE, Verdict, missing_bytes};
 use crate::types::{NodeName, Position, Reach, Vote};
 
-/// The verdict for the log and for the exit reason: the values compared and the way out.
-pub(crate) fn in_words(
-    verdict: &Verdict,
-    candidate: &NodeName,
-    way_out: &dyn Fn(&NodeName, Position) -> String,
-    against: &dyn Fn(&Objection) -> String,
-) -> String {
+/// The commands by which an administrator gives up data that holds up a promotion.
+pub trait Commands {
+    /// Gives up the WAL of a stopped node, up to its final position.
+    fn give_up(&self, node: &NodeName, until: Position) -> String;
+    /// Lifts the disqualification of a node.
+    fn reinstate(&self, node: &NodeName) -> String;
+    /// Removes the record of the last primary.
+    fn remove_record(&self) -> String;
+}
+
+/// The verdict over this candidate.
+#[must_use]
+pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn Commands) -> String {
     match verdict {
-        Verdict::Promote { left_out } if left_out.is_empty() => "no present node has more WAL; promoting".to_owned(),
-        Verdict::Promote { left_out } => {
-            format!("promoting without {}, which could not tell in time and may hold more", named(left_out))
-        }
+        Verdict::Promote(grounds) => grounds.to_string(),
         Verdict::Yield { to, theirs, ours } => {
             format!("{candidate} is not the best ({}): {to} has {theirs} and is to be promoted", vote_in_words(ours))
         }
-        Verdict::CatchUp { from, theirs, ours, because } => {
-            format!(
-                "{candidate} has {ours}, {from} has {theirs} and is not to be promoted ({because}); fetching what is missing from it"
-            )
-        }
-        Verdict::Wait { others } if others.is_empty() => {
-            format!(
-                "{candidate} cannot tell its own position yet; when election_timeout is over it yields to a node that is known to \
-                 have as much"
-            )
-        }
-        Verdict::Wait { others } => {
-            format!("the position of {} is not known; waiting for it up to election_timeout", named(others))
-        }
-        Verdict::Replays { other, to_replay } if *to_replay <= REPLAY_TOLERANCE => format!(
-            "{} is still at its recovery, with little WAL to replay; that is waited for; after a crash PostgreSQL syncs each \
-             file first, which recovery_init_sync_method = syncfs (14 and newer) makes quicker",
-            other.as_ref().unwrap_or(candidate)
+        Verdict::CatchUp { from, theirs, ours, because } => format!(
+            "{candidate} has {ours}, {from} has {theirs} and is not to be promoted ({because}); fetching what is missing from it"
         ),
-        Verdict::Replays { other: None, to_replay } => format!(
-            "{candidate} has {} MB of WAL to replay before it can take writes, and is at it; it stands for election again when \
-             that is done",
-            to_replay >> 20
-        ),
-        Verdict::Replays { other: Some(node), to_replay } => format!(
-            "{node} has what {candidate} has, or more, and {} MB of WAL to replay before others can fetch it or it can take \
-             writes; that is waited for",
-            to_replay >> 20
-        ),
+        Verdict::Wait { others } => waiting_in_words(candidate, others),
+        Verdict::Replays { other, to_replay } => replay_in_words(candidate, other.as_ref(), *to_replay),
         Verdict::DataElsewhere { node, theirs, ours } => format!(
             "{node} was stopped with WAL up to {theirs} and has not told more since; {candidate} has {ours}, at least {} bytes \
              less; start {node} again, or give its data up with: {}",
             missing_bytes(theirs.end, ours.end),
-            way_out(node, *theirs)
+            commands.give_up(node, *theirs)
         ),
         Verdict::DataInFork { node, theirs, ours } => format!(
             "{node} is on a timeline that no promotion by Pacemaker made, and has {} bytes before that, up to {theirs}, which \
@@ -68,13 +49,93 @@ pub(crate) fn in_words(
         Verdict::AnotherPrimary { node } => {
             format!("{node} takes writes as a primary; stop it before another one is promoted")
         }
-        Verdict::Barred { objection } => against(objection),
+        Verdict::Barred { objection } => objection_in_words(objection, candidate, commands),
     }
 }
 
-/// What goes before the reason of a fetch in vain.
-pub(crate) fn unsent_in_words(from: &NodeName, ballots: &Ballots) -> String {
-    match vote_of(from, ballots).reach() {
+impl fmt::Display for Grounds {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let left_out: Vec<_> = self.left_out().map(|(node, vote)| (node.clone(), vote.clone())).collect();
+        match left_out.is_empty() {
+            true => write!(f, "no present node has more WAL; promoting at {}", self.ours)?,
+            false => write!(
+                f,
+                "promoting without {}, which reported no position within election_timeout and may hold more; the candidate is at {}",
+                named(&left_out),
+                self.ours
+            )?,
+        }
+        self.others.iter().try_for_each(|(node, ground)| match ground {
+            Ground::Voted(vote @ Vote::At(_)) => write!(f, "; {node} has {}", vote_in_words(vote)),
+            Ground::Voted(vote) => write!(f, "; {node} has no more that counts ({})", vote_in_words(vote)),
+            Ground::Stopped(at) => write!(f, "; {node} was stopped with less, at {at}"),
+            Ground::Absent => {
+                write!(f, "; {node} is absent and has no final position that counts, so it is not waited for")
+            }
+            Ground::LeftOut(_) => Ok(()),
+        })
+    }
+}
+
+fn waiting_in_words(candidate: &NodeName, others: &[(NodeName, Vote)]) -> String {
+    match others {
+        [] => format!(
+            "{candidate} cannot tell its own position yet; when election_timeout is over it yields to a node that is known to \
+             have as much"
+        ),
+        _ => format!("the position of {} is not known; waiting for it up to election_timeout", named(others)),
+    }
+}
+
+fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u64) -> String {
+    let mb = to_replay >> 20;
+    match other {
+        _ if to_replay <= REPLAY_TOLERANCE => format!(
+            "{} is still at its recovery, with little WAL to replay; that is waited for; after a crash PostgreSQL syncs each \
+             file first, which recovery_init_sync_method = syncfs (14 and newer) makes quicker",
+            other.unwrap_or(candidate)
+        ),
+        None => format!(
+            "{candidate} has {mb} MB of WAL to replay before it can take writes, and is at it; it stands for election again when \
+             that is done"
+        ),
+        Some(node) => format!(
+            "{node} has what {candidate} has, or more, and {mb} MB of WAL to replay before others can fetch it or it can take \
+             writes; that is waited for"
+        ),
+    }
+}
+
+/// What speaks against a node, and what an administrator can do.
+#[must_use]
+pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Commands) -> String {
+    match found {
+        Objection::StruckOff(lacks) => format!(
+            "{node} is not promoted: {lacks}; start the node that has it (once that is given up, only together with \
+             {node}), or give it up with: {}",
+            commands.reinstate(node)
+        ),
+        Objection::LacksTimeline { ours, theirs, primary } => format!(
+            "{node} is not promoted: it is on timeline {ours}, and {primary} was the primary on timeline {theirs} while {node} \
+             was away; start {primary} again (once its data is given up, only together with {node}), or give its data up with: {}",
+            commands.remove_record()
+        ),
+        Objection::InMaintenance { primary } => format!(
+            "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end that with: pcs \
+             node unmaintenance {primary}"
+        ),
+        Objection::MadeByHand { until } => format!(
+            "{node} is not promoted: it left the cluster's timelines at {until} for one that no promotion by Pacemaker made; if \
+             that is the one to keep, forget the last primary: {}",
+            commands.remove_record()
+        ),
+    }
+}
+
+/// What goes before the reason of a fetch from this node that has failed.
+#[must_use]
+pub fn unsent_in_words(from: &NodeName, vote: &Vote) -> String {
+    match vote.reach() {
         Some(reach) if !reach.serves => {
             format!(
                 "{from} sends no more than it has replayed since its start: end its recovery_min_apply_delay or its pause; "
@@ -107,5 +168,47 @@ fn vote_in_words(vote: &Vote) -> String {
         Vote::Silent => "did not answer".to_owned(),
         Vote::Fork(until) => format!("is on a timeline made by hand, from {until} on"),
         Vote::Void => "has no instance yet: it is being rewound or cloned, or waits for that".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::policy::election::rules::{Poll, decide};
+    use crate::types::{Lsn, Timeline};
+
+    fn at(end: u64) -> Position {
+        Position { timeline: Timeline(2), end: Lsn(end) }
+    }
+
+    fn name(text: &str) -> NodeName {
+        text.parse().unwrap()
+    }
+
+    fn grounds(votes: &[(NodeName, Vote)], left: &[(NodeName, Position)], absent: &[NodeName]) -> String {
+        let own = Vote::At(at(0x300).into());
+        match decide(&Poll { own: &own, votes, left, absent, timed_out: true, insists: false, can_fetch: true }) {
+            Verdict::Promote(grounds) => grounds.to_string(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_promotion_names_every_position_and_who_was_missing() {
+        let stopped = [(name("c"), at(0x100)), (name("c"), at(0x180))];
+        assert_eq!(
+            grounds(&[(name("b"), Vote::At(at(0x200).into()))], &stopped, &[name("a"), name("c")]),
+            "no present node has more WAL; promoting at 0/300 on timeline 2; a is absent and has no final position that counts, so it \
+             is not waited for; b has 0/200 on timeline 2; c was stopped with less, at 0/180 on timeline 2"
+        );
+    }
+
+    #[test]
+    fn a_promotion_without_a_node_says_so_first() {
+        assert_eq!(
+            grounds(&[(name("a"), Vote::At(at(0x300).into())), (name("b"), Vote::Silent)], &[], &[]),
+            "promoting without b (did not answer), which reported no position within election_timeout and may hold more; the \
+             candidate is at 0/300 on timeline 2; a has 0/300 on timeline 2"
+        );
     }
 }

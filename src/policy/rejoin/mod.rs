@@ -3,6 +3,7 @@
 pub mod archive;
 pub mod aside;
 pub mod attempt;
+pub mod diagnosis;
 pub mod placing;
 pub mod standing;
 pub mod traces;

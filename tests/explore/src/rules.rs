@@ -5,6 +5,7 @@ use pgbaton::policy::election::final_position;
 use pgbaton::policy::election::rules::{self as election, Poll, Verdict};
 use pgbaton::policy::election::scores::{self, Plan, View};
 use pgbaton::policy::election::strike;
+use pgbaton::policy::election::{correction, origin};
 use pgbaton::policy::rejoin::standing::{self as rejoin, OwnWal, Reference, Remedy, Standing, Trouble};
 use pgbaton::types::{NodeName, Position, Rejoin, Role, Score, Timeline, Vote};
 
@@ -78,7 +79,7 @@ impl Default for Rules {
     fn default() -> Self {
         Rules {
             judge: election::judge,
-            correct,
+            correct: |about| correction::correct(about.verdict, about.candidate, about.corrected),
             plan: scores::plan,
             strike: strike::plan,
             objection: candidacy::objection,
@@ -89,7 +90,7 @@ impl Default for Rules {
             stands_again: candidacy::stands_again,
             standing: rejoin::standing,
             remedy: rejoin::remedy,
-            next_timeline,
+            next_timeline: origin::next_timeline,
             left: final_position::final_position,
             is_permanent: final_position::is_permanent,
             is_overtaken: final_position::is_overtaken,
@@ -99,28 +100,4 @@ impl Default for Rules {
             asks_again: true,
         }
     }
-}
-
-/// What `action::election` does.
-fn correct(about: &Correction<'_>) -> Vec<(NodeName, Score)> {
-    let candidate = about.candidate.clone();
-    match about.verdict {
-        Verdict::Promote { .. } | Verdict::CatchUp { .. } => Vec::new(),
-        Verdict::Wait { .. }
-        | Verdict::Replays { .. }
-        | Verdict::DataElsewhere { .. }
-        | Verdict::DataInFork { .. }
-        | Verdict::Hidden { .. }
-        | Verdict::AnotherPrimary { .. }
-        | Verdict::Barred { .. } => vec![(candidate, Score::NEVER)],
-        Verdict::Yield { to, .. } => {
-            let demoted = if about.corrected { Score::NEVER } else { Score::CANDIDATE };
-            vec![(to.clone(), Score::ELECTED), (candidate, demoted)]
-        }
-    }
-}
-
-/// What `action::record` does.
-fn next_timeline(own: Timeline, used: Option<Timeline>) -> Timeline {
-    Timeline(used.unwrap_or(own).max(own).0 + 1)
 }

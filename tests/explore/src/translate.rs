@@ -180,7 +180,7 @@ impl Advisor {
         let own = told(candidate, own);
         let (name, on_record) = (self.name(candidate), self.on_record(state));
         let judge = |insists| {
-            let poll = Poll { own: &own, votes: &votes, left: &left, timed_out, insists, can_fetch: true };
+            let poll = Poll { own: &own, votes: &votes, left: &left, absent: &[], timed_out, insists, can_fetch: true };
             (self.rules.judge)(&name, &poll, &on_record)
         };
         let mut verdict = judge(pick == Pick::Promoting);
@@ -210,8 +210,8 @@ impl Advisor {
 
     fn decision(&self, verdict: &Verdict) -> Decision {
         match verdict {
-            Verdict::Promote { left_out } => {
-                Decision::Promote(left_out.iter().fold(0, |bits, (node, _)| bits | 1 << self.number(node)))
+            Verdict::Promote(grounds) => {
+                Decision::Promote(grounds.left_out().fold(0, |bits, (node, _)| bits | 1 << self.number(node)))
             }
             Verdict::Yield { to, .. } => Decision::Yield(self.number(to)),
             Verdict::CatchUp { from, .. } => Decision::CatchUp(self.number(from)),

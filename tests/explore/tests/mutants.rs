@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use pgbaton::policy::election::candidacy::{self, OnRecord};
 use pgbaton::policy::election::final_position::{self, FinalPosition};
+use pgbaton::policy::election::grounds::Grounds;
 use pgbaton::policy::election::rules::{self as election, Poll, Verdict};
 use pgbaton::policy::election::strike;
 use pgbaton::types::{NodeName, Role, Timeline, Vote};
@@ -67,7 +68,7 @@ fn what_who_cannot_tell_has_at_least() {
         let votes: Vec<_> = poll.votes.iter().map(|(node, vote)| (node.clone(), forget(vote))).collect();
         match judged(candidate, &Poll { votes: &votes, ..poll.clone() }, record) {
             // Nobody is left out for whom more speaks than silence.
-            Verdict::Promote { .. } => Verdict::Promote { left_out: Vec::new() },
+            Verdict::Promote(grounds) => Verdict::Promote(Grounds::of(grounds.ours, &[], &[], &[])),
             verdict => verdict,
         }
     };

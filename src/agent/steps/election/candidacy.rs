@@ -13,6 +13,7 @@ use crate::instance::wal::reach;
 use crate::policy::election::candidacy::{score_at_start, stands_again};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::patience::{Noted, may_stand_again};
+use crate::policy::election::words::objection_in_words;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
@@ -89,7 +90,7 @@ impl<'a> Candidacy<'a> {
         }
         if let Some(durable) = durable.filter(|_| may_stand) {
             if let Some(found) = self.exclusion.settle_objection(&own, durable, deadline)? {
-                log::warn!("{}", self.exclusion.objection_in_words(&own, &found));
+                log::warn!("{}", objection_in_words(&found, &own, self.cluster));
                 may_stand = false;
             }
         }
@@ -209,7 +210,7 @@ impl<'a> Candidacy<'a> {
             Some(found) if self.exclusion.may_fetch(&own, &found, &durable, deadline)? => {
                 "this node can fetch what it lacks from another standby"
             }
-            Some(found) => return Ok(Standing::Refused(self.exclusion.objection_in_words(&own, &found))),
+            Some(found) => return Ok(Standing::Refused(objection_in_words(&found, &own, self.cluster))),
         };
         log::info!("standing for election again: there is no primary, and {why}");
         scores::write(self.cluster, &[(own, Some(Score::CANDIDATE))], deadline).map_err(Failure::of)?;

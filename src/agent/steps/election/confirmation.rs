@@ -16,9 +16,12 @@ use crate::instance::wal::gap;
 use crate::instance::{Instance, Session};
 use crate::policy::election::ballots::{ballot_of, electors, others_among, vote_of};
 use crate::policy::election::patience::is_waited_for;
+use crate::policy::election::refetch::refuse_stale_votes;
 use crate::policy::election::rules::{Verdict, electorate};
 use crate::policy::election::words::unsent_in_words;
+use crate::policy::election::words::verdict_in_words;
 use crate::policy::lifecycle::promote::stand_ins;
+use crate::survey::election::Round;
 use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, Pace};
@@ -136,49 +139,31 @@ impl<'a> Confirmation<'a> {
                 let ballot = Ballot::Vote(voted_among.clone(), vote.clone());
                 ballots::publish(self.cluster, &ballot, self.deadline).map_err(Failure::of)?;
             }
-            if let Some(source) = hidden.take().filter(|source: &NodeName| !lost.contains(source)) {
-                return Err(Failure::generic(format!(
-                    "{source} could not tell where its WAL ends; what it is known to have was fetched, and the next election asks it anew"
-                )));
-            }
-            if let Some(other) = among.iter().find(|node| !lost.is_empty() && **node != own) {
-                return Err(Failure::generic(format!(
-                    "a node was lost while its WAL was fetched, and {other} may have received more from it since it voted; the next \
-                     election asks it anew"
-                )));
-            }
-            let verdict = self.election.judge(&own, &vote, &among, (&ballots, &durable), true)?;
-            let words = self.election.in_words(&verdict, &own);
+            refuse_stale_votes(&own, &among, hidden.take(), &lost)?;
+            let round = Round {
+                candidate: &own,
+                vote: &vote,
+                among: &among,
+                ballots: &ballots,
+                durable: &durable,
+                insists: true,
+            };
+            let verdict = self.election.judge(round)?;
+            let words = verdict_in_words(&verdict, &own, self.cluster);
             match (&verdict, &vote) {
-                (Verdict::Promote { .. }, Vote::At(Reach { position, to_replay, .. })) => {
+                (Verdict::Promote(_), Vote::At(Reach { position, to_replay, .. })) => {
                     self.read_unreplayed(*position, *to_replay)?;
                     log::info!("election of {own}: {words}");
-                    let voters = ballots.iter().filter(|(_, ballot)| matches!(ballot, Ballot::Vote(..)));
-                    let voters: Vec<_> = voters.map(|(node, _)| node.clone()).collect();
-                    let last = durable.record.as_ref().map(|record| &record.primary);
-                    let followers = voters.iter().chain(last).filter(|node| **node != own).map(ToString::to_string);
-                    self.notes.change(|notes| notes.followers = followers.collect());
-                    let stand_ins = stand_ins(*position, &others_among(&own, &among, &ballots));
-                    return Ok(Elected {
-                        timeline: position.timeline,
-                        voters,
-                        stand_ins,
-                        on_record: durable.highest_timeline(),
-                    });
+                    return Ok(self.note_victory(round, *position));
                 }
                 (Verdict::CatchUp { from, theirs, .. }, _) => {
                     log::info!("election of {own}: {words}");
-                    let fetched = self.fetch(from, *theirs, session);
-                    has_fetched = true;
-                    hidden = matches!(vote_of(from, &ballots), Vote::Unknown { .. }).then(|| from.clone());
-                    let hint = unsent_in_words(from, &ballots);
-                    if !fetched.map_err(|why| Failure::generic(format!("{words}: {hint}{why}")))? {
-                        lost = self.lost_with(from)?;
-                        if !lost.contains(from) {
-                            let why = format!("{from} is in the cluster, and its position is no longer told");
-                            return Err(Failure::generic(format!("{words}: {why}; the next attempt asks it anew")));
-                        }
+                    let source = vote_of(from, &ballots);
+                    if !self.fetch((from, &source), *theirs, session, &words)? {
+                        lost = self.lost_with(from, &words)?;
                     }
+                    has_fetched = true;
+                    hidden = matches!(source, Vote::Unknown { .. }).then(|| from.clone());
                 }
                 (Verdict::Replays { other: None, .. }, _) if self.has_time_to_wait(&mut replaying, &words) => {}
                 (Verdict::Wait { others }, _) if self.goes_on_waiting(&mut waiting, others, &words) => {}
@@ -219,19 +204,42 @@ impl<'a> Confirmation<'a> {
         waiting.get_or_insert_with(|| Pace::up_to(Duration::from_secs(1))).step(patience)
     }
 
-    fn fetch(&self, from: &NodeName, theirs: Position, session: Option<&Session>) -> Result<bool, String> {
+    /// False when the other node has left meanwhile. `verdict` goes before the reason of a failure.
+    fn fetch(
+        &self,
+        (from, vote): (&NodeName, &Vote),
+        theirs: Position,
+        session: Option<&Session>,
+        verdict: &str,
+    ) -> Result<bool, Failure> {
         let deadline = self.deadline.at_most(self.deadline.remaining().saturating_sub(PROMOTION));
-        self.catch_up.fetch(from, theirs, session, deadline)
+        let fetched = self.catch_up.fetch(from, theirs, session, deadline);
+        fetched.map_err(|why| Failure::generic(format!("{verdict}: {}{why}", unsent_in_words(from, vote))))
+    }
+
+    /// Notes who is expected to follow this node.
+    fn note_victory(&self, round: Round<'_>, position: Position) -> Elected {
+        let Round { candidate: own, among, ballots, durable, .. } = round;
+        let voters: Vec<_> = ballots.iter().filter_map(electors).map(|(node, _)| node.clone()).collect();
+        let last = durable.record.as_ref().map(|record| &record.primary);
+        let followers = voters.iter().chain(last).filter(|node| *node != own).map(ToString::to_string);
+        self.notes.change(|notes| notes.followers = followers.collect());
+        let stand_ins = stand_ins(position, &others_among(own, among, ballots));
+        Elected { timeline: position.timeline, voters, stand_ins, on_record: durable.highest_timeline() }
     }
 
     /// The nodes that the cluster has lost, once this one is among them. Its attributes may go a moment earlier.
-    fn lost_with(&self, node: &NodeName) -> Result<Vec<NodeName>, Failure> {
+    fn lost_with(&self, node: &NodeName, verdict: &str) -> Result<Vec<NodeName>, Failure> {
         let deadline = self.deadline.at_most(NOTICED);
         let mut pace = Pace::up_to(Duration::from_millis(100));
         loop {
             let lost = members::lost(self.deadline).map_err(Failure::of)?;
-            if lost.contains(node) || !pace.step(deadline) {
+            if lost.contains(node) {
                 return Ok(lost);
+            }
+            if !pace.step(deadline) {
+                let why = format!("{node} is in the cluster, and its position is no longer told");
+                return Err(Failure::generic(format!("{verdict}: {why}; the next attempt asks it anew")));
             }
         }
     }

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use super::lineage::Lineage;
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notebook, UnfedNote, time_since};
 use crate::cluster::{Cluster, ballots, finish, ledger, members, record, scores};
 use crate::instance::Instance;
 use crate::instance::files::promise;
+use crate::policy::election::absence::{came_back, was_cut_off};
 use crate::policy::election::candidacy::{
-    CAME_BACK_ALONE, Lacks, Objection, OnRecord, are_too_few, may_fetch, may_have_been_passed_over, objection,
+    Lacks, Objection, OnRecord, are_too_few, may_fetch, may_have_been_passed_over, objection,
 };
 use crate::policy::election::durable::Durable;
 use crate::policy::election::scores::GRACE;
@@ -24,21 +26,6 @@ use crate::types::{Failure, NodeName, Score, Timeline, Vote};
 
 /// How long all questions of one decision may take.
 pub(super) const QUESTIONS: Duration = Duration::from_secs(8);
-
-/// How long a node has to have been without quorum when it starts, for others to have gone on without it meanwhile: its start waits until
-/// they are fenced, which is part of that time.
-const CUT_OFF: Duration = Duration::from_secs(90);
-
-/// Why a node strikes itself off that may have been passed over.
-fn came_back(own: &NodeName, on_record: &OnRecord) -> String {
-    match on_record.last.as_ref().map(|(last, _)| last).filter(|last| *last != own) {
-        None => format!("{own} {CAME_BACK_ALONE}"),
-        Some(last) => format!(
-            "{own} came back without more than half of the nodes: {last}, the last primary that it knows, or another one may have gone \
-             on without it"
-        ),
-    }
-}
 
 /// How long it may take.
 pub(crate) const TIME: Duration = Duration::from_secs(3);
@@ -123,7 +110,7 @@ impl<'a> Exclusion<'a> {
         durable: &Durable,
         deadline: Deadline,
     ) -> Result<Option<Objection>, Failure> {
-        let timeline = self.timelines.own_timeline(deadline);
+        let timeline = self.timelines.own_timeline(deadline).known();
         let mut on_record = self.ledger.on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
         let is_judged = !on_record.lacks.contains_key(own);
         if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
@@ -174,9 +161,7 @@ impl<'a> Exclusion<'a> {
             return Ok(false);
         }
         let notes = self.notes.load();
-        // Who was cut off for a moment was not passed over, nor was the last primary: somebody would have fenced it first.
-        let was_another = on_record.last.as_ref().is_some_and(|(last, _)| last != own);
-        let was_cut_off = was_another && notes.cut_off_ms.is_some_and(|since| time_since(since) >= CUT_OFF);
+        let was_cut_off = was_cut_off(own, notes.cut_off_ms.map(time_since), on_record);
         if !was_cut_off && (notes.here || ballots::here(self.cluster, deadline).map_err(Failure::of)?.contains(own)) {
             return Ok(false);
         }
@@ -191,7 +176,7 @@ impl<'a> Exclusion<'a> {
         among: &[NodeName],
         mut durable: Durable,
     ) -> Result<Durable, Failure> {
-        let on_record = Ledger::on_record(&durable);
+        let on_record = durable.on_record();
         let is_judged = || {
             let last = on_record.last.as_ref().map(|(_, timeline)| timeline.0);
             on_record.lacks.contains_key(own) || self.notes.load().doubted_timeline == last
@@ -226,31 +211,6 @@ impl<'a> Exclusion<'a> {
         Ok(lacks)
     }
 
-    /// The reason, and what a person may do.
-    pub(crate) fn objection_in_words(&self, node: &NodeName, found: &Objection) -> String {
-        match found {
-            Objection::StruckOff(lacks) => format!(
-                "{node} is not promoted: {lacks}; start the node that has it (once that is given up, only together with \
-                 {node}), or give it up with: {}",
-                ledger::way_to_take_back(self.cluster, node)
-            ),
-            Objection::LacksTimeline { ours, theirs, primary } => format!(
-                "{node} is not promoted: it is on timeline {ours}, and {primary} was the primary on timeline {theirs} while {node} \
-                 was away; start {primary} again (once its data is given up, only together with {node}), or give its data up with: {}",
-                record::way_to_remove_record(self.cluster)
-            ),
-            Objection::InMaintenance { primary } => format!(
-                "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end that with: pcs \
-                 node unmaintenance {primary}"
-            ),
-            Objection::MadeByHand { until } => format!(
-                "{node} is not promoted: it left the cluster's timelines at {until} for one that no promotion by Pacemaker made; if \
-                 that is the one to keep, forget the last primary: {}",
-                record::way_to_remove_record(self.cluster)
-            ),
-        }
-    }
-
     /// Whether this node can fetch what it lacks from another standby: see [`may_fetch`].
     pub(crate) fn may_fetch(
         &self,
@@ -263,7 +223,8 @@ impl<'a> Exclusion<'a> {
             return Ok(false);
         }
         let standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
-        let has_diverged = || durable.record.as_ref().is_none_or(|last| self.comparison.of_stopped(last).is_some());
+        let has_diverged =
+            || durable.record.as_ref().is_none_or(|last| self.comparison.of_stopped(last).or_warn(None).is_some());
         let older = if let Objection::LacksTimeline { ours, .. } = found { Some(*ours) } else { None };
         let on_record = self.ledger.on_record_for(durable, older.into_iter()).map_err(Failure::of)?;
         Ok(may_fetch(own, found, &on_record, &standbys) && !has_diverged())

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::lineage::Lineage;
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::elsewhere::Elsewhere;
 use crate::agent::steps::primary::strikes::Strikes;
@@ -13,13 +14,14 @@ use crate::instance::files::control;
 use crate::instance::wal::reach;
 use crate::instance::{ControlData, Ending, Instance};
 use crate::ocf::Request;
+use crate::policy::election::ballots::Told;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::final_position::{
     Facts, FinalPosition, final_position, is_overtaken, is_permanent, last_before,
 };
 use crate::policy::lifecycle::progress::STALLED;
 use crate::survey::directory::Directory;
-use crate::survey::ledger::{Ledger, STEP, Told};
+use crate::survey::ledger::{Ledger, STEP};
 use crate::survey::node::Node;
 use crate::survey::primary::Primaries;
 use crate::sys::{Deadline, Running};
@@ -207,10 +209,10 @@ impl<'a> FinalPositions<'a> {
         }
         // The end of a switchover, which clients wait for, asks nothing. Who was not seen as a primary may be another's.
         let asks = ended != Ended::Fast || checkpoint.is_none() || seen.is_none();
-        let (told, durable) = if asks { self.ledger.told_and_on_record(own) } else { Default::default() };
+        let (told, durable) = if asks { self.ledger.told_and_on_record(own) } else { (Ok(None), Durable::default()) };
         // Another database may have been put into the directory since.
         let is_of_this = |(_, of): &Told| of.zip(control).is_none_or(|(of, control)| of == control.system);
-        let told = told.filter(is_of_this).map(|(at, _)| at);
+        let told = told.or_warn(None).filter(is_of_this).map(|(at, _)| at);
         let fork = checkpoint.and_then(|checkpoint| self.lineage.fork_of(checkpoint.timeline, &durable));
         let checkpoint = fork.map(last_before).or(checkpoint);
         let systems = durable.record.as_ref().zip(control).map(|(record, control)| (record.system, control.system));
@@ -287,7 +289,7 @@ impl<'a> FinalPositions<'a> {
     /// For a node whose directory is gone: its next word is that it has nothing, and would take the place of what it has told.
     pub(crate) fn keep_told_on_record(&self) {
         let Ok(own) = self.node.name() else { return };
-        if let Some((at, system)) = self.ledger.told(&own) {
+        if let Some((at, system)) = self.ledger.told(&own).or_warn(None) {
             self.leave_permanently(&own, at, system);
         }
     }

@@ -3,17 +3,18 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::cluster::{Cluster, record};
 use crate::instance::Instance;
 use crate::instance::files::promise;
-use crate::instance::wal::timelines;
 use crate::policy::election::durable::Durable;
-use crate::policy::election::origin::{Line, fork};
+use crate::policy::election::lineage::{Descent, Evidence, Facts, descent};
 use crate::survey::node::Node;
 use crate::survey::primary::Primaries;
 use crate::survey::timeline::{QUESTIONS, Timelines};
 use crate::sys::Deadline;
+use crate::types::History;
 use crate::types::{Failure, Position, Record, Timeline, Vote};
 
 /// How long a disk may take in a notification, for whose end the address waits.
@@ -68,43 +69,21 @@ impl<'a> Lineage<'a> {
         followed.max(promise::own_timeline(self.instance)).filter(|_| is_untouched)
     }
 
-    /// Where this timeline of this node has left the record's, if nobody but a person made it.
+    /// Where this timeline of this node has left the record's, if an administrator made it.
     pub(crate) fn fork_of(&self, timeline: Timeline, durable: &Durable) -> Option<Position> {
-        let (record, noted) = (durable.record.as_ref()?, promise::timeline_by_hand(self.instance));
-        let (history, last) = (&record.history, record.history.last().timeline);
-        if let Some(from) = promise::wrote_on(self.instance).filter(|from| from.timeline == timeline) {
-            return Some(from);
+        let record = durable.record.as_ref()?;
+        let (by_hand, wrote_on) = (promise::timeline_by_hand(self.instance), promise::wrote_on(self.instance));
+        let facts = Facts { timeline, record: &record.history, by_hand, wrote_on };
+        match descent(&facts, &Inquiry { lineage: self, timeline, durable, record }) {
+            Descent::Cluster => None,
+            Descent::Continued => {
+                log::info!(
+                    "timeline {timeline}, which a person made while the cluster was stopped, goes on where that had ended"
+                );
+                None
+            }
+            Descent::Fork(at) => Some(at),
         }
-        let is_noted = noted.is_some_and(|noted| noted.timeline == timeline);
-        if !is_noted && (timeline < last || timeline > last && self.timelines.is_promised(timeline, durable)) {
-            return None;
-        }
-        let own = if is_noted || timeline == last && !self.is_known_to_be(record) {
-            self.timelines.identified(timeline, self.deadline.at_most(QUESTIONS))?
-        } else {
-            let lineage = timelines::lineage_of(self.instance, timeline);
-            lineage.map_err(|e| log::warn!("cannot see who made timeline {timeline}: {e}")).ok()?
-        };
-        let by_hand = noted.is_some_and(|noted| noted.is_same(&own.last()));
-        if !by_hand && timeline > last && self.timelines.is_promised(timeline, durable) {
-            return None;
-        }
-        if !by_hand && timeline > last && self.timelines.is_of_last_primary(&own, durable) {
-            log::info!(
-                "timeline {timeline}, which a person made while the cluster was stopped, goes on where that had ended"
-            );
-            return None;
-        }
-        fork(&Line { history: &own, record: history, by_hand })
-    }
-
-    /// Whether this node's timeline of the record's number is the record's for sure: it made it, or has followed it. For any other
-    /// the promotions are compared, which takes two programs.
-    fn is_known_to_be(&self, record: &Record) -> bool {
-        let last = record.history.last().timeline;
-        last.0 == 1
-            || self.notes.load().followed_timeline == Some(last.0)
-            || self.node.name().is_ok_and(|own| own == record.primary)
     }
 
     /// For a promotion of this node: the number that it is about to use, in a file that outlives the node. False when it is not written.
@@ -136,11 +115,11 @@ impl<'a> Lineage<'a> {
             return;
         }
         let deadline = self.deadline.at_most(QUESTIONS);
-        let Some(primary) = self.primaries.published(deadline) else { return };
+        let Some(primary) = self.primaries.published(deadline).or_warn(None) else { return };
         if primary.history.last().timeline != timeline {
             return;
         }
-        let Some(own) = self.timelines.identified(timeline, deadline) else { return };
+        let Some(own) = self.timelines.identified(timeline, deadline).known() else { return };
         if !primary.history.last().is_same(&own.last()) {
             let other = primary.primary;
             return log::warn!(
@@ -163,4 +142,37 @@ fn is_promised<E: std::fmt::Display>(timeline: Timeline, written: &Result<(), E>
         log::warn!("cannot note beside the data directory that timeline {timeline} is made by the cluster: {error}");
     }
     written.is_ok()
+}
+
+/// The questions about one timeline.
+struct Inquiry<'a> {
+    lineage: &'a Lineage<'a>,
+    timeline: Timeline,
+    durable: &'a Durable,
+    record: &'a Record,
+}
+
+impl Evidence for Inquiry<'_> {
+    fn is_promised(&self) -> bool {
+        self.lineage.timelines.is_promised(self.timeline, self.durable).or_warn(false)
+    }
+
+    fn knows_the_record(&self) -> bool {
+        let last = self.record.history.last().timeline;
+        last.0 == 1
+            || self.lineage.notes.load().followed_timeline == Some(last.0)
+            || self.lineage.node.name().is_ok_and(|own| own == self.record.primary)
+    }
+
+    fn history(&self, identified: bool) -> Option<History> {
+        let Lineage { timelines, deadline, .. } = self.lineage;
+        match identified {
+            true => timelines.identified(self.timeline, deadline.at_most(QUESTIONS)).known(),
+            false => timelines.lineage(self.timeline).known(),
+        }
+    }
+
+    fn continues(&self, history: &History) -> bool {
+        self.lineage.timelines.is_of_last_primary(history, self.durable)
+    }
 }

@@ -9,6 +9,7 @@ use crate::cluster::{Cluster, record};
 use crate::instance::server::standbys;
 use crate::instance::wal::planted;
 use crate::instance::{Instance, Session};
+use crate::policy::election::origin::next_timeline;
 use crate::survey::node::Node;
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Timeline};
@@ -69,13 +70,12 @@ impl<'a> Reservation<'a> {
         used: Option<Timeline>,
         voters: &[NodeName],
     ) -> Result<Reserved, Failure> {
-        let used = used.unwrap_or(own).max(own);
-        let next = Timeline(used.0.saturating_add(1));
+        let next = next_timeline(own, used);
         let this = self.node.name()?;
         let keepers: Vec<_> = voters.iter().filter(|node| **node != this).cloned().collect();
         let promised = self.keep_number(next, &keepers)?;
-        let skipped: Vec<Timeline> = (own.0 + 1..=used.0).map(Timeline).collect();
-        if !skipped.is_empty() {
+        let skipped: Vec<Timeline> = (own.0 + 1..next.0).map(Timeline).collect();
+        if let Some(used) = skipped.last() {
             log::info!("timeline {used} was used by a primary that this instance knows nothing of; skipping to {next}");
         }
         let planted = planted::plant_histories(self.instance, &skipped, self.deadline);

@@ -12,9 +12,8 @@ use crate::instance::process::progress;
 use crate::instance::server::{conflict, position};
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
-use crate::policy::election::ballots::ballot_of;
+use crate::policy::election::ballots::published_minimum;
 use crate::policy::election::durable::Durable;
-use crate::policy::election::final_position::end_after;
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::lifecycle::progress::{LONG_START, takes_long};
 use crate::survey::ledger::Ledger;
@@ -85,16 +84,7 @@ impl<'a> Voter<'a> {
     fn with_what_was_told(&self, vote: Vote, own: &NodeName, durable: Option<&Durable>) -> Result<Vote, Failure> {
         let Vote::Unknown { why, at_least } = vote else { return Ok(vote) };
         let ballots = ballots::all(self.cluster, self.deadline).map_err(Failure::of)?;
-        let told = match ballot_of(own, &ballots) {
-            Some(Ballot::Vote(_, before)) => before.at_least(),
-            Some(Ballot::Final(at, system)) => {
-                let counts =
-                    |durable: &Durable| durable.record.is_none() || durable.counts(&(own.clone(), *at, *system), None);
-                durable.is_none_or(counts).then(|| end_after(*at))
-            }
-            None => None,
-        };
-        Ok(Vote::Unknown { why, at_least: at_least.max(told) })
+        Ok(Vote::Unknown { why, at_least: at_least.max(published_minimum(own, &ballots, durable)) })
     }
 
     /// This node's vote, waiting a while for an instance that will know its position by itself.

@@ -5,6 +5,7 @@
 //! say who the primary is. It then comes back as any instance that has diverged: what it wrote is kept aside.
 
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::election::lineage::Lineage;
 use crate::cluster::{Cluster, record};
@@ -85,7 +86,7 @@ impl<'a> Provenance<'a> {
     /// Noted durably: as a standby, this instance will be asked by the number of its timeline, which the cluster may have used.
     fn note_timeline_by_hand(&self, session: &Session, timeline: Timeline, record: &History, deadline: Deadline) {
         let noted = promise::timeline_by_hand(self.instance);
-        let Some(history) = self.timelines.identified(timeline, deadline) else { return };
+        let Some(history) = self.timelines.identified(timeline, deadline).known() else { return };
         if writes_beside(&history, record) {
             let first = promise::wrote_on(self.instance).filter(|from| from.timeline == timeline);
             let end = || standbys::began_to_write(session, deadline).unwrap_or(history.last().begin);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notebook, Notes, Roster};
 use crate::cluster::{Cluster, finish, ledger, members, record};
 use crate::instance::server::standbys;
@@ -11,6 +12,7 @@ use crate::instance::wal::timelines;
 use crate::instance::{Instance, Session};
 use crate::policy::election::candidacy::Lacks;
 use crate::policy::election::durable::Durable;
+use crate::policy::election::origin::is_record_stale;
 use crate::policy::election::scores::Connected;
 use crate::policy::election::strike::{Plan, View, plan};
 use crate::survey::primary::Primaries;
@@ -142,15 +144,9 @@ impl<'a> Strikes<'a> {
         }
     }
 
-    /// Whether the record is not this primary's. One that is younger may be another's, that takes writes as well.
     fn is_out_of_date(&self, durable: &Durable, own: &NodeName, timeline: Timeline, deadline: Deadline) -> bool {
-        let Some(record) = &durable.record else { return true };
-        let last = record.history.last().timeline;
-        if record.primary == *own && last == timeline || last > timeline && self.primaries.published(deadline).is_some()
-        {
-            return false;
-        }
-        true
+        let record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
+        is_record_stale((own, timeline), record, || self.primaries.published(deadline).or_warn(None).is_some())
     }
 
     /// Who is struck off and receives WAL now. This primary's monitor would take it back in a moment.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::plan::{Planner, WayIn};
 use super::words::{WAITING, in_words};
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::steps::election::final_position::FinalPositions;
 use crate::agent::steps::server::overrides::Overrides;
 use crate::instance::Instance;
@@ -59,7 +60,7 @@ impl<'a> Entry<'a> {
 
     /// Whatever was planned, the cluster of now decides.
     fn resume(&self, marker: &Marker) -> Result<WayIn, Failure> {
-        let primary = self.primaries.promoted();
+        let primary = self.primaries.promoted().or_warn(None);
         match attempt::next(&self.comparison.attempt_facts(marker, primary.as_ref())?) {
             Attempt::Anew if self.request.in_cluster() => self.prepare_stopped(Some(marker)),
             Attempt::Anew => self.planner.end_of_rejoin(),
@@ -154,11 +155,11 @@ impl<'a> Entry<'a> {
 
     /// What keeps this instance, which is down, from following the promoted one.
     fn compare_with_primary(&self, old: Option<&Marker>) -> Result<Compared, Failure> {
-        let primary = self.primaries.published(self.deadline.at_most(Duration::from_secs(5)));
+        let primary = self.primaries.published(self.deadline.at_most(Duration::from_secs(5))).or_warn(None);
         let Some(primary) = primary else { return Ok(Compared::NoPrimary) };
         let trouble = match old {
-            Some(old) => self.comparison.after_attempt(old, &primary),
-            None => self.comparison.of_stopped(&primary),
+            Some(old) => self.comparison.after_attempt(old, &primary).or_warn(None),
+            None => self.comparison.of_stopped(&primary).or_warn(None),
         };
         match trouble {
             Some(trouble) if self.primaries.is_promoted(&primary.primary)? => Ok(Compared::Trouble(trouble, primary)),
@@ -169,7 +170,7 @@ impl<'a> Entry<'a> {
 
     /// For `start`. What the cluster does not tell now it tells a later monitor.
     fn clone_or_wait(&self) -> Result<WayIn, Failure> {
-        if let Some(primary) = self.primaries.promoted() {
+        if let Some(primary) = self.primaries.promoted().or_warn(None) {
             return self.planner.mend(&Trouble::Empty, &primary, None);
         }
         self.final_position.keep_told_on_record();

@@ -6,6 +6,7 @@ use super::archive::ArchiveRecovery;
 use super::plan::Planner;
 use super::words::{condition_of, state_of};
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::election::candidacy::Candidacy;
 use crate::agent::steps::server::give_way::Check;
@@ -19,10 +20,12 @@ use crate::instance::wal::{misleading, reach, timelines};
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
 use crate::policy::condition::Condition;
+use crate::policy::lifecycle::heading::abandoned;
 use crate::policy::lifecycle::makeshift::{Archive, Makeshift};
 use crate::policy::lifecycle::monitor::STANDSTILL;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::has_replayed;
+use crate::policy::rejoin::diagnosis::was_cloned_in_vain;
 use crate::policy::rejoin::standing::Trouble;
 use crate::survey::position::Positions;
 use crate::survey::primary::Primaries;
@@ -78,10 +81,8 @@ impl<'a> Mending<'a> {
         }
         let Some(own) = self.positions.whereabouts(session) else { return Ok(None) };
         let wanted = primary.history.last().timeline;
-        let younger =
-            misleading::younger_timelines(self.instance, own.timeline).into_iter().map(|begin| begin.timeline);
-        let given_up = younger.chain([own.timeline]).find(|timeline| !primary.history.has(*timeline));
-        let Some(given_up) = given_up else { return Ok(None) };
+        let younger = misleading::younger_timelines(self.instance, own.timeline);
+        let Some(given_up) = abandoned(own, &younger, &primary.history) else { return Ok(None) };
         // A server does not start for a timeline of which there is no history.
         let may_go_there =
             !options::keeps_to(self.instance, wanted) && timelines::lineage_of(self.instance, wanted).is_ok();
@@ -117,7 +118,7 @@ impl<'a> Mending<'a> {
         if options::makeshift(self.instance).is_none() || !self.positions.is_done_but_shut() {
             return Ok(None);
         }
-        let primary = self.primaries.published(self.deadline.at_most(QUESTIONS));
+        let primary = self.primaries.published(self.deadline.at_most(QUESTIONS)).or_warn(None);
         primary.map_or(Ok(None), |primary| self.end_makeshift(&primary, false))
     }
 
@@ -143,7 +144,7 @@ impl<'a> Mending<'a> {
     /// why not is returned.
     pub(crate) fn mend_running(&self, session: &Session) -> Result<Option<Condition>, Failure> {
         let deadline = self.deadline.at_most(Duration::from_secs(5));
-        let Some(primary) = self.primaries.published(deadline) else { return Ok(None) };
+        let Some(primary) = self.primaries.published(deadline).or_warn(None) else { return Ok(None) };
         let trouble = self.comparison.of_running(session, &primary, deadline)?;
         if matches!(trouble, None | Some(Trouble::TooFarBehind { .. })) {
             if let Some(condition) = self.end_makeshift(&primary, trouble.is_some())? {
@@ -170,12 +171,12 @@ impl<'a> Mending<'a> {
         if self.candidacy.note_stream(false) < 2 {
             return Ok(None);
         }
-        if self.comparison.is_in_vain(marker).is_some() {
+        if self.comparison.is_in_vain(marker).or_warn(None).is_some() {
             self.shutdown.end_for_mending()?;
             return Ok(Some(condition_of(marker)));
         }
         let deadline = self.deadline.at_most(Duration::from_secs(5));
-        let Some(primary) = self.primaries.promoted() else {
+        let Some(primary) = self.primaries.promoted().or_warn(None) else {
             let vote = reach::reach_by_files(self.instance, deadline);
             return Ok(self.candidacy.stand_if(&|| has_replayed(&vote)).map(Condition::not_to_be_promoted));
         };
@@ -191,7 +192,7 @@ impl<'a> Mending<'a> {
     /// Has an instance mended whose server runs, or says why not.
     fn mend_or_refuse(&self, trouble: &Trouble, primary: &Record, done: Option<&Marker>) -> Result<Condition, Failure> {
         let was_cloned = done.is_some_and(|done| done.spare) || self.notes.load().cloned_behind;
-        let planned = match was_cloned && matches!(trouble, Trouble::TooFarBehind { .. }) {
+        let planned = match was_cloned_in_vain(trouble, was_cloned) {
             true => Err(Failure::generic(cloned_in_vain(trouble, primary))),
             false => self.planner.plan_mending(trouble, primary, done),
         };

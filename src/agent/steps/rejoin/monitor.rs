@@ -4,6 +4,7 @@ use super::mending::Mending;
 use super::plan::Planner;
 use super::waiting::Waiting;
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::report::Report;
 use crate::agent::steps::server::give_way::Check;
@@ -61,7 +62,7 @@ impl<'a> RejoinMonitor<'a> {
     /// Another attempt when it is due. An untouched instance without a primary waits for nothing: it takes part in the
     /// election of one.
     fn monitor_interrupted(&self, marker: &Marker) -> Result<ExitCode, Failure> {
-        let primary = self.primaries.promoted();
+        let primary = self.primaries.promoted().or_warn(None);
         let is_due = supervisor::rejoin_is_due(self.instance, marker) || (marker.is_untouched() && primary.is_none());
         if !is_due {
             return Ok(self.waiting.report_progress(marker));
@@ -73,7 +74,9 @@ impl<'a> RejoinMonitor<'a> {
             Attempt::Refuse(why) => Err(Failure::generic(why)),
             going @ (Attempt::GoOn | Attempt::Clone) => self.planner.going_on(&going, marker, primary.as_ref()),
             Attempt::Anew => {
-                match primary.and_then(|primary| Some((self.comparison.after_attempt(marker, &primary)?, primary))) {
+                match primary
+                    .and_then(|primary| Some((self.comparison.after_attempt(marker, &primary).or_warn(None)?, primary)))
+                {
                     None => return self.rejoin_done(),
                     Some((trouble, primary)) => self.planner.plan_mending(&trouble, &primary, Some(marker)),
                 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::words::{doing, in_words};
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::election::lineage::Lineage;
 use crate::cluster::{Cluster, members};
@@ -16,6 +17,7 @@ use crate::policy::follow::address;
 use crate::policy::lifecycle::makeshift::Makeshift;
 use crate::policy::lifecycle::start::RETURN;
 use crate::policy::rejoin::attempt::Attempt;
+use crate::policy::rejoin::diagnosis::after_attempt;
 use crate::policy::rejoin::standing::{Remedy, Trouble, remedy};
 use crate::survey::node::Node;
 use crate::survey::rejoin::Comparison;
@@ -66,7 +68,7 @@ impl<'a> Planner<'a> {
     /// The marker of a rewind that is done in vain, written as that of one that was interrupted. Nobody is at work, and no server
     /// runs.
     pub(crate) fn replan_if_in_vain(&self, done: &Marker) -> Result<Option<Marker>, Failure> {
-        let Some((source, end)) = self.comparison.is_in_vain(done) else { return Ok(None) };
+        let Some((source, end)) = self.comparison.is_in_vain(done).or_warn(None) else { return Ok(None) };
         let again = done.clone().again(reach::has_begun_to_recover(self.instance).then_some((&source, end)));
         log::warn!(
             "this instance was rewound to {}, which is lost, and needs WAL that only that one would give it, so it is half rewound",
@@ -175,16 +177,10 @@ impl<'a> Planner<'a> {
             .map(|old| self.comparison.attempt_facts(old, Some(primary)))
             .transpose()?
             .and_then(|facts| facts.hopeless);
-        let trouble = &match (trouble, &hopeless) {
-            (Trouble::Diverged(at, Ok(())), Some(why)) => {
-                let again = format!(
-                    "{why} (if that was corrected, 'pgbaton abandon {}' has it tried again)",
-                    self.instance.data_directory().display()
-                );
-                Trouble::Diverged(*at, Err(again))
-            }
-            (trouble, _) => trouble.clone(),
-        };
+        let data = self.instance.data_directory().display();
+        let with_cure =
+            |why: &String| format!("{why} (if that was corrected, 'pgbaton abandon {data}' has it tried again)");
+        let trouble = &after_attempt(trouble, hopeless.as_ref().map(with_cure));
         let task = match remedy(trouble, rejoin) {
             Remedy::Refuse(why) => {
                 let code = if *trouble == Trouble::Empty { ExitCode::NotInstalled } else { ExitCode::Generic };

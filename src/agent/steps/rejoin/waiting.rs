@@ -7,6 +7,7 @@
 use super::plan::Planner;
 use super::words::condition_of;
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::report::Report;
 use crate::instance::Instance;
@@ -49,8 +50,8 @@ impl<'a> Waiting<'a> {
     /// For `monitor`. It counts as running whatever it finds: a recovery would change nothing.
     pub(crate) fn clone_or_go_on_waiting(&self, marker: &Marker) -> Result<ExitCode, Failure> {
         let is_empty = self.instance.has_empty_directory();
-        let primary = if is_empty { self.primaries.promoted() } else { None };
-        let found = prospect(is_empty, primary.is_some(), self.peers.other_candidates());
+        let primary = if is_empty { self.primaries.promoted().or_warn(None) } else { None };
+        let found = prospect(is_empty, primary.is_some(), self.peers.other_candidates().or_warn(1));
         let (words, why) = match (found, primary) {
             (Prospect::Clone, Some(primary)) => {
                 let planned = self.planner.plan_mending(&Trouble::Empty, &primary, None)?;

@@ -9,6 +9,7 @@ use crate::agent::context::Context;
 use crate::instance::process::options;
 use crate::instance::wal::misleading;
 use crate::instance::{Instance, Session};
+use crate::policy::lifecycle::heading::ahead;
 use crate::survey::node::ONE_LOOK;
 use crate::survey::position::Positions;
 use crate::sys::{Deadline, Pace};
@@ -36,9 +37,7 @@ impl<'a> Heading<'a> {
     pub(crate) fn heads_elsewhere(&self, session: &Session) -> Option<Timeline> {
         let own = self.positions.whereabouts(session)?;
         let younger = misleading::younger_timelines(self.instance, own.timeline);
-        // It does not go for one that began before, but for one whose fork it has streamed past since its last connection: that cannot be
-        // told from the many that it never went for.
-        let elsewhere = younger.into_iter().find(|begin| begin.begin >= own.end)?.timeline;
+        let elsewhere = ahead(own, &younger)?;
         if options::keeps_to(self.instance, own.timeline) {
             return None;
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::steps::election::exclusion::Exclusion;
 use crate::agent::steps::election::lineage::Lineage;
 use crate::instance::Instance;
@@ -55,11 +56,11 @@ impl<'a> Overrides<'a> {
         let deadline = self.deadline.at_most(QUESTIONS);
         let control = control::control_data(self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
         let own = timelines::youngest_timeline(self.instance, &control);
-        let durable = self.ledger.durable();
+        let durable = self.ledger.durable().known();
         let last = durable.as_ref().and_then(|durable| durable.record.as_ref());
         let last = last.filter(|last| last.history.last().timeline > own);
         let may_restore = || is_elected || self.record_absence(own, durable.as_ref());
-        let leads_on = last.map(|last| self.comparison.of_stopped(last).is_none() && may_restore());
+        let leads_on = last.map(|last| self.comparison.of_stopped(last).or_warn(None).is_none() && may_restore());
         let fork = durable.as_ref().and_then(|durable| self.lineage.fork_of(own, durable));
         let stopped = Stopped { is_fork: fork.is_some(), clean: control.was_stopped_cleanly(), leads_on, own };
         let makeshift = without_primary(stopped, || self.restores_to_latest(deadline));
@@ -96,8 +97,9 @@ impl<'a> Overrides<'a> {
     /// For a server that has just ended while it started.
     pub(crate) fn makeshift_after_end(&self, first: Option<Makeshift>, words: &str) -> Option<Option<Makeshift>> {
         let deadline = self.deadline.at_most(QUESTIONS);
-        let second =
-            second_try(first, words, self.timelines.own_timeline(deadline)?, || self.restores_to_latest(deadline))?;
+        let second = second_try(first, words, self.timelines.own_timeline(deadline).known()?, || {
+            self.restores_to_latest(deadline)
+        })?;
         let how = second.map_or("as it is configured".to_owned(), |second| second.to_string());
         let cause = misleading(words).map(|timeline| {
             format!(

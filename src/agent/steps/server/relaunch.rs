@@ -3,6 +3,7 @@
 use super::overrides::Overrides;
 use super::shutdown::Shutdown;
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notebook, RelaunchNote};
 use crate::cluster::{Cluster, members};
 use crate::instance::process::shutdown;
@@ -110,8 +111,9 @@ impl<'a> Relaunch<'a> {
         };
         let note = self.notes.load().relaunch.filter(nobody_is_promoted).unwrap_or_default();
         // The promotion may have happened after all.
-        let is_there =
-            |timeline: &Timeline| self.timelines.own_timeline(self.deadline.at_most(ONE_LOOK)) == Some(*timeline);
+        let is_there = |timeline: &Timeline| {
+            self.timelines.own_timeline(self.deadline.at_most(ONE_LOOK)).known() == Some(*timeline)
+        };
         Launching {
             makeshift: note.timeline.map(Timeline).filter(is_there).map(Makeshift::OnTimeline),
             without_archive: note.without_archive,

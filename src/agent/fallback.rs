@@ -1,0 +1,21 @@
+//! What an action does about a fact that is missing: it logs why, and goes on with a value that the caller names.
+
+use crate::survey::fact::Fact;
+
+pub(crate) trait Fallback<T> {
+    /// The fact, or `None` after a warning.
+    fn known(self) -> Option<T>;
+
+    /// The fact, or `instead` after a warning.
+    fn or_warn(self, instead: T) -> T;
+}
+
+impl<T> Fallback<T> for Fact<T> {
+    fn known(self) -> Option<T> {
+        self.map_err(|unknown| log::warn!("{unknown}")).ok()
+    }
+
+    fn or_warn(self, instead: T) -> T {
+        self.known().unwrap_or(instead)
+    }
+}

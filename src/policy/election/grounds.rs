@@ -1,0 +1,57 @@
+//! Why may the candidate be promoted? What each other node has, and why that does not stand in the way.
+
+use std::collections::BTreeMap;
+
+use crate::types::{NodeName, Position, Vote};
+
+/// The grounds of a promotion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Grounds {
+    /// The candidate's position.
+    pub ours: Position,
+    /// Every other node that the election knew of.
+    pub others: BTreeMap<NodeName, Ground>,
+}
+
+/// Why one node does not stand in the way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Ground {
+    /// It voted, and has no more WAL that counts.
+    Voted(Vote),
+    /// It reported no position within `election_timeout`, and is not known to have more. It may have.
+    LeftOut(Vote),
+    /// It was stopped, and the candidate has more than its final position.
+    Stopped(Position),
+    /// It takes no part, and no final position of it counts: WAL that it alone has is out of reach.
+    Absent,
+}
+
+impl Grounds {
+    /// For a candidate that the rules let pass: by the other votes, the final positions that bind, and who takes no part.
+    #[must_use]
+    pub fn of(
+        ours: Position,
+        votes: &[(NodeName, Vote)],
+        stopped: &[(NodeName, Position)],
+        absent: &[NodeName],
+    ) -> Self {
+        let mut others = BTreeMap::new();
+        let highest = |node: &NodeName| stopped.iter().filter(|(of, _)| of == node).map(|(_, at)| *at).max();
+        for node in absent.iter().chain(stopped.iter().map(|(node, _)| node)) {
+            others.insert(node.clone(), highest(node).map_or(Ground::Absent, Ground::Stopped));
+        }
+        for (node, vote) in votes {
+            let ground = if vote.may_change() { Ground::LeftOut } else { Ground::Voted };
+            others.insert(node.clone(), ground(vote.clone()));
+        }
+        Grounds { ours, others }
+    }
+
+    /// The nodes that were waited for in vain.
+    pub fn left_out(&self) -> impl Iterator<Item = (&NodeName, &Vote)> {
+        self.others.iter().filter_map(|(node, ground)| match ground {
+            Ground::LeftOut(vote) => Some((node, vote)),
+            Ground::Voted(_) | Ground::Stopped(_) | Ground::Absent => None,
+        })
+    }
+}

@@ -1,0 +1,48 @@
+//! Which abandoned timeline may a standby be heading for?
+//!
+//! It aims for the youngest timeline of which it finds a history file, and changes only to a child of that one
+//! (`rescanLatestTimeLine` in xlogrecovery.c).
+//!
+//! | the standby | the timeline |
+//! |---|---|
+//! | has to follow a primary | one of the younger ones, or its own, that the primary's history does not have |
+//! | is about to be promoted | a younger one that begins where its WAL ends, or later |
+
+use crate::types::{History, Position, Stretch, Timeline};
+
+/// For a standby at `own` that has the histories of these `younger` timelines, and has to follow this primary.
+#[must_use]
+pub fn abandoned(own: Position, younger: &[Stretch], primary: &History) -> Option<Timeline> {
+    younger.iter().map(|it| it.timeline).chain([own.timeline]).find(|timeline| !primary.has(*timeline))
+}
+
+/// For one that is about to be promoted. It does not aim for a timeline that began earlier, unless it has streamed past the fork since
+/// its last connection: that case cannot be told from the many timelines that it never aimed for.
+#[must_use]
+pub fn ahead(own: Position, younger: &[Stretch]) -> Option<Timeline> {
+    younger.iter().find(|it| it.begin >= own.end).map(|it| it.timeline)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::Lsn;
+
+    #[test]
+    fn the_table() {
+        let primary: History = "1@0/0 3@0/200".parse().unwrap();
+        let rows = [
+            (1, None, None, None),
+            (1, Some((3, 0x100)), None, Some(3)),
+            (1, Some((2, 0xFF)), Some(2), None),
+            (2, None, Some(2), None),
+        ];
+        for (own, younger, to_follow, to_promote) in rows {
+            let own = Position { timeline: Timeline(own), end: Lsn(0x100) };
+            let younger =
+                younger.map(|(number, begin)| Stretch { timeline: Timeline(number), begin: Lsn(begin), id: None });
+            assert_eq!(abandoned(own, younger.as_slice(), &primary), to_follow.map(Timeline), "{own} {younger:?}");
+            assert_eq!(ahead(own, younger.as_slice()), to_promote.map(Timeline), "{own} {younger:?}");
+        }
+    }
+}
