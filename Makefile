@@ -46,6 +46,8 @@ install:
 	sed -i 's#/usr/sbin/pgbaton#$(PREFIX)/sbin/pgbaton#' $(DESTDIR)$(OCF_DIR)/.postgresql.new
 	mv -f $(DESTDIR)$(PREFIX)/sbin/.pgbaton.new $(DESTDIR)$(PREFIX)/sbin/pgbaton
 	mv -f $(DESTDIR)$(OCF_DIR)/.postgresql.new $(DESTDIR)$(OCF_DIR)/postgresql
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(PREFIX)/share/man/man7 packaging/man/*.7
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(PREFIX)/share/man/man8 packaging/man/*.8
 
 # Programs that the lab needs on the machine itself. None of them brings a service.
 lab-deps: lab-check

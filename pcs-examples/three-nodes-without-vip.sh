@@ -10,7 +10,7 @@
 # Before: the same version of PostgreSQL, 13 or newer, on all nodes, one primary and two standbys made by pg_basebackup, all
 # of them stopped, none of them started by systemd; on each node `primary_conninfo` with application_name=<its name>; the
 # password of the replication role in a password file (.pgpass), because PostgreSQL logs a changed `primary_conninfo`; the
-# agent's role (by default postgres) a superuser, or allowed to see and to set that parameter (README, "Without a virtual address").
+# agent's role (by default postgres) a superuser, or allowed to see and to set that parameter (see pgbaton-setup(7)).
 set -euo pipefail
 
 CLUSTER=${CLUSTER:-pgcluster}

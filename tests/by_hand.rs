@@ -397,7 +397,7 @@ fn what_was_written_while_the_cluster_was_stopped_counts() {
     });
 }
 
-/// A restore to a point in time, as the README has it: all is stopped, one node's database ends earlier, on a timeline of its own.
+/// A restore to a point in time, as the manual has it: all is stopped, one node's database ends earlier, on a timeline of its own.
 #[test]
 fn a_restored_database_wins_when_the_last_primary_was_forgotten_before_the_start() {
     let (cluster, primary, second, third) = in_service();

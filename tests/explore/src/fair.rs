@@ -1,5 +1,5 @@
 //! Does it end well? From every state on, when nothing breaks any more and everybody does what is due, a primary has to be
-//! reached, unless the README says that a person decides.
+//! reached, unless the manual says that a person decides.
 //!
 //! What is due comes in the order of its haste: what Pacemaker has planned, starts, plans, the way back, monitors. When
 //! that goes round in a circle, the election timeout passes; when it still does, nodes that are off come back.
@@ -183,7 +183,7 @@ fn haste(step: Step, state: &State) -> Option<u8> {
     })
 }
 
-/// What the README leaves to a person, or what no agent can mend.
+/// What the manual leaves to a person, or what no agent can mend.
 fn is_for_a_person(cluster: &Cluster, state: &State) -> bool {
     let up = state.nodes_where(|node| node.up).count();
     let standbys: Vec<_> = state.nodes_where(|node| node.up && node.instance == Instance::Standby).collect();

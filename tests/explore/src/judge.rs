@@ -24,7 +24,7 @@ fn acknowledged_and_lacking(state: &State, ours: At, theirs: At) -> usize {
     lacking.count()
 }
 
-/// Judges the promotion of this node. `left_out` could not tell their positions in time, which the README says.
+/// Judges the promotion of this node. `left_out` could not tell their positions in time, which the manual says.
 ///
 /// # Errors
 /// When it is wrong, in words.

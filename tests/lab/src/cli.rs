@@ -98,7 +98,7 @@ pub(crate) enum Order {
     Campaign(campaign::CampaignArgs),
     /// The results of campaigns together: seeds joined, agents side by side
     CampaignReport(campaign::ReportArgs),
-    /// Enter campaigns among the long runs that the README tells of
+    /// Enter campaigns among the long runs of tests/lab/results
     CampaignLedger(campaign::LedgerArgs),
     /// Remove every trace of the lab except the root image
     Down,

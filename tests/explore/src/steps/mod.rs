@@ -139,7 +139,7 @@ impl Found {
     }
 }
 
-/// What the README leaves to a person, who then bears the loss.
+/// What the manual leaves to a person, who then bears the loss.
 #[must_use]
 pub fn decisions(state: &State) -> Vec<(Step, State)> {
     people::decisions(state)

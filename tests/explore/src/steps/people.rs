@@ -1,4 +1,4 @@
-//! What persons do: what nobody needs, what takes that back, and what the README leaves to them.
+//! What persons do: what nobody needs, what takes that back, and what the manual leaves to them.
 
 use pgbaton::types::Role;
 
@@ -90,7 +90,7 @@ fn held(cluster: &Cluster, state: &State, number: u8) -> State {
     })
 }
 
-/// What the README leaves to a person, who then bears the loss.
+/// What the manual leaves to a person, who then bears the loss.
 #[must_use]
 pub(super) fn decisions(state: &State) -> Vec<(Step, State)> {
     let mut decisions = Vec::new();

@@ -70,7 +70,7 @@ impl<'a> Hand<'a> {
             || self.lab.state().is_ok_and(|state| self.awaited(&state).is_some())
     }
 
-    /// The node that waits for a person's decision, by what the agent says of it and the README.
+    /// The node that waits for a person's decision, by what the agent says of it and the manual.
     fn awaited(&self, state: &State) -> Option<String> {
         let is_left = self.lab.plan.profile.rejoin == Rejoin::Rewind;
         full_strength::too_far_behind(state).filter(|_| is_left)

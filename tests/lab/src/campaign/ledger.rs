@@ -1,4 +1,4 @@
-//! `lab campaign-ledger`: the long runs that the README tells of. They take longer than anybody sits at them, so each is entered
+//! `lab campaign-ledger`: the long runs that `tests/lab/results/README.md` reports. They take longer than anybody sits at them, so each is entered
 //! in the repository when it is over, whatever it has found, and the tables are made from all.
 
 use std::fs;
@@ -12,7 +12,8 @@ use crate::error::{Doing, Result, unexpected};
 use crate::paths;
 
 const PLACE: &str = "tests/lab/results/drawn";
-/// The README has the totals between these lines.
+const TOTALS: &str = "tests/lab/results/README.md";
+/// That file has the totals between these lines.
 const BEGIN: &str = "<!-- made by lab campaign-ledger -->\n";
 const END: &str = "<!-- end -->\n";
 
@@ -59,7 +60,7 @@ fn entered() -> Result<Ledger> {
 
 /// Files, and what has to be in them.
 fn made_from(ledger: &Ledger) -> Result<[(PathBuf, String); 3]> {
-    let path = paths::repository().join("README.md");
+    let path = paths::repository().join(TOTALS);
     let text = fs::read_to_string(&path).doing(|| format!("read {}", path.display()))?;
     let Some((before, (_, after))) =
         text.split_once(BEGIN).and_then(|(before, rest)| Some((before, rest.split_once(END)?)))

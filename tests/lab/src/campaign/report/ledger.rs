@@ -8,7 +8,7 @@ const COLUMNS: &str = "faults | rounds | outage of a round, s: median / 95th per
                        steps by hand | findings |";
 const RULE: &str = "---|---|---|---|---|---|";
 const NOTE: &str = "*Rows not sent* were acknowledged asynchronously by a primary that was lost before any standby had them; the \
-                    checker looks for them where they are kept aside. *Steps by hand* are those that the README asks for.";
+                    checker looks for them where they are kept aside. *Steps by hand* are those that the manual asks for.";
 
 /// Campaigns of one seed each, in the order in which they were made.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ impl Ledger {
         Self(campaigns)
     }
 
-    /// What the README shows.
+    /// What `tests/lab/results/README.md` shows.
     pub(in crate::campaign) fn totals(&self) -> String {
         let line = |title: &str, of: Option<Summary>| {
             of.map(|of| format!("| {title} | {} | {} |\n", of.seeds.len(), figures(&of))).unwrap_or_default()

@@ -160,7 +160,7 @@ pub(super) fn restored_backup(scene: &Scene<'_>) -> Result<Made> {
 }
 
 /// A standby's files are moved away, and regretted: they are put back in the middle of whatever the agent makes of the empty
-/// directory, and the instance is restarted, as the README says of a directory that was filled meanwhile. Every other time that is
+/// directory, and the instance is restarted, as the manual says of a directory that was filled meanwhile. Every other time that is
 /// as soon as a copy is being made there, which is soon over.
 pub(super) fn directory_put_back(scene: &Scene<'_>) -> Result<Made> {
     let is_copied = || Ok(scene.nodes.iter().any(|node| scene.lab.is_being_copied(node)));
