@@ -28,6 +28,8 @@ const REMOVE_LIMIT: Duration = Duration::from_secs(60);
 const AUTHKEY_BYTES: usize = 256;
 /// The definition of the second database cluster.
 const NEIGHBOUR: &str = "neighbour";
+/// In the place of an example's name: no other scenario takes such a lab for its own.
+const BARE: &str = "bare";
 
 /// What is asked of a new lab.
 #[derive(Debug, Clone)]
@@ -66,6 +68,27 @@ pub(crate) fn up(wish: &Wish) -> Result<Plan> {
     Ok(plan)
 }
 
+/// Boots nodes that have the packages and the agent, but no database, no cluster and no service that runs.
+pub(crate) fn up_bare(wish: &Wish) -> Result<()> {
+    refuse_ordinary_users()?;
+    down()?;
+    let suite = plan::suite()?;
+    image::ensure(&suite)?;
+    let mut plan = Plan::new(&wish.nodes, BARE, &wish.agent, image::postgres_major(&suite)?)?;
+    plan.install = wish.install.clone();
+    prepare_run_directory(&plan)?;
+    prepare_archive(&plan)?;
+    plan.nodes.iter().try_for_each(|node| disk::prepare_bare(&plan, node))?;
+    start_switch()?;
+    for node in &plan.nodes {
+        switch::order(&format!("on-without-services {}", node.name))?;
+        wait::until_true("the node's address", SWITCH_LIMIT, || {
+            Ok(check_on(&node.name, &["ip", "address"])?.contains(&node.address))
+        })?;
+    }
+    Ok(())
+}
+
 /// Removes every trace of a lab except the root image.
 pub(crate) fn down() -> Result<()> {
     cgroup::sweep()?;
@@ -92,13 +115,17 @@ pub(crate) fn refuse_ordinary_users() -> Result<()> {
     }
 }
 
-fn prepare_disks(plan: &Plan) -> Result<()> {
-    let example = with_parameters(plan, &definition(&plan.example)?)?;
-    let neighbour = definition(NEIGHBOUR)?;
+fn prepare_run_directory(plan: &Plan) -> Result<()> {
     let run_dir = Path::new(paths::RUN);
     mounts::make_dir(run_dir)?;
     mounts::tmpfs(run_dir, "mode=755,size=2g")?;
-    plan.save()?;
+    plan.save()
+}
+
+fn prepare_disks(plan: &Plan) -> Result<()> {
+    let example = with_parameters(plan, &definition(&plan.example)?)?;
+    let neighbour = definition(NEIGHBOUR)?;
+    prepare_run_directory(plan)?;
     let mut authkey = vec![0; AUTHKEY_BYTES];
     File::open("/dev/urandom")
         .and_then(|mut random| random.read_exact(&mut authkey))

@@ -25,8 +25,7 @@ const CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
 /// Fills the upper layer of a node, and makes its empty data directory.
 pub(crate) fn prepare(plan: &Plan, node: &Node, authkey: &[u8]) -> Result<()> {
     let upper = paths::upper(&node.name);
-    write(&upper.join("etc/hostname"), format!("{}\n", node.name))?;
-    write(&upper.join("etc/hosts"), hosts(plan))?;
+    write_names(plan, node)?;
     if node.duty == Duty::Witness {
         return Ok(());
     }
@@ -48,6 +47,36 @@ pub(crate) fn prepare(plan: &Plan, node: &Node, authkey: &[u8]) -> Result<()> {
         copy_tree(tree, &upper)?;
     }
     empty_data_directory(plan, node)
+}
+
+/// Only what a fresh machine has: names, an empty volume, the installed agent, the examples, and stand-ins for what a node lacks.
+pub(crate) fn prepare_bare(plan: &Plan, node: &Node) -> Result<()> {
+    let upper = paths::upper(&node.name);
+    write_names(plan, node)?;
+    install_fence_agent(&upper)?;
+    if let Some(tree) = &plan.install {
+        copy_tree(tree, &upper)?;
+    }
+    for (from, to) in [("pcs-examples", "root/pgbaton/pcs-examples"), ("tests/lab/stand-ins", "root/stand-ins")] {
+        mounts::make_dir(&upper.join(to))?;
+        copy_tree(&paths::repository().join(from), &upper.join(to))?;
+    }
+    // pcs calls systemctl by its path.
+    for program in ["apt-get", "systemctl"] {
+        let name = upper.join("usr/bin").join(program);
+        make_parent(&name)?;
+        symlink(format!("/root/stand-ins/{program}"), &name).doing(|| format!("make {}", name.display()))?;
+    }
+    let (image, volume) = (paths::image(&plan.suite), paths::volume(&node.name));
+    mounts::make_dir(&volume)?;
+    chown(&volume, Some(user_id(&image, "postgres")?), Some(group_id(&image, "postgres")?))
+        .doing(|| format!("give {} its owner", volume.display()))
+}
+
+fn write_names(plan: &Plan, node: &Node) -> Result<()> {
+    let upper = paths::upper(&node.name);
+    write(&upper.join("etc/hostname"), format!("{}\n", node.name))?;
+    write(&upper.join("etc/hosts"), hosts(plan))
 }
 
 /// In the file where `psql` looks for it. It counts only as long as nobody else may read it.

@@ -23,6 +23,7 @@ mod primary_out_of_connections;
 mod primarys_node_cut_from_the_network;
 mod primarys_node_frozen;
 mod process_that_hangs;
+mod readme_from_bare_machines;
 mod return_by_rewind;
 mod return_of_a_short_primary;
 mod rewind_impossible;
@@ -52,7 +53,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use crate::cluster::build::Wish;
+use crate::cluster::build::{self, Wish};
 use crate::error::{Error, Result, unexpected};
 use crate::harness::{Lab, evidence, full_strength};
 
@@ -73,12 +74,14 @@ pub(crate) struct Scenario {
     /// Whether nothing of other scenarios may be left: a rewind copies all WAL files of its source, used or not, and its duration
     /// tells nothing where others have written much.
     fresh: bool,
+    /// Whether it begins with nodes that have neither a database nor a cluster.
+    bare: bool,
     /// Whether `--short` leaves it out: it repeats at length what a shorter one, or a test of the agent itself, shows.
     long: bool,
 }
 
 const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
-    Scenario { name, tell, nodes: None, example: None, checksums: true, fresh: false, long: false }
+    Scenario { name, tell, nodes: None, example: None, checksums: true, fresh: false, bare: false, long: false }
 }
 
 const fn long_scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
@@ -232,6 +235,11 @@ pub(crate) const ALL: &[Scenario] = &[
         example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
         ..scenario("two_nodes_with_a_quorum_device", two_nodes_with_a_quorum_device::two_nodes_with_a_quorum_device)
     },
+    Scenario {
+        nodes: Some(readme_from_bare_machines::NODES),
+        bare: true,
+        ..scenario("readme_from_bare_machines", readme_from_bare_machines::readme_from_bare_machines)
+    },
 ];
 
 /// Runs the named scenarios, or all; those that are long only when they are named or `short` is not wanted.
@@ -282,9 +290,10 @@ fn run_one(scenario: &Scenario, wish: &Wish) -> Result<String> {
     }
     wish.checksums = scenario.checksums;
     let start = Instant::now();
-    let lab = match scenario.fresh {
-        true => full_strength::build_anew(&wish)?,
-        false => full_strength::reach(&wish)?,
+    let lab = match (scenario.bare, scenario.fresh) {
+        (true, _) => build::up_bare(&wish).and_then(|()| Lab::attach())?,
+        (false, true) => full_strength::build_anew(&wish)?,
+        (false, false) => full_strength::reach(&wish)?,
     };
     let prepared = start.elapsed();
     let verdict = catch_unwind(AssertUnwindSafe(|| (scenario.tell)(&lab)))

@@ -1,0 +1,130 @@
+//! A stranger copies the commands of the README into three machines that have neither a database nor a cluster.
+//!
+//! The nodes have no package archive, no systemd and no BMC: `tests/lab/stand-ins` has a script for each. All else is real,
+//! pcsd and `pcs cluster setup` included.
+
+use std::fs;
+use std::thread;
+use std::time::Duration;
+
+use super::Verdict;
+use crate::error::{Doing, Error, Result, unexpected};
+use crate::harness::Lab;
+use crate::paths;
+
+pub(super) const NODES: &[&str] = &["srv1", "srv2", "srv3"];
+const HEADING: &str = "\n## Three nodes in five minutes\n";
+/// The version of PostgreSQL that the README is written for.
+const MAJOR: &str = "15";
+const STEP_LIMIT: Duration = Duration::from_secs(240);
+/// Runs the commands `$1` in the source directory, and types `$2` when they ask. A node that panics would take the machine
+/// with it.
+const SHELL: &str = r#"cd /root/pgbaton && FENCE_REACTION=stop bash -euo pipefail -c "$1" <<<"$2""#;
+
+pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
+    let readme = readme()?.replace(MAJOR, &lab.plan.postgres_major.to_string());
+    let [setup, switchover] = blocks(&readme)?;
+    let password = password_of_hacluster(setup)?;
+
+    type_in(lab, setup, password)?;
+    lab.wait_for_full_strength()?;
+    lab.assert_primary("srv1")?;
+    let_the_client_in(lab)?;
+    let client = lab.writing_client()?;
+    client.wait_for_rows(50)?;
+
+    type_in(lab, switchover, password)?;
+    lab.wait_for_primary_on("srv2")?;
+    client.wait_for_rows(50)?;
+    lab.wait_for_full_strength()?;
+    lab.assert_primary("srv2")?;
+
+    client.stop()?.assert_nothing_lost()?;
+    assert_role_may_rewind(lab)?;
+    lab.assert_no_failures()
+}
+
+fn readme() -> Result<String> {
+    let path = paths::repository().join("README.md");
+    fs::read_to_string(&path).doing(|| format!("read {}", path.display()))
+}
+
+/// The section's two blocks of commands: the setup and the switchover.
+fn blocks(readme: &str) -> Result<[&str; 2]> {
+    let rest = readme.split_once(HEADING).map_or("", |(_, rest)| rest);
+    let section = rest.split("\n## ").next().unwrap_or_default();
+    let blocks: Vec<_> =
+        section.split("```").skip(1).step_by(2).map(|block| block.trim_start_matches("sh\n")).collect();
+    let count = blocks.len();
+    blocks.try_into().map_err(|_| Error::Unexpected(format!("'{}' has {count} blocks, not 2", HEADING.trim())))
+}
+
+/// The paragraphs of a block, each with the nodes that its first line names: `# On srv2, srv3: ...`.
+fn steps(block: &str) -> Result<Vec<(Vec<&str>, &str)>> {
+    let step = |commands| match str::strip_prefix(commands, "# On ").and_then(|rest| rest.split_once(':')) {
+        Some((nodes, _)) => Ok((nodes.split(", ").collect(), commands)),
+        None => unexpected(format!("these commands do not begin with '# On NODE, NODE:'\n{commands}")),
+    };
+    block.split("\n\n").map(step).collect()
+}
+
+fn password_of_hacluster(setup: &str) -> Result<&str> {
+    let password = setup.split_whitespace().find_map(|word| word.strip_prefix("hacluster:"));
+    password.ok_or_else(|| Error::Unexpected("the README gives hacluster no password".to_owned()))
+}
+
+/// One step after the other, each on all of its nodes at once.
+fn type_in(lab: &Lab, block: &str, password: &str) -> Result<()> {
+    for (nodes, commands) in steps(block)? {
+        thread::scope(|scope| {
+            let start = |node| scope.spawn(move || type_on(lab, node, commands, password));
+            let shells: Vec<_> = nodes.into_iter().map(start).collect();
+            shells.into_iter().try_for_each(|shell| shell.join().unwrap_or_else(|_| unexpected("a thread panicked")))
+        })?;
+    }
+    Ok(())
+}
+
+fn type_on(lab: &Lab, node: &str, commands: &str, password: &str) -> Result<()> {
+    let output = lab.try_run(node, &["bash", "-c", SHELL, "readme", commands, password], STEP_LIMIT)?;
+    match output.code {
+        0 => Ok(()),
+        code => unexpected(format!("exit code {code} on {node} of\n{commands}\n{}{}", output.stdout, output.stderr)),
+    }
+}
+
+/// What the reader does for an application.
+fn let_the_client_in(lab: &Lab) -> Result<()> {
+    let rule = format!("echo 'host all client all trust' >>{}/pg_hba.conf", lab.plan.configuration().display());
+    for node in lab.nodes() {
+        lab.run(&node, &["bash", "-c", &rule])?;
+        lab.sql(&node, "select pg_reload_conf()")?;
+    }
+    let table = "create role client login; create schema lab authorization client; set role client; \
+                 create table lab.rows (client integer not null, n bigint not null)";
+    lab.sql("srv1", table).map(drop)
+}
+
+/// A switchover needs no rewind, so it shows nothing of the role's login and rights.
+fn assert_role_may_rewind(lab: &Lab) -> Result<()> {
+    let reads = "select pg_ls_dir('global', true, false), pg_stat_file('PG_VERSION', true), \
+                 pg_read_binary_file('PG_VERSION'), pg_read_binary_file('PG_VERSION', 0, 1, true)";
+    let source = "host=srv2 user=replicator dbname=postgres";
+    lab.run("srv1", &["runuser", "-u", "postgres", "--", "psql", "-Xw", source, "-c", reads]).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_command_of_the_readme_names_its_nodes() {
+        let readme = readme().unwrap();
+        for block in blocks(&readme).unwrap() {
+            for (nodes, commands) in steps(block).unwrap() {
+                assert!(nodes.iter().all(|node| NODES.contains(node)), "{commands}");
+            }
+        }
+        assert!(steps("# On srv1: this\ntrue\n\nfalse\n").is_err());
+    }
+}
