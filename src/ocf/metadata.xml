@@ -70,7 +70,7 @@ hot_standby=on. Parameters have the names, meanings and defaults of ocf:heartbea
 <content type="integer" default="60"/>
 </parameter>
 <parameter name="rejoin" unique="0" required="0">
-<longdesc lang="en">What becomes of an instance that cannot follow the primary. "none": it is refused, with the reason and the cure. "rewind": one that has WAL which the primary's history does not is rewound by pg_rewind, after that WAL was kept aside beside the data directory. "clone": what cannot be rewound, and an instance that is too far behind or empty, is made anew by pg_basebackup, after the old directory was renamed, and with it pg_wal and tablespaces that are links to directories elsewhere; with an empty directory the node waits until there is a primary. Connections are made as primary_conninfo says; the README lists the rights that its role needs.</longdesc>
+<longdesc lang="en">What becomes of an instance that cannot follow the primary. "none": it is refused, with the reason and the cure. "rewind": one that has WAL which the primary's history does not is rewound by pg_rewind, after that WAL was kept aside beside the data directory. "clone": what cannot be rewound, and an instance that is too far behind or empty, is made anew by pg_basebackup, after the old directory was renamed, and with it pg_wal and tablespaces that are links to directories elsewhere; with an empty directory the node waits until there is a primary. Connections are made as primary_conninfo says; pgbaton-rejoin(7) lists the rights that its role needs.</longdesc>
 <shortdesc lang="en">What becomes of an instance that cannot follow: none, rewind or clone</shortdesc>
 <content type="string" default="rewind"/>
 </parameter>

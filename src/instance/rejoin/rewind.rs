@@ -749,7 +749,7 @@ fn crowded(primary: &str) -> String {
 fn refused(why: String) -> RewindError {
     let says = |causes: &[&str]| causes.iter().any(|cause| why.contains(cause));
     match says(&["pg_hba.conf", "permission denied", "no password supplied"]) {
-        true => RewindError::ByHand(format!("{why}; a rewind needs what the README lists under \"Rights\"")),
+        true => RewindError::ByHand(format!("{why}; for what a rewind needs, see RIGHTS in pgbaton-rejoin(7)")),
         // Of a directory there.
         false if says(&["Permission denied"]) => {
             // A copy would fail there, too.
@@ -896,7 +896,7 @@ fn failure_of(output: &Output, has_archive: impl FnOnce() -> bool) -> RewindErro
     let words: String = words.chars().take(400).collect();
     let mut reason = format!("pg_rewind failed ({}): {words}", output.status);
     if words.contains("permission denied for") {
-        reason.push_str("; grant the role of primary_conninfo what the README lists under \"Rights\"");
+        reason.push_str("; grant the role of primary_conninfo what is listed under RIGHTS in pgbaton-rejoin(7)");
         return RewindError::ByHand(reason);
     }
     let says = |complaints: &[&str]| complaints.iter().any(|complaint| words.contains(complaint));

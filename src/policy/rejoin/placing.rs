@@ -72,8 +72,8 @@ fn copy_unless_in_use(places: &[Place]) -> Next {
 fn in_the_way(place: &Place, entry: &str) -> String {
     format!(
         "{} is to be filled with a copy of the primary, and '{entry}' is in it, which was put there by somebody else; move \
-         all that is in it away and the copy is made, or, if it is to stay, end this return (README, \"When a node comes \
-         back\")",
+         all that is in it away and the copy is made, or, if it is to stay, end this return \
+         (see ENDING A RETURN BY HAND in pgbaton-rejoin(7))",
         place.path
     )
 }
