@@ -738,8 +738,7 @@ fn a_promotion_whose_number_nothing_keeps_is_refused() {
     let promotion = Promotion::new(&second, &["srv2"]);
     promotion.announce(&[&second]);
     second.break_tool("crm_attribute");
-    let refused =
-        promotion.promote().expect_code(1).expect_reason("cannot note that timeline 2 is made by the cluster");
+    let refused = promotion.promote().expect_code(1).expect_reason("cannot record that the cluster creates timeline 2");
     assert!(refused.reason().contains("beside the data directory"), "{}", refused.reason());
     assert_eq!(second.seen(), Seen::Standby);
 }

@@ -262,7 +262,7 @@ fn every_action_takes_back_what_a_killed_promotion_has_left() {
             case.behind.crash();
         }
         let answer = case.behind.call(action).run();
-        assert_eq!(answer.logged("took back the settings"), 1, "{answer:#?}");
+        assert_eq!(answer.logged("restored the settings"), 1, "{answer:#?}");
         case.assert_settings_are_back();
     }
 }
@@ -293,7 +293,7 @@ fn a_best_node_that_is_lost_meanwhile_is_not_waited_for() {
     wait_until("it is under way", || case.marker().exists());
     case.cluster.attributes.lose("srv2");
     let promoted = flight.finish().expect_code(0);
-    assert_eq!(promoted.logged("srv2 has left while its WAL was fetched"), 1, "{promoted:#?}");
+    assert_eq!(promoted.logged("srv2 left the cluster while its WAL was being fetched"), 1, "{promoted:#?}");
     assert_eq!(case.behind.seen(), Seen::Primary);
     case.assert_settings_are_back();
 }
@@ -344,7 +344,7 @@ fn a_best_node_whose_vote_is_gone_and_that_is_there_is_not_passed_over() {
     let flight = promotion.begin();
     wait_until("it is under way", || case.marker().exists());
     case.cluster.attributes.set_paper("srv2", "");
-    flight.finish().expect_code(1).expect_reason("srv2 is in the cluster, and its position is no longer told");
+    flight.finish().expect_code(1).expect_reason("srv2 is still in the cluster but no longer reports its position");
     assert_eq!(case.behind.seen(), Seen::Standby);
     case.assert_settings_are_back();
     signal(case.best.postmaster().unwrap(), Signal::SIGCONT);
@@ -399,7 +399,7 @@ fn a_best_node_that_has_removed_what_is_missing_is_named_with_the_way_out() {
     });
     let case = Behind::after_crash(cluster, &primary, best, behind, "");
     let refused = case.insist().promote().expect_code(1);
-    refused.expect_reason("where srv2 has removed that WAL, let srv2 be promoted");
+    refused.expect_reason("if srv2 has removed that WAL, let srv2 be promoted");
     assert_eq!(case.behind.seen(), Seen::Standby);
     case.assert_settings_are_back();
     let allowed = Promotion::new(&case.best, &["srv2", "srv3"]);

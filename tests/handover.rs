@@ -61,7 +61,7 @@ fn demoted_for_a_lost_score() -> (Node, Vec<Node>) {
 fn a_primary_whose_score_is_lost_gets_it_back_before_it_is_demoted_for_that() {
     let (primary, _standbys) = demoted_for_a_lost_score();
     let told = pre_demote(&primary, "srv2").meta("notify_promoted_uname", "srv1").run().expect_code(0);
-    assert_eq!(told.logged("the plan to demote it is void"), 1, "{told:#?}");
+    assert_eq!(told.logged("the demotion is cancelled"), 1, "{told:#?}");
     assert_eq!(primary.cluster.attributes.scores(), "srv1=1001");
     primary.call("monitor").run().expect_code(8);
     assert!(primary.cluster.attributes.timeline("srv1").contains(" srv1 "));

@@ -86,7 +86,7 @@ fn a_suspended_candidate_is_started_anew_where_nobody_else_has_as_much() {
         let promotion = Promotion::new(&standbys[0], &["srv2"]).timeout(60_000);
         promotion.announce(&[&standbys[0]]);
         let answer = promotion.promote().expect_code(1).expect_reason(&format!("process {suspended} ({title}"));
-        within(&answer.expect_reason("started anew"), BOUND);
+        within(&answer.expect_reason("needs a restart"), BOUND);
         announce_recovery_of(&standbys[0]);
         within(&standbys[0].call("demote").timeout(120_000).run().expect_code(0), Duration::from_secs(5));
         standbys[0].call("stop").timeout(60_000).run().expect_code(0);

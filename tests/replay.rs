@@ -90,7 +90,7 @@ fn a_candidate_whose_replay_waits_for_a_query_ends_that_before_it_votes() {
     lose(&cluster, &primary);
     let promotion = Promotion::new(&standby, &["srv2"]);
     let answers = promotion.announce(&[&standby]);
-    assert_eq!(answers[0].logged("whose queries hold up the replay of this candidate are ended"), 1, "{answers:#?}");
+    assert_eq!(answers[0].logged("whose queries hold up replay on this candidate"), 1, "{answers:#?}");
     promotion.promote().expect_code(0);
 }
 

@@ -25,7 +25,7 @@ fn without_room_the_reason_comes_in_time_and_the_server_lives() {
     let server = node.postmaster();
     let refused = node.call("promote").outside_of_a_cluster().timeout(8_000).run().expect_code(1);
     let refused = refused.expect_reason("and a promotion needs 17825792; make room there");
-    assert_eq!(refused.logged("waiting for room"), 1, "{refused:#?}");
+    assert_eq!(refused.logged("waiting for free space"), 1, "{refused:#?}");
     assert_eq!((node.seen(), node.postmaster()), (Seen::Standby, server));
 }
 
@@ -37,7 +37,7 @@ fn it_goes_on_when_there_is_room() {
     std::thread::sleep(Duration::from_secs(1));
     assert_eq!(node.seen(), Seen::Standby);
     volume.fill_up_to("40");
-    assert_eq!(flight.finish().expect_code(0).logged("waiting for room"), 1);
+    assert_eq!(flight.finish().expect_code(0).logged("waiting for free space"), 1);
     assert_eq!(node.seen(), Seen::Primary);
 }
 
@@ -45,6 +45,6 @@ fn it_goes_on_when_there_is_room() {
 fn a_small_volume_with_room_is_no_reason_to_wait() {
     let (node, _volume) = standby_with_room("40");
     let promoted = node.call("promote").outside_of_a_cluster().run().expect_code(0);
-    assert_eq!(promoted.logged("room"), 0, "{promoted:#?}");
+    assert_eq!(promoted.logged("free space"), 0, "{promoted:#?}");
     assert_eq!(node.seen(), Seen::Primary);
 }

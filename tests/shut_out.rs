@@ -469,7 +469,7 @@ fn a_standby_that_does_not_stream_strikes_itself_off_beside_a_primary_that_canno
         look(&primary, 8);
         look_until("it strikes itself off", &|| !cluster.attributes.permanent("srv2", "lacks").is_empty());
         let lacks = cluster.attributes.permanent("srv2", "lacks");
-        assert!(lacks.contains("it had not streamed for 20 s, and srv1 went on as the primary"), "{lacks}");
+        assert!(lacks.contains("it had not streamed for 20 s, while srv1 continued as the primary"), "{lacks}");
         let promotion = Promotion::new(&standby, &["srv2"]);
         primary.crash();
         let_in(&standby, "trust");

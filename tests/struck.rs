@@ -178,7 +178,7 @@ fn without_the_right_to_see_standbys_none_is_struck_off() {
     let monitor = || primary.call("monitor").parameter("pguser", "agent").run().expect_code(8);
     let first = monitor();
     assert_eq!(
-        first.logged("the agent's role may not see how far the standbys are; grant it pg_monitor"),
+        first.logged("the agent's role cannot see the standbys' positions; grant it pg_monitor"),
         1,
         "{first:#?}"
     );
@@ -286,7 +286,7 @@ fn who_was_struck_off_stands_when_it_can_fetch_what_it_lacks_from_the_last_prima
         assert_eq!(cluster.attributes.scores(), scores);
     }
     let promoted = promotion.promote().expect_code(0);
-    assert_eq!(promoted.logged("has all that srv1 has"), 1, "{promoted:#?}");
+    assert_eq!(promoted.logged("caught up with srv1 after"), 1, "{promoted:#?}");
     assert_eq!(standby.sql("select count(*) from late"), "1");
 }
 
@@ -399,7 +399,7 @@ fn a_standby_that_was_found_down_after_a_time_without_monitors_is_not_promoted()
             }
         }
         let reason = expect_refused(standby, &["srv2"]);
-        assert!(reason.contains("without monitors, and srv1 may have gone on"), "{reason}");
+        assert!(reason.contains("without monitors, and srv1 may have written more WAL"), "{reason}");
     });
 }
 
@@ -434,7 +434,7 @@ fn a_standby_that_was_rebooted_in_maintenance_mode_is_not_promoted() {
     fs::remove_dir_all(standby.data.with_file_name("run")).unwrap();
     fs::create_dir(standby.data.with_file_name("run")).unwrap();
     standby.call("monitor").meta("interval", "0").run().expect_code(7);
-    assert!(cluster.attributes.permanent("srv2", "lacks").contains("found down after a time without monitors"));
+    assert!(cluster.attributes.permanent("srv2", "lacks").contains("found down after a period without monitors"));
     primary.crash();
     cluster.set_maintenance(false);
     cluster.attributes.set_promoted(&[]);

@@ -1,4 +1,4 @@
-//! Whether the data directory holds an instance, or one is on its way.
+//! Whether the data directory holds an instance, or one is being created.
 
 use super::node::Node;
 use crate::instance::Instance;
@@ -21,13 +21,13 @@ impl<'a> Directory<'a> {
         Self { node, instance: &node.instance }
     }
 
-    /// Whether what this node's instance holds does not count: it is being made, or is to be made, from a primary. What
-    /// somebody has put into the directory meanwhile counts.
+    /// Whether the directory's contents do not count, because the instance is being rebuilt from a primary, or is
+    /// waiting for that. Data that an administrator has put there meanwhile does count.
     pub fn holds_nothing(&self) -> bool {
         match supervisor::rejoining(self.instance) {
             Ok(Rejoining::No) => false,
             Ok(Rejoining::Waiting(_)) => self.instance.missing().is_some(),
-            // It is to be rewound or cloned, and is still what it was.
+            // A rewind or clone that has not begun leaves the instance unchanged.
             Ok(Rejoining::UnderWay(marker) | Rejoining::Interrupted(marker)) => !marker.is_untouched(),
             // A server that has begun to recover may have streamed since, and acknowledged commits.
             Ok(Rejoining::Done(_)) => !reach::has_begun_to_recover(self.instance),
@@ -35,20 +35,23 @@ impl<'a> Directory<'a> {
         }
     }
 
-    /// Whether there is no instance, but one on its way, which `monitor` tells to be a standby.
+    /// Whether a rewind or clone is pending, running or interrupted. `monitor` reports such an instance as a standby.
     pub fn is_on_its_way(&self) -> bool {
         use Rejoining::{Interrupted, UnderWay, Waiting};
         matches!(supervisor::rejoining(self.instance), Ok(Waiting(_) | UnderWay(_) | Interrupted(_)))
     }
 
-    /// Whether an instance that is down is one that waits, or is cloned at once when there is a primary.
+    /// Whether the directory is empty and may wait for a primary, to be cloned as soon as there is one.
+    ///
+    /// # Errors
+    /// When the directory is empty and the parameter `rejoin` is invalid.
     pub fn may_wait_for_primary(&self) -> Result<bool, Failure> {
         let is_empty = self.instance.has_empty_directory();
         Ok(is_empty && waits_for_primary(is_empty, self.node.parameters.rejoin()?))
     }
 
-    /// Whether there is an instance that may stand for election. One that is being made, or is to be made, is none; a
-    /// directory that was filled while the node waited for a primary has to be asked, as any other.
+    /// Whether there is an instance that may stand for election. One that is being rebuilt, or is waiting for that,
+    /// does not count; a directory that was filled while the node waited for a primary counts like any other.
     pub fn has_instance(&self) -> bool {
         match supervisor::rejoining(self.instance) {
             _ if self.instance.is_running() => true,

@@ -1,4 +1,4 @@
-//! The facts of an election, put before its rules.
+//! Gathers the facts of an election and passes them to its rules.
 
 use super::ledger::Ledger;
 use super::node::Node;
@@ -31,7 +31,7 @@ pub struct Round<'a> {
     pub insists: bool,
 }
 
-/// Whether `election_timeout` is over, given the other nodes' votes.
+/// Whether `election_timeout` has expired, given the other nodes' votes.
 pub type TimedOut<'a> = &'a dyn Fn(&[(NodeName, Vote)]) -> bool;
 
 /// Counts the ballots.
@@ -50,7 +50,10 @@ impl<'a> Count<'a> {
         Self { instance: &node.instance, cluster: &node.cluster, deadline: node.deadline, ledger: Ledger::new(node) }
     }
 
-    /// The verdict over the candidate, by the votes of the other nodes, the final positions of stopped ones, and the record.
+    /// The verdict on the candidate, from the other nodes' votes, the final positions of stopped nodes, and the record.
+    ///
+    /// # Errors
+    /// When the timeline reservations are needed and cannot be read.
     pub fn verdict(&self, round: Round<'_>, timed_out: TimedOut<'_>) -> Result<Verdict, Failure> {
         let Round { candidate, vote: own, among, ballots, durable, insists } = round;
         if let Some(verdict) = unheard_primary(ballots, durable, |node| self.is_sending(node)) {
@@ -73,7 +76,7 @@ impl<'a> Count<'a> {
         Ok(judge(candidate, &poll, &on_record.map_err(Failure::of)?))
     }
 
-    /// Whether this standby streams, and that node says that it is a primary.
+    /// Whether this standby is streaming, and `node` publishes that it is a primary.
     fn is_sending(&self, node: &NodeName) -> bool {
         let primaries = || record::primaries(self.cluster, self.deadline).unwrap_or_default();
         progress::streams_by_title(self.instance) == Some(true) && primaries().iter().any(|it| it.primary == *node)

@@ -12,7 +12,7 @@ use crate::policy::election::durable::Durable;
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Position, Timeline};
 
-/// How long each step of it may take.
+/// The time limit for one short cluster query or write.
 pub(crate) const STEP: Duration = Duration::from_secs(1);
 
 /// Reads ballots and what is on record.
@@ -29,7 +29,11 @@ impl<'a> Ledger<'a> {
         Self { cluster: &node.cluster, deadline: node.deadline }
     }
 
-    /// What is on record, with the witnesses, where one of these timelines is older than the last primary's.
+    /// What is on record. Includes the timelines reserved on each node if one of `timelines` is older than the last
+    /// primary's.
+    ///
+    /// # Errors
+    /// When those reservations cannot be read.
     pub fn on_record_for(
         &self,
         durable: &Durable,
@@ -43,7 +47,12 @@ impl<'a> Ledger<'a> {
         Ok(on_record)
     }
 
-    /// Asked only by the last primary after it came back alone.
+    /// Whether this node is the last primary, disqualified itself after coming back alone, and all other nodes are back
+    /// now.
+    ///
+    /// # Errors
+    /// When the running standbys or their attributes cannot be read. They are read only if the first two conditions
+    /// hold.
     pub fn nobody_is_away(
         &self,
         own: &NodeName,
@@ -60,7 +69,10 @@ impl<'a> Ledger<'a> {
         Ok(takes_itself_back(own, &durable.nodes, &standbys, on_record))
     }
 
-    /// Whether the last primary reports its position for the standbys that are away, or may yet.
+    /// Whether the last primary has reported, or may still report, a position that covers the absent standbys.
+    ///
+    /// # Errors
+    /// When the ballots cannot be read.
     pub fn last_primary_speaks(
         &self,
         own: (&NodeName, Option<Position>),
@@ -74,7 +86,7 @@ impl<'a> Ledger<'a> {
         Ok(last_primary_speaks(own, among, &ballots, durable))
     }
 
-    /// Does something else while what is on record is read.
+    /// Runs `work` while another thread reads what is on record.
     pub fn while_reading_durable<T>(&self, work: impl FnOnce() -> T) -> (T, Result<Durable, Failure>) {
         let (done, durable) = std::thread::scope(|scope| {
             let durable = scope.spawn(|| ledger::query(self.cluster, self.deadline));
@@ -83,7 +95,8 @@ impl<'a> Ledger<'a> {
         (done, durable.unwrap_or(Err(ClusterError::Output("cibadmin"))).map_err(Failure::of))
     }
 
-    /// What is on record is nothing where the cluster does not answer.
+    /// This node's published position and what is on record, read concurrently. The latter is empty if the cluster does
+    /// not answer.
     pub fn told_and_on_record(&self, own: &NodeName) -> (Fact<Option<Told>>, Durable) {
         std::thread::scope(|scope| {
             let durable = scope.spawn(|| ledger::query(self.cluster, self.deadline.at_most(STEP)));
@@ -91,7 +104,7 @@ impl<'a> Ledger<'a> {
         })
     }
 
-    /// What this node has published of its position since the last promotion.
+    /// The position that this node has published since the last promotion.
     pub fn told(&self, own: &NodeName) -> Fact<Option<Told>> {
         let ballots = ballots::all(self.cluster, self.deadline.at_most(STEP));
         let ballots =
@@ -102,6 +115,6 @@ impl<'a> Ledger<'a> {
     /// What is on record.
     pub fn durable(&self) -> Fact<Durable> {
         let durable = ledger::query(self.cluster, self.deadline.at_most(Duration::from_secs(5)));
-        durable.map_err(|e| Unknown(format!("what is on record in the cluster configuration is not known: {e}")))
+        durable.map_err(|e| Unknown(format!("cannot read what is on record in the cluster configuration: {e}")))
     }
 }

@@ -1,5 +1,5 @@
-//! The facts that a policy needs, gathered from the instance and from the cluster. Nothing here orders or logs: a fact that cannot be
-//! had is a value, [`fact::Unknown`].
+//! The facts that a policy needs, gathered from the instance and the cluster. Nothing here changes anything or logs: a
+//! fact that is unavailable is a value, [`fact::Unknown`].
 
 pub mod directory;
 pub mod election;

@@ -9,10 +9,10 @@ use crate::parameters::Parameters;
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, State};
 
-/// How long one look at a live server may take before the agent looks again.
+/// The time limit for one check of a running server, after which the agent tries again.
 pub const ONE_LOOK: Duration = Duration::from_secs(2);
 
-/// This node for the time of one action or command: its instance, and its view of the cluster.
+/// This node during one action or command: its instance, and its view of the cluster.
 #[derive(Debug)]
 pub struct Node {
     /// The resource's parameters.
@@ -26,7 +26,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// The node of this resource; `name` is its name where Pacemaker has given it. Nothing is looked at yet.
+    /// The node for `resource`; `name` is the node name, if Pacemaker has passed it. Nothing is queried yet.
     #[must_use]
     pub fn new(resource: &str, parameters: &Parameters, name: Option<NodeName>, deadline: Deadline) -> Self {
         let (instance, cluster) = (Instance::new(parameters, resource), Cluster::new(resource).seen_from(name));
@@ -36,12 +36,12 @@ impl Node {
     /// This node's name.
     ///
     /// # Errors
-    /// When neither Pacemaker nor the host has one for it.
+    /// When neither Pacemaker nor the host provides a name.
     pub fn name(&self) -> Result<NodeName, Failure> {
         members::own_name(self.cluster.given_name(), self.deadline).map_err(Failure::of)
     }
 
-    /// The state of the instance, looked at with the patience of one look.
+    /// The state of the instance, determined within [`ONE_LOOK`].
     #[must_use]
     pub fn state(&self) -> State {
         observe::observe(&self.instance, self.deadline.at_most(ONE_LOOK)).state

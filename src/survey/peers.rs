@@ -1,4 +1,4 @@
-//! Which other nodes could go on in place of this one.
+//! Which other nodes could take over from this one.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::policy::lifecycle::start::gives_way;
 use crate::sys::Deadline;
 use crate::types::{Lsn, NodeName};
 
-/// How long the question may take, of the server and of the cluster each.
+/// The time limit for one query, to the server or to the cluster.
 pub(crate) const QUESTION: Duration = Duration::from_secs(2);
 
 /// Looks at the other nodes.
@@ -32,7 +32,7 @@ impl<'a> Peers<'a> {
         Self { node, cluster: &node.cluster, deadline: node.deadline }
     }
 
-    /// The standbys that have what this primary has, but for so many bytes at most, by what it says now.
+    /// The standbys that this primary currently reports as at most `but_for` bytes behind.
     pub fn close_standbys(&self, session: &Session, but_for: u64) -> Vec<String> {
         let Ok(sending) = standbys::sending(session, self.deadline.at_most(QUESTION)) else { return Vec::new() };
         let named =
@@ -40,7 +40,8 @@ impl<'a> Peers<'a> {
         names_of_close(&named.collect::<Vec<_>>(), sending.end, but_for)
     }
 
-    /// Not knowing is as good as no. The action's own time may be over: some is kept for its answer.
+    /// Whether another running node could take over; false if unknown. It has its own time limit because the action's
+    /// may have expired: some time is always kept for the answer.
     pub fn can_another_go_on(&self) -> bool {
         let deadline = Deadline::after(self.deadline.remaining().clamp(ONE_LOOK / 2, 2 * ONE_LOOK));
         let running = [members::standbys(self.cluster, deadline), members::promoted(self.cluster, deadline)];
@@ -49,7 +50,7 @@ impl<'a> Peers<'a> {
         self.node.name().is_ok_and(|own| gives_way(&own, &running, &scores))
     }
 
-    /// How many other nodes may be promoted by their scores.
+    /// How many other nodes have a score that allows promotion.
     pub fn other_candidates(&self) -> Fact<usize> {
         let unknown = |why: String| Unknown(format!("cannot see which nodes may be promoted: {why}"));
         let own = self.node.name().map_err(|e| unknown(e.to_string()))?;
@@ -58,11 +59,13 @@ impl<'a> Peers<'a> {
     }
 }
 
-/// The names are whatever the receivers chose; only a node with a promotion score counts in the end.
+/// The names of the standbys at most `but_for` bytes behind `end`. Receivers choose their own names; in the end only a
+/// node with a promotion score counts.
 pub(crate) fn names_of_close(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<String> {
     close(connected, end, but_for).iter().map(ToString::to_string).collect()
 }
 
+/// The WAL receiver as the connected standby of node `name`.
 pub(crate) fn connected_as(name: NodeName, receiver: &Receiver) -> Connected {
     Connected { name, state: receiver.state.clone(), flushed: receiver.flushed, replayed: receiver.replayed }
 }

@@ -14,11 +14,11 @@ use crate::policy::lifecycle::promote::is_done;
 use crate::sys::Deadline;
 use crate::types::{Position, Reach, Role, State, Vote};
 
-/// How long a node waits for its own instance to know its position. Another node's recovery may have to
-/// wait for the end of this notification; the election's own timeout is kept over all attempts.
+/// How long a node waits for the position of its own instance. Another node's recovery may be waiting for this
+/// notification to end; the election's own timeout spans all attempts.
 pub(crate) const ONE_ATTEMPT: Duration = Duration::from_secs(15);
 
-/// How long a voter's volumes may take to answer. A snapshot freezes them for less, as a rule.
+/// How long a voter's volumes may take to respond. A snapshot usually freezes them for less.
 const FROZEN: Duration = Duration::from_secs(2);
 
 /// Finds this instance's WAL position.
@@ -36,7 +36,7 @@ impl<'a> Positions<'a> {
         Self { instance: &node.instance, deadline: node.deadline, directory: Directory::new(node) }
     }
 
-    /// A node that has no room for the promotion says so, and one that can write nothing.
+    /// Marks the vote as unfit if the node lacks the free space for a promotion, or a volume accepts no writes.
     pub fn with_room(&self, vote: Vote) -> Vote {
         match vote {
             Vote::At(reach) if reach.unfit.is_none() => {
@@ -48,7 +48,7 @@ impl<'a> Positions<'a> {
         }
     }
 
-    /// Whether this server, which lets nobody in, is done with its WAL all the same.
+    /// Whether this server has replayed its WAL although it accepts no connections.
     pub fn is_done_but_shut(&self) -> bool {
         let control = control::control_data(self.instance, self.deadline);
         let follows =
@@ -56,7 +56,7 @@ impl<'a> Positions<'a> {
         follows && is_done(&reach::reach_by_files(self.instance, self.deadline.at_most(ONE_ATTEMPT)))
     }
 
-    /// This node's position now, and whether another look may tell more. The connection is kept.
+    /// This node's current vote, and whether another attempt may yield more. The connection is kept in `session`.
     pub fn own_vote(&self, session: &mut Option<Session>) -> (Vote, bool) {
         let look = self.deadline.at_most(Duration::from_secs(2));
         if session.is_none() {
@@ -65,7 +65,7 @@ impl<'a> Positions<'a> {
             }
             if matches!(supervisor::rejoining(self.instance), Ok(Rejoining::UnderWay(_))) {
                 let at_least = reach::reach_by_files(self.instance, self.deadline.at_most(ONE_ATTEMPT)).at_least();
-                let why = "it is about to be rewound or cloned, and whoever is at work on that does not end".to_owned();
+                let why = "it is about to be rewound or cloned, and the worker for that has not exited".to_owned();
                 return (Vote::Unknown { why, at_least }, true);
             }
             let found = observe::observe(self.instance, look);
@@ -87,7 +87,7 @@ impl<'a> Positions<'a> {
         }
     }
 
-    /// The vote of an instance that gives no connection: its files tell how far its WAL reaches.
+    /// The vote of an instance without an SQL connection, from its files or a replication connection.
     fn vote_without_connection(&self, state: &State) -> (Vote, bool) {
         let disk = self.deadline.at_most(ONE_ATTEMPT);
         let unknown = |why: &str, at_least| Vote::Unknown { why: why.to_owned(), at_least };
@@ -102,11 +102,12 @@ impl<'a> Positions<'a> {
         (found, may_change)
     }
 
-    /// Neither of its own nor in its archive.
+    /// Whether the server has no WAL left to replay, either locally or in its archive; false if unknown.
     pub fn has_no_wal_left(&self, session: &Session) -> bool {
         position::waits_for_wal(session, self.deadline.at_most(ONE_LOOK)).unwrap_or(false)
     }
 
+    /// The timeline and WAL position of this running standby, if they can be determined.
     pub fn whereabouts(&self, session: &Session) -> Option<Position> {
         position::whereabouts(self.instance, session, self.deadline.at_most(ONE_LOOK))
     }

@@ -1,4 +1,4 @@
-//! Who is the primary: by what nodes publish of themselves, and by what Pacemaker has promoted.
+//! Which node is the primary, according to what nodes publish and to what Pacemaker has promoted.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, members, record};
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Record};
 
-/// How long the cluster may take for each answer.
+/// The time limit for each cluster query.
 pub(super) const LOOK: Duration = Duration::from_secs(5);
 
 /// Finds the primary.
@@ -27,19 +27,24 @@ impl<'a> Primaries<'a> {
         Self { node, cluster: &node.cluster, deadline: node.deadline }
     }
 
-    /// Not knowing is as good as there being none: what is left for good then holds up nothing, since a primary has more.
+    /// Whether another node publishes that it is a primary; false if unknown. A final position that is recorded
+    /// permanently as a result blocks nothing, since a primary has more WAL.
     pub fn is_elsewhere(&self, own: &NodeName) -> bool {
         let primaries = record::primaries(self.cluster, self.deadline.at_most(STEP));
         primaries.is_ok_and(|primaries| primaries.iter().any(|record| record.primary != *own))
     }
 
-    /// What was published may be old: nothing is overwritten for a primary that the cluster does not have.
+    /// Whether Pacemaker has promoted `node`. Published attributes may be stale, and no data may be overwritten for a
+    /// primary that the cluster does not have.
+    ///
+    /// # Errors
+    /// When the cluster's status cannot be read.
     pub fn is_promoted(&self, node: &NodeName) -> Result<bool, Failure> {
         let promoted = members::promoted(self.cluster, self.deadline.at_most(Duration::from_secs(5)));
         promoted.map(|nodes| nodes.contains(node)).map_err(Failure::of)
     }
 
-    /// The promoted instance of another node, by what it has published of itself. Of several, the youngest.
+    /// The record that another node publishes as a primary. If there are several, the one with the latest timeline.
     pub fn published(&self, deadline: Deadline) -> Fact<Option<Record>> {
         let unknown = |why: String| Unknown(format!("cannot see who is the primary: {why}"));
         let own = self.node.name().map_err(|e| unknown(e.to_string()))?;
@@ -48,7 +53,7 @@ impl<'a> Primaries<'a> {
         Ok(others.max_by_key(|record| record.history.last().timeline))
     }
 
-    /// The promoted instance of another node, where Pacemaker confirms what that node has published.
+    /// Like [`Self::published`], but only if Pacemaker confirms that the node is promoted.
     pub fn promoted(&self) -> Fact<Option<Record>> {
         let Some(primary) = self.published(self.deadline.at_most(LOOK))? else { return Ok(None) };
         let is_promoted = self.is_promoted(&primary.primary);

@@ -41,8 +41,8 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Whether a rewound instance will never be consistent with the primary that is there: the history of the source that it was
-    /// made from, and how far it may have been replayed.
+    /// Whether a rewound instance can never become consistent with the current primary. If so, returns the history of
+    /// the source it was rewound from, and how far it may have replayed.
     pub fn is_in_vain(&self, done: &Marker) -> Fact<Option<(History, Lsn)>> {
         let primary = if done.task == Task::Rewind { self.primaries.promoted()? } else { None };
         let Some(primary) = primary else { return Ok(None) };
@@ -53,7 +53,7 @@ impl<'a> Comparison<'a> {
             let history = timelines::history_of(self.instance, needed.timeline, control.segment_size, self.deadline);
             let history = history.map_err(|e| e.to_string())?;
             let source = OwnWal { system: control.system, history, end: Some(needed.end) };
-            // Its server goes on asking the node that its configuration names.
+            // Its server keeps connecting to the node named in its configuration.
             let asks_another = done.host.is_some() && done.primary != primary.primary.as_str();
             let in_vain = is_in_vain(end, &source, asks_another, &Reference::of(&primary));
             Ok::<_, String>(in_vain.then_some((source.history, end.unwrap_or(needed.end))))
@@ -61,7 +61,10 @@ impl<'a> Comparison<'a> {
         judged().map_err(|why| Unknown(format!("cannot compare this rewound instance with {}: {why}", primary.primary)))
     }
 
-    /// What is known before another attempt.
+    /// The facts for deciding on another attempt to rewind or clone.
+    ///
+    /// # Errors
+    /// When the parameter `rejoin` is invalid.
     pub fn attempt_facts(&self, marker: &Marker, primary: Option<&Record>) -> Result<Facts, Failure> {
         let progress = match (marker.task, marker.find(self.instance.data_directory())) {
             _ if marker.is_untouched() => Progress::Untouched,
@@ -81,16 +84,16 @@ impl<'a> Comparison<'a> {
                     .map_or(primary.system, |control| control.system);
                 let wal = |history, end| OwnWal { system, history, end: Some(end) };
                 match marker.replayed() {
-                    Err(()) => Source::Unfit("what its server has replayed is not understood".to_owned()),
+                    Err(()) => Source::Unfit("the marker's replay position cannot be parsed".to_owned()),
                     Ok(replayed) => {
                         let replayed = replayed.map(|(history, end)| wal(history, end));
                         fitness(&wal(history, Lsn(u64::MAX)), fork, replayed.as_ref(), &Reference::of(primary))
                     }
                 }
             }
-            // What an older agent has begun goes on with its own source only.
+            // A rewind begun by an older agent can continue only with its original source.
             (Some(_), None) if progress == Progress::HalfRewound && !same => {
-                Source::Unfit("an older version of the agent has begun it, with another primary".to_owned())
+                Source::Unfit("an older version of the agent began it with another primary".to_owned())
             }
             (Some(_), _) => Source::Fit,
         };
@@ -98,17 +101,19 @@ impl<'a> Comparison<'a> {
         Ok(Facts { progress, source, rejoin: self.node.parameters.rejoin()?, hopeless })
     }
 
-    /// What still keeps this instance from following. That it is too far behind is not seen in its own files alone.
+    /// What still keeps this instance from following after an attempt. Its own files alone do not show that it is too
+    /// far behind.
     pub fn after_attempt(&self, old: &Marker, primary: &Record) -> Fact<Option<Trouble>> {
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let behind = || {
-            // One that was rewound may not be consistent yet.
+            // A rewound instance may not be consistent yet.
             let (end, _) = reach::recovery_by_files(self.instance, deadline).ok()?;
             self.too_far_behind(&primary.primary, end, deadline).ok().flatten()
         };
-        // What was rewound has changes of a WAL that it has yet to get, and looks as if it had gone on alone: see [`Self::is_in_vain`].
+        // A rewound instance contains changes from WAL that it has yet to receive, so it looks diverged: see
+        // [`Self::is_in_vain`].
         let trouble = if old.done_before().is_some() { Ok(None) } else { self.of_stopped(primary) };
-        // An archive that was away when the clone was planned may have it now.
+        // An archive that was unavailable when the clone was planned may supply the WAL now.
         let is_still_wanted = || {
             let has_archive = || settings::setting(self.instance, "restore_command", deadline).is_some();
             self.node.parameters.rejoin() == Ok(Rejoin::Clone) && (old.done_before().is_some() || !has_archive())
@@ -117,8 +122,8 @@ impl<'a> Comparison<'a> {
         may_be_behind.then(behind).flatten().map_or(trouble, |behind| Ok(Some(behind)))
     }
 
-    /// Why this instance must not stand for election, if it belongs to another cluster than the last primary. One that
-    /// has diverged from that primary may be all that is left of the data: the election compares it with the others.
+    /// Why this instance must not stand for election, if its system identifier differs from the last primary's. One
+    /// that has merely diverged may be all that is left of the data, so the election compares it with the others.
     pub fn complaint_of_foreign(&self, last: &Record) -> Option<Failure> {
         let shortly = self.deadline.at_most(Duration::from_secs(5));
         let control = control::control_data(self.instance, shortly).ok()?;
@@ -126,7 +131,8 @@ impl<'a> Comparison<'a> {
             return None;
         }
         let foreign = Trouble::Foreign { ours: control.system, theirs: last.system };
-        // After a major upgrade other nodes may have new and empty databases: without a record one of them could be promoted.
+        // After a major upgrade other nodes may have new, empty databases; without a record one of them could be
+        // promoted.
         let history = timelines::history_of(self.instance, control.timeline, control.segment_size, shortly).ok();
         let own = history.zip(self.node.name().ok());
         let own = own.map(|(history, primary)| Record { system: control.system, primary, history });
@@ -135,12 +141,12 @@ impl<'a> Comparison<'a> {
             |own| record::way_to_write_record(self.cluster, &own),
         );
         Some(Failure::generic(format!(
-            "{foreign}; correct pgdata or datadir, or, if this is the database to go on with, say so: {cure}"
+            "{foreign}; correct pgdata or datadir, or, if this is the database to keep, declare it: {cure}"
         )))
     }
 
-    /// What keeps an instance that is down from following this primary. Where that is unknown it can be started: the server
-    /// itself follows or does not.
+    /// What keeps a stopped instance from following `primary`. If that is unknown it can be started, and the server
+    /// itself will either follow or not.
     pub fn of_stopped(&self, primary: &Record) -> Fact<Option<Trouble>> {
         if self.instance.has_empty_directory() {
             return Ok(Some(Trouble::Empty));
@@ -165,20 +171,23 @@ impl<'a> Comparison<'a> {
             let beyond =
                 gap::beyond_break(self.instance, whole.as_ref().ok().and_then(|own| own.end), &control, self.deadline);
             let mut own = whole.or_else(|why| beyond.map(|_| own.clone()).ok_or(why))?;
-            // Its files hold changes up to there, whatever became of that WAL.
+            // Its data files contain changes up to there, even if that WAL is gone.
             own.end = own.end.max(control.min_recovery.map(|needed| needed.end)).max(beyond.map(|found| found.end));
             found = self.standing_to(&own, primary);
         }
         Ok(self.trouble(found, own.history.last().timeline, &control))
     }
 
-    /// What comes of the comparison of this instance, which is on that timeline.
+    /// The diagnosis for this instance, which is on `timeline`, given the result of the comparison.
     fn trouble(&self, standing: Standing, timeline: Timeline, control: &ControlData) -> Option<Trouble> {
         let wrote_on = promise::wrote_on(self.instance).map(|from| from.timeline).filter(|on| *on == timeline);
         diagnose(standing, wrote_on, control.rewindable())
     }
 
-    /// The same of a standby that answers, which may be too far behind as well.
+    /// What keeps a running standby from following `primary`, including being too far behind.
+    ///
+    /// # Errors
+    /// When the control file, the timeline history, the WAL or the primary's published oldest WAL cannot be read.
     pub fn of_running(
         &self,
         session: &Session,
@@ -193,7 +202,8 @@ impl<'a> Comparison<'a> {
         let history = history.map_err(|e| failed(e.to_string()))?;
         let own = OwnWal { system: control.system, history, end: Some(position.end) };
         let found = match self.trouble(self.standing_to(&own, primary), position.timeline, &control) {
-            // A part of a record may have been received last, which nobody else has; the files tell where the last whole one ends.
+            // The last data received may be a partial record that no other node has; the files show where the last
+            // complete one ends.
             Some(Trouble::Diverged(..)) => self.compare_stopped(primary).map_err(failed)?,
             found => found,
         };
@@ -203,7 +213,11 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// The primary publishes its oldest WAL while a member of the cluster is not connected.
+    /// Whether WAL from `end` on is no longer available on the primary, which publishes its oldest WAL while a cluster
+    /// node is not connected.
+    ///
+    /// # Errors
+    /// When that attribute cannot be read.
     pub fn too_far_behind(&self, primary: &NodeName, end: Lsn, deadline: Deadline) -> Result<Option<Trouble>, Failure> {
         let oldest = record::oldest_wal(self.cluster, primary, deadline).map_err(Failure::of)?;
         Ok(oldest.filter(|oldest| end < *oldest).map(|oldest| Trouble::TooFarBehind { end, oldest }))

@@ -1,4 +1,4 @@
-//! Which timeline this instance is on, and who made it.
+//! Which timeline this instance is on, and who created it.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::policy::election::origin::goes_on;
 use crate::sys::Deadline;
 use crate::types::{History, Timeline};
 
-/// How long the questions may take.
+/// The time limit for the queries about a timeline.
 pub(crate) const QUESTIONS: Duration = Duration::from_secs(4);
 
 /// Looks at this instance's timelines.
@@ -32,13 +32,13 @@ impl<'a> Timelines<'a> {
         Self { node, instance: &node.instance, cluster: &node.cluster, deadline: node.deadline }
     }
 
-    /// The youngest timeline of this instance, by its files.
+    /// The latest timeline of this instance, according to its files.
     pub fn own_timeline(&self, deadline: Deadline) -> Fact<Timeline> {
         let control = control::control_data(self.instance, deadline).map_err(|e| Unknown(e.to_string()))?;
         Ok(timelines::youngest_timeline(self.instance, &control))
     }
 
-    /// Whether a person has run the last primary's database while the cluster was stopped.
+    /// Whether an administrator ran the last primary's database while the cluster was stopped.
     pub fn goes_on_from_stop(&self, timeline: Timeline, deadline: Deadline) -> bool {
         let (Ok(durable), Ok(own)) =
             (ledger::query(self.cluster, deadline), timelines::lineage_of(self.instance, timeline))
@@ -48,14 +48,15 @@ impl<'a> Timelines<'a> {
         self.is_of_last_primary(&own, &durable)
     }
 
-    /// Another node's may be a trial.
+    /// Whether this node is the last primary and `history` continues from where the cluster stopped. On another node
+    /// such a timeline may be just a trial.
     pub fn is_of_last_primary(&self, history: &History, durable: &Durable) -> bool {
         let Some(record) = &durable.record else { return false };
         let left: Vec<_> = durable.left.iter().map(|(_, left, _)| *left).collect();
         goes_on(history, &record.history, &left) && self.node.name().is_ok_and(|own| own == record.primary)
     }
 
-    /// The history of a timeline of this instance, with the promotion that made it where that can be told.
+    /// The history of one of this instance's timelines, with the identity of the promotion that created it, if known.
     pub fn identified(&self, timeline: Timeline, deadline: Deadline) -> Fact<History> {
         let control = control::control_data(self.instance, deadline).map_err(|e| e.to_string());
         let history = control.and_then(|control| {
@@ -64,13 +65,13 @@ impl<'a> Timelines<'a> {
         history.map_err(|why| unknown_maker(timeline, &why))
     }
 
-    /// The same without the promotion, which takes no program.
+    /// The history of a timeline without the identity of its promotion; this runs no external program.
     pub fn lineage(&self, timeline: Timeline) -> Fact<History> {
         timelines::lineage_of(self.instance, timeline).map_err(|e| unknown_maker(timeline, &e.to_string()))
     }
 
-    /// Whether a promotion by the agent was to make this timeline: by this node's own note, which outlives it, by what is on
-    /// record, or by what is reserved on the nodes that are present.
+    /// Whether the agent reserved this timeline for a promotion, according to this node's file, to what is on record,
+    /// or to the reservations on the nodes that are present.
     pub fn is_promised(&self, timeline: Timeline, durable: &Durable) -> Fact<bool> {
         if promise::promised_timeline(self.instance).max(durable.announced) >= Some(timeline) {
             return Ok(true);
@@ -81,5 +82,5 @@ impl<'a> Timelines<'a> {
 }
 
 fn unknown_maker(timeline: Timeline, why: &str) -> Unknown {
-    Unknown(format!("cannot see who made timeline {timeline}: {why}"))
+    Unknown(format!("cannot see who created timeline {timeline}: {why}"))
 }

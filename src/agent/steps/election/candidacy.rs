@@ -1,4 +1,4 @@
-//! Whether this node stands for election: at its start, and again when what stood against it is gone.
+//! Whether this node stands for election: at its start, and again once an objection to it is gone.
 
 use std::time::Duration;
 
@@ -19,20 +19,20 @@ use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Failure, NodeName, Role, Score, Timeline};
 
-/// How long it is looked for how far a server has replayed that lets nobody in.
+/// The time limit for finding the replay position of a server that accepts no connections.
 const REPLAY: Duration = Duration::from_secs(2);
 
-/// How long a standby without a promotion score believes that there is a primary which it has seen.
+/// How long a standby without a promotion score trusts that a primary it has seen still exists.
 const BELIEVED_MS: u64 = 30_000;
 
-/// What came of standing for election.
+/// The outcome of an attempt to stand for election.
 #[derive(Debug, PartialEq, Eq)]
 enum Standing {
     /// It has a score that allows its promotion.
     Stands,
-    /// Something speaks against it.
+    /// There is an objection to it.
     Refused(String),
-    /// There is a primary, or it is to wait.
+    /// There is a primary, or the node has to wait.
     NotNow,
 }
 
@@ -60,7 +60,7 @@ impl<'a> Candidacy<'a> {
         }
     }
 
-    /// For `start`. A failure is a warning: the instance runs.
+    /// Sets this node's promotion score during `start`. A failure is only a warning, since the instance runs.
     pub(crate) fn stand_if_nobody_is_promoted(&self, has_instance: bool, durable: Option<&Durable>) {
         if let Err(error) = self.update_own_score(has_instance, durable, self.deadline.at_most(QUESTIONS)) {
             log::warn!("cannot set this node's promotion score: {error}; a primary's monitor will set it");
@@ -74,17 +74,18 @@ impl<'a> Candidacy<'a> {
         deadline: Deadline,
     ) -> Result<(), Failure> {
         let own = self.node.name()?;
-        // With a score it would look like a standby that is away.
+        // With a score it would look like a standby that is merely absent.
         if self.instance.missing_program().is_some() {
             return scores::write(self.cluster, &[(own, None)], deadline).map_err(Failure::of);
         }
         let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
-        // The score of a primary may be left of one that is stopped.
+        // A primary's score may be left over from one that has been stopped.
         let high: Vec<_> = scores.iter().filter(|(node, score)| **node != own && **score >= Score::PRIMARY).collect();
         let promoted = if high.is_empty() { Ok(Vec::new()) } else { members::promoted(self.cluster, deadline) };
         let elsewhere = promoted.as_ref().map_or(true, |nodes| high.iter().any(|(node, _)| nodes.contains(node)));
         let mut may_stand = has_instance && !elsewhere;
-        // What is not known now may speak against this node: a monitor asks again, and this one is not noted to have been here.
+        // An unreadable record may hold an objection to this node. A monitor asks again, and until then the node is not
+        // marked as present.
         if durable.is_none() {
             may_stand = false;
         }
@@ -101,34 +102,34 @@ impl<'a> Candidacy<'a> {
         scores::write(self.cluster, wanted.as_slice(), deadline).map_err(Failure::of).and(noted)
     }
 
-    /// A node that follows, or serves as the cluster's primary, has not just come back, whoever started its instance: this agent,
-    /// an earlier version, or Pacemaker before it was started anew. What it left when it was stopped is withdrawn. Told once, and
-    /// again when it may be lost.
+    /// Marks this node as established in the cluster and withdraws its final position. A node that streams, or serves
+    /// as the cluster's primary, has not just come back, whoever started its instance: this agent, an earlier version,
+    /// or Pacemaker before a restart. The mark is published once, and again when it may have been lost.
     pub(crate) fn note_here(&self, role: Role, timeline: Option<Timeline>) {
         if self.notes.load().here {
             return;
         }
         if let Err(error) = ballots::note_here(self.cluster, self.deadline.at_most(QUESTIONS / 4)) {
-            return log::warn!("cannot note that this node has been in the cluster since before now: {error}");
+            return log::warn!("cannot mark this node as established in the cluster: {error}");
         }
         match self.final_position.withdraw(role, timeline) {
             Ok(true) => self.notes.change(|notes| (notes.here, notes.cut_off_ms) = (true, None)),
             Ok(false) => {}
-            Err(error) => log::warn!("cannot withdraw the position that this node left when it stopped: {error}"),
+            Err(error) => log::warn!("cannot withdraw this node's final position: {error}"),
         }
     }
 
-    /// A candidate that an election excluded stands again at its next monitor: what stood against it may
-    /// be gone, and if it is not, the next election says so again.
+    /// Lets a candidate that an election excluded stand again at its next monitor. The objection may be gone; if not,
+    /// the next election raises it again.
     pub(crate) fn stand_again(&self) {
         if self.notes.load().candidate {
             self.stand_if_possible();
         }
     }
 
-    /// Whether a standby's stream comes from a primary that the cluster has: a receiver believes one whose node has lost its power for
-    /// `wal_receiver_timeout`, or for ever. One that has a promotion score need not know: it is promoted without standing by itself.
-    /// Not knowing is as good as there being a primary.
+    /// Whether this standby streams from a primary that the cluster still has; the answer is cached in the notes. A WAL
+    /// receiver trusts a primary whose node has lost power for `wal_receiver_timeout`, or forever. A standby with a
+    /// promotion score need not check, since it can be promoted as it is. In doubt, a primary is assumed to exist.
     pub(crate) fn is_fed(&self) -> bool {
         let now = ms_since_boot();
         if now < self.notes.load().fed_until_ms {
@@ -152,8 +153,9 @@ impl<'a> Candidacy<'a> {
         true
     }
 
-    /// For a standby that lets nobody in yet: it may wait for the end of a transaction of a primary that is lost. It stands like
-    /// any other when little is left to replay. Returns what speaks against it.
+    /// Stands for election although the server accepts no connections yet: it may be waiting for the end of a lost
+    /// primary's transaction. It stands like any other standby once little is left to replay. Returns the objection, if
+    /// any.
     pub(crate) fn stand_while_recovering(&self) -> Option<String> {
         let is_fed = progress::streams_by_title(self.instance) == Some(true) && self.is_fed();
         let is_away = self.note_stream(is_fed) >= 2;
@@ -163,13 +165,13 @@ impl<'a> Candidacy<'a> {
         self.stand_if(&|| has_replayed(&reach::reach_by_files(self.instance, self.deadline.at_most(REPLAY))))
     }
 
-    /// Stands for election if nobody is promoted and nothing speaks against this node, which does not stream. Returns what
-    /// does.
+    /// For a standby that is not streaming: stands for election if no node is promoted and there is no objection to
+    /// this one. Returns the objection, if any.
     pub(crate) fn stand_if_possible(&self) -> Option<String> {
         self.stand_if(&|| true)
     }
 
-    /// The same if it `is_ready`, too.
+    /// Like [`Self::stand_if_possible`], but only if `is_ready` returns true.
     pub(crate) fn stand_if(&self, is_ready: &dyn Fn() -> bool) -> Option<String> {
         let standing = self.try_to_stand(is_ready, self.deadline.at_most(QUESTIONS / 2));
         let standing = standing.unwrap_or_else(|failure| {
@@ -206,9 +208,9 @@ impl<'a> Candidacy<'a> {
         }
         let durable = ledger::query(self.cluster, deadline).map_err(Failure::of)?;
         let why = match self.exclusion.settle_objection(&own, &durable, deadline)? {
-            None => "nothing on record speaks against this node",
+            None => "no objection to this node is on record",
             Some(found) if self.exclusion.may_fetch(&own, &found, &durable, deadline)? => {
-                "this node can fetch what it lacks from another standby"
+                "this node can fetch the missing WAL from another standby"
             }
             Some(found) => return Ok(Standing::Refused(objection_in_words(&found, &own, self.cluster))),
         };
@@ -217,7 +219,7 @@ impl<'a> Candidacy<'a> {
         Ok(Standing::Stands)
     }
 
-    /// Counts the monitors that found no stream.
+    /// Counts consecutive monitors that found the standby not streaming, and returns the count.
     pub(crate) fn note_stream(&self, streams: bool) -> u32 {
         let before = self.notes.load();
         let looks = if streams { 0 } else { before.looks_without_stream.saturating_add(1).min(9) };

@@ -1,8 +1,8 @@
-//! The candidate fetches what a better node has, which is not the one to be promoted, and is promoted then.
+//! Before its promotion, the candidate fetches missing WAL from a standby that is ahead of it.
 //!
-//! The other node is a standby as well: its walsender serves what it has received or replayed, and every node lets the replication
-//! role of every other in. Whatever becomes of it, the candidate's settings are afterwards what they were; what was fetched stays,
-//! so that an attempt that was cut short is not in vain.
+//! The other node's WAL sender serves what it has received or replayed, and every node accepts the replication role of
+//! every other. Whatever the outcome, the candidate's settings are restored afterwards. The fetched WAL stays, so an
+//! interrupted attempt is not wasted.
 
 use std::time::{Duration, Instant};
 
@@ -19,18 +19,18 @@ use crate::policy::follow::{address, redirected, wanted};
 use crate::sys::{Deadline, Pace, Program};
 use crate::types::{Ballot, Conninfo, Lsn, NodeName, Position, Vote};
 
-/// How long nothing may come before it is given up. A connection that is refused is tried again every
-/// `wal_retrieve_retry_interval`, 5 s, and another node's recovery may have to wait for the end of this.
+/// How long the fetch may make no progress before it is abandoned. A refused connection is retried every
+/// `wal_retrieve_retry_interval`, 5 s, and another node's recovery may be waiting for this action to end.
 const STALLED: Duration = Duration::from_secs(8);
 
-/// How often it is looked at whether the other node is still there, and told how far it is.
+/// How often to check that the other node is still present, and how often to log progress.
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
-const BETWEEN_WORDS: Duration = Duration::from_secs(5);
+const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
 
-/// How long an address may be looked up.
+/// The time limit for resolving a host name.
 const LOOKUP: Duration = Duration::from_secs(2);
 
-/// For taking back what was changed.
+/// The time limit for restoring the settings.
 const ENDING: Duration = Duration::from_secs(5);
 
 /// Fetches WAL from another standby.
@@ -53,8 +53,9 @@ impl<'a> CatchUp<'a> {
         }
     }
 
-    /// Has this standby receive from another one until it has what that one has. False when the other node leaves the
-    /// cluster meanwhile: the election is for the caller to hold. Of a server that lets the agent not in its files tell.
+    /// Streams from another standby until this one has reached its position. Returns false if the other node leaves the
+    /// cluster meanwhile; the caller must then repeat the election. Without a session, progress is read from the
+    /// server's files.
     pub(crate) fn fetch(
         &self,
         from: &NodeName,
@@ -72,19 +73,17 @@ impl<'a> CatchUp<'a> {
         self.end_catching_up(detour)?;
         let fetched = fetched?;
         if fetched {
-            log::info!("has all that {from} has, after {} ms", begin.elapsed().as_millis());
+            log::info!("caught up with {from} after {} ms", begin.elapsed().as_millis());
         }
         Ok(fetched)
     }
 
     fn end_catching_up(&self, detour: Detour) -> Result<(), Problem> {
         let ended = detour::end_detour(self.instance, detour, Deadline::after(ENDING));
-        ended.map_err(|e| {
-            format!("what was changed for fetching WAL could not be taken back, the next action tries again: {e}")
-        })
+        ended.map_err(|e| format!("cannot restore the settings changed for fetching WAL: {e}; the next action retries"))
     }
 
-    /// Looks until the position is reached. False when the other node has left.
+    /// Polls until the position is reached. Returns false if the other node has left.
     fn await_position(
         &self,
         from: &NodeName,
@@ -98,28 +97,28 @@ impl<'a> CatchUp<'a> {
         let (mut end, mut replayed, mut moved) = (Lsn(0), Lsn(0), Instant::now());
         let mut watch = progress::watch_startup(self.instance);
         loop {
-            // A look at the files may take long, and tells of when it began.
+            // Reading the files may be slow, and the result reflects the moment when it began.
             let asked = Instant::now();
             let (now, replays) = self.fetched_so_far(session, deadline)?;
             if now >= theirs.end && self.reaches(theirs, session, deadline)? {
                 return Ok(true);
             }
-            // The server asks the other node only when it has replayed what it has.
+            // The server connects to the other node only after it has replayed its local WAL.
             if now > end || replays > replayed {
                 (end, replayed, moved) = (now.max(end), replays, Instant::now());
             }
             if looked.elapsed() >= BETWEEN_LOOKS {
                 looked = Instant::now();
                 if !self.is_still_there(from, deadline) {
-                    log::warn!("{from} has left while its WAL was fetched, at {end}");
+                    log::warn!("{from} left the cluster while its WAL was being fetched, at {end}");
                     return Ok(false);
                 }
             }
-            if told.elapsed() >= BETWEEN_WORDS {
+            if told.elapsed() >= BETWEEN_REPORTS {
                 told = Instant::now();
                 log::info!("fetching from {from}: at {end} of {}", theirs.end);
             }
-            // A startup process that waits for a query does not learn whom to follow.
+            // A startup process that waits for a query does not pick up the new upstream.
             self.recovery.end_queries_in_the_way(session, watch.idle_for(), &mut held_up);
             if asked.duration_since(moved) >= STALLED || !pace.step(deadline) {
                 return Err(self.why_nothing_comes(from, host, end, session, deadline));
@@ -129,7 +128,7 @@ impl<'a> CatchUp<'a> {
 
     /// Where the WAL ends, and how far it is replayed.
     fn fetched_so_far(&self, session: Option<&Session>, deadline: Deadline) -> Result<(Lsn, Lsn), Problem> {
-        // Files that are being written may be read in vain once.
+        // A read may fail while the files are being written.
         let Some(session) = session else {
             return Ok(reach::recovery_by_files(self.instance, deadline).unwrap_or((Lsn(0), Lsn(0))));
         };
@@ -143,7 +142,7 @@ impl<'a> CatchUp<'a> {
         Ok(matches!(vote, Vote::At(reach) if reach.position >= theirs))
     }
 
-    /// Its ballot goes with it.
+    /// Whether the node's vote is still published: a ballot disappears with its node.
     fn is_still_there(&self, node: &NodeName, deadline: Deadline) -> bool {
         let ballots = ballots::all(self.cluster, deadline.at_most(BETWEEN_LOOKS));
         ballots.map_or(true, |ballots| {
@@ -167,19 +166,20 @@ impl<'a> CatchUp<'a> {
         };
         match streams {
             true => {
-                format!("nothing more comes from {from} ({host}) than up to {end}: it may have to replay that first")
+                format!("{from} ({host}) sends no WAL beyond {end}: it may have to replay that WAL first")
             }
             false => format!(
-                "it does not stream from {from} ({host}), and is at {end}; the server's log tells why: where {from} has removed that WAL, \
-                 let {from} be promoted (lift the ban or the rule, or make room there); otherwise pg_hba.conf of {from} has to let the \
-                 replication role in as the primary's does, the node attribute {} or the node's name has to be its address, and its timeline \
-                 has to begin where this node's WAL ends, or later",
+                "it does not stream from {from} ({host}) and is at {end}; see the server log; if {from} has removed \
+                 that WAL, let {from} be promoted (lift the ban or rule, or free up space there); otherwise check that \
+                 pg_hba.conf of {from} accepts the replication role as the primary's does, that the node attribute {} \
+                 or the node name gives its address, and that its timeline begins at or after the end of this node's \
+                 WAL",
                 members::address_name(self.cluster)
             ),
         }
     }
 
-    /// The present connection string, to another node.
+    /// The current connection string, redirected to `host`.
     fn conninfo_to(&self, session: Option<&Session>, host: &str, deadline: Deadline) -> Result<Conninfo, Problem> {
         let upstream = match session {
             Some(session) => follow::upstream(session, deadline)?,
@@ -189,15 +189,16 @@ impl<'a> CatchUp<'a> {
             return Err(FIXED.to_owned());
         }
         let present = parsed(upstream.conninfo)?;
-        // Who follows the promoted node by name has passwords and certificates for all nodes.
+        // A standby that follows the promoted node by name has passwords and certificates for all nodes.
         let addresses =
             if self.follow.follows_promoted() { Vec::new() } else { self.addresses_like(&present, host, deadline) };
         let redirected = redirected(&present, host, &addresses).or_else(|| wanted(&present, host));
-        // It is a standby.
+        // The other node is a standby, which `target_session_attrs` might reject.
         Ok(redirected.unwrap_or(present).without(&["target_session_attrs"]))
     }
 
-    /// The address of the primary tells of which kind `pg_hba.conf` lets in: libpq tries no other one after a refusal.
+    /// The addresses of `host`, those of the primary's address family first. That family is known to pass
+    /// `pg_hba.conf`, and libpq tries no other address after a rejection.
     fn addresses_like(&self, present: &Conninfo, host: &str, deadline: Deadline) -> Vec<String> {
         let known = present.get("hostaddr").or(present.get("host")).unwrap_or_default();
         let find = |name: &str| addresses_of(name, deadline.at_most(LOOKUP));
@@ -207,13 +208,13 @@ impl<'a> CatchUp<'a> {
         addresses
     }
 
-    /// Takes back what an action that was killed has left. Nothing of it fails an action.
+    /// Restores the settings that a killed action left changed. Never fails the action.
     pub(crate) fn restore_interrupted(&self) {
         match detour::end_left_detour(self.instance, self.deadline.at_most(ENDING)) {
             Ok(false) => {}
-            Ok(true) => log::info!("took back the settings that an interrupted promotion had changed for fetching WAL"),
+            Ok(true) => log::info!("restored the settings that an interrupted promotion had changed for fetching WAL"),
             Err(error) => {
-                log::warn!("the settings that a promotion had changed for fetching WAL are still so: {error}")
+                log::warn!("cannot restore the settings that a promotion had changed for fetching WAL: {error}")
             }
         }
     }
@@ -227,7 +228,7 @@ fn end_pause(session: &Session, deadline: Deadline) -> Result<(), Problem> {
     Ok(())
 }
 
-/// By a program: a name server that does not answer would keep this process.
+/// Resolves `host` in a child process, since an unresponsive name server would block this one.
 fn addresses_of(host: &str, deadline: Deadline) -> Vec<String> {
     if host.starts_with('/') {
         return Vec::new();

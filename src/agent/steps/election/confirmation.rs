@@ -1,4 +1,4 @@
-//! The last guard: `promote` reads the votes once more, and fetches what another node has more.
+//! The final check: `promote` reads the votes again, and fetches WAL from a node that is ahead.
 
 use std::time::Duration;
 
@@ -27,23 +27,23 @@ use crate::survey::node::Node;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Ballot, Failure, NodeName, Position, Reach, Timeline, Vote};
 
-/// How long after its attributes a node may still be held for present.
+/// How long a node may still be listed as present after its attributes have disappeared.
 const NOTICED: Duration = Duration::from_secs(3);
 
 /// An election that this node has won.
 #[derive(Debug)]
 pub(crate) struct Elected {
-    /// The timeline that it is on.
+    /// This node's current timeline.
     timeline: Timeline,
-    /// Whose votes there are.
+    /// The nodes that voted.
     voters: Vec<NodeName>,
-    /// Who may be promoted as well.
+    /// Other nodes that could be promoted instead.
     stand_ins: Vec<NodeName>,
-    /// The highest number of a timeline that is on record.
+    /// The highest timeline on record.
     on_record: Option<Timeline>,
 }
 
-/// What is left for the promotion itself when room was waited for, or WAL.
+/// The time kept for the promotion itself when waiting for free space or for WAL.
 pub(crate) const PROMOTION: Duration = Duration::from_secs(5);
 
 /// Confirms the election in `promote`.
@@ -80,10 +80,10 @@ impl<'a> Confirmation<'a> {
         }
     }
 
-    /// The last guard: reads the votes once more, with this node's position of now, discards them, and reserves the
-    /// number of the new timeline. What the cluster's tools do at the same time costs an outage no time. Returns who may be
-    /// promoted as well, should this node not get there, and that number. What the votes came to `before` in this action still
-    /// holds: the server was only started anew, and has the same WAL.
+    /// Evaluates the votes again with this node's current position, discards them, and reserves the number of the new
+    /// timeline. The cluster's tools run concurrently to keep the outage short. Returns the nodes that could be
+    /// promoted instead should this one get stuck, and the reservation. A result from `before` in the same action still
+    /// holds: the server was only restarted and has the same WAL.
     ///
     /// # Errors
     /// When no election was held, or it does not allow the promotion.
@@ -97,7 +97,7 @@ impl<'a> Confirmation<'a> {
             (before.take().map_or_else(|| self.elected(session), Ok), reserved.join())
         });
         let Elected { timeline: own, voters, stand_ins, on_record } = before.insert(elected?);
-        // The last outlives the nodes, and a new primary that was lost before it was on record.
+        // This node's file survives the loss of all nodes, and of a new primary that was not on record yet.
         let used = reserved
             .unwrap_or(Ok(None))
             .map_err(Failure::of)?
@@ -112,11 +112,11 @@ impl<'a> Confirmation<'a> {
         discarded.and(reserved).map(|reserved| (stand_ins.as_slice(), reserved))
     }
 
-    /// What the votes come to, if they allow the promotion. What another node has more is fetched first: Pacemaker promotes
-    /// this one whatever the scores say, and to refuse costs a failure and a restart.
+    /// The result of the election, if it allows the promotion. WAL is first fetched from a node that is ahead:
+    /// Pacemaker promotes this node whatever the scores say, and refusing costs a failure and a restart.
     fn elected(&self, session: Option<&Session>) -> Result<Elected, Failure> {
         let own = self.node.name()?;
-        // What nodes alone had that were lost since they voted is not within reach.
+        // WAL held only by nodes that were lost after voting is out of reach.
         let mut lost: Vec<NodeName> = Vec::new();
         let mut has_fetched = false;
         let mut hidden = None;
@@ -134,7 +134,7 @@ impl<'a> Confirmation<'a> {
             let durable = durable?;
             let vote = self.lineage.in_line(self.voter.await_own_position(session)?, &durable);
             let durable = self.exclusion.strike_off_in_minority((&own, &vote), &among, durable)?;
-            // Whatever becomes of this action, whoever is promoted next has to have what was fetched.
+            // However this action ends, the next node to be promoted must have the WAL that was fetched.
             if std::mem::take(&mut has_fetched) {
                 let ballot = Ballot::Vote(voted_among.clone(), vote.clone());
                 ballots::publish(self.cluster, &ballot, self.deadline).map_err(Failure::of)?;
@@ -172,14 +172,15 @@ impl<'a> Confirmation<'a> {
         }
     }
 
-    /// What is not read in a quarter of the time is not replayed in the rest of it.
+    /// Checks that the WAL still to be replayed is readable. What cannot be read in a quarter of the remaining time
+    /// could not be replayed in the rest.
     fn read_unreplayed(&self, until: Position, to_replay: u64) -> Result<(), Failure> {
         let why =
             gap::why_short_of(self.instance, until, to_replay, self.deadline.at_most(self.deadline.remaining() / 4));
         why.map_or(Ok(()), |why| Err(Failure::generic(format!("a promotion would not reach {until}: {why}"))))
     }
 
-    /// Waits a moment for nodes that did not vote, as long as there is time for the promotion after that.
+    /// Waits briefly for nodes that have not voted, as long as enough time remains for the promotion.
     fn goes_on_waiting(&self, waiting: &mut Option<Pace>, others: &[(NodeName, Vote)], words: &str) -> bool {
         if waiting.is_none() {
             let picked = self.notes.load().picked_times;
@@ -195,7 +196,7 @@ impl<'a> Confirmation<'a> {
         self.has_time_to_wait(waiting, words)
     }
 
-    /// Waits a moment, where there is time for the promotion after that.
+    /// Waits briefly. Returns false once only the time for the promotion is left.
     fn has_time_to_wait(&self, waiting: &mut Option<Pace>, words: &str) -> bool {
         if waiting.is_none() {
             log::info!("{words}");
@@ -204,7 +205,7 @@ impl<'a> Confirmation<'a> {
         waiting.get_or_insert_with(|| Pace::up_to(Duration::from_secs(1))).step(patience)
     }
 
-    /// False when the other node has left meanwhile. `verdict` goes before the reason of a failure.
+    /// Fetches WAL from another node; false if that node has left meanwhile. `verdict` prefixes an error message.
     fn fetch(
         &self,
         (from, vote): (&NodeName, &Vote),
@@ -217,7 +218,7 @@ impl<'a> Confirmation<'a> {
         fetched.map_err(|why| Failure::generic(format!("{verdict}: {}{why}", unsent_in_words(from, vote))))
     }
 
-    /// Notes who is expected to follow this node.
+    /// Notes which nodes are expected to follow this one.
     fn note_victory(&self, round: Round<'_>, position: Position) -> Elected {
         let Round { candidate: own, among, ballots, durable, .. } = round;
         let voters: Vec<_> = ballots.iter().filter_map(electors).map(|(node, _)| node.clone()).collect();
@@ -228,7 +229,8 @@ impl<'a> Confirmation<'a> {
         Elected { timeline: position.timeline, voters, stand_ins, on_record: durable.highest_timeline() }
     }
 
-    /// The nodes that the cluster has lost, once this one is among them. Its attributes may go a moment earlier.
+    /// Waits until the cluster lists `node` as lost, and returns all lost nodes. A node's attributes may disappear a
+    /// moment earlier.
     fn lost_with(&self, node: &NodeName, verdict: &str) -> Result<Vec<NodeName>, Failure> {
         let deadline = self.deadline.at_most(NOTICED);
         let mut pace = Pace::up_to(Duration::from_millis(100));
@@ -238,13 +240,14 @@ impl<'a> Confirmation<'a> {
                 return Ok(lost);
             }
             if !pace.step(deadline) {
-                let why = format!("{node} is in the cluster, and its position is no longer told");
-                return Err(Failure::generic(format!("{verdict}: {why}; the next attempt asks it anew")));
+                let why = format!("{node} is still in the cluster but no longer reports its position");
+                return Err(Failure::generic(format!("{verdict}: {why}; the next attempt asks it again")));
             }
         }
     }
 
-    /// Who may be promoted instead of this node by the votes as they are; nobody, when this node's own position is not known.
+    /// The nodes that could be promoted instead of this one, by the current votes; none if this node's position is
+    /// unknown.
     pub(crate) fn stand_ins_by_votes(&self) -> Vec<NodeName> {
         let (Ok(own), Ok(ballots)) = (self.node.name(), ballots::all(self.cluster, self.deadline)) else {
             return Vec::new();

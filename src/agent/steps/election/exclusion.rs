@@ -1,4 +1,4 @@
-//! What speaks against the promotion of this node, and what it puts on record against itself.
+//! Objections to promoting this node, and the cases in which it disqualifies itself.
 
 use std::time::Duration;
 
@@ -24,13 +24,13 @@ use crate::survey::timeline::Timelines;
 use crate::sys::{Deadline, ms_since_boot, utc_now};
 use crate::types::{Failure, NodeName, Score, Timeline, Vote};
 
-/// How long all questions of one decision may take.
+/// The time limit for all queries of one decision.
 pub(super) const QUESTIONS: Duration = Duration::from_secs(8);
 
-/// How long it may take.
+/// The time limit for each cluster operation on behalf of a standby that is not streaming.
 pub(crate) const TIME: Duration = Duration::from_secs(3);
 
-/// Excludes this node from promotion, and takes that back.
+/// Disqualifies this node from promotion, and reinstates it.
 pub(crate) struct Exclusion<'a> {
     node: &'a Node,
     instance: &'a Instance,
@@ -58,11 +58,12 @@ impl<'a> Exclusion<'a> {
         }
     }
 
-    /// For a standby: whether it streams, if that can be seen.
+    /// Tracks how long this standby has not been streaming, and disqualifies it if a primary that cannot see its
+    /// standbys has carried on meanwhile. `streams` is `None` if unknown.
     pub(crate) fn note_fed(&self, streams: Option<bool>) {
         let before = self.notes.load().unfed;
         let now = ms_since_boot();
-        // What seems to come from the future was noted before a boot.
+        // A time in the future was noted before a reboot.
         let noted = before.clone().filter(|note| note.since_ms <= now);
         let note = noted.unwrap_or_else(|| UnfedNote { since_ms: now, ..UnfedNote::default() });
         let away = Duration::from_millis(now - note.since_ms);
@@ -77,10 +78,10 @@ impl<'a> Exclusion<'a> {
             Step::StrikeOff(primary) => {
                 let s = GRACE.as_secs();
                 let why = format!(
-                    "it had not streamed for {s} s, and {primary} went on as the primary, which cannot see that"
+                    "it had not streamed for {s} s, while {primary} continued as the primary and could not see that"
                 );
                 if let Err(failure) = self.strike_off_self(why, self.deadline.at_most(TIME)) {
-                    log::warn!("it is not on record yet that this standby may lack something: {failure}");
+                    log::warn!("cannot record yet that this standby may lack WAL: {failure}");
                 }
                 Some(note)
             }
@@ -90,7 +91,7 @@ impl<'a> Exclusion<'a> {
         }
     }
 
-    /// Strikes this node off: on record before the score tells, as the primary would do it.
+    /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
     pub(crate) fn strike_off_self(&self, why: String, deadline: Deadline) -> Result<(), Failure> {
         let own = self.node.name()?;
         if ledger::query(self.cluster, deadline).map_err(Failure::of)?.lacks.contains_key(&own) {
@@ -102,8 +103,8 @@ impl<'a> Exclusion<'a> {
         scores::write(self.cluster, &[(own, Some(Score::NEVER))], deadline).map_err(Failure::of)
     }
 
-    /// What speaks against this node. One that has just come back and may have been passed over is struck off, by
-    /// itself, before anything else.
+    /// The objection to promoting this node, if any. A node that has just come back and may have been passed over first
+    /// disqualifies itself; a last primary that did so reinstates itself once all nodes are back.
     pub(crate) fn settle_objection(
         &self,
         own: &NodeName,
@@ -115,7 +116,7 @@ impl<'a> Exclusion<'a> {
         let is_judged = !on_record.lacks.contains_key(own);
         if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
             let lacks = self.strike_itself_off(own, came_back(own, &on_record), &on_record, deadline)?;
-            // Once: a person may take that back.
+            // Only once, so that an administrator can reinstate the node.
             ballots::note_here(self.cluster, deadline).map_err(Failure::of)?;
             on_record.lacks.insert(own.clone(), lacks);
         } else if self.ledger.nobody_is_away(own, durable, &on_record, deadline)? {
@@ -139,8 +140,8 @@ impl<'a> Exclusion<'a> {
         Ok(found)
     }
 
-    /// A person who gives up the last primary removes the record, and with it all that tells of its timeline's number: the next one
-    /// may not have the same.
+    /// Keeps the last primary's timeline number from being reused. An administrator who gives up that primary removes
+    /// the record, and with it the only trace of the number.
     fn remember_lost_timeline(&self, timeline: Timeline) {
         if promise::promised_timeline(self.instance) < Some(timeline) {
             self.lineage.promise(timeline, QUESTIONS);
@@ -154,8 +155,8 @@ impl<'a> Exclusion<'a> {
         on_record: &OnRecord,
         deadline: Deadline,
     ) -> Result<bool, Failure> {
-        // Most often it is not so, whoever is present. The attribute goes with its daemon, too; the note goes with the probe or start
-        // that each return begins with.
+        // Usually the answer is no, whichever nodes are present. The attribute is also lost when its daemon restarts;
+        // the note is cleared by the probe or start with which a node comes back.
         let alone = std::slice::from_ref(own);
         if !may_have_been_passed_over(own, &durable.nodes, alone, on_record) {
             return Ok(false);
@@ -169,7 +170,7 @@ impl<'a> Exclusion<'a> {
         Ok(may_have_been_passed_over(own, &durable.nodes, &present, on_record))
     }
 
-    /// For a node that votes among these: see [`are_too_few`].
+    /// Disqualifies this node if too few nodes vote with it: see [`are_too_few`]. Returns `durable`, updated.
     pub(crate) fn strike_off_in_minority(
         &self,
         (own, vote): (&NodeName, &Vote),
@@ -192,7 +193,7 @@ impl<'a> Exclusion<'a> {
             are_too_few(&durable.nodes, &if speaks { nodes.to_vec() } else { without_last(nodes) }, &on_record)
         };
         if is_too_few(among) && is_too_few(&members::present(self.deadline).map_err(Failure::of)?) {
-            let why = format!("{own} is among fewer than half of the nodes, and a standby that is away may have more");
+            let why = format!("{own} is among fewer than half of the nodes, and an absent standby may have more WAL");
             durable.lacks.insert(own.clone(), self.strike_itself_off(own, why, &on_record, self.deadline)?);
         }
         Ok(durable)
@@ -211,7 +212,7 @@ impl<'a> Exclusion<'a> {
         Ok(lacks)
     }
 
-    /// Whether this node can fetch what it lacks from another standby: see [`may_fetch`].
+    /// Whether this node can fetch its missing WAL from another standby: see [`may_fetch`].
     pub(crate) fn may_fetch(
         &self,
         own: &NodeName,

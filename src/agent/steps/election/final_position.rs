@@ -1,4 +1,5 @@
-//! What a stopped instance leaves on record. Nothing here may fail a stop or a demotion: each step is bounded and warns.
+//! The final position of a stopped instance. Nothing here may fail a stop or a demotion: each step has a time limit,
+//! and a failure is a warning.
 
 use std::time::Duration;
 
@@ -27,26 +28,26 @@ use crate::survey::primary::Primaries;
 use crate::sys::{Deadline, Running};
 use crate::types::{Ballot, Failure, Lsn, NodeName, Position, Role, Score, SystemId, Timeline, Vote};
 
-/// The last position of a primary, while the attribute daemon takes it.
+/// A final position, and the running command that publishes it.
 pub(super) type Leaving = (Position, Running);
 
-/// How long the end of the WAL is looked for on disk, at least. A disk that made the server crash may be slow, and what is not
-/// found is not on record: so all of the time, but for [`REST`].
+/// The minimum time allowed for finding the end of the WAL on disk. A disk that crashed the server may be slow, and WAL
+/// that is not found is not put on record, so the search gets all remaining time except [`REST`].
 const LOOK: Duration = Duration::from_secs(2);
 
-/// What the steps after it need.
+/// The time kept for the steps after that search.
 const REST: Duration = Duration::from_secs(6);
 
 /// How a stop found the instance, and how it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Ended {
-    /// By this stop, cleanly.
+    /// This stop shut it down cleanly.
     Fast,
-    /// By this stop, by force.
+    /// This stop shut it down by force.
     Forced,
-    /// It was down.
+    /// It was already down.
     Before,
-    /// Not at all: processes wait for a disk, and obey no signal.
+    /// It is still running: its processes wait for a disk and ignore signals.
     Never,
 }
 
@@ -95,16 +96,18 @@ impl<'a> FinalPositions<'a> {
         }
     }
 
-    /// Leaves what the others have to know of this instance, which was stopped. `restarts`: the same transition starts it
-    /// again, and may promote it or another one, so that nothing may make Pacemaker plan anew.
+    /// Records the final position of this instance after a stop. `restarts` means that the same transition starts it
+    /// again and may promote it or another node, so nothing may make Pacemaker compute a new transition.
     pub(crate) fn record(&self, ended: Ended, restarts: bool) {
         let control = self.control_of_stopped(ended, true);
         if !self.request.in_cluster() {
             return;
         }
-        let Some(own) = self.node.name().map_err(|e| log::warn!("{e}; nothing is left on record")).ok() else { return };
+        let Some(own) = self.node.name().map_err(|e| log::warn!("{e}; no final position is recorded")).ok() else {
+            return;
+        };
         let left = self.find(ended, control.as_ref(), &own, restarts);
-        let excluding = if restarts { None } else { self.begin_excluding_nobody(&own) };
+        let excluding = if restarts { None } else { self.begin_lowering_score(&own) };
         let system = control.map(|control| control.system);
         match left {
             Some((at, true)) => self.leave_permanently(&own, at, system),
@@ -116,7 +119,8 @@ impl<'a> FinalPositions<'a> {
         }
     }
 
-    /// The same of a server that nobody stops, and whose score stays: it may be started again by hand.
+    /// Records the final position of a server that is down and gets no stop action. Its score stays, since it may be
+    /// restarted manually.
     pub(crate) fn record_unstopped(&self) {
         let (Ok(own), control) = (self.node.name(), self.control_of_stopped(Ended::Before, true)) else { return };
         if let Some((at, _)) = self.find(Ended::Before, control.as_ref(), &own, false) {
@@ -124,31 +128,32 @@ impl<'a> FinalPositions<'a> {
         }
     }
 
-    /// For a probe that has found the server down. On a node in standby mode, or under a ban, neither a start nor a stop follows, and
-    /// nobody asks for its vote.
+    /// Publishes the final position when a probe has found the server down. On a node in standby mode or under a ban,
+    /// neither a start nor a stop follows, and the node is never asked to vote.
     pub(crate) fn record_after_probe(&self) {
         let own =
             if self.request.in_cluster() && self.instance.missing().is_none() { self.node.name().ok() } else { None };
         let Some(own) = own else { return };
         let control = match control::control_data(self.instance, self.deadline.at_most(self.time_for_wal())) {
             Ok(control) => control,
-            Err(error) => return log::warn!("{error}; what this instance has binds no election before it is started"),
+            Err(error) => return log::warn!("{error}; elections ignore this instance's WAL until it is started"),
         };
         if let Some((at, _)) = self.find(Ended::Before, Some(&control), &own, true) {
             self.finish_leaving(self.begin_leaving(at, Some(control.system)));
         }
     }
 
-    /// Others would wait for the next word of a node that has voted, and fetch from it what it had.
+    /// Withdraws this node's vote. Otherwise other nodes would wait for its next ballot, and try to fetch WAL from it.
     pub(crate) fn withdraw_vote(&self, own: &NodeName) {
         let ballots = ballots::all(self.cluster, self.deadline.at_most(STEP)).unwrap_or_default();
         if ballots.iter().any(|(node, ballot)| node == own && matches!(ballot, Ballot::Vote(..))) {
             let withdrawn = finish(ballots::begin_publishing(self.cluster, None), self.deadline.at_most(STEP));
-            withdrawn.unwrap_or_else(|error| log::warn!("the vote of this instance is not withdrawn: {error}"));
+            withdrawn.unwrap_or_else(|error| log::warn!("cannot withdraw this node's vote: {error}"));
         }
     }
 
-    /// The disk of a crashed primary is waited for, and a busy standby for a moment, where that holds up no start.
+    /// Reads the control file. With `waits`, when no start is held up, it waits for the disk of a crashed primary, and
+    /// briefly for that of a busy standby.
     fn control_of_stopped(&self, ended: Ended, waits: bool) -> Option<ControlData> {
         let was_primary = self.seen_as_primary().is_some();
         let read = |time| control::control_data(self.instance, self.deadline.at_most(time));
@@ -160,7 +165,7 @@ impl<'a> FinalPositions<'a> {
         let control = match control {
             Err(_) if ended == Ended::Before && !was_primary => return None,
             Err(error) => {
-                log::warn!("{error}; the last position is not known");
+                log::warn!("{error}; the final position is not known");
                 return None;
             }
             Ok(control) => control,
@@ -176,7 +181,7 @@ impl<'a> FinalPositions<'a> {
         Some(control)
     }
 
-    /// What this node had on disk as a primary, as its last monitor saw it.
+    /// The position that this node had flushed as a primary, as of its last monitor.
     pub(crate) fn seen_as_primary(&self) -> Option<Position> {
         let (timeline, end) = self.notes.load().flushed?;
         Some(last_before(Position { timeline: Timeline(timeline), end: Lsn(end) }))
@@ -186,13 +191,13 @@ impl<'a> FinalPositions<'a> {
         self.deadline.remaining().saturating_sub(REST).max(LOOK)
     }
 
-    /// All of the time, but where another node has what this one had.
+    /// How long to wait for the disk: all remaining time, unless another node has this node's WAL.
     fn time_for_disk(&self) -> Duration {
         let all = self.time_for_wal();
         if self.elsewhere.successor(None).is_some() { all.min(STALLED) } else { all }
     }
 
-    /// What is left, and whether that is permanent.
+    /// The final position, and whether it is to be recorded permanently.
     fn find(
         &self,
         ended: Ended,
@@ -203,11 +208,12 @@ impl<'a> FinalPositions<'a> {
         let seen = self.seen_as_primary();
         let role = control.map_or(if seen.is_some() { Role::Primary } else { Role::Standby }, ControlData::role);
         let checkpoint = control.and_then(ControlData::left_by_primary);
-        // What a person's own primary wrote binds nobody.
+        // WAL written by a manually promoted primary binds no election.
         if role == Role::Primary && self.shutdown.was_promoted_by_hand() {
             return None;
         }
-        // The end of a switchover, which clients wait for, asks nothing. Who was not seen as a primary may be another's.
+        // Clients are waiting during a switchover, so it makes no queries. An instance that no monitor saw as a primary
+        // may not be the cluster's.
         let asks = ended != Ended::Fast || checkpoint.is_none() || seen.is_none();
         let (told, durable) = if asks { self.ledger.told_and_on_record(own) } else { (Ok(None), Durable::default()) };
         // Another database may have been put into the directory since.
@@ -218,7 +224,7 @@ impl<'a> FinalPositions<'a> {
         let systems = durable.record.as_ref().zip(control).map(|(record, control)| (record.system, control.system));
         let is_foreign = systems.is_some_and(|(theirs, ours)| theirs != ours);
         let is_void = is_foreign || (ended == Ended::Before && self.directory.holds_nothing());
-        // It would take the place of what is on record.
+        // It would replace the position on record.
         let is_more = |fork: &Position| durable.left.iter().all(|(node, at, _)| node != own || at < fork);
         let at_fork = durable.had_at_fork().map(|(_, at)| at).filter(|at| is_void && !is_foreign && is_more(at));
         let told = told.max(at_fork);
@@ -233,23 +239,26 @@ impl<'a> FinalPositions<'a> {
             }
         };
         if durable.is_given_up(own, position) {
-            log::info!("nothing is left on record: the WAL that this node has, up to {position}, was given up");
+            log::info!("no final position is recorded: this node's WAL up to {position} was given up");
             return None;
         }
         Some((position, is_permanent(&facts, restarts)))
     }
 
-    /// At least the last checkpoint, and what was seen, where the end of the WAL cannot be found in time.
+    /// The end of the WAL. If that cannot be found in time, the later of the last checkpoint and the last position
+    /// seen.
     fn end_of_stopped(&self, control: &ControlData, seen: Option<Position>, durable: &Durable) -> Position {
         let checkpoint = Position { timeline: control.timeline, end: control.checkpoint };
         let known = seen.map_or(checkpoint, |seen| seen.max(checkpoint));
         let found = reach::reach_by_files(self.instance, self.deadline.at_most(self.time_for_wal()));
-        // What is on a timeline that a person made counts up to where that forked off.
+        // WAL on a manually created timeline counts only up to the fork point.
         if let Vote::Fork(until) = self.lineage.in_line(found.clone(), durable) {
             return last_before(until);
         }
         if let Vote::Unknown { why, .. } | Vote::Incomplete { why, .. } = &found {
-            log::warn!("the end of this instance's WAL is not known: {why}; leaving on record what it has at least");
+            log::warn!(
+                "the end of this instance's WAL is not known: {why}; recording a lower bound as the final position"
+            );
         }
         match found {
             Vote::At(reach) => last_before(reach.position).max(checkpoint),
@@ -257,7 +266,7 @@ impl<'a> FinalPositions<'a> {
         }
     }
 
-    /// For a demotion: what a primary that was stopped cleanly has written last.
+    /// For a demotion: starts publishing the last position written by a primary that was stopped cleanly.
     pub(crate) fn record_checkpoint(&self, ending: Ending) -> Option<Leaving> {
         let control = self.control_of_stopped(ending.into(), false)?;
         let position =
@@ -267,26 +276,29 @@ impl<'a> FinalPositions<'a> {
 
     fn begin_leaving(&self, position: Position, system: Option<SystemId>) -> Option<Leaving> {
         let publishing = ballots::begin_publishing(self.cluster, Some(&Ballot::Final(position, system)));
-        let publishing = publishing.map_err(|e| log::warn!("cannot leave the last position {position}: {e}")).ok()?;
+        let publishing =
+            publishing.map_err(|e| log::warn!("cannot publish the final position {position}: {e}")).ok()?;
         Some((position, publishing))
     }
 
-    /// The permanent attribute takes the place of the private one, so that one command is enough to give it up.
+    /// Puts the position on record. The permanent attribute replaces the private one, so that a single command can
+    /// discard it.
     fn leave_permanently(&self, own: &NodeName, at: Position, system: Option<SystemId>) {
         match finish(ledger::begin_leaving(self.cluster, own, Some((at, system))), self.deadline.at_most(2 * STEP)) {
             Ok(()) => {
-                log::info!("left on record: this node has WAL up to {at}");
+                log::info!("final position recorded: this node has WAL up to {at}");
                 self.strikes.take_back_handed(self.deadline);
                 let _ = finish(ballots::begin_publishing(self.cluster, None), self.deadline.at_most(STEP));
             }
             Err(error) => {
-                log::warn!("cannot put on record that this node has WAL up to {at}: {error}");
+                log::warn!("cannot record that this node has WAL up to {at}: {error}");
                 self.finish_leaving(self.begin_leaving(at, system));
             }
         }
     }
 
-    /// For a node whose directory is gone: its next word is that it has nothing, and would take the place of what it has told.
+    /// Puts the published position on record when the data directory is gone. The node's next ballot will say that it
+    /// has no data, and would overwrite that position.
     pub(crate) fn keep_told_on_record(&self) {
         let Ok(own) = self.node.name() else { return };
         if let Some((at, system)) = self.ledger.told(&own).or_warn(None) {
@@ -294,17 +306,17 @@ impl<'a> FinalPositions<'a> {
         }
     }
 
-    /// The score of a primary that is stopped for good would look to others like a primary. Some score is left: it tells that
-    /// the node has an instance.
-    fn begin_excluding_nobody(&self, own: &NodeName) -> Option<Running> {
+    /// Starts lowering the score of a primary that stays stopped, which other nodes would otherwise take for a running
+    /// primary. The score is not removed, because it shows that the node has an instance.
+    fn begin_lowering_score(&self, own: &NodeName) -> Option<Running> {
         let scores = scores::read(self.cluster, self.deadline.at_most(STEP)).ok()?;
         scores.get(own).filter(|score| **score >= Score::PRIMARY)?;
         let writing = scores::begin_writing(self.cluster, own, Score::NEVER);
         writing.map_err(|e| log::warn!("this stopped node keeps its promotion score: {e}")).ok()
     }
 
-    /// For a monitor of a standby that streams, or of the cluster's primary: takes back what this node left when it was stopped,
-    /// once it is overtaken. Whether nothing is left on record.
+    /// Withdraws this node's final position once it is superseded; for the monitor of a streaming standby or of the
+    /// cluster's primary. Returns whether no final position remains.
     pub(crate) fn withdraw(&self, role: Role, timeline: Option<Timeline>) -> Result<bool, Failure> {
         let (own, shortly) = (self.node.name()?, self.deadline.at_most(3 * STEP));
         let (ballots, durable) = std::thread::scope(|scope| {
@@ -332,11 +344,11 @@ impl<'a> FinalPositions<'a> {
         Ok(true)
     }
 
-    /// Waits shortly until the position is published; that it is not is a warning.
+    /// Waits briefly until the position is published. A failure is a warning.
     pub(crate) fn finish_leaving(&self, leaving: Option<Leaving>) {
         let Some((position, publishing)) = leaving else { return };
         if let Err(error) = publishing.finish(self.deadline.at_most(STEP)) {
-            log::warn!("cannot leave the last position {position} as an attribute: {error}");
+            log::warn!("cannot publish the final position {position} as an attribute: {error}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Which timelines are the cluster's: noted beside the data directory, where it outlives the node.
+//! Which timelines the cluster created. This is noted beside the data directory, where it survives a reboot.
 
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ use crate::sys::Deadline;
 use crate::types::History;
 use crate::types::{Failure, Position, Record, Timeline, Vote};
 
-/// How long a disk may take in a notification, for whose end the address waits.
+/// The time limit for a disk write during a notification; the service address moves only after that has ended.
 const NOTIFIED: Duration = Duration::from_secs(2);
 
-/// Tells the cluster's timelines from those that a person made.
+/// Distinguishes the cluster's timelines from those that an administrator created.
 pub(crate) struct Lineage<'a> {
     node: &'a Node,
     instance: &'a Instance,
@@ -44,24 +44,25 @@ impl<'a> Lineage<'a> {
         }
     }
 
-    /// The instance was made anew, or rewound to the primary's line: what a person has made of it is gone.
+    /// Forgets the manually created timeline, once the instance has been cloned or rewound, or the cluster has adopted
+    /// the timeline.
     pub(crate) fn forget_timeline_by_hand(&self) {
         if promise::timeline_by_hand(self.instance).is_none() {
             return;
         }
         if let Err(error) = promise::note_timeline_by_hand(self.instance, None, self.deadline.at_most(QUESTIONS)) {
-            log::warn!("that a person made a timeline of this instance, which is gone, stays noted: {error}");
+            log::warn!("cannot remove the outdated note of a manually created timeline: {error}");
         }
     }
 
-    /// A vote of this node, which counts only as far as its timeline is one of the cluster's.
+    /// This node's vote, cut back to the fork point if its timeline is not one of the cluster's.
     pub(crate) fn in_line(&self, vote: Vote, durable: &Durable) -> Vote {
         let timeline = vote.reach().map(|reach| reach.position.timeline);
         timeline.and_then(|timeline| self.fork_of(timeline, durable)).map_or(vote, Vote::Fork)
     }
 
-    /// The timeline that this node knows to be the cluster's without a question: it has made it, or followed it, and no person
-    /// was seen at work.
+    /// The timeline that this node knows to be the cluster's without any query: it created or followed it, and has seen
+    /// no manual intervention.
     pub(crate) fn timeline_in_line(&self) -> Option<Timeline> {
         let followed = self.notes.load().followed_timeline.map(Timeline);
         let is_untouched =
@@ -69,7 +70,7 @@ impl<'a> Lineage<'a> {
         followed.max(promise::own_timeline(self.instance)).filter(|_| is_untouched)
     }
 
-    /// Where this timeline of this node has left the record's, if an administrator made it.
+    /// Where `timeline` forked from the history on record, if an administrator created it.
     pub(crate) fn fork_of(&self, timeline: Timeline, durable: &Durable) -> Option<Position> {
         let record = durable.record.as_ref()?;
         let (by_hand, wrote_on) = (promise::timeline_by_hand(self.instance), promise::wrote_on(self.instance));
@@ -78,7 +79,8 @@ impl<'a> Lineage<'a> {
             Descent::Cluster => None,
             Descent::Continued => {
                 log::info!(
-                    "timeline {timeline}, which a person made while the cluster was stopped, goes on where that had ended"
+                    "timeline {timeline} was created manually while the cluster was stopped, and continues the \
+                     cluster's WAL"
                 );
                 None
             }
@@ -86,17 +88,19 @@ impl<'a> Lineage<'a> {
         }
     }
 
-    /// For a promotion of this node: the number that it is about to use, in a file that outlives the node. False when it is not written.
+    /// Writes the timeline number that this node's promotion will use to a file that survives a reboot. Returns false
+    /// if that fails.
     pub(crate) fn promise_own(&self, timeline: Timeline) -> bool {
         is_promised(timeline, &promise::promise_own_timeline(self.instance, timeline, self.deadline.at_most(QUESTIONS)))
     }
 
-    /// The same of a timeline that another node makes.
+    /// Writes the number of a timeline that another node creates to a file that survives a reboot.
     pub(crate) fn promise(&self, timeline: Timeline, within: Duration) {
         is_promised(timeline, &promise::promise_timeline(self.instance, timeline, self.deadline.at_most(within)));
     }
 
-    /// After a promotion elsewhere: what it was about to use was reserved on this node, and is returned.
+    /// After another node's promotion: writes the timeline number that it reserved on this node to the file, and
+    /// returns it.
     pub(crate) fn promise_what_is_reserved(&self) -> Result<Option<Timeline>, Failure> {
         let witnessed = record::witnessed(self.cluster, self.deadline.at_most(QUESTIONS)).map_err(Failure::of)?;
         let reserved = witnessed.get(&self.node.name()?).copied();
@@ -107,8 +111,9 @@ impl<'a> Lineage<'a> {
         Ok(reserved)
     }
 
-    /// For a standby that streams: the timeline that the cluster's primary says it writes is the cluster's, also for a node that
-    /// was away when it was made, and should the record be lost or replaced by an old one. Asked once for each timeline.
+    /// For a streaming standby: notes the timeline that the primary publishes as one of the cluster's. This covers a
+    /// node that was absent when it was created, and a record that is lost or replaced by an old one. Checked once per
+    /// timeline.
     pub(crate) fn promise_what_is_followed(&self, timeline: Option<Timeline>) {
         let Some(timeline) = timeline.filter(|timeline| timeline.0 > 1) else { return };
         if self.notes.load().followed_timeline == Some(timeline.0) {
@@ -123,8 +128,8 @@ impl<'a> Lineage<'a> {
         if !primary.history.last().is_same(&own.last()) {
             let other = primary.primary;
             return log::warn!(
-                "this standby's timeline {timeline} is not the one that {other} made under the same number, though it streams from \
-                 there; clone it anew"
+                "this standby's timeline {timeline} differs from the one that {other} created with the same number, \
+                 although it streams from that node; clone it again"
             );
         }
         if promise::timeline_by_hand(self.instance).is_some_and(|noted| noted.timeline == timeline) {
@@ -139,12 +144,12 @@ impl<'a> Lineage<'a> {
 
 fn is_promised<E: std::fmt::Display>(timeline: Timeline, written: &Result<(), E>) -> bool {
     if let Err(error) = written {
-        log::warn!("cannot note beside the data directory that timeline {timeline} is made by the cluster: {error}");
+        log::warn!("cannot note beside the data directory that timeline {timeline} is the cluster's: {error}");
     }
     written.is_ok()
 }
 
-/// The questions about one timeline.
+/// Gathers the evidence about one timeline on demand.
 struct Inquiry<'a> {
     lineage: &'a Lineage<'a>,
     timeline: Timeline,

@@ -1,4 +1,4 @@
-//! Elections: standing for one, voting, deciding, and what a stopped node leaves for the next.
+//! Elections: standing as a candidate, voting, deciding, and the final position of a stopped node.
 
 pub(crate) mod candidacy;
 pub(crate) mod catch_up;

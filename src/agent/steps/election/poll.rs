@@ -1,12 +1,11 @@
-//! The election: every present node tells its position before a promotion.
+//! The election: every node that is present reports its position before a promotion.
 //!
-//! In `pre-promote` each node publishes its vote, then reads all votes. Whoever finds the set complete
-//! decides for the candidate, and where the candidate is not the best corrects the scores, so that
-//! Pacemaker plans anew before it promotes. That is at least the node that publishes last. `promote`
-//! reads the votes once more and decides again.
+//! In `pre-promote` each node publishes its vote, then reads all votes. Any node that finds the set complete, which
+//! includes the last one to publish, judges the candidate. If the candidate is not the best, it corrects the scores, so
+//! that Pacemaker computes a new transition before it promotes. `promote` reads the votes and decides again.
 //!
-//! No node waits for another one here: under load Pacemaker runs the notifications of a transition one
-//! after the other (tried, 2.1.5), and a wait for the next would never end.
+//! No node waits for another here: under load Pacemaker runs the notifications of a transition one after the other
+//! (tested with 2.1.5), so waiting for the next one would never end.
 
 use std::time::Duration;
 
@@ -56,7 +55,7 @@ impl<'a> Election<'a> {
         }
     }
 
-    /// Takes this node's part before a promotion.
+    /// Casts this node's vote in `pre-promote`, and decides the election if all votes are in.
     pub(crate) fn hold(&self) {
         let result = match self.request.notification.promote.as_slice() {
             [candidate] => self.vote_and_decide(candidate),
@@ -70,7 +69,7 @@ impl<'a> Election<'a> {
     fn vote_and_decide(&self, candidate: &NodeName) -> Result<(), Failure> {
         let own = self.node.name()?;
         let among = self.request.notification.present_at_promotion();
-        // An instance that this transition stops has no vote: it has left its position behind.
+        // An instance that this transition stops does not vote: its final position counts instead.
         if !among.contains(&own) {
             return Ok(());
         }
@@ -85,7 +84,7 @@ impl<'a> Election<'a> {
         let (vote, nothing) = (vote_of(candidate, &ballots), Durable::default());
         let round =
             Round { candidate, vote: &vote, among: &among, ballots: &ballots, durable: &nothing, insists: false };
-        // Nothing on record has more than the primary that hands over; `promote` asks all the same.
+        // No position on record is ahead of the primary that hands over; `promote` checks anyway.
         if durable.is_none() {
             if let verdict @ Verdict::Promote(_) = self.judge(round)? {
                 return self.carry_out(&verdict, candidate, &scores);
@@ -102,7 +101,7 @@ impl<'a> Election<'a> {
         self.carry_out(&verdict, candidate, &scores)
     }
 
-    /// The scores that Pacemaker picked the candidate by: whoever decides this election corrects them after this node has voted.
+    /// The scores by which Pacemaker picked the candidate. They are corrected only after this node has voted.
     fn scores_before(&self) -> Scores {
         scores::read(self.cluster, self.deadline).unwrap_or_else(|error| {
             log::warn!("election: cannot read the promotion scores: {error}");
@@ -110,8 +109,8 @@ impl<'a> Election<'a> {
         })
     }
 
-    /// Notes when an election began that is not decided yet, who is to be promoted, and whether it is this
-    /// node. Returns how often in a row the same node was picked, this time included, and not promoted.
+    /// Notes when the undecided election began, which node is the candidate, and whether it is this one. Returns how
+    /// many times in a row, including this one, that node was picked without being promoted.
     fn note_election(&self, candidate: &NodeName, is_own: bool, among: &[NodeName]) -> u32 {
         let before = self.notes.load();
         let (since, seen, now) = (before.undecided_since_ms, before.undecided_seen_ms, ms_since_boot());
@@ -135,7 +134,8 @@ impl<'a> Election<'a> {
         self.count.verdict(round, &|votes| self.track_timeout(votes))
     }
 
-    /// Whether the present, still undecided election has lasted for `election_timeout`, for those too who have not told.
+    /// Whether the undecided election has lasted for `election_timeout`, also for each node that has not reported its
+    /// position. Notes when each voter was first seen.
     fn track_timeout(&self, votes: &[(NodeName, Vote)]) -> bool {
         let timeout = self.request.parameters.election_timeout().unwrap_or_else(|failure| {
             log::warn!("{failure}; using 60 seconds");
@@ -144,7 +144,7 @@ impl<'a> Election<'a> {
         let among: Vec<_> = votes.iter().map(|(node, _)| node.clone()).collect();
         let (now, mut over) = (ms_since_boot(), false);
         self.notes.change(|notes| {
-            // Some may be named by another node's vote alone.
+            // Some voters may be known only from another node's vote.
             notes.undecided_voters = voters(&notes.undecided_voters, &among, true, now);
             over = is_over(notes.undecided_since_ms.unwrap_or(now), &notes.undecided_voters, votes, now, timeout);
         });
@@ -157,20 +157,21 @@ impl<'a> Election<'a> {
         let changes = correct(verdict, candidate, are_corrected(before, candidate, verdict));
         if !changes.is_empty() && !self.write_scores(&changes)? {
             log::warn!(
-                "election: the corrected scores are not in the configuration yet; promote will refuse if need be"
+                "election: the corrected scores are not in the configuration yet; promote will refuse if necessary"
             );
         }
         Ok(())
     }
 
-    /// Returns whether Pacemaker has them.
+    /// Writes the scores, and returns whether Pacemaker has seen them.
     fn write_scores(&self, changes: &[(NodeName, Score)]) -> Result<bool, Failure> {
         let wanted: Vec<_> = changes.iter().map(|(node, score)| (node.clone(), Some(*score))).collect();
         scores::write(self.cluster, &wanted, self.deadline).map_err(Failure::of)?;
         Ok(scores::let_pacemaker_notice(self.cluster, changes, self.deadline))
     }
 
-    /// Has another node promoted, because this one does not get there. Pacemaker plans anew after the promotion's failure.
+    /// Sets the scores so that `other` is promoted instead of this node, which is stuck. Pacemaker computes a new
+    /// transition after the failed promotion.
     pub(crate) fn yield_to(&self, other: &NodeName) -> Result<(), Failure> {
         self.write_scores(&[(other.clone(), Score::ELECTED), (self.node.name()?, Score::CANDIDATE)]).map(drop)
     }

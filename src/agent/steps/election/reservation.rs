@@ -1,4 +1,4 @@
-//! The number of the timeline that a promotion makes, reserved so that no other timeline has it.
+//! Reserves the number of the timeline that a promotion creates, so that no two timelines share one.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,12 +14,12 @@ use crate::survey::node::Node;
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Timeline};
 
-/// The number that a promotion is to use, and the other nodes that keep it.
+/// The timeline number that a promotion will use, and the other nodes that hold the reservation.
 #[derive(Debug)]
 pub(crate) struct Reserved {
     timeline: Timeline,
     keepers: Vec<NodeName>,
-    /// This node has noted it, too.
+    /// This node has also written the number to its own file.
     promised: bool,
 }
 
@@ -47,23 +47,24 @@ impl<'a> Reservation<'a> {
         record::announce(self.cluster, timeline, self.deadline).map_err(|error| {
             let directory = self.instance.data_directory().parent().unwrap_or(Path::new("/")).display();
             Failure::generic(format!(
-                "cannot note that timeline {timeline} is made by the cluster: not beside the data directory, where its owner may \
-                 not write, on no other node, since none is there, and not in the cluster configuration: {error}; move the data \
-                 directory from {directory} into a directory of the owner's"
+                "cannot record that the cluster creates timeline {timeline}: the instance's system user cannot write \
+                 beside the data directory, no other node is present, and writing the cluster configuration failed: \
+                 {error}; move the data directory from {directory} into a directory that this user owns"
             ))
         })
     }
 
-    /// Sees to it that the coming promotion uses a number that no other timeline has.
+    /// Ensures that the coming promotion uses a number that no other timeline has.
     ///
-    /// PostgreSQL takes the number after the last one that it knows of. A primary that was lost before anybody received
-    /// its timeline may have used that number: the two would then look like one. So each promotion reserves its number
-    /// on all other nodes that vote (this one's own data will have it), and one that finds numbers reserved has PostgreSQL
-    /// skip them: a history file is enough (`findNewestTimeLine` in timeline.c).
+    /// PostgreSQL takes the number after the highest one it knows. A primary that was lost before any standby received
+    /// its timeline may have used that number, and the two timelines would then look like one. So each promotion
+    /// reserves its number on all other voting nodes (this node's own data will contain it), and makes PostgreSQL skip
+    /// numbers that are already reserved: a placeholder history file is enough (`findNewestTimeLine` in timeline.c).
     ///
-    /// Should all nodes be lost before the new primary's first monitor has written the record, something has to tell its timeline
-    /// from one that a person made: this node's file, what is reserved on another node, or else the cluster configuration. A
-    /// change of that makes Pacemaker plan anew, so it is the last choice.
+    /// If all nodes are lost before the new primary's first monitor has written the record, something must distinguish
+    /// its timeline from one that an administrator created: this node's file, the reservation on another node, or else
+    /// the cluster configuration. Changing the configuration makes Pacemaker compute a new transition, so it is the
+    /// last resort.
     pub(crate) fn reserve_timeline(
         &self,
         own: Timeline,
@@ -76,14 +77,14 @@ impl<'a> Reservation<'a> {
         let promised = self.keep_number(next, &keepers)?;
         let skipped: Vec<Timeline> = (own.0 + 1..next.0).map(Timeline).collect();
         if let Some(used) = skipped.last() {
-            log::info!("timeline {used} was used by a primary that this instance knows nothing of; skipping to {next}");
+            log::info!("timeline {used} was used by a primary unknown to this instance; skipping to {next}");
         }
         let planted = planted::plant_histories(self.instance, &skipped, self.deadline);
         planted.map_err(|e| Failure::generic(format!("cannot skip the numbers of used timelines: {e}")))?;
         Ok(Reserved { timeline: next, keepers, promised })
     }
 
-    /// Whether this node has noted it durably.
+    /// Reserves the number on the `keepers`. Returns whether this node has also written it to its own file.
     fn keep_number(&self, timeline: Timeline, keepers: &[NodeName]) -> Result<bool, Failure> {
         let (promised, reserved) = std::thread::scope(|scope| {
             let promised = scope.spawn(|| self.lineage.promise_own(timeline));
@@ -97,27 +98,32 @@ impl<'a> Reservation<'a> {
         Ok(promised)
     }
 
-    /// After the promotion. What is reserved on other nodes is not enough when all of them are lost before this primary's first monitor.
+    /// After the promotion, announces the timeline in the cluster configuration if this node could not write its own
+    /// file. Reservations on other nodes do not survive the loss of all of them before this primary's first monitor.
     pub(crate) fn announce_what_is_not_noted(&self, reserved: &Reserved) {
         if !reserved.promised && !reserved.keepers.is_empty() {
             self.announce(reserved.timeline).unwrap_or_else(|why| log::warn!("{why}"));
         }
     }
 
-    /// After the promotion. PostgreSQL asks its archive, too, which numbers are used (`existsTimeLineHistory` in timeline.c), and
-    /// has taken a higher one than was reserved when that has the history of a timeline that was given up. The skipped ones are
-    /// planted: who follows asks this server for them, which does not look into the archive for others. When that fails, or the
-    /// action is killed before, or the server lets nobody in, the first monitor puts the timeline on record.
+    /// After the promotion, reserves the number that the server actually chose. PostgreSQL also checks its archive for
+    /// used numbers (`existsTimeLineHistory` in timeline.c), and goes higher than the reservation if it finds the
+    /// history of an abandoned timeline there. The skipped numbers get placeholder history files, because standbys
+    /// request them from this server, which does not search its archive on their behalf. If this fails, the action is
+    /// killed first, or the server accepts no connections, the first monitor puts the timeline on record.
     pub(crate) fn reserve_what_was_taken(&self, session: Option<&Session>, reserved: &Reserved) {
         let deadline = self.deadline.at_most(Duration::from_secs(2));
         let taken =
             session.and_then(|session| standbys::sending(session, deadline).ok()).map(|sending| sending.timeline);
         let Some(taken) = taken.filter(|taken| *taken > reserved.timeline) else { return };
         let skipped: Vec<Timeline> = (reserved.timeline.0..taken.0).map(Timeline).collect();
-        log::warn!("the server has taken timeline {taken}: its archive has the history of {}", reserved.timeline);
+        log::warn!(
+            "the server chose timeline {taken}: its archive has a history file for timeline {}",
+            reserved.timeline
+        );
         let planted = planted::plant_histories(self.instance, &skipped, deadline).map_err(Failure::of);
         if let Err(why) = self.keep_number(taken, &reserved.keepers).and(planted.map(|()| true)) {
-            log::warn!("timeline {taken} is not promised until this primary's first monitor: {why}");
+            log::warn!("timeline {taken} is not reserved until this primary's first monitor: {why}");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! A standby whose server is found down by whatever comes first after a time without monitors: see [`went_unwatched`].
+//! Handles a standby whose server is found down by the first action after a period without monitors: see
+//! [`went_unwatched`].
 
 use std::time::Duration;
 
@@ -14,16 +15,16 @@ use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::Failure;
 
-/// How exactly it is noted: not every monitor writes.
+/// How often the time of the last monitor is saved, so that not every monitor has to write.
 const BETWEEN_NOTES_MS: i64 = 30_000;
 
-/// Before any boot.
+/// A time before any boot.
 const LONG_AGO_MS: i64 = -3_600_000;
 
-/// How long the cluster may take.
+/// The time limit for the cluster's tools.
 const TIME: Duration = Duration::from_secs(3);
 
-/// Notices a time without monitors.
+/// Detects a period without monitors.
 pub(crate) struct Unwatched<'a> {
     request: &'a Request,
     node: &'a Node,
@@ -49,7 +50,7 @@ impl<'a> Unwatched<'a> {
         }
     }
 
-    /// For a recurring monitor that has found an instance at work.
+    /// Notes that a recurring monitor has found the instance running.
     pub(crate) fn note_watched(&self) {
         let now = now();
         let is_fresh = |watched| (0..BETWEEN_NOTES_MS).contains(&(now - watched));
@@ -58,33 +59,35 @@ impl<'a> Unwatched<'a> {
         }
     }
 
-    /// For each action that may come before the next such monitor, and starts the server, has it started or gives its vote.
+    /// Disqualifies this standby if its server is down after a period without monitors. Called by every action that may
+    /// precede the next recurring monitor and that starts the server, has it started, or votes.
     pub(crate) fn strike_off_if_unwatched(&self) {
         let watched = self.notes.load().watched_ms;
         if went_unwatched(watched, now()) && !self.instance.is_running() {
             if let Err(failure) = self.strike_off_unwatched() {
-                return log::warn!("it is not on record yet that this standby may lack something: {failure}");
+                return log::warn!("cannot record yet that this standby may lack WAL: {failure}");
             }
         }
         self.notes.change(|notes| notes.watched_ms = None);
     }
 
-    /// For a probe that has found the server down. In maintenance mode nobody starts it after a boot, and no monitor of the primary sees
-    /// that.
+    /// For a probe that found the server down: disqualifies a standby in maintenance mode, or records the last
+    /// primary's final position. In maintenance mode nothing starts the server after a reboot, and no monitor of the
+    /// primary notices.
     pub(crate) fn record_down_in_maintenance(&self) {
         let deadline = self.deadline.at_most(TIME);
         let own =
             if self.request.in_cluster() && self.instance.missing().is_none() { self.node.name().ok() } else { None };
         if own.is_some_and(|own| members::is_in_maintenance(self.cluster, &own, deadline).unwrap_or(false)) {
-            // What cannot be put on record now is by a later action.
+            // If it cannot be put on record now, a later action does it.
             self.notes.change(|notes| notes.watched_ms = Some(LONG_AGO_MS));
             self.strike_off_if_unwatched();
             self.leave_in_maintenance(deadline);
         }
     }
 
-    /// Pacemaker promotes another node as soon as it hears that the last primary's server is down, and asks this one nothing before its
-    /// maintenance ends.
+    /// Records the last primary's final position. Pacemaker promotes another node as soon as it learns that this server
+    /// is down, and runs no action here until the maintenance ends.
     fn leave_in_maintenance(&self, deadline: Deadline) {
         let record = record::last_primary(self.cluster, deadline).ok().flatten();
         if record.is_some_and(|record| self.node.name().is_ok_and(|own| own == record.primary)) {
@@ -102,7 +105,8 @@ impl<'a> Unwatched<'a> {
         if last == own {
             return Ok(());
         }
-        let why = format!("its server was found down after a time without monitors, and {last} may have gone on");
+        let why =
+            format!("its server was found down after a period without monitors, and {last} may have written more WAL");
         self.exclusion.strike_off_self(why, deadline)
     }
 }

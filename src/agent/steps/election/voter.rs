@@ -1,4 +1,4 @@
-//! This node's vote: its position, and what speaks against promoting it.
+//! This node's vote: its position, and any obstacle to promoting it.
 
 use std::time::{Duration, Instant};
 
@@ -21,7 +21,7 @@ use crate::survey::position::{ONE_ATTEMPT, Positions};
 use crate::sys::{Deadline, Pace};
 use crate::types::{Ballot, Failure, NodeName, Reach, Vote};
 
-/// How long it is looked at how fast a server replays.
+/// How long the replay speed of a server is measured.
 const REPLAY: Duration = Duration::from_secs(2);
 
 /// Casts this node's vote.
@@ -54,8 +54,8 @@ impl<'a> Voter<'a> {
         }
     }
 
-    /// Publishes this node's vote. Returns what is on record, unless that has no bearing on it: each question costs a switchover
-    /// some percent of its outage.
+    /// Publishes this node's vote. Returns what is on record, unless the vote did not need it: each query adds a few
+    /// percent to the outage of a switchover.
     pub(crate) fn cast_vote(
         &self,
         own: &NodeName,
@@ -76,22 +76,22 @@ impl<'a> Voter<'a> {
         };
         let durable = durable.and_then(|durable| self.exclusion.strike_off_in_minority((own, &vote), among, durable));
         let vote = durable.as_ref().map_or(vote.clone(), |durable| self.lineage.in_line(vote, durable));
-        publish(self.with_what_was_told(vote, own, durable.as_ref().ok())?)?;
+        publish(self.with_published_minimum(vote, own, durable.as_ref().ok())?)?;
         Ok(Some(durable))
     }
 
-    /// A vote takes the place of this node's last word. That it cannot tell now takes back nothing of that.
-    fn with_what_was_told(&self, vote: Vote, own: &NodeName, durable: Option<&Durable>) -> Result<Vote, Failure> {
+    /// A vote replaces this node's previous ballot, so an unknown position keeps the published one as a lower bound.
+    fn with_published_minimum(&self, vote: Vote, own: &NodeName, durable: Option<&Durable>) -> Result<Vote, Failure> {
         let Vote::Unknown { why, at_least } = vote else { return Ok(vote) };
         let ballots = ballots::all(self.cluster, self.deadline).map_err(Failure::of)?;
         Ok(Vote::Unknown { why, at_least: at_least.max(published_minimum(own, &ballots, durable)) })
     }
 
-    /// This node's vote, waiting a while for an instance that will know its position by itself.
+    /// This node's vote. Waits a while for an instance whose position will become known by itself.
     fn await_own_vote(&self) -> Vote {
-        // The other half is for telling it.
+        // The other half of the time is for publishing the vote.
         let deadline = self.deadline.at_most(ONE_ATTEMPT.min(self.deadline.remaining() / 2));
-        // Nobody is promoted now, whom a worker could work with.
+        // There is no primary now that a worker could rewind or clone from.
         self.planner.end_untouched_work();
         let mut pace = Pace::up_to(Duration::from_millis(100));
         let mut session = None;
@@ -105,7 +105,7 @@ impl<'a> Voter<'a> {
         }
     }
 
-    /// A node that has little to replay, and whose recovery has been at work for long all the same, says so.
+    /// Marks the vote as still replaying if little WAL is left but recovery has been running for a long time.
     fn with_slow_start(&self, vote: Vote) -> Vote {
         let Some(reach) = vote.reach().filter(|reach| reach.to_replay <= REPLAY_TOLERANCE).cloned() else {
             return vote;
@@ -119,7 +119,7 @@ impl<'a> Voter<'a> {
         Vote::At(Reach { replaying, ..reach })
     }
 
-    /// Until it is over, or long, or gets nowhere. The promotion would wait for it as well.
+    /// Waits until the startup ends, has become long, or makes no progress. The promotion would wait for it too.
     fn await_short_start(&self) {
         let is_short = || progress::starts_for(self.instance).is_some_and(|time| time < LONG_START);
         if !is_short() {
@@ -130,23 +130,23 @@ impl<'a> Voter<'a> {
         while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
     }
 
-    /// A node that has much to replay, and will be at it for long, says so.
+    /// Marks the vote as still replaying if much WAL is left and replaying it will take long.
     fn with_replay(&self, vote: Vote, session: Option<&Session>, look_again: impl FnOnce() -> Vote) -> Vote {
         let Some(before) = vote.reach().map(|reach| reach.to_replay).filter(|bytes| *bytes > REPLAY_TOLERANCE) else {
             return vote;
         };
-        // A promotion would end them as well, and find out only then how much there is to replay.
+        // A promotion would terminate them too, and only then find out how much there is to replay.
         if self.transition.is_candidate()
             && conflict::end_clients_in_the_way(self.instance, session, self.deadline.at_most(REPLAY))
                 .is_ok_and(|ended| ended > 0)
         {
-            log::warn!("the connections of clients whose queries hold up the replay of this candidate are ended");
+            log::warn!("terminated client connections whose queries hold up replay on this candidate");
         }
         let (begin, deadline) = (Instant::now(), self.deadline.at_most(REPLAY));
         if !progress::is_replaying(self.instance, session, deadline) {
             return vote;
         }
-        // It goes on with that meanwhile, so that a promotion comes no later.
+        // Replay continues meanwhile, so this does not delay the promotion.
         std::thread::sleep(deadline.remaining());
         match look_again() {
             Vote::At(reach) => {
@@ -158,6 +158,7 @@ impl<'a> Voter<'a> {
         }
     }
 
+    /// This node's position for `promote`, once it has settled or the time is up.
     pub(crate) fn await_own_position(&self, session: Option<&Session>) -> Result<Vote, Failure> {
         let mut pace = Pace::up_to(Duration::from_millis(50));
         let look = || position::position_by(self.instance, session, self.deadline);

@@ -1,4 +1,4 @@
-//! What is done before a demotion, while the primary still serves.
+//! Preparations for a demotion, made while the primary still serves clients.
 
 use std::time::{Duration, Instant};
 
@@ -19,20 +19,21 @@ use crate::survey::timeline::QUESTIONS;
 use crate::sys::{Deadline, Pace};
 use crate::types::{NodeName, Role, State};
 
-/// What a checkpoint before a demotion leaves of the notification's time. The server goes on with it afterwards.
+/// The part of the notification's time that is not spent waiting for the checkpoint. The server continues the
+/// checkpoint afterwards.
 const REST: Duration = Duration::from_secs(10);
 
-/// After one that takes longer much has to be written again, and there is another one.
+/// A checkpoint that takes this long leaves many pages dirty again, so a second one follows.
 const LONG_CHECKPOINT: Duration = Duration::from_secs(10);
 
-/// How long the cluster may take to say whether it has quorum.
+/// The time limit for the quorum query.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// How long a recovery from the crash of a server process is waited for before a demotion.
+/// How long to wait before a demotion for the server to recover from the crash of one of its processes.
 const RECOVERY: Duration = Duration::from_secs(3);
 
-/// How long a successor that does not stream is waited for: more than PostgreSQL's `wal_retrieve_retry_interval` of 5 s, after
-/// which a standby that has lost its connection tries again.
+/// How long to wait for a successor that is not streaming: longer than PostgreSQL's `wal_retrieve_retry_interval` of 5
+/// s, after which a disconnected standby retries.
 const RECONNECTION: Duration = Duration::from_secs(7);
 
 /// Prepares the demotion of this primary.
@@ -61,8 +62,8 @@ impl<'a> Handover<'a> {
         }
     }
 
-    /// What is better done while the primary still serves: a checkpoint makes that of its shutdown short, and a clean shutdown
-    /// hands its WAL over to those only who are connected then.
+    /// Runs a checkpoint and waits for the successor to connect, while the primary still serves clients. The checkpoint
+    /// shortens the shutdown, and a clean shutdown sends its WAL only to standbys that are connected then.
     pub(crate) fn prepare_demotion(&self) {
         let Ok(own) = self.node.name() else { return };
         if !self.request.notification.demote.contains(&own) {
@@ -72,7 +73,7 @@ impl<'a> Handover<'a> {
         self.notes.change(|notes| notes.stop_planned = Some(stop_planned));
         let in_service = self.has_been_in_service();
         let serving = self.await_serving();
-        // A server that refuses the agent serves as well.
+        // A server that refuses the agent's login still serves clients.
         let serves = serving.is_some() || matches!(self.node.state(), State::Restricted { role: Role::Primary, .. });
         if serves
             && in_service
@@ -82,7 +83,7 @@ impl<'a> Handover<'a> {
         {
             return;
         }
-        // Its checkpoint would remove WAL from before a promotion by hand, which a rewind needs.
+        // A checkpoint would remove WAL from before a manual promotion, which a rewind needs.
         let Some(session) = serving else { return };
         if matches!(self.provenance.settle_origin(&session, self.deadline.at_most(QUESTIONS)), Ok(Origin::ByHand)) {
             return;
@@ -92,9 +93,9 @@ impl<'a> Handover<'a> {
             return;
         }
         let successor = self.request.notification.promote.iter().find(|node| **node != own);
-        // What this node acknowledges from now on nobody else may ever get.
+        // Commits that this node acknowledges from now on may never reach another node.
         if successor.is_none() && !members::has_quorum(self.deadline.at_most(LOOK)).unwrap_or(true) {
-            return log::warn!("the cluster has no quorum: the primary is stopped without a checkpoint before that");
+            return log::warn!("the cluster has no quorum: stopping the primary without a prior checkpoint");
         }
         let begin = Instant::now();
         match self.checkpoint_before_demotion() {
@@ -103,8 +104,8 @@ impl<'a> Handover<'a> {
             }
             Ok(()) => {}
             Err(error) => log::warn!(
-                "no checkpoint before the demotion: {error}; the shutdown may take longer; give the notify action a longer timeout if \
-                 checkpoints take so long"
+                "no checkpoint before the demotion: {error}; the shutdown may take longer; raise the timeout of the \
+                 notify action if checkpoints take this long"
             ),
         }
         if let Some(successor) = successor.filter(|_| in_service) {
@@ -112,22 +113,23 @@ impl<'a> Handover<'a> {
         }
     }
 
-    /// For as long as the notification may take: clients are served meanwhile, and not during that of the shutdown.
+    /// Runs a checkpoint for as long as the notification allows: clients are served during this one, but not during the
+    /// shutdown checkpoint.
     fn checkpoint_before_demotion(&self) -> Result<(), SqlError> {
         let deadline = self.deadline.at_most(self.deadline.remaining().saturating_sub(REST));
         let mut watch = progress::watch_checkpointer(self.instance);
         connect::connect(self.instance, deadline)?.checkpoint_while(|| watch.idle_for() < STALLED, deadline)
     }
 
-    /// Whether this primary's own monitor has looked after it since its promotion. After a promotion that failed Pacemaker
-    /// demotes an instance to which the address never moved, and to which nobody can connect.
+    /// Whether a monitor has seen this primary since its promotion. After a failed promotion Pacemaker demotes an
+    /// instance that the service address never moved to, so no client can connect to it.
     fn has_been_in_service(&self) -> bool {
-        // The first is forgotten by a probe, and the second by a start.
+        // A probe clears the first note, and a start the second.
         let notes = self.notes.load();
         notes.published_timeline.is_some() || notes.flushed.is_some()
     }
 
-    /// A primary that recovers from the crash of one of its processes serves again in a moment.
+    /// A session with the primary. Waits briefly for one that is recovering from the crash of one of its processes.
     fn await_serving(&self) -> Option<Session> {
         let deadline = self.deadline.at_most(RECOVERY);
         let mut pace = Pace::up_to(Duration::from_millis(50));
@@ -141,7 +143,7 @@ impl<'a> Handover<'a> {
         }
     }
 
-    /// Waits until the node that is to be promoted receives WAL, if it did not already.
+    /// Waits until the node to be promoted is streaming.
     fn await_connection_of(&self, successor: &NodeName, session: &Session) {
         let deadline = self.deadline.at_most(RECONNECTION);
         let mut pace = Pace::up_to(Duration::from_millis(100));
@@ -152,7 +154,7 @@ impl<'a> Handover<'a> {
                 Ok(_) => "it does not stream".to_owned(),
                 Err(error) => error.to_string(),
             };
-            return log::warn!("what {successor} has not received may stay on this node: {problem}");
+            return log::warn!("WAL that {successor} has not received may stay on this node: {problem}");
         }
     }
 }

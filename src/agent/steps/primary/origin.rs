@@ -1,8 +1,9 @@
-//! Whether Pacemaker made this instance the primary, and what becomes of one that a person has promoted.
+//! Whether Pacemaker promoted this instance, and what happens to one that an administrator promoted.
 //!
-//! Pacemaker takes the answer 8 of an unpromoted instance's monitor for a failure: it demotes the instance, stops it and starts
-//! it as a standby (`unpack_rsc_op` and `remap_operation` in its scheduler). That is what is wanted, as long as the scores still
-//! say who the primary is. It then comes back as any instance that has diverged: what it wrote is kept aside.
+//! Pacemaker treats exit code 8 from the monitor of an unpromoted instance as a failure: it demotes the instance, stops
+//! it and starts it as a standby (`unpack_rsc_op` and `remap_operation` in its scheduler). That is the intended
+//! outcome, as long as the scores still identify the real primary. The instance then rejoins like any other that has
+//! diverged, and what it wrote is kept aside.
 
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
@@ -44,7 +45,8 @@ impl<'a> Provenance<'a> {
         }
     }
 
-    /// Who made this server the primary. Once it is known to be ours it needs no more questions.
+    /// Determines who promoted this server, and notes the result. Once the cluster is known to have done it, no further
+    /// queries are made.
     pub(crate) fn settle_origin(&self, session: &Session, deadline: Deadline) -> Result<Origin, Failure> {
         let server = progress::postmaster_identity(self.instance);
         let ordered = server.is_some() && self.notes.load().promoted_server == server;
@@ -71,7 +73,7 @@ impl<'a> Provenance<'a> {
             Origin::Ours => (notes.promoted_server, notes.by_hand) = (server, false),
             Origin::ByHand => notes.by_hand = true,
         });
-        // A person has said that it is the one to keep.
+        // An administrator has declared this instance the one to keep.
         if found == Origin::Ours && by_hand {
             self.lineage.forget_timeline_by_hand();
         }
@@ -83,7 +85,8 @@ impl<'a> Provenance<'a> {
         Ok(found)
     }
 
-    /// Noted durably: as a standby, this instance will be asked by the number of its timeline, which the cluster may have used.
+    /// Notes a manually created timeline on disk. As a standby, this instance will be judged by its timeline number,
+    /// which the cluster may have used too.
     fn note_timeline_by_hand(&self, session: &Session, timeline: Timeline, record: &History, deadline: Deadline) {
         let noted = promise::timeline_by_hand(self.instance);
         let Some(history) = self.timelines.identified(timeline, deadline).known() else { return };
@@ -98,23 +101,25 @@ impl<'a> Provenance<'a> {
         }
         if let Err(error) = promise::note_timeline_by_hand(self.instance, made, deadline) {
             self.notes.warn_once(&format!(
-                "cannot note beside the data directory that timeline {timeline} is made by hand: {error}"
+                "cannot note beside the data directory that timeline {timeline} was created manually: {error}"
             ));
         }
     }
 
-    /// Nothing in its WAL tells later where this instance began to write by itself.
+    /// Notes where this instance began to write on its own, which its WAL will not show later.
     fn note_wrote_on(&self, from: Option<Position>, deadline: Deadline) {
         if promise::wrote_on(self.instance) == from {
             return;
         }
         if let Err(error) = promise::note_wrote_on(self.instance, from, deadline) {
-            self.notes.warn_once(&format!("cannot note beside the data directory who has written in it: {error}"));
+            self.notes.warn_once(&format!(
+                "cannot note beside the data directory where this instance began to write on its own: {error}"
+            ));
         }
     }
 
-    /// For the monitor of a primary: what is to be shown when it is none of the cluster's, or when that is not known. It
-    /// then writes nothing about itself or others.
+    /// For a primary's monitor: the condition to report if the cluster did not promote this instance, or if that is
+    /// unknown. The monitor then publishes nothing else about this node or others.
     pub(crate) fn disown(&self, session: &Session) -> Option<Condition> {
         let (words, why) = match self.settle_origin(session, self.deadline.at_most(QUESTIONS)) {
             Ok(Origin::Ours) => return None,
@@ -129,11 +134,12 @@ impl<'a> Provenance<'a> {
         Some(Condition::primary(words, why))
     }
 
+    /// The message for an instance that was promoted or started manually, with the cure.
     pub(crate) fn by_hand_in_words(&self) -> String {
         format!(
-            "this instance takes writes, and Pacemaker has not promoted it: a person has promoted it, or started it by hand; it \
-             writes no promotion scores and is to be demoted, and what it wrote is kept aside when it is rewound; if it \
-             is the one to keep, and no other node is the primary, forget the last primary: {}",
+            "this instance accepts writes but Pacemaker has not promoted it: it was promoted or started manually; it \
+             sets no promotion scores and is to be demoted, and what it wrote is kept aside when it is rewound; to \
+             keep it instead, if no other node is the primary, remove the record of the last primary: {}",
             record::way_to_remove_record(self.cluster)
         )
     }

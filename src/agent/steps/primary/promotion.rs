@@ -1,4 +1,4 @@
-//! The promotion of a standby that runs: the election, the order, and the wait for the server.
+//! Promoting a running standby: confirming the election, requesting the promotion, and waiting for the server.
 
 use std::time::{Duration, Instant};
 
@@ -27,23 +27,24 @@ use crate::survey::position::Positions;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Failure, NodeName, Timeline};
 
-/// What has become of an order to promote, or why there was none.
+/// The outcome of a promotion request, or why none was made.
 #[derive(Debug)]
 enum Ordered {
     Promoted,
-    /// It would give up what comes after its recovery target, or what only its archive has.
+    /// The server would discard WAL beyond its recovery target, or WAL that only its archive has.
     GivesUpWal,
-    /// PostgreSQL asks its archive once more before it ends a recovery, for the next segment and for the history of the next timeline.
+    /// The archive hangs. Before it ends recovery, PostgreSQL asks it once more for the next segment and for the next
+    /// timeline's history.
     ArchiveHangs,
-    /// It waits for its WAL receiver, which does not end.
+    /// The server waits for its WAL receiver, which does not exit.
     ReceiverHangs,
-    /// It is on this timeline, and goes for one that was given up.
+    /// The server is on this timeline, but its recovery targets an abandoned one.
     HeadsElsewhere(Timeline),
-    /// It has come to a change of the primary's settings, and does not go on with its own, which are lower.
+    /// Replay has reached a change of the primary's settings, and cannot continue with this server's lower values.
     Lower(Vec<Lower>),
 }
 
-/// Orders the promotion and waits for it.
+/// Requests the promotion and waits for it.
 pub(crate) struct Promoter<'a> {
     request: &'a Request,
     node: &'a Node,
@@ -81,7 +82,7 @@ impl<'a> Promoter<'a> {
         }
     }
 
-    /// Whether it is promoted. If not, the server has been ended, and is to be started with other options.
+    /// Promotes the standby. Returns false if the server was stopped instead, and must be restarted with other options.
     pub(crate) fn promote_standby(
         &self,
         session: Option<&Session>,
@@ -106,38 +107,39 @@ impl<'a> Promoter<'a> {
         Ok(false)
     }
 
-    /// Whether a promotion of this server would give up what it has received since its recovery target.
+    /// Whether promoting this server would discard the WAL received beyond its recovery target.
     fn would_end_at_target(&self, session: Option<&Session>) -> bool {
         let target = options::target_in_effect(self.instance, session, self.deadline.at_most(ONE_LOOK));
         if let Some(target) = &target {
             log::warn!(
-                "the server was started with {target}, at which a promotion would end its recovery and give up all that came later; \
-                 it is started anew without"
+                "the server was started with {target}, where a promotion would end recovery and discard all later WAL; \
+                 restarting it without that target"
             );
         }
         target.is_some()
     }
 
-    /// Whether the archive of a server that was started without it works again, and has what the server lacks.
+    /// Whether the server was started without its archive, and the archive now works and has WAL that the server lacks.
     fn would_leave_archived(&self, session: Option<&Session>) -> bool {
         let session = session.filter(|_| self.overrides.runs_without_archive());
         let Some(own) = session.and_then(|session| self.positions.whereabouts(session)) else { return false };
         let has_more = unarchived::has_more_in_archive(self.instance, own, self.deadline);
         if has_more {
             log::warn!(
-                "the server was started without its archive, which works again and has WAL beyond {own}; it is started anew with it"
+                "the server was started without its archive, which works again and has WAL beyond {own}; restarting it \
+                 with the archive"
             );
         }
         has_more
     }
 
-    /// The settings for which this server has paused its replay. It would end when it is told to promote.
+    /// The settings that made this server pause replay. It would shut down if asked to promote.
     fn lower_settings(&self, session: Option<&Session>) -> Vec<Lower> {
         sizes::pausing(self.instance, session, self.deadline.at_most(ONE_LOOK))
     }
 
     fn elect_and_promote(&self, session: Option<&Session>, elected: &mut Option<Elected>) -> Result<Ordered, Failure> {
-        self.await_room()?;
+        self.await_free_space()?;
         let (stand_ins, reserved) = match self.request.in_cluster() {
             true => {
                 let (stand_ins, reserved) = self.confirmation.confirm(session, elected)?;
@@ -151,14 +153,14 @@ impl<'a> Promoter<'a> {
         if let Some(own) = session.and_then(|session| self.heading.heads_elsewhere(session)) {
             return Ok(Ordered::HeadsElsewhere(own));
         }
-        // Noted before the order: whatever becomes of this action, a demotion has to know of it.
+        // Noted before the request: however this action ends, a demotion has to know about it.
         self.note_order_to_promote();
-        // A promotion that an earlier, interrupted action began may end in this very moment: then pg_ctl
-        // refuses, and only the server's own answer counts.
+        // A promotion begun by an earlier, interrupted action may complete right now. Then pg_ctl refuses, and only the
+        // server's own answer counts.
         if let Some(session) = session.filter(|_| self.instance.major_version() == Some(12)) {
-            // Later versions end a pause by themselves.
+            // Later versions resume replay by themselves.
             let resumed = detour::resume_replay(session, self.deadline.at_most(ONE_LOOK));
-            resumed.unwrap_or_else(|error| log::warn!("its replay cannot be resumed: {error}"));
+            resumed.unwrap_or_else(|error| log::warn!("cannot resume replay: {error}"));
         }
         let ordered = self.instance.promote(self.deadline);
         let ordered = self.await_primary(session, ordered, stand_ins)?;
@@ -171,11 +173,11 @@ impl<'a> Promoter<'a> {
             self.archiving.doubt_planted();
         }
         self.notes.change(|notes| (notes.promotion, notes.relaunch) = (None, None));
-        log::info!("promoted, the server takes writes");
+        log::info!("promoted, the server accepts writes");
         Ok(ordered)
     }
 
-    /// Whoever asks later finds who promoted this server, and a demotion that it may still happen.
+    /// Notes that the cluster promoted this server, and, for a demotion, that the promotion may still complete.
     fn note_order_to_promote(&self) {
         let server = progress::postmaster_identity(self.instance);
         self.notes.change(|notes| {
@@ -191,8 +193,8 @@ impl<'a> Promoter<'a> {
         });
     }
 
-    /// A candidate that does not get there is no better than one that is lost, where another one has as much, or where a new start
-    /// gets it there.
+    /// Fails if the server makes no progress, and either another node has as much WAL or a restart would help. Such a
+    /// candidate is no better than a lost one. In the first case the scores are changed in favour of the other node.
     pub(crate) fn yield_if_stuck(
         &self,
         watch: &mut Watch,
@@ -210,22 +212,22 @@ impl<'a> Promoter<'a> {
         let Prospect::Yields(other) = prospect else {
             let (pid, title) = suspended.unwrap_or_default();
             return Err(Failure::generic(format!(
-                "{waits_for}, and has done nothing for {s} s: process {pid} ({title}) is suspended by a signal or a debugger; the server \
-                 is to be started anew, which loses nothing"
+                "{waits_for}, and has made no progress for {s} s: process {pid} ({title}) is suspended by a signal or \
+                 a debugger; the server needs a restart, which loses no data"
             )));
         };
         if let Err(failure) = self.election.yield_to(other) {
-            log::warn!("the promotion scores do not say that {other} is to be promoted: {failure}");
+            log::warn!("cannot change the promotion scores in favour of {other}: {failure}");
         }
         Err(Failure::generic(format!(
-            "{waits_for}; its startup process ({who}) has done nothing for {s} s, and {other} has as much WAL: {other} is to be \
-             promoted; see the server's log on this node, and its disk"
+            "{waits_for}; its startup process ({who}) has made no progress for {s} s, and {other} has as much WAL: \
+             {other} is to be promoted; check the server log and the disk on this node"
         )))
     }
 
-    /// A server that finds no room for its new timeline ends. After a few of such attempts Pacemaker would give up this node,
-    /// which may be the one that has the most WAL, so room is waited for.
-    fn await_room(&self) -> Result<(), Failure> {
+    /// Waits for free space. A server without space for its new timeline exits, and after a few such attempts Pacemaker
+    /// would give up on this node, which may have the most WAL.
+    fn await_free_space(&self) -> Result<(), Failure> {
         let mut pace = Pace::up_to(Duration::from_millis(500));
         let patience = self.deadline.at_most(self.deadline.remaining().saturating_sub(PROMOTION));
         let mut told = false;
@@ -234,21 +236,22 @@ impl<'a> Promoter<'a> {
                 return Err(Failure::generic(lack));
             }
             if !told {
-                log::warn!("waiting for room: {lack}");
+                log::warn!("waiting for free space: {lack}");
                 told = true;
             }
         }
         Ok(())
     }
 
-    /// Looks until the server is out of recovery, or has to be started anew for that. An open connection outlives the promotion.
+    /// Polls until the server has left recovery, or needs a restart to do so. An open connection survives the
+    /// promotion.
     fn await_primary(
         &self,
         session: Option<&Session>,
         ordered: Result<(), Failure>,
         stand_ins: &[NodeName],
     ) -> Result<Ordered, Failure> {
-        const WAITS_FOR: &str = "the server is told to promote and is still in recovery";
+        const WAITS_FOR: &str = "the server was asked to promote but is still in recovery";
         let time = self.deadline.remaining();
         let mut pace = Pace::up_to(Duration::from_millis(8));
         let (mut watch, ordered_at, mut looked) =
@@ -288,8 +291,9 @@ impl<'a> Promoter<'a> {
         });
         if is_held {
             log::warn!(
-                "the server is told to promote, and waits for its WAL receiver, which does not end: it may be looking up the name in \
-                 primary_conninfo while no name server answers; the server is started anew without an upstream"
+                "the server was asked to promote but waits for its WAL receiver, which does not exit: it may be \
+                 resolving the host in primary_conninfo while no name server answers; restarting the server without an \
+                 upstream"
             );
         }
         is_held
@@ -298,7 +302,7 @@ impl<'a> Promoter<'a> {
     fn is_promoted(&self, session: Option<&Session>) -> Result<bool, Failure> {
         let Some(session) = session else { return Ok(next(&self.node.state()) == Step::Done) };
         let in_recovery = session.is_in_recovery(self.deadline);
-        let failed = |error| Failure::generic(format!("the server failed while it was promoted: {error}"));
+        let failed = |error| Failure::generic(format!("the server failed during its promotion: {error}"));
         in_recovery.map(|in_recovery| !in_recovery).map_err(failed)
     }
 }

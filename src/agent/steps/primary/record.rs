@@ -1,4 +1,4 @@
-//! What a primary says of its timeline: to the others, and for the time after it.
+//! What a primary publishes about its timeline: attributes for the other nodes, and the record that outlasts it.
 
 use std::time::Duration;
 
@@ -83,7 +83,7 @@ impl<'a> Publisher<'a> {
         publishing.finish(deadline).map(drop).map_err(Failure::of)
     }
 
-    /// Withdraws what this node has published as a primary.
+    /// Withdraws the timeline and oldest WAL that this node published as a primary.
     pub(crate) fn withdraw(&self) {
         let has_oldest = self.request.in_cluster() && self.notes.load().published_oldest.is_some();
         let mut started = self.begin_withdrawing();
@@ -92,7 +92,8 @@ impl<'a> Publisher<'a> {
         self.notes.change(|notes| notes.published_oldest = None);
     }
 
-    /// Starts withdrawing its timeline, for a demotion, which has something else to do meanwhile. Its oldest WAL counts for nobody without.
+    /// Starts withdrawing the published timeline, so that a demotion can continue meanwhile. Without it, other nodes
+    /// ignore the published oldest WAL.
     pub(crate) fn begin_withdrawing(&self) -> Vec<Running> {
         if !self.request.in_cluster() {
             return Vec::new();
@@ -101,8 +102,8 @@ impl<'a> Publisher<'a> {
         published.and_then(|_| record::begin_publishing_primary(self.cluster, None).ok()).into_iter().collect()
     }
 
-    /// Waits shortly until it is withdrawn; that it is not is a warning. An action that is killed before leaves its notes to the
-    /// next one.
+    /// Waits briefly for the withdrawal; a failure is a warning. If the action is killed first, the notes remain for
+    /// the next one.
     pub(crate) fn finish_withdrawing(&self, started: Vec<Running>) {
         let shortly = self.deadline.at_most(Duration::from_secs(1));
         for running in started {
@@ -113,14 +114,13 @@ impl<'a> Publisher<'a> {
         self.notes.change(|notes| {
             notes.published_timeline = None;
             (notes.scores, notes.deep_interval_ms) = (None, None);
-            // Who was away from this primary says nothing about the next one.
+            // A node's absence from this primary says nothing about the next one.
             notes.missing.clear();
             notes.roster = None;
         });
     }
 
-    /// While a member of the cluster is not connected, it may want to know how far this primary's WAL goes
-    /// back.
+    /// Publishes how far back this primary's WAL goes, which a cluster node that is not connected may need to know.
     pub(crate) fn publish_oldest(&self, session: &Session, sending: &Sending, deadline: Deadline) {
         let before = self.notes.load();
         let oldest = match standbys::oldest_wal(session, deadline) {
@@ -137,19 +137,22 @@ impl<'a> Publisher<'a> {
         }
     }
 
-    /// A standby whose WAL ends with a segment, within a record, asks for the next one, which this primary has not before its timeline leaves
-    /// the segment that it began in ("ahead of the upstream server's flush position", where newer minor versions wait). On an idle one that may
-    /// take hours. Not for a node that is away: the sooner a segment is left, the sooner a checkpoint removes it.
+    /// Switches to a new WAL segment if the timeline is still in its first one. A standby whose WAL ends at a segment
+    /// boundary, in the middle of a record, requests the next segment, which this primary does not have until then
+    /// ("ahead of the upstream server's flush position"; newer minor versions wait instead). On an idle primary that
+    /// may take hours. Not meant for an absent node: the sooner a segment is completed, the sooner a checkpoint removes
+    /// it.
     pub(crate) fn leave_first_segment(&self, session: &Session, timeline: Timeline, deadline: Deadline) {
         let Ok(history) = timelines::lineage_of(self.instance, timeline) else { return };
         if let Err(error) = standbys::leave_segment_of(session, history.last().begin, deadline) {
-            log::debug!("the first segment of timeline {timeline} is left by and by: {error}");
+            log::debug!("cannot switch from the first segment of timeline {timeline} yet: {error}");
         }
     }
 
-    /// A server may find the history of a lost primary's timeline in its archive while it is promoted, and name that as the parent. Its
-    /// sender then looks for the rest of the timeline before in a file that nobody has (`WalSndSegmentOpen` in walsender.c). Who lacks
-    /// some of that gets it from the archive, with this timeline's first segment.
+    /// Gets the timeline's first segment archived if standbys cannot stream it. During its promotion a server may find
+    /// a lost primary's timeline history in its archive, and name that timeline as its parent. Its WAL sender then
+    /// looks for the rest of the previous timeline in a file that no node has (`WalSndSegmentOpen` in walsender.c). A
+    /// standby that lacks some of that WAL gets it from the archive, with this timeline's first segment.
     pub(crate) fn archive_what_cannot_be_sent(&self, session: &Session, timeline: Timeline, deadline: Deadline) {
         if timelines::has_unreached_parent(self.instance, timeline)
             && planted::archiving(session, deadline).is_ok_and(|found| found.is_on)

@@ -1,4 +1,4 @@
-//! The promotion scores, which the primary's monitor keeps right.
+//! The promotion scores, which the primary's monitor maintains.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,15 +23,15 @@ use crate::survey::peers::{Peers, connected_as, names_of_close};
 use crate::sys::{Deadline, Pace, ms_since_boot};
 use crate::types::{ExitCode, Failure, Gather, Lsn, NodeName, Position, Score};
 
-/// The share of a monitor that the scores may take.
+/// The part of a monitor's time that updating the scores may take.
 const TIME: Duration = Duration::from_secs(4);
 
-/// How long the attribute daemon may take to answer whether a score is lost, while a demotion waits.
+/// The time limit for asking the attribute daemon whether a score was lost, while a demotion waits.
 const RESTORATION: Duration = Duration::from_secs(3);
 
 type Scores = BTreeMap<NodeName, Score>;
 
-/// A look at the standbys.
+/// The observed standbys, and the changes that follow from them.
 struct Judgement {
     scores: Scores,
     connected: Vec<Connected>,
@@ -47,7 +47,7 @@ impl Judgement {
     }
 }
 
-/// Keeps the promotion scores right.
+/// Maintains the promotion scores.
 pub(crate) struct Scoring<'a> {
     request: &'a Request,
     node: &'a Node,
@@ -77,8 +77,8 @@ impl<'a> Scoring<'a> {
         }
     }
 
-    /// Keeps the scores right. A failure is a warning: a primary that serves is not failed.
-    /// Tells how many standbys follow, when that is known.
+    /// Updates the scores, and returns how many standbys follow, if known. A failure is only a warning: a primary that
+    /// serves clients has not failed.
     pub(crate) fn update(&self, session: &Session) -> Option<Condition> {
         let updated = self.try_update(session, self.deadline.at_most(TIME));
         updated.map_err(|reason| log::warn!("the promotion scores were not updated: {reason}")).ok()
@@ -98,8 +98,8 @@ impl<'a> Scoring<'a> {
         notes.close = names_of_close(&connected, sending.end, CLOSE);
         notes.flushed = Some((sending.timeline.0, sending.end.0));
         notes.promotion = None;
-        notes.unseen = tell_of_hidden(&connected, before.unseen);
-        // On record before the score tells: a node that is struck off must not look like one that only was away.
+        notes.unseen = warn_if_hidden(&connected, before.unseen);
+        // Record first, then the score: a disqualified node must not look like one that was merely absent.
         let (own_name, away_for) = (&own, &away_for);
         let at = Some(position_of(&sending));
         let look = Look { own: own_name, at, connected: &connected, scores: &scores, maxlag, away_for };
@@ -114,12 +114,13 @@ impl<'a> Scoring<'a> {
         let is_there = |node: &&NodeName, wanted: fn(&str) -> bool| {
             connected.iter().any(|standby| standby.name == **node && wanted(&standby.state))
         };
-        // Who is not connected may have to be mended. The connection of a node that was lost while it began lasts for hours.
+        // A node that is not connected may need a rewind or a clone. A connection whose node was lost during its
+        // startup lingers for hours.
         if !others.iter().all(|node| is_there(node, |state| state != "startup")) {
             self.publisher.publish_oldest(session, &sending, deadline);
             self.publisher.archive_what_cannot_be_sent(session, sending.timeline, deadline);
         }
-        // For one that runs, and not for what is left of a lost node.
+        // Only for a running standby, not for the leftover connection of a lost node.
         if before.waits_at_start && !wait_at_start.is_empty() {
             let running = members::standbys(self.cluster, deadline).unwrap_or_default();
             if wait_at_start.iter().any(|standby| running.contains(&standby.name)) {
@@ -136,30 +137,29 @@ impl<'a> Scoring<'a> {
         since(before, server.map(|server| (server, sending.end.0)), ms_since_boot())
     }
 
-    /// The end of what is on disk, and for how long nothing more gets there, where that is too long.
+    /// The flushed position and how long it has been stuck, if that is too long.
     pub(crate) fn hanging_wal(&self) -> Option<(Lsn, Duration)> {
         let ((_, end), since) = self.notes.load().unflushed?;
         let lasts = Duration::from_millis(ms_since_boot().saturating_sub(since));
         (lasts >= HANGS).then_some((Lsn(end), lasts))
     }
 
-    /// A primary whose WAL gets to no disk acknowledges nothing more. Where another node has all that it has, that one goes on: this
-    /// node may have to be fenced.
+    /// Fails the monitor if WAL cannot be flushed and another node has all of this primary's WAL. Such a primary
+    /// acknowledges no more commits, so the other node takes over; this one may have to be fenced.
     pub(crate) fn fail_when_unflushed(&self, session: &Session) -> Result<(), Failure> {
         let Some((end, lasts)) = self.hanging_wal() else { return Ok(()) };
         let s = lasts.as_secs();
-        let what =
-            format!("the disk of pg_wal hangs: commits wait, and nothing after {end} was brought to it for {s} s");
+        let what = format!("the disk of pg_wal hangs: commits wait, and no WAL after {end} has been flushed for {s} s");
         let Some(other) = self.elsewhere.successor(Some(&self.peers.close_standbys(session, ALL))) else {
-            log::warn!("{what}; no other node is known to have what this one has, so that it is left as it is");
+            log::warn!("{what}; no other node is known to have all of this node's WAL, so it stays the primary");
             return Ok(());
         };
-        let why = format!("{what}; {other} has what this node has, and can take over; see what is wrong with the disk");
+        let why = format!("{what}; {other} has all of this node's WAL and can take over; check the disk");
         Err(Failure::new(ExitCode::FailedPromoted, why))
     }
 
-    /// Judges by the scores that an earlier monitor has read, and asks the cluster for them when those are old, or when
-    /// there is something to do.
+    /// Judges by the scores cached by an earlier monitor. Reads them from the cluster if the cache is old or something
+    /// has to change.
     fn look_at(
         &self,
         own: &NodeName,
@@ -194,7 +194,7 @@ impl<'a> Scoring<'a> {
         let connected = self.cluster_nodes_among(&sending.receivers, known, notes, deadline)?;
         let away_for = away_for(notes);
         let maxlag = self.request.parameters.maxlag().unwrap_or_else(|failure| {
-            log::warn!("{failure}; judging without a limit");
+            log::warn!("{failure}; applying no lag limit");
             None
         });
         let at = Some(position_of(sending));
@@ -214,12 +214,13 @@ impl<'a> Scoring<'a> {
         Ok(Judgement { scores, connected, maxlag, away_for, strikes, plan })
     }
 
-    /// Whether the attribute daemon has lost this primary's promotion score, which would be the reason why Pacemaker
-    /// demotes it, and the score is in the cluster configuration again. Its other words are told by the next monitor.
+    /// Restores this primary's promotion score if the attribute daemon has lost it, which would explain why Pacemaker
+    /// demotes it. Returns whether the score was lost and is back in the cluster configuration. The next monitor
+    /// publishes the other attributes again.
     ///
-    /// Pacemaker takes all attributes of a node away whose daemon is started anew (seen, 2.1.5: `attrd_erase_attrs`, and
-    /// `attrd_peer_remove` on the others), and plans at once. A change of a score makes it give the plan up before the next
-    /// action, and this primary is the best again.
+    /// When a node's attribute daemon restarts, Pacemaker erases all attributes of that node (seen with 2.1.5:
+    /// `attrd_erase_attrs`, and `attrd_peer_remove` on the other nodes) and computes a transition at once. A changed
+    /// score makes it abort that transition before the next action, and this primary has the best score again.
     pub(crate) fn defend_own_score(&self, own: &NodeName) -> bool {
         let deadline = self.deadline.at_most(RESTORATION);
         let restored = self.restore_lost_score(own, deadline);
@@ -237,14 +238,14 @@ impl<'a> Scoring<'a> {
         scores::write(self.cluster, &[(own.clone(), Some(Score::PRIMARY))], deadline)?;
         let restored = scores::let_pacemaker_notice(self.cluster, &[(own.clone(), Score::PRIMARY)], self.deadline);
         let outcome = match restored {
-            true => "and is written again: the plan to demote it is void",
-            false => "and the cluster configuration does not show it again yet: it is demoted",
+            true => "and has been restored: the demotion is cancelled",
+            false => "and is not back in the cluster configuration yet: the demotion proceeds",
         };
         log::warn!("this primary's promotion score was lost with the attribute daemon, {outcome}");
         Ok(restored)
     }
 
-    /// The daemon may be about to begin.
+    /// Reads the scores with retries, since the attribute daemon may still be starting.
     fn scores_of_new_daemon(&self, deadline: Deadline) -> Result<Scores, ClusterError> {
         let mut pace = Pace::up_to(Duration::from_millis(100));
         loop {
@@ -263,9 +264,8 @@ impl<'a> Scoring<'a> {
         scores::write(self.cluster, &changes, deadline).map_err(Failure::of)
     }
 
-    /// The receivers that are cluster nodes. Nodes with a score are known without asking; the others
-    /// are looked up once, and those that are no nodes are noted so that neither the question nor the
-    /// log line is repeated.
+    /// The WAL receivers that are cluster nodes. Nodes with a score are known without a query. Other names are looked
+    /// up once, and those that are not nodes are noted, so that neither the query nor the log line is repeated.
     fn cluster_nodes_among(
         &self,
         receivers: &[Receiver],
@@ -283,7 +283,7 @@ impl<'a> Scoring<'a> {
         }
         for receiver in receivers {
             if !is_known(&receiver.name, &known) && !notes.ignored.contains(&receiver.name) {
-                log::info!("ignoring the WAL receiver '{}': its application_name is no node's name", receiver.name);
+                log::info!("ignoring the WAL receiver '{}': its application_name is not a node name", receiver.name);
                 notes.ignored.push(receiver.name.clone());
             }
         }
@@ -294,8 +294,8 @@ impl<'a> Scoring<'a> {
     }
 }
 
-/// The nodes whose standbys should stream from this primary: those with a score, and those that have lost it with their node, until they
-/// leave the configuration.
+/// The nodes that should stream from this primary: those with a score, and those whose score disappeared when the node
+/// was lost, until they are removed from the configuration.
 fn expected(scored: &[&NodeName], connected: &[Connected], notes: &mut Notes) -> BTreeSet<NodeName> {
     let members = notes.roster.as_ref().map(|roster| roster.nodes.clone());
     let is_member =
@@ -311,13 +311,13 @@ fn position_of(sending: &Sending) -> Position {
     Position { timeline: sending.timeline, end: sending.end }
 }
 
-/// Tells, once, that the role sees too little; whether it does.
-fn tell_of_hidden(connected: &[Connected], told: bool) -> bool {
+/// Returns whether the agent's role cannot see the standbys' positions, and warns about that once.
+fn warn_if_hidden(connected: &[Connected], told: bool) -> bool {
     let hidden = connected.iter().any(Connected::is_hidden);
     if hidden && !told {
         log::warn!(
-            "the agent's role may not see how far the standbys are; grant it pg_monitor. Until then those that are connected keep \
-             the promotion scores that they have, and one that was away for 20 s is not promoted any more after its return"
+            "the agent's role cannot see the standbys' positions; grant it pg_monitor; until then connected standbys \
+             keep their promotion scores, and one that was absent for 20 s stays disqualified after it reconnects"
         );
     }
     hidden
@@ -334,7 +334,7 @@ fn memory_of(scores: &Scores, senders: String) -> ScoreMemory {
     ScoreMemory { read_ms: ms_since_boot(), senders, scores: scores.join(" ") }
 }
 
-/// None when the memory is damaged.
+/// The cached scores; `None` if the cache is corrupt.
 fn recall(memory: &ScoreMemory) -> Option<Scores> {
     let pair = |text: &str| {
         let (node, score) = text.split_once('=')?;

@@ -1,4 +1,4 @@
-//! What the primary's monitor writes about nodes that do not follow it, and takes back.
+//! The primary's monitor disqualifies nodes that do not follow it from promotion, and reinstates them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,10 +22,10 @@ use crate::types::{Gather, Lsn, NodeName, Position, Score, Timeline};
 /// How long one write may take.
 const WRITE: Duration = Duration::from_secs(2);
 
-/// What a monitor sees.
+/// What one monitor of the primary has observed.
 pub(crate) struct Look<'a> {
     pub(crate) own: &'a NodeName,
-    /// Where its WAL ends, if that can be seen.
+    /// The end of the primary's WAL, if known.
     pub(crate) at: Option<Position>,
     pub(crate) connected: &'a [Connected],
     pub(crate) scores: &'a BTreeMap<NodeName, Score>,
@@ -33,7 +33,7 @@ pub(crate) struct Look<'a> {
     pub(crate) away_for: &'a BTreeMap<NodeName, Duration>,
 }
 
-/// Strikes off the nodes that do not follow, and takes them back.
+/// Disqualifies nodes that do not follow the primary, and reinstates them.
 pub(crate) struct Strikes<'a> {
     instance: &'a Instance,
     cluster: &'a Cluster,
@@ -53,7 +53,7 @@ impl<'a> Strikes<'a> {
         }
     }
 
-    /// Whom to strike off and to take back, and who is struck off then.
+    /// Which nodes to disqualify and to reinstate, and the resulting set of disqualified nodes.
     pub(crate) fn judge_strikes(&self, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
         let roster = notes.roster.clone().unwrap_or_default();
         let mut struck: BTreeSet<NodeName> = parsed(&roster.struck);
@@ -73,7 +73,7 @@ impl<'a> Strikes<'a> {
         lineage.map_or(Lsn(0), |history| history.last().begin)
     }
 
-    /// Puts it on record, and notes who is away. A failure is a warning, and the next monitor tries again.
+    /// Puts the plan on record, and notes which nodes are absent. A failure is a warning, and the next monitor retries.
     pub(crate) fn write_strikes(&self, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
         let now = ms_since_boot();
         let since = |node: &NodeName| notes.missing.get(node.as_str()).copied().unwrap_or(now);
@@ -82,7 +82,7 @@ impl<'a> Strikes<'a> {
         let mut struck = parsed(&roster.struck);
         for (node, is_struck) in self.write_lacks(look, plan.strike, &plan.take_back, deadline) {
             if is_struck {
-                // The next monitor finds it unconfirmed.
+                // Makes the next monitor read the record and find the disqualification unconfirmed.
                 roster.expire();
                 struck.insert(node)
             } else {
@@ -92,9 +92,10 @@ impl<'a> Strikes<'a> {
         roster.struck = names(&struck);
     }
 
-    /// The nodes and who of them is struck off, from the notes while that is fresh: a person may take a node back. What a person
-    /// has done to the record, by restoring an old configuration for instance, is seen in the same look, and undone by
-    /// [`Self::publish_timeline`]. Returns what was read, if anything.
+    /// Reads the nodes and their disqualifications again unless the notes are fresh, since an administrator may
+    /// reinstate a node. The same query detects manual changes to the record, such as a restored old configuration,
+    /// which [`Publisher::publish_timeline`](super::record::Publisher::publish_timeline) then undoes. Returns what was
+    /// read, if anything.
     pub(crate) fn refresh_roster(
         &self,
         own: &NodeName,
@@ -106,10 +107,10 @@ impl<'a> Strikes<'a> {
             return None;
         }
         let durable = ledger::query(self.cluster, deadline);
-        let durable = durable.map_err(|error| log::warn!("cannot see which nodes are struck off: {error}")).ok()?;
+        let durable = durable.map_err(|error| log::warn!("cannot see which nodes are disqualified: {error}")).ok()?;
         let is_old = |timeline| self.is_out_of_date(&durable, own, timeline, deadline);
         if notes.published_timeline.is_some() && timeline.is_some_and(is_old) {
-            log::warn!("the record in the cluster configuration is out of date: it is written again");
+            log::warn!("the record in the cluster configuration is out of date; rewriting it");
             notes.published_timeline = None;
         }
         self.forget_announced(&durable, deadline);
@@ -120,7 +121,7 @@ impl<'a> Strikes<'a> {
         Some(durable)
     }
 
-    /// Quorum is asked for after they were read: see [`Lacks::confirmed`].
+    /// Confirms disqualifications. Quorum must be checked after they were read: see [`Lacks::confirmed`].
     fn confirm_strikes(&self, durable: &Durable, deadline: Deadline) {
         let strikes = durable.lacks.iter().filter_map(|(node, lacks)| Some((node, lacks.confirmed()?)));
         let mut strikes = strikes.peekable();
@@ -131,7 +132,7 @@ impl<'a> Strikes<'a> {
             if let Err(error) =
                 finish(ledger::begin_striking_off(self.cluster, node, Some(&lacks)), deadline.at_most(WRITE))
             {
-                return log::warn!("it is not confirmed yet that {node} is struck off: {error}");
+                return log::warn!("cannot confirm the disqualification of {node} yet: {error}");
             }
         }
     }
@@ -140,7 +141,7 @@ impl<'a> Strikes<'a> {
         let Some(timeline) = durable.announced.filter(|_| durable.announced_is_on_record()) else { return };
         match finish(record::begin_forgetting_announced(self.cluster, timeline), deadline.at_most(WRITE)) {
             Ok(()) => log::info!("timeline {timeline}, which a promotion had announced, is on record"),
-            Err(error) => log::warn!("cannot remove that timeline {timeline} was announced: {error}"),
+            Err(error) => log::warn!("cannot remove the announcement of timeline {timeline}: {error}"),
         }
     }
 
@@ -149,7 +150,7 @@ impl<'a> Strikes<'a> {
         is_record_stale((own, timeline), record, || self.primaries.published(deadline).or_warn(None).is_some())
     }
 
-    /// Who is struck off and receives WAL now. This primary's monitor would take it back in a moment.
+    /// The disqualified nodes that are streaming now. This primary's monitor would reinstate them shortly.
     pub(crate) fn struck_and_connected(&self, session: &Session) -> Vec<String> {
         let struck = self.notes.load().roster.unwrap_or_default().struck;
         if struck.is_empty() {
@@ -161,20 +162,20 @@ impl<'a> Strikes<'a> {
         names(&parsed(&struck).into_iter().filter(is_connected).into_set())
     }
 
-    /// Takes back who got all the rest when this node was demoted, once it is on record what that is: the cluster goes on with them, and
-    /// this node must know that when it comes back alone.
+    /// Reinstates the nodes that received all remaining WAL at this node's demotion, once its final position is on
+    /// record. The cluster continues with them, and this node must know that if it comes back alone.
     pub(crate) fn take_back_handed(&self, deadline: Deadline) {
         for node in parsed(&self.notes.load().handed_to) {
             match finish(ledger::begin_striking_off(self.cluster, &node, None), deadline.at_most(WRITE)) {
-                Ok(()) => log::info!("{node} received all that this primary wrote: it may be promoted again"),
+                Ok(()) => log::info!("{node} received all of this primary's WAL: it may be promoted again"),
                 Err(error) => {
-                    log::warn!("{node} stays struck off, though it received all that this primary wrote: {error}")
+                    log::warn!("{node} stays disqualified although it received all of this primary's WAL: {error}")
                 }
             }
         }
     }
 
-    /// What was written, all at the same time.
+    /// Writes all changes concurrently. Returns those that succeeded, each with whether the node is now disqualified.
     fn write_lacks(
         &self,
         look: &Look<'_>,
@@ -189,7 +190,7 @@ impl<'a> Strikes<'a> {
             .map(|(node, lacks)| {
                 match &lacks {
                     Some(lacks) => log::warn!("{node} is not to be promoted: {lacks}"),
-                    None => log::info!("{node} has what this primary has: it may be promoted again"),
+                    None => log::info!("{node} has caught up with this primary: it may be promoted again"),
                 }
                 let writing = ledger::begin_striking_off(self.cluster, &node, lacks.as_ref());
                 (node, lacks.is_some(), writing)
@@ -197,14 +198,18 @@ impl<'a> Strikes<'a> {
             .collect();
         let ended = begun.into_iter().filter_map(|(node, is_struck, writing)| {
             let written = finish(writing, deadline.at_most(WRITE));
-            written.map_err(|error| log::warn!("that is not on record yet for {node}: {error}")).ok()?;
+            written
+                .map_err(|error| {
+                    log::warn!("cannot record the disqualification or reinstatement of {node} yet: {error}")
+                })
+                .ok()?;
             Some((node, is_struck))
         });
         ended.collect()
     }
 }
 
-/// How long nodes have been away, as this primary's monitors have noted.
+/// How long each node has been absent, according to this primary's monitors.
 pub(crate) fn away_for(notes: &Notes) -> BTreeMap<NodeName, Duration> {
     let now = ms_since_boot();
     let away = |since: &u64| Duration::from_millis(now.saturating_sub(*since));

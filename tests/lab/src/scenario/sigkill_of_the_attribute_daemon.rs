@@ -12,7 +12,7 @@ const DAEMON_LIMIT: Duration = Duration::from_secs(20);
 /// Whether a state is still shown is looked at once a minute.
 const TOLD_LIMIT: Duration = Duration::from_secs(100);
 const BEGINS: &str = "Pacemaker node attribute manager successfully started";
-const SPARED: &str = "the plan to demote it is void";
+const SPARED: &str = "the demotion is cancelled";
 
 pub(super) fn sigkill_of_the_attribute_daemon(lab: &Lab) -> Verdict {
     let (primary, standby) = (lab.primary()?, lab.a_standby()?);

@@ -23,7 +23,7 @@ pub(super) fn wal_volume_full(lab: &Lab) -> Verdict {
 
     let waits = waits_for_room(lab, &old)?;
     fill_until_panic(lab, &old)?;
-    let promoted_or_waiting = format!("another primary than {old}, or {old} waiting for room");
+    let promoted_or_waiting = format!("another primary than {old}, or {old} waiting for free space");
     wait::until_true(&promoted_or_waiting, WAITING_LIMIT, || {
         Ok(lab.primary().is_ok_and(|primary| primary != old) || waits_for_room(lab, &old)? > waits)
     })?;
@@ -70,7 +70,7 @@ fn recover(lab: &Lab, client: Client) -> Verdict {
 
 /// How often a promotion began to wait, as far as the log goes back.
 fn waits_for_room(lab: &Lab, node: &str) -> Result<usize> {
-    Ok(lab.syslog(node)?.matches("waiting for room: the volume of ").count())
+    Ok(lab.syslog(node)?.matches("waiting for free space: the volume of ").count())
 }
 
 fn panics(lab: &Lab, node: &str) -> Result<usize> {
