@@ -1,21 +1,21 @@
-//! What is a running instance doing, in words for people, and is it degraded?
+//! What is a running instance doing, as shown to administrators, and is it degraded?
 //!
-//! | the instance | words | degraded |
+//! | the instance | state | degraded |
 //! |---|---|---|
 //! | standby, streams | `streaming`, or `catching up` far behind | no |
-//! | standby, replay paused, or at its recovery target, or for settings that are lower than the primary's | `paused` | yes |
-//! | standby, needs WAL that the primary has no more | `catching up from its archive`, as long as that may bring it | yes |
+//! | standby, replay paused, or at its recovery target, or by settings lower than the primary's | `paused` | yes |
+//! | standby, needs WAL the primary has removed | `catching up from its archive`, while that may help | yes |
 //! | standby, does not stream | `not streaming`, or what keeps it from following | yes |
 //! | standby, started without an archive that hung | the same, and `without its archive` | yes |
 //! | standby, streams from its own server | `streaming from itself` | yes |
-//! | does not let the agent in | `refuses the agent` | yes |
+//! | refuses the agent's login | `refuses the agent` | yes |
 //! | is being rewound or cloned | `rewinding`, `cloning 35 %` | yes |
 //! | is to be rewound, and clients have taken all connections of the primary | `waiting for a connection to srv2` | yes |
-//! | recovers and takes no connections yet, after that, after a crash or at a start | `recovering` | yes |
+//! | recovers and accepts no connections yet (after a rejoin, a crash or a start) | `recovering` | yes |
 //! | primary, every other node's standby streams | `primary` | no |
 //! | primary, fewer do | `primary, 1 of 2 standbys` | yes |
 //! | primary, none does | `alone` | yes |
-//! | primary that a person has promoted | `promoted by hand` | yes |
+//! | primary that an administrator has promoted | `promoted by hand` | yes |
 
 use super::lifecycle::raised::{Lower, in_words};
 use crate::types::Role;
@@ -26,16 +26,16 @@ const FAR: u64 = 64 << 20;
 /// What an instance is doing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {
-    /// As the instance.
+    /// The role of the instance.
     pub role: Role,
-    /// In few words, for the node attribute.
+    /// The short form, for the node attribute.
     pub words: String,
-    /// Why the instance is degraded, with the cure, if it is. The same as long as it is so for the same reason: no byte counts.
+    /// Why the instance is degraded, with the cure. It has no byte counts, so that it only changes when the cause does.
     pub degraded: Option<String>,
 }
 
 impl Condition {
-    /// A standby that follows, or should.
+    /// A standby that follows a primary, or should.
     #[must_use]
     pub fn of_standby(streams: bool, paused: bool, behind: u64) -> Self {
         let (words, degraded) = match (paused, streams) {
@@ -57,7 +57,7 @@ impl Condition {
         Self::standby("paused", Some(reason))
     }
 
-    /// A standby that replays no further with its settings. PostgreSQL ends when such a pause is ended.
+    /// A standby whose replay is paused by settings lower than the primary's. PostgreSQL exits if it is resumed.
     #[must_use]
     pub fn paused_by(lower: &[Lower]) -> Self {
         let reason = format!(
@@ -67,33 +67,33 @@ impl Condition {
         Self::standby("paused", Some(reason))
     }
 
-    /// A standby that cannot follow, in words, and why.
+    /// A standby in the given state, with the reason if it is degraded.
     #[must_use]
     pub fn standby(words: impl Into<String>, degraded: Option<String>) -> Self {
         Condition { role: Role::Standby, words: words.into(), degraded }
     }
 
-    /// A standby without a primary, and what speaks against its promotion.
+    /// A standby without a primary, with the objection to its promotion.
     #[must_use]
     pub fn not_to_be_promoted(why: String) -> Self {
         Self::standby("not to be promoted", Some(why))
     }
 
-    /// A standby whose WAL the primary has no more, and which its archive brings.
+    /// A standby that restores from its archive the WAL that the primary has removed.
     #[must_use]
     pub fn catching_up_from_archive() -> Self {
         let reason = "the primary has no more the WAL that it needs; it is left to catch up by its restore_command";
         Self::standby("catching up from its archive", Some(reason.to_owned()))
     }
 
-    /// The same without its archive.
+    /// A standby that needs WAL the primary has removed, and runs without its archive.
     #[must_use]
     pub fn too_far_behind() -> Self {
         let reason = "the primary has no more the WAL that it needs".to_owned();
         Self::standby("too far behind", Some(reason)).without_archive()
     }
 
-    /// The same of a standby that was started without its archive.
+    /// Adds that the standby was started without its archive.
     #[must_use]
     pub fn without_archive(self) -> Self {
         let reason = "restore_command did not answer, and it was started without its archive; when that works again, restart \
@@ -102,7 +102,7 @@ impl Condition {
         Condition { words: format!("{}, without its archive", self.words), degraded: Some(degraded), ..self }
     }
 
-    /// An instance that recovers and takes no connections yet.
+    /// An instance that is in recovery and accepts no connections yet.
     #[must_use]
     pub fn recovering(role: Role) -> Self {
         let reason = "it recovers and takes no connections yet; PostgreSQL's log says how far it is";
@@ -117,20 +117,20 @@ impl Condition {
         Self::standby("streaming from itself", Some(reason.to_owned()))
     }
 
-    /// An instance that is alive and does not let the agent in.
+    /// An instance that is alive and refuses the agent's login.
     #[must_use]
     pub fn shut_out(role: Role, why: &str) -> Self {
         let degraded = format!("the server refuses the agent, which sees nothing of it: {why}");
         Condition { role, words: "refuses the agent".to_owned(), degraded: Some(degraded) }
     }
 
-    /// A primary that is not the cluster's, in words, and why.
+    /// A primary that is not the cluster's, with its state and the reason.
     #[must_use]
     pub fn primary(words: &str, degraded: String) -> Self {
         Condition { role: Role::Primary, words: words.to_owned(), degraded: Some(degraded) }
     }
 
-    /// A primary with that many streaming standbys, of those that the other nodes in the cluster could have.
+    /// A primary with `streaming` standbys, out of one for each of the `others` nodes.
     #[must_use]
     pub fn of_primary(streaming: usize, others: usize) -> Self {
         let lack = format!("{streaming} of {others} standbys");

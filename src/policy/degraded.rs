@@ -2,10 +2,10 @@
 //!
 //! | the monitor finds | it |
 //! |---|---|
-//! | no reason, or another one than was reported | withdraws what was reported |
-//! | a reason for the first time | answers as usual: it may pass |
+//! | no reason, or not the one that was reported | withdraws what was reported |
+//! | a reason for the first time | answers as usual: it may be transient |
 //! | the same reason again, and is a plain monitor | answers as usual |
-//! | the same again, and is the deep one, whose last answer a plain one has withdrawn | answers as usual once: Pacemaker only hears of a change |
+//! | the same, is deep, and a plain one withdrew its answer | answers as usual once: Pacemaker only sees changes |
 //! | the same again, and is the deep one | answers "degraded" |
 
 /// What the monitors remember.
@@ -13,9 +13,9 @@
 pub struct Memory {
     /// The reason that the last monitor found.
     pub seen: Option<String>,
-    /// The reason that Pacemaker has.
+    /// The reason that was reported to Pacemaker.
     pub reported: Option<String>,
-    /// A plain monitor has withdrawn that, and the deep one has not answered since.
+    /// A plain monitor has withdrawn the report, and the deep monitor has not answered since.
     pub withdrawn: bool,
 }
 

@@ -7,14 +7,14 @@
 //! | the host is the promoted node's address, and nothing overrides it | leave it |
 //! | anything else, this node's own address included | the promoted node's address |
 //!
-//! Only `host` changes, with two exceptions that would keep it from counting: `hostaddr` wins over it and is removed,
-//! and of several ports, which libpq wants to be as many as the hosts, one stays.
+//! Only `host` changes, with two exceptions that would defeat it: `hostaddr` takes precedence and is removed, and a
+//! list of ports is cut to one, because libpq wants as many ports as hosts.
 
 use std::collections::BTreeMap;
 
 use crate::types::{Conninfo, NodeName};
 
-/// The first version that reads `primary_conninfo` anew on a reload ("Release 13", replication).
+/// The first version that rereads `primary_conninfo` on a reload ("Release 13", replication).
 pub const FIRST_RELOADABLE_VERSION: u32 = 13;
 
 /// The node that this one has to follow.
@@ -26,7 +26,7 @@ pub fn leader<'a>(own: &NodeName, promoted: &'a [NodeName]) -> Option<&'a NodeNa
     }
 }
 
-/// The address of a node: what its attribute says, else its name. An empty attribute is as good as none.
+/// The address of a node: its attribute, or its name if that is missing or empty.
 #[must_use]
 pub fn address<'a>(node: &'a NodeName, attributes: &'a BTreeMap<NodeName, String>) -> &'a str {
     attributes.get(node).map(|address| address.trim()).filter(|address| !address.is_empty()).unwrap_or(node.as_str())
@@ -39,7 +39,7 @@ pub fn wanted(present: &Conninfo, host: &str) -> Option<Conninfo> {
     if present.get("host") != Some(host) {
         wanted = wanted.with("host", host);
     }
-    // An empty hostaddr is none.
+    // An empty hostaddr counts as unset.
     if present.get("hostaddr").is_some_and(|address| !address.is_empty()) {
         wanted = wanted.without(&["hostaddr"]);
     }
@@ -49,8 +49,8 @@ pub fn wanted(present: &Conninfo, host: &str) -> Option<Conninfo> {
     (wanted != *present).then_some(wanted)
 }
 
-/// The connection string that leads to this host by its addresses, and under the name of before: libpq looks for the password by it, and
-/// compares it with the certificate. `None` when it has had no name, or names the host itself.
+/// The connection string that reaches this host by its addresses but keeps the previous host name, which libpq uses to
+/// look up the password and to check the certificate. `None` if there was no name, or it already names this host.
 #[must_use]
 pub fn redirected(present: &Conninfo, host: &str, addresses: &[String]) -> Option<Conninfo> {
     let names: Vec<_> = present.get("host")?.split(',').collect();
@@ -60,14 +60,14 @@ pub fn redirected(present: &Conninfo, host: &str, addresses: &[String]) -> Optio
     (!addresses.is_empty()).then(|| redirected.with("host", &repeated).with("hostaddr", &addresses.join(",")))
 }
 
-/// The connection string with this node's name, or `None` when it has that already. An empty one tells of no primary.
+/// The connection string with this node's `application_name`; `None` if it has that already, or is empty (no upstream).
 #[must_use]
 pub fn named(present: &Conninfo, own: &NodeName) -> Option<Conninfo> {
     let is_right = present.get("application_name").is_some_and(|name| own.is_named(name));
     (!is_right && !present.expose().trim().is_empty()).then(|| present.with("application_name", own.as_str()))
 }
 
-/// Of several ports the one that the host had, else the first; `None` when there are not several.
+/// From a list of ports, the one for this host, else the first; `None` if there is no list.
 fn one_port<'a>(present: &'a Conninfo, host: &str) -> Option<&'a str> {
     let ports: Vec<&str> = present.get("port")?.split(',').collect();
     if ports.len() < 2 {

@@ -15,9 +15,9 @@ pub const NEEDED_TO_START: [&str; 3] = ["primary_conninfo", "recovery_target_tim
 /// What a promotion needs besides.
 pub const NEEDED_TO_SERVE: [&str; 2] = ["wal_level", "max_wal_senders"];
 
-/// What ends a recovery before the end of the WAL. A restore to a point in time leaves one of these behind, and `pg_basebackup`
-/// copies it to the standbys: with `standby.signal`, too, PostgreSQL stops to replay there while it goes on receiving, and
-/// a promotion gives up all that came later. So the agent starts every server without.
+/// The settings that end a recovery before the end of the WAL. A point-in-time restore leaves one behind, and
+/// `pg_basebackup` copies it to the standbys. Even with `standby.signal`, PostgreSQL stops replaying there while it
+/// keeps receiving, and a promotion discards all later WAL. So the agent clears them at every start.
 pub const RECOVERY_TARGETS: [&str; 5] =
     ["recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid"];
 
@@ -27,7 +27,7 @@ pub fn without_targets() -> Vec<String> {
     RECOVERY_TARGETS.iter().flat_map(|name| ["-c".to_owned(), format!("{name}=")]).collect()
 }
 
-/// Whether a server has these options, by its command line.
+/// Whether a server's command line clears all recovery targets.
 #[must_use]
 pub fn is_without_targets(arguments: &[String]) -> bool {
     RECOVERY_TARGETS.iter().all(|name| arguments.iter().any(|argument| argument.strip_prefix(name) == Some("=")))
@@ -113,12 +113,13 @@ fn shown(value: &str) -> String {
     value.chars().take(60).flat_map(char::escape_debug).collect()
 }
 
-/// Whether a server with this setting listens to its own node alone. With none it is reached by its socket, on purpose.
+/// Whether this `listen_addresses` has only loopback addresses. An empty value deliberately means the socket only.
 pub(crate) fn is_local(addresses: &str) -> bool {
     !addresses.is_empty()
         && addresses.split(',').all(|address| ["localhost", "127.0.0.1", "::1"].contains(&address.trim()))
 }
 
+/// The complaint about a data directory of an unsupported PostgreSQL version.
 pub(crate) fn complaint_of_version(data: &Path, version: &str) -> Option<String> {
     let major = version.split('.').next().and_then(|major| major.parse::<u32>().ok());
     let supported = major.is_some_and(|major| major >= OLDEST_VERSION);

@@ -2,26 +2,26 @@
 //!
 //! | the node | was away |
 //! |---|---|
-//! | was stopped without quorum at least [`CUT_OFF`] ago, and another one was the last primary | yes, whatever the cluster remembers of it |
-//! | the same, a moment ago, or it was the last primary itself: it would have been fenced first | not by that |
+//! | was stopped without quorum at least [`CUT_OFF`] ago, and another one was the last primary | yes, whatever is on record |
+//! | the same, a moment ago, or it was the last primary itself: it would have been fenced first | not for this reason |
 
 use std::time::Duration;
 
 use super::candidacy::{CAME_BACK_ALONE, OnRecord};
 use crate::types::NodeName;
 
-/// How long a node has to have been without quorum when it starts, for others to have gone on without it meanwhile: its start waits until
-/// they are fenced, which is part of that time.
+/// How long a starting node must have been without quorum for others to have gone on without it. Its start waits until
+/// they are fenced, which is included in this time.
 pub const CUT_OFF: Duration = Duration::from_secs(90);
 
-/// Whether this node, which was stopped without quorum so long ago, counts as having been away.
+/// Whether this node counts as having been away, given how long ago it was stopped without quorum.
 #[must_use]
 pub fn was_cut_off(own: &NodeName, stopped_without_quorum: Option<Duration>, on_record: &OnRecord) -> bool {
     let was_another = on_record.last.as_ref().is_some_and(|(last, _)| last != own);
     was_another && stopped_without_quorum >= Some(CUT_OFF)
 }
 
-/// Why a node strikes itself off that may have been passed over.
+/// The reason with which a node disqualifies itself when the cluster may have gone on without it.
 #[must_use]
 pub fn came_back(own: &NodeName, on_record: &OnRecord) -> String {
     match on_record.last.as_ref().map(|(last, _)| last).filter(|last| *last != own) {

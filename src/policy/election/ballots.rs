@@ -1,11 +1,12 @@
 //! What do the published ballots say, together with what is on record?
 //!
-//! A node without a ballot has not voted, and neither has one that has published a final position only. The last primary is special:
+//! A node without a ballot has not voted, and neither has one that has published a final position only. The last
+//! primary is special:
 //!
 //! | the last primary | then |
 //! |---|---|
 //! | has no ballot and no final position, and its node is in maintenance | nobody is promoted: it may still take writes |
-//! | has neither, says that it is a primary, and this standby streams | nobody is promoted: it does |
+//! | has neither, reports that it is a primary, and this standby streams | nobody is promoted: it takes writes |
 //! | takes part, or has a final position that covers this node's WAL | it stands for the standbys that are away |
 
 use super::candidacy::{Objection, speaks_for_absent};
@@ -22,13 +23,13 @@ pub fn ballot_of<'a>(node: &NodeName, ballots: &'a Ballots) -> Option<&'a Ballot
     ballots.iter().find(|(from, _)| from == node).map(|(_, ballot)| ballot)
 }
 
-/// The votes of these nodes, but for the candidate's.
+/// The votes of these nodes, except the candidate's.
 pub fn others_among(candidate: &NodeName, among: &[NodeName], ballots: &Ballots) -> Vec<(NodeName, Vote)> {
     let others = among.iter().filter(|node| *node != candidate);
     others.map(|node| (node.clone(), vote_of(node, ballots))).collect()
 }
 
-/// For a vote: who gave it, and among which nodes.
+/// If the ballot is a vote: who cast it, and among which nodes.
 pub fn electors((node, ballot): &(NodeName, Ballot)) -> Option<(&NodeName, &[NodeName])> {
     match ballot {
         Ballot::Vote(among, _) => Some((node, among)),
@@ -50,10 +51,10 @@ pub fn is_complete(among: &[NodeName], ballots: &Ballots) -> bool {
     among.iter().all(|node| matches!(ballot_of(node, ballots), Some(Ballot::Vote(..))))
 }
 
-/// A final position, and of which database, where that is known.
+/// A final position, with the system identifier of its database if known.
 pub type Told = (Position, Option<SystemId>);
 
-/// The least that the final position of a node with this ballot has to be.
+/// The lower bound for the final position of a node with this ballot.
 #[must_use]
 pub fn as_final_position(ballot: &Ballot) -> Option<Told> {
     match ballot {
@@ -63,7 +64,7 @@ pub fn as_final_position(ballot: &Ballot) -> Option<Told> {
     }
 }
 
-/// The least that a new vote of this node has to claim, since it replaces the node's ballot.
+/// The lower bound for a new vote of this node, which replaces its published ballot.
 #[must_use]
 pub fn published_minimum(own: &NodeName, ballots: &Ballots, durable: Option<&Durable>) -> Option<Position> {
     match ballot_of(own, ballots)? {
@@ -91,8 +92,9 @@ pub fn final_positions(
     left.into_iter().filter(|left| durable.counts(left, own)).map(|(node, at, _)| (node, at)).collect()
 }
 
-/// The refusal where the last primary has published nothing and may still be one. Pacemaker forgets that at a refresh, and plans a
-/// promotion beside the probe where it is to start nothing on that node. What a node has published goes when it is lost.
+/// The refusal if the last primary has published nothing and may still be a primary. Pacemaker forgets its role at a
+/// refresh and, if it is to start nothing on that node, schedules a promotion in parallel with the probe. A lost node's
+/// ballot disappears with it.
 pub fn unheard_primary(
     ballots: &Ballots,
     durable: &Durable,
@@ -115,7 +117,7 @@ pub fn last_primary_speaks(
     durable: &Durable,
 ) -> bool {
     let Some(Record { primary: last, history, .. }) = &durable.record else { return false };
-    // What a promotion has made since was never the last primary's to have.
+    // The last primary cannot have WAL of a timeline that a later promotion created.
     let ours = ours.filter(|ours| ours.timeline <= history.last().timeline);
     let left = durable.left.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
     match ballot_of(last, ballots) {

@@ -1,25 +1,26 @@
-//! What speaks on record against the promotion of a node, whatever the votes say?
+//! Is there an objection on record to promoting a node, whatever the votes say?
 //!
 //! | the node | may be promoted |
 //! |---|---|
-//! | was struck off: the last primary went on without it | no |
-//! | came back alone, and another may have gone on without it meanwhile | no; it strikes itself off |
-//! | votes among fewer than half of the nodes, and the last primary and a standby that may have more are away | no; it strikes itself off |
-//! | came back alone, was the last primary, and all others are back as standbys | yes: nobody is away who could have more, and the election compares |
-//! | lacks the timeline of the last primary, and has been in the cluster since that was made | yes: nobody had received it |
+//! | was disqualified: the last primary went on without it | no |
+//! | came back alone, and another may have gone on without it meanwhile | no; it disqualifies itself |
+//! | votes among fewer than half of the nodes, and the last primary and a standby that may have more are away | no; it disqualifies itself |
+//! | came back alone, was the last primary, and all others are back as standbys | yes: no absent node has more |
+//! | lacks the timeline of the last primary, and has been in the cluster since its creation | yes: nobody had received it |
 //! | lacks that timeline, and was away since | no |
-//! | any of these, and a node against which nothing speaks has told that it has no more | yes: the comparison says all |
-//! | was struck off, and received what the last primary wrote when that was stopped cleanly | yes: that primary has taken it back |
+//! | any of these, and a node without objection has reported no more WAL | yes: the comparison decides |
+//! | was disqualified, but received all WAL of the last primary at its clean stop | yes: that reinstated it |
 //!
-//! One that may not be promoted stands for election where it can fetch what it lacks from a node that may ([`may_fetch`]).
+//! A node that may not be promoted is still a candidate if it can fetch what it lacks from one that may
+//! ([`may_fetch`]).
 //!
-//! *No* is until the cause is gone, or a person gives up what the node lacks. Restarts of agents, nodes and the whole cluster
-//! change nothing.
+//! *No* holds until the cause is gone or an administrator gives up the missing WAL. It survives restarts of agents,
+//! nodes and the whole cluster.
 //!
-//! **Alone**: quorum sees to it that two parts of a cluster that acted one after the other have a node in common, and
-//! with it the cluster configuration, in which a node is struck off. A quorum device breaks that: it lends its vote first to one
-//! node and then, days later, to the other, which has a configuration that is days old. So a node that has just come back trusts
-//! its configuration only when it is with more than half of the nodes.
+//! **Alone**: quorum ensures that two partitions that acted one after the other share a node, and with it the cluster
+//! configuration that records disqualifications. A quorum device breaks that: it can vote for one node and, days later,
+//! for the other, whose configuration is days old. So a node that has just come back trusts its configuration only if
+//! more than half of the nodes are present.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -27,29 +28,30 @@ use std::fmt;
 use super::final_position::covers;
 use crate::types::{NodeName, Position, Score, Timeline, Vote};
 
-/// Since when, and from where on, a node lacks what the last primary wrote.
+/// A disqualification: since when, and from which position, a node lacks the last primary's WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lacks {
-    /// The end of the primary's WAL then, where it is known.
+    /// The end of the primary's WAL at that time, if known.
     pub from: Option<Position>,
-    /// The time, for people.
+    /// The time, for display.
     pub since: String,
     /// What happened.
     pub why: String,
 }
 
-/// How the reason of a strike ends that the node itself may not have heard of.
+/// Ends the reason of a disqualification that may not have reached the node itself.
 const UNCONFIRMED: &str = " (unconfirmed)";
 
 impl Lacks {
-    /// A strike by a primary, which may be cut off at this moment and not know it yet: then it is in no configuration but its own,
-    /// and the node is promoted all the same.
+    /// A disqualification by a primary that may be cut off without knowing it yet. In that case only the primary's own
+    /// copy of the configuration has it, and the node is promoted regardless.
     #[must_use]
     pub fn unconfirmed(from: Option<Position>, since: String, why: &str) -> Lacks {
         Lacks { from, since, why: format!("{why}{UNCONFIRMED}") }
     }
 
-    /// What an unconfirmed strike becomes when a primary has quorum after it: either the node has it, too, or is on the side that lost.
+    /// The confirmed form of an unconfirmed disqualification. It applies once a primary has had quorum after writing
+    /// it: the node then either has it too, or is in the losing partition.
     #[must_use]
     pub fn confirmed(&self) -> Option<Lacks> {
         self.why.strip_suffix(UNCONFIRMED).map(|why| Lacks { why: why.to_owned(), ..self.clone() })
@@ -69,42 +71,41 @@ impl fmt::Display for Lacks {
 /// What is on record.
 #[derive(Clone, Debug, Default)]
 pub struct OnRecord {
-    /// The nodes that were struck off.
+    /// The nodes that were disqualified.
     pub lacks: BTreeMap<NodeName, Lacks>,
-    /// The last primary and the timeline that it made.
+    /// The last primary and the timeline that it created.
     pub last: Option<(NodeName, Timeline)>,
-    /// The youngest timeline that was about to be made while a node was in the cluster, and voted for it. It goes when the
-    /// node leaves.
+    /// For each node, the newest timeline whose election it took part in. The entry disappears when the node leaves.
     pub witnessed: BTreeMap<NodeName, Timeline>,
 }
 
-/// What speaks against a node.
+/// Why a node may not be promoted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Objection {
-    /// It was struck off.
+    /// It was disqualified.
     StruckOff(Lacks),
     /// It lacks the timeline of the last primary.
     LacksTimeline {
-        /// Its own.
+        /// The node's timeline.
         ours: Timeline,
-        /// The last primary's.
+        /// The last primary's timeline.
         theirs: Timeline,
         /// The last primary.
         primary: NodeName,
     },
-    /// The last primary may be one still: its node is in maintenance, and may have left the cluster without being fenced.
+    /// The last primary may still take writes: its node is in maintenance, and may have left without being fenced.
     InMaintenance {
         /// The last primary.
         primary: NodeName,
     },
-    /// It is on a timeline that nobody but a person made.
+    /// It is on a manually created timeline.
     MadeByHand {
-        /// Where that left the others'.
+        /// Where that forked from the cluster's history.
         until: Position,
     },
 }
 
-/// What speaks against a node whose WAL ends on this timeline, if that is known.
+/// The objection to a node, if any; `timeline` is where its WAL ends, if known.
 #[must_use]
 pub fn objection(node: &NodeName, timeline: Option<Timeline>, on_record: &OnRecord) -> Option<Objection> {
     if let Some(lacks) = on_record.lacks.get(node) {
@@ -115,10 +116,10 @@ pub fn objection(node: &NodeName, timeline: Option<Timeline>, on_record: &OnReco
     (ours < *theirs && !witnessed).then(|| Objection::LacksTimeline { ours, theirs: *theirs, primary: primary.clone() })
 }
 
-/// Whether a node that has this position may be promoted, given what the others have told.
+/// Checks that a node at this position may be promoted, given the votes of the others.
 ///
 /// # Errors
-/// What speaks against it.
+/// The objection to the node.
 pub fn confirm(
     node: &NodeName,
     position: Position,
@@ -131,17 +132,17 @@ pub fn confirm(
     if trusted.any(|(_, at)| at <= position) { Ok(()) } else { Err(found) }
 }
 
-/// Whether a node stands for election all the same: what it lacks a standby has against which nothing speaks, the last primary
-/// or another one. It is promoted if need be, where a ban keeps that one from it, when it has fetched all of that: the election
-/// sees to it ([`confirm`]).
+/// Whether a node is a candidate despite an objection, because a standby without objection (the last primary or
+/// another) has what it lacks. If a ban keeps that standby from promotion, this node is promoted after fetching all of
+/// it; the election enforces that ([`confirm`]).
 #[must_use]
 pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, standbys: &[NodeName]) -> bool {
-    // The last primary itself waits for all: see [`takes_itself_back`].
+    // The last primary itself waits for all nodes: see [`takes_itself_back`].
     let Some((last, timeline)) = on_record.last.as_ref().filter(|(last, _)| last != node) else { return false };
     let mut others = standbys.iter().filter(|other| *other != node && !on_record.lacks.contains_key(other));
     match against {
         Objection::StruckOff(_) => others.next().is_some(),
-        // Those that were away as well would stand because of each other.
+        // Otherwise nodes that were both away would qualify each other.
         Objection::LacksTimeline { .. } => {
             others.any(|other| other == last || on_record.witnessed.get(other) >= Some(timeline))
         }
@@ -149,7 +150,7 @@ pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, sta
     }
 }
 
-/// Whether another node may have gone on without this one, which has just come back, and nobody is there who would know.
+/// Whether another node may have been primary while this one was away, and no present node would know.
 #[must_use]
 pub fn may_have_been_passed_over(
     own: &NodeName,
@@ -164,14 +165,14 @@ pub fn may_have_been_passed_over(
     if last != own && !present.contains(last) {
         return true;
     }
-    // The last primary that this node knows may have been away as long. Who was struck off was not promoted, unless a person gave up what
-    // this node has: they are told not to start it alone then.
+    // The last primary known to this node may have been away just as long. A disqualified node was not promoted, unless
+    // an administrator gave up this node's data, and was then told not to start it alone.
     let was_kept_out = |node| on_record.lacks.get(node).is_some_and(|lacks| lacks.confirmed().is_none());
     nodes.iter().any(|node| node != own && !present.contains(node) && !was_kept_out(node))
 }
 
-/// Whether so few nodes are present that a standby which is away may have commits that none of them has. They have quorum all the same
-/// by the vote of a node that boots: Pacemaker fences that one, and promotes before Corosync has missed it.
+/// Whether so few nodes are present that an absent standby may have commits that none of them has. They can still have
+/// quorum by the vote of a booting node: Pacemaker fences that node, and promotes before Corosync notices the loss.
 #[must_use]
 pub fn are_too_few(nodes: &[NodeName], present: &[NodeName], on_record: &OnRecord) -> bool {
     let Some((last, _)) = &on_record.last else { return false };
@@ -180,8 +181,8 @@ pub fn are_too_few(nodes: &[NodeName], present: &[NodeName], on_record: &OnRecor
     present.len() * 2 < nodes.len() && !present.contains(last) && nodes.iter().any(may_have_more)
 }
 
-/// Whether the last primary stands for the standbys that are away, by its vote and by what it has left. It has all that they have, unless
-/// it is back without its data or its WAL: that shows when it tells less than this node has.
+/// Whether the last primary's vote and final position cover the absent standbys. It has all their WAL unless it came
+/// back without its data or its WAL, in which case it reports less than this node has.
 #[must_use]
 pub fn speaks_for_absent(vote: Option<&Vote>, left: Option<Position>, ours: Option<Position>) -> bool {
     if let Some(Vote::At(_) | Vote::Primary | Vote::Fork(_)) = vote {
@@ -191,26 +192,26 @@ pub fn speaks_for_absent(vote: Option<&Vote>, left: Option<Position>, ours: Opti
     told.is_some_and(|told| ours.is_none_or(|ours| covers(told, ours)))
 }
 
-/// Whether the last primary, which struck itself off since it came back alone, may take that back.
+/// Whether the last primary, which disqualified itself because it came back alone, may reinstate itself.
 #[must_use]
 pub fn takes_itself_back(own: &NodeName, nodes: &[NodeName], standbys: &[NodeName], on_record: &OnRecord) -> bool {
     struck_itself_off(own, on_record) && nodes.iter().all(|node| node == own || standbys.contains(node))
 }
 
-/// What a node says of itself then.
+/// The reason that a node records when it disqualifies itself for coming back alone.
 pub const CAME_BACK_ALONE: &str = "came back alone, and another node may have been the primary meanwhile";
 
-/// Whether the last primary did so, and no other node.
+/// Whether this node is the last primary and has disqualified itself for coming back alone.
 #[must_use]
 pub fn struck_itself_off(own: &NodeName, on_record: &OnRecord) -> bool {
     let is_last = on_record.last.as_ref().is_some_and(|(last, _)| last == own);
     is_last && on_record.lacks.get(own).is_some_and(|lacks| lacks.why.ends_with(CAME_BACK_ALONE))
 }
 
-/// The score that a node gives itself when its instance starts, if it is to be another one. Without a promoted instance nobody
-/// judges the standbys, so each against which nothing speaks is a candidate, and the election decides. With one, a score from
-/// earlier is out of date: the primary will give a new one. Minus infinity and not just no score: a constraint of plus
-/// infinity would demote the primary for this node.
+/// The score that a node gives itself when its instance starts, if it has to change. Without a primary nobody scores
+/// the standbys, so each one without objection is a candidate and the election decides. With a primary an earlier score
+/// is stale, and the primary will set a new one. Minus infinity is used rather than no score, because a constraint of
+/// plus infinity would otherwise demote the primary in favour of this node.
 #[must_use]
 pub fn score_at_start(now: Option<Score>, may_stand: bool) -> Option<Score> {
     match (may_stand, now) {
@@ -220,7 +221,7 @@ pub fn score_at_start(now: Option<Score>, may_stand: bool) -> Option<Score> {
     }
 }
 
-/// Whether a standby without a primary stands again that may not be promoted by its score.
+/// Whether a standby whose score forbids promotion becomes a candidate again.
 #[must_use]
 pub fn stands_again(now: Option<Score>, promoted_elsewhere: bool, objected: bool) -> bool {
     !now.is_some_and(Score::allows_promotion) && !promoted_elsewhere && !objected
@@ -327,7 +328,7 @@ mod tests {
         // The last primary itself, with as much or less.
         assert!(allowed(at(2, 50), &[("srv1", told(2, 50))], &["srv2"]));
         assert!(allowed(at(2, 50), &[("srv1", told(2, 40))], &["srv2"]));
-        // Of two that were struck off neither says anything about what was lost.
+        // Neither of two disqualified nodes proves anything about what was lost.
         assert!(!allowed(at(2, 50), &[("srv3", told(2, 40))], &["srv2", "srv3"]));
         assert!(allowed(at(2, 50), &[("srv3", told(2, 40))], &["srv2"]));
         // One that lacks the last timeline, too.
@@ -381,7 +382,7 @@ mod tests {
             ("srv1", &two, &["srv1"], &[], true),
             ("srv1", &two, &["srv1"], &["srv2"], false),
             ("srv1", &["srv1"], &["srv1"], &[], false),
-            // With a majority of the nodes is somebody who was there.
+            // A majority of the nodes includes one that was there.
             ("srv2", &three, &["srv2", "srv3"], &[], false),
             ("srv2", &three, &["srv2"], &[], true),
             ("srv1", &three, &["srv1"], &["srv2"], true),
@@ -449,7 +450,7 @@ mod tests {
     }
 
     proptest! {
-        /// Whoever is promoted against an objection has at least what somebody has against whom nothing speaks.
+        /// A node promoted despite an objection has at least as much as some node without one.
         #[test]
         fn nobody_with_an_objection_is_promoted_by_itself(
             ours in (1_u32..4, 0_u64..5), theirs in (1_u32..4, 0_u64..5), struck: (bool, bool), witness: bool,

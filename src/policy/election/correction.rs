@@ -4,10 +4,11 @@
 //! |---|---|---|
 //! | promote, or fetch and promote | | |
 //! | yield | the lowest score that allows a promotion | the highest |
-//! | yield, and the scores said so already: a location constraint is stronger than they are | minus infinity | the highest |
+//! | yield, and a location constraint outweighs the corrected scores | minus infinity | the highest |
 //! | any other | minus infinity | |
 //!
-//! The candidate's next monitor lifts minus infinity. Several nodes may correct at the same time; they all write the same.
+//! The candidate's next monitor lifts minus infinity. Several nodes may correct at the same time; they all write the
+//! same.
 
 use std::collections::BTreeMap;
 

@@ -1,96 +1,99 @@
-//! What does an instance that is stopped leave on record, so that no other node is promoted without it?
+//! Which final position does a stopped instance put on record, so that no node with less WAL is promoted?
 //!
-//! | the instance | leaves |
+//! | the instance | final position |
 //! |---|---|
-//! | primary that ended cleanly, by this stop or before | its shutdown checkpoint |
-//! | any other, however it ended: by this stop, by force, in a crash, with its node's power | the end of its WAL on disk |
-//! | the same, and its disk does not answer for as long as the stop may take | what its last monitor as a primary saw there |
+//! | primary that shut down cleanly, by this stop or before | its shutdown checkpoint |
+//! | any other, however it went down: this stop, force, a crash, a power loss | the end of its WAL on disk |
+//! | the same, and its disk does not answer within the stop's time | what its last monitor as a primary saw |
 //! | half rewound or cloned | what its vote stood for ([`fork_binds`]) |
 //! | another cluster's | nothing new |
 //!
-//! Where it leaves nothing new, its vote is withdrawn: nobody is there any more to stand by it, or to serve what it has.
+//! If there is nothing new, its vote is withdrawn: no server is left to back it or to serve its WAL.
 //!
-//! What is left is never less than what a demotion or its vote said. A standby of a primary leaves it as well: the primary has more, and
-//! may be lost next. A crashed primary has rows that it alone acknowledged, for as long as it can be started again.
+//! The final position is never below what a demotion or a vote reported. A standby records one even while it has a
+//! primary, because that may be lost next. A crashed primary holds rows that only it acknowledged, for as long as it
+//! can be restarted.
 //!
-//! Where it is left: when the same transition starts the instance again, with the attribute daemon, which starts no
-//! transition: a crash costs no failover, and binds nobody for longer than the start takes. When it does not (the start has
-//! failed, or the node had its `migration-threshold`), permanently, because the node may leave the cluster next. What a standby
-//! of a primary leaves is with the attribute daemon as well: it is overtaken in a moment, and when the node leaves, it is one
-//! that was lost. The same goes for an instance that a probe finds down, after a boot above all: it may never be started.
+//! Where it is stored: if the same transition restarts the instance, in the attribute daemon, which triggers no
+//! transition. A crash then costs no failover, and blocks others only during the start. Otherwise (the start failed, or
+//! the node reached its `migration-threshold`) it is stored permanently, because the node may leave the cluster next. A
+//! standby that has a primary uses the attribute daemon too: its position is soon overtaken, and if the node leaves, it
+//! counts as lost. So does an instance that a probe finds down, typically after a boot: it may never be started.
 //!
-//! What is left is withdrawn when the primary on record has it, which is this node, or one that this node follows on its timeline
-//! ([`is_overtaken`]), and by nothing else that the agent does: an instance that cannot be started still has its data, and one
-//! that was started may not be heard in the next election. It does not count against a node on a younger timeline, nor in an
-//! election in which its node has told its position itself.
+//! The agent withdraws a final position only when the primary on record has that WAL: this node, or one that it follows
+//! on the same timeline ([`is_overtaken`]). An instance that cannot be started still has its data, and one that was
+//! started may not be heard in the next election. A final position does not count against a node on a newer timeline,
+//! nor in an election in which its own node has reported a position.
 //!
-//! A person gives up what a node left: that is on record in place of it, until it would be withdrawn. Whatever starts in vain, or
-//! is stopped again, leaves no more than was given up ([`is_given_up`]), and nothing is left then.
+//! An administrator can give up a final position. That is recorded in its place until it would have been withdrawn.
+//! After a failed start or another stop the position is no higher than what was given up ([`is_given_up`]), so none is
+//! recorded.
 
 use crate::types::{History, Lsn, NodeName, Position, Role, Timeline, Vote};
 
-/// More than the record of a checkpoint takes, with the header of a page in it. Where a primary was stopped cleanly, that is the
-/// last one: what was left is where it begins, and what the same instance leaves after a start as a standby is where it ends.
+/// An upper bound for the size of a checkpoint record, including a page header. It is the last record of a cleanly
+/// stopped primary: the final position is its start, and after a restart as a standby, its end.
 const RECORD: u64 = 256;
 
-/// What is known.
+/// What is known of the stopped instance.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts {
-    /// What it was by its control file.
+    /// Its role according to the control file.
     pub role: Role,
-    /// The shutdown checkpoint of a primary that ended cleanly.
+    /// The shutdown checkpoint of a primary that shut down cleanly.
     pub checkpoint: Option<Position>,
     /// What this node has published itself since the last promotion: when it was demoted, or as its vote.
     pub told: Option<Position>,
     /// Another node is a primary.
     pub primary_elsewhere: bool,
-    /// What is in the directory counts for nothing: it is half rewound or cloned, or another cluster's.
+    /// The data directory does not count: it is half rewound or cloned, or another cluster's.
     pub is_void: bool,
 }
 
-/// What is left.
+/// The final position to record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FinalPosition {
     /// Nothing new.
     Nothing,
-    /// This.
+    /// This position.
     At(Position),
-    /// The end of WAL on disk, which has to be looked for, and this at least.
+    /// The end of WAL on disk, which has to be looked up, but at least this position.
     EndOfWal(Option<Position>),
 }
 
-/// What the instance leaves.
+/// Decides the final position of the instance.
 #[must_use]
 pub fn final_position(facts: &Facts) -> FinalPosition {
     match facts.checkpoint {
         _ if facts.is_void => facts.told.map_or(FinalPosition::Nothing, FinalPosition::At),
-        // A demotion may have told more, and been followed by a recovery.
+        // A demotion may have reported more, and been followed by a recovery.
         Some(checkpoint) => FinalPosition::At(facts.told.map_or(checkpoint, |told| told.max(checkpoint))),
         None => FinalPosition::EndOfWal(facts.told),
     }
 }
 
-/// Whether it is left permanently, by whether the same transition starts the instance again.
+/// Whether the final position is stored permanently; `restarts` is whether the same transition starts the instance.
 #[must_use]
 pub fn is_permanent(facts: &Facts, restarts: bool) -> bool {
     let is_soon_overtaken = facts.role == Role::Standby && facts.primary_elsewhere;
     !(restarts || is_soon_overtaken)
 }
 
-/// Whether a person has given up what a node would leave.
+/// Whether an administrator has given up this final position.
 #[must_use]
 pub fn is_given_up(left: Position, given_up: Option<Position>) -> bool {
     given_up.is_some_and(|until| covers(until, left))
 }
 
-/// Whether a node that has left this has all up to there.
+/// Whether a node with the final position `left` has all WAL up to `until`.
 #[must_use]
 pub fn covers(left: Position, until: Position) -> bool {
     until <= Position { end: Lsn(left.end.0.saturating_add(RECORD)), ..left }
 }
 
-/// Whether nobody needs to know any more what this node left: the primary on record has it. That is this node, or one that is
-/// there while this node streams on its timeline, from wherever. Another standby may have less, and be streamed from.
+/// Whether this node's final position is obsolete because the primary on record has that WAL. That is this node, or a
+/// present one on whose timeline this node streams, from any upstream. Streaming alone is not enough: the upstream may
+/// be a standby that has less.
 #[must_use]
 pub fn is_overtaken(
     (own, role, timeline): (&NodeName, Role, Timeline),
@@ -103,28 +106,29 @@ pub fn is_overtaken(
     })
 }
 
-/// Whether what the last primary had when it was promoted counts as if it had left that: while a voter holds nothing that counts. The primary
-/// before it may have been the only other one to have that, and is being rewound. Who is on the last timeline has more.
+/// Whether the last primary's position at its promotion counts as a final position. It does while a voter has no valid
+/// data: the previous primary may have had the only other copy, and is being rewound. Any node on the last timeline has
+/// more.
 #[must_use]
 pub fn fork_binds(votes: &[(NodeName, Vote)]) -> bool {
     votes.iter().any(|(_, vote)| *vote == Vote::Void)
 }
 
-/// The last of what the last primary had when it was promoted; nothing on a first timeline.
+/// The last byte that the last primary had at its promotion; `None` on a first timeline.
 #[must_use]
 pub fn before_fork(record: &History) -> Option<Position> {
     let end = record.last().begin;
     (end > Lsn(0)).then(|| last_before(Position { timeline: record.timeline_at(end), end }))
 }
 
-/// The last byte before an end of WAL. What is left is the position of something that the node has: whoever ends there, or
-/// before, lacks it. For a primary it is where its shutdown checkpoint begins.
+/// The last byte before an end of WAL. A final position points at something that the node has, so a node whose WAL ends
+/// there or earlier lacks it. For a primary it is the start of the shutdown checkpoint.
 #[must_use]
 pub fn last_before(end: Position) -> Position {
     Position { end: Lsn(end.end.0.saturating_sub(1)), ..end }
 }
 
-/// Where the WAL of a node ends at least that has left this.
+/// The lowest possible end of WAL of a node with this final position.
 #[must_use]
 pub fn end_after(left: Position) -> Position {
     Position { end: Lsn(left.end.0.saturating_add(1)), ..left }
@@ -201,7 +205,7 @@ mod tests {
             // It streams from another standby.
             (Standby, 2, Some((&b, 2)), &[], false),
             (Standby, 2, Some((&a, 2)), &[], false),
-            // What it said as a primary is there yet.
+            // What it published as a primary is still there.
             (Standby, 2, Some((&a, 2)), &[(&a, 2)], false),
             // The new primary is not on record yet.
             (Standby, 3, Some((&b, 2)), &[(&b, 3)], false),

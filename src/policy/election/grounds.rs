@@ -27,7 +27,8 @@ pub enum Ground {
 }
 
 impl Grounds {
-    /// For a candidate that the rules let pass: by the other votes, the final positions that bind, and who takes no part.
+    /// The grounds for a candidate that passed the rules, from the other votes, the binding final positions and the
+    /// absent nodes.
     #[must_use]
     pub fn of(
         ours: Position,
@@ -47,7 +48,7 @@ impl Grounds {
         Grounds { ours, others }
     }
 
-    /// The nodes that were waited for in vain.
+    /// The nodes that reported no position in time.
     pub fn left_out(&self) -> impl Iterator<Item = (&NodeName, &Vote)> {
         self.others.iter().filter_map(|(node, ground)| match ground {
             Ground::LeftOut(vote) => Some((node, vote)),

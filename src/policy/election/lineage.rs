@@ -1,24 +1,24 @@
 //! Does the timeline that this instance is on belong to the cluster?
 //!
-//! The first row that fits counts. Questions that cost a program are asked only when a row needs them.
+//! The first matching row applies. Facts that need a program to be run are fetched only when a row needs them.
 //!
 //! | the timeline | is |
 //! |---|---|
 //! | was written on by a server that was started without the cluster | a fork, from there on |
 //! | is older than the record's, and was not seen being made manually | the cluster's |
-//! | is younger, a promotion by the agent was to make it, and it was not seen being made manually | the cluster's |
-//! | is younger, and continues the last primary's WAL from where the whole cluster was stopped | continued manually: it counts |
+//! | is newer, a promotion by the agent was to make it, and it was not seen being made manually | the cluster's |
+//! | is newer, and continues the last primary's WAL from where the whole cluster was stopped | continued manually: it counts |
 //! | any other | compared with the record's history ([`fork`]) |
 
 use super::origin::{Line, fork};
 use crate::types::{History, Position, Stretch, Timeline};
 
-/// What is known without a question.
+/// The facts that are available without running a program.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
     /// The instance's timeline.
     pub timeline: Timeline,
-    /// The history of the last primary's.
+    /// The history of the last primary's timeline.
     pub record: &'a History,
     /// The timeline that was seen being made manually.
     pub by_hand: Option<Stretch>,
@@ -38,18 +38,18 @@ pub trait Evidence {
     fn continues(&self, history: &History) -> bool;
 }
 
-/// Whose it is.
+/// Where the timeline comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Descent {
     /// The cluster's, or nothing says otherwise.
     Cluster,
-    /// An administrator made it while the cluster was stopped, and nothing was left behind.
+    /// An administrator created it while the cluster was stopped, and no WAL was lost.
     Continued,
     /// It left the cluster's timelines here.
     Fork(Position),
 }
 
-/// Decides.
+/// Decides whether the instance's timeline belongs to the cluster.
 #[must_use]
 pub fn descent(facts: &Facts<'_>, evidence: &dyn Evidence) -> Descent {
     let Facts { timeline, record, by_hand, wrote_on } = *facts;
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
     use crate::types::Lsn;
 
-    /// The instance's history, and the words of what is true.
+    /// The instance's history, and the names of the facts that hold.
     struct Given(History, &'static str);
 
     impl Evidence for Given {

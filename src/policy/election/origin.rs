@@ -1,22 +1,23 @@
 //! Did Pacemaker make this instance the primary, and who made the timeline that an instance is on?
 //!
-//! An instance that takes writes is the primary of the cluster only when the agent has promoted it. One that a person has
-//! promoted or started by hand must not write scores, nor the record: it would look like the primary, and the true one
-//! would be demoted for it.
+//! An instance that takes writes is the cluster's primary only if the agent promoted it. One that was promoted or
+//! started manually must write neither scores nor the record: it would look like the primary, and the real one would be
+//! demoted.
 //!
 //! | the primary | is |
 //! |---|---|
 //! | the agent ordered the promotion of this very server | ours, and nothing else is asked |
-//! | the record names this node, on this timeline | ours: the order's note was lost, or an earlier version promoted it |
-//! | a promotion of this node by the agent was to make this timeline, the record is older, and there is no other primary | ours: the new one is not on record yet, or an old configuration was restored |
+//! | the record names this node, on this timeline | ours: the note was lost, or an older agent promoted it |
+//! | the agent reserved this timeline here, the record is older, no other primary | ours: not on record yet, or an old configuration was restored |
 //! | there is no record, and no other primary | ours: nothing says otherwise, and there is nobody to protect |
-//! | any other | made by hand |
+//! | any other | made manually |
 //!
-//! A standby may be on a timeline that the record does not know, or not yet: the primary writes it some seconds after its
-//! promotion. Such a timeline is believed when a promotion of the agent was to make a timeline of that number. Any other one is a
-//! fork: it is not younger than the record's, and what is on it is worth nothing but for the part that both have in common. So is
-//! one that has the number of the record's and is another one, and one that was seen to be made by hand, whatever its number. Only what
-//! a person made while the cluster was stopped counts, if it goes on where that had ended ([`goes_on`]).
+//! A standby may be on a timeline that is not on record, or not yet: the primary writes the record some seconds after
+//! its promotion. Such a timeline is trusted if a promotion by the agent reserved its number. Any other is a fork: it
+//! does not count as newer than the record's, and only the WAL that both have in common counts. The same holds for a
+//! different timeline with the record's number, and for one that was seen being created manually, whatever its number.
+//! The one exception is a timeline that an administrator created while the cluster was stopped, if it continues from
+//! where the cluster ended ([`goes_on`]).
 
 use crate::types::{Common, History, Lsn, NodeName, Position, Stretch, Timeline};
 
@@ -29,7 +30,7 @@ pub struct Facts<'a> {
     pub timeline: Timeline,
     /// The last primary and its timeline.
     pub record: Option<(&'a NodeName, Timeline)>,
-    /// A promotion of this node by the agent was to make that timeline, and nobody is known to have made it by hand.
+    /// A promotion of this node by the agent reserved that timeline, and it is not known to have been created manually.
     pub was_ordered: bool,
     /// Another node has published that it is a primary.
     pub primary_elsewhere: bool,
@@ -40,11 +41,11 @@ pub struct Facts<'a> {
 pub enum Origin {
     /// Pacemaker, through the agent.
     Ours,
-    /// A person.
+    /// An administrator.
     ByHand,
 }
 
-/// Who did, of a server that the agent is not known to have promoted.
+/// Decides who promoted a server that the agent is not known to have promoted.
 #[must_use]
 pub fn origin(facts: &Facts<'_>) -> Origin {
     let is_ours = match facts.record {
@@ -58,16 +59,17 @@ pub fn origin(facts: &Facts<'_>) -> Origin {
 /// What is known of the timeline that an instance's WAL ends on.
 #[derive(Clone, Debug)]
 pub struct Line<'a> {
-    /// Its history. What is not known of the promotions is not compared.
+    /// Its history. Unknown details of the promotions are not compared.
     pub history: &'a History,
-    /// The record's.
+    /// The history on record.
     pub record: &'a History,
-    /// This very timeline was seen to be made by a person.
+    /// This very timeline was seen being created manually.
     pub by_hand: bool,
 }
 
-/// Where an instance has left the record's line for a timeline that nobody but a person made, and no promotion of the agent was
-/// to make. `None` when it has not. An older timeline that nobody has seen being made is none of this: it may be all that is left.
+/// Where an instance forked from the history on record onto a manually created timeline that no promotion by the agent
+/// reserved; `None` if it did not. An older timeline that nobody saw being created is no fork: it may be the only copy
+/// left.
 #[must_use]
 pub fn fork(line: &Line<'_>) -> Option<Position> {
     let (Line { history, record, by_hand }, last) = (line, line.history.last());
@@ -81,8 +83,8 @@ pub fn fork(line: &Line<'_>) -> Option<Position> {
     end.map(|end| Position { timeline: record.timeline_at(end), end })
 }
 
-/// Whether a timeline that a person made goes on from all that nodes have `left` on record when they were stopped: somebody has run the
-/// database without the cluster, and nobody who was there has more. What is from before the last primary says nothing.
+/// Whether a manually created timeline continues from all final positions on record (`left`): the database was run
+/// without the cluster, and no node has more. Positions from before the last primary are ignored.
 #[must_use]
 pub fn goes_on(history: &History, record: &History, left: &[Position]) -> bool {
     let has_record = history.stretches().iter().any(|stretch| stretch.is_same(&record.last()));
@@ -90,28 +92,28 @@ pub fn goes_on(history: &History, record: &History, left: &[Position]) -> bool {
     has_record && left.peek().is_some() && left.all(|left| history.timeline_at(left.end) == left.timeline)
 }
 
-/// The timeline of a primary that a person has made, if it is one of its own: the record's line does not have it. One that was
-/// started by hand is on a timeline that may be the cluster's.
+/// The timeline of a manually promoted primary, unless the history on record has it. A primary that was only started
+/// manually is on a timeline that may be the cluster's.
 #[must_use]
 pub fn made_by_hand(history: &History, record: &History) -> Option<Stretch> {
     let last = history.last();
     (!record.stretches().iter().any(|stretch| stretch.is_same(&last))).then_some(last)
 }
 
-/// Whether a primary that a person has made writes on the very timeline of the cluster's: it was started without `standby.signal`,
-/// which makes none. On an older one it goes beyond the fork, which shows.
+/// Whether a manually started primary writes on the cluster's current timeline: a start without `standby.signal`
+/// creates no new one. On an older timeline it writes past the fork, which can be detected.
 #[must_use]
 pub fn writes_beside(history: &History, record: &History) -> bool {
     history.last().is_same(&record.last())
 }
 
-/// The timeline that a promotion of an instance on its `own` has to make: one above the highest that is known to be `used`.
+/// The timeline that a promotion has to create: one above the instance's `own` and the highest known to be `used`.
 #[must_use]
 pub fn next_timeline(own: Timeline, used: Option<Timeline>) -> Timeline {
     Timeline(used.unwrap_or(own).max(own).0.saturating_add(1))
 }
 
-/// Whether this primary has to write the record again. A younger one may be of another node that takes writes as well, and stays then.
+/// Whether this primary has to rewrite the record. A newer record stays if another node takes writes as well.
 pub fn is_record_stale(
     (own, timeline): (&NodeName, Timeline),
     record: Option<(&NodeName, Timeline)>,
@@ -152,13 +154,13 @@ mod tests {
             ("1@0/0 2@0/500", "1@0/0 2@0/500#a", false, ""),
             ("1@0/0 2@0/500#a", "1@0/0 2@0/500#a", false, ""),
             ("1@0/0", "1@0/0 2@0/500", false, ""),
-            // Younger, and no promotion of the agent was to make it.
+            // Newer, and no promotion of the agent was to make it.
             ("1@0/0 2@0/500 3@0/600", "1@0/0 2@0/500#a", false, "0/600 on timeline 2"),
-            // Of the same number, and another one.
+            // The same number, but a different timeline.
             ("1@0/0 2@0/500#a", "1@0/0 2@0/500#b", false, "0/500 on timeline 1"),
             ("1@0/0 2@0/400", "1@0/0 2@0/500#b", false, "0/400 on timeline 1"),
             ("1@0/0 2@0/600", "1@0/0 2@0/500#b", false, "0/500 on timeline 1"),
-            // Seen to be made by hand.
+            // Seen to be made manually.
             ("1@0/0 2@0/500", "1@0/0 2@0/500", true, "0/500 on timeline 1"),
             ("1@0/0 2@0/500", "1@0/0 2@0/500 3@0/600", true, "0/500 on timeline 1"),
             ("1@0/0 2@0/500", "1@0/0 3@0/400", true, "0/400 on timeline 1"),

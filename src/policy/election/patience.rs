@@ -1,20 +1,20 @@
-//! Since when is the present election undecided?
+//! How long has the current election been undecided?
 //!
-//! The election's timeout is kept over all attempts: a candidate that waits for somebody is excluded, stands again with its
-//! next monitor, and is picked again. It is another election when nobody was picked for [`GAP`]: the candidates had been
-//! taken away, or the cluster was stopped, and what was waited for then says nothing about now.
+//! The election timeout runs across all attempts: a candidate that waits for another node is excluded, becomes a
+//! candidate again at its next monitor, and is picked again. A new election begins when nobody was picked for [`GAP`]:
+//! the candidates were removed or the cluster was stopped, so the earlier wait is irrelevant.
 //!
-//! Within an election each node is waited for as long as any other: from when it first was to vote. One that comes late, and whose
-//! notification is lost, is not left out at once because others were waited for before. Whoever comes and goes is not waited for
-//! anew each time.
+//! Within an election every node gets the same time, counted from when it was first due to vote. A node that joins late
+//! and misses its notification is not left out at once because others were waited for. The time does not restart for a
+//! node that leaves and rejoins.
 //!
-//! Before a promotion the wait costs nothing: the candidate is excluded. A promotion that is under way all the same:
+//! Before a promotion, waiting costs nothing: the candidate is excluded. If a promotion is under way regardless:
 //!
 //! | waits for | what it does |
 //! |---|---|
-//! | one that has voted, and cannot tell | fails at once: the next election asks it anew |
+//! | a node that voted without a position | fails at once: the next election asks it again |
 //! | one that did not vote, for the first time | the same: its notification may have been killed |
-//! | the same again, or one whose notifications Pacemaker does not run: unmanaged, or in maintenance | waits: each failure brings the candidate nearer to its `migration-threshold` |
+//! | the same again, or one that gets no notifications (unmanaged, in maintenance) | waits: failures count towards `migration-threshold` |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,11 +29,11 @@ pub const GAP: Duration = Duration::from_secs(300);
 pub struct Noted {
     /// When the election began.
     pub since: Option<u64>,
-    /// When somebody was picked the last time.
+    /// When a candidate was last picked.
     pub seen: Option<u64>,
 }
 
-/// When the election began that somebody is picked in now. What seems to come from the future was noted before a boot.
+/// When the election began in which a candidate is picked now. A time in the future was noted before a reboot.
 #[must_use]
 pub fn begin(noted: Noted, now: u64) -> u64 {
     let (Some(since), Some(seen)) = (noted.since, noted.seen) else { return now };
@@ -41,10 +41,10 @@ pub fn begin(noted: Noted, now: u64) -> u64 {
     if since <= seen && gap.is_some_and(|gap| gap <= GAP) { since } else { now }
 }
 
-/// Since when each node is to vote, in milliseconds since boot.
+/// Since when each node has been due to vote, in milliseconds since boot.
 pub type Voters = BTreeMap<String, u64>;
 
-/// The same with those who are to vote now, in an election that goes on or is another one.
+/// Adds the nodes that are due to vote now; the `noted` ones are kept only if the same election `goes_on`.
 #[must_use]
 pub fn voters(noted: &Voters, among: &[NodeName], goes_on: bool, now: u64) -> Voters {
     let mut voters = if goes_on { noted.clone() } else { Voters::new() };
@@ -54,8 +54,8 @@ pub fn voters(noted: &Voters, among: &[NodeName], goes_on: bool, now: u64) -> Vo
     voters
 }
 
-/// Whether nothing is waited for any more: the election has lasted for the timeout, and so long has everybody been to vote who
-/// has not told. One that is not noted came a moment ago.
+/// Whether the wait is over: the timeout has passed for the election and for every node that has reported no position.
+/// A node that is not among the `voters` has just joined.
 #[must_use]
 pub fn is_over(since: u64, voters: &Voters, votes: &[(NodeName, Vote)], now: u64, timeout: Duration) -> bool {
     let has_waited = |since: u64| Duration::from_millis(now.saturating_sub(since)) >= timeout;
@@ -63,18 +63,18 @@ pub fn is_over(since: u64, voters: &Voters, votes: &[(NodeName, Vote)], now: u64
     has_waited(since) && silent.all(|(node, _)| has_waited(voters.get(node.as_str()).copied().unwrap_or(now)))
 }
 
-/// Whether a promotion that is under way waits for these nodes, when its candidate was picked so often in a row.
+/// Whether a promotion under way waits for these nodes; `picked` is how often in a row its candidate was picked.
 #[must_use]
 pub fn is_waited_for(others: &[(NodeName, Vote)], picked: u32, unmanaged: &[NodeName]) -> bool {
     let will_not_vote = |node: &NodeName| picked >= 2 || unmanaged.contains(node);
     !others.is_empty() && others.iter().all(|(node, vote)| *vote == Vote::Silent && will_not_vote(node))
 }
 
-/// For so long a candidate that was excluded stands again at once.
+/// For this long an excluded candidate becomes a candidate again at once.
 const EAGER: Duration = Duration::from_secs(20);
 
-/// After that it waits so long, a little less than a monitor's usual interval. Each attempt is a transition of Pacemaker's, and
-/// an excluded candidate is monitored at once: a night in which a stopped node is waited for would be full of them.
+/// After that it pauses for a little less than the usual monitor interval. Each attempt is a Pacemaker transition, and
+/// an excluded candidate is monitored at once: a night of waiting for a stopped node would be full of them.
 const PAUSE: Duration = Duration::from_secs(8);
 
 /// Whether a candidate that was excluded may stand again now.
@@ -85,15 +85,16 @@ pub fn may_stand_again(noted: Noted, now: u64) -> bool {
     age < EAGER || pause >= PAUSE
 }
 
-/// How often in a row this candidate was picked and not promoted, this time included; `before` was picked so many `times`.
+/// How often in a row this candidate was picked and not promoted, this time included; `before` was picked so many
+/// `times`.
 #[must_use]
 pub fn times_picked(candidate: &NodeName, before: Option<&str>, times: u32) -> u32 {
     if before == Some(candidate.as_str()) { times.saturating_add(1).max(2) } else { 1 }
 }
 
-/// Whether the promotion of another node has decided the election. Pacemaker notifies after one that failed, too (seen, 2.1.5); one that
-/// got past the election has `reserved` a higher timeline than was `noted`. Where that is unknown it counts as decided: then nobody is
-/// left out of the next one too soon.
+/// Whether another node's promotion has decided the election. Pacemaker also notifies after a failed promotion (seen
+/// with 2.1.5); one that passed the election has `reserved` a higher timeline than was `noted`. If that is unknown it
+/// counts as decided, so that nobody is left out of the next election too soon.
 #[must_use]
 pub fn is_decided(reserved: Option<Option<u32>>, noted: Option<u32>) -> bool {
     reserved.is_none_or(|number| number > noted)
@@ -133,7 +134,7 @@ mod tests {
             (Some(100), Some(100), 500, 100),
             (Some(100), Some(100 + gap), 100 + 2 * gap, 100),
             (Some(100), Some(100), 101 + gap, 101 + gap),
-            // Noted before a boot.
+            // Noted before a reboot.
             (Some(9_000), Some(9_000), 500, 500),
             (Some(9_000), Some(400), 500, 500),
         ] {

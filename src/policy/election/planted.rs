@@ -1,32 +1,32 @@
-//! Which planted history file goes into the archive next?
+//! Which placeholder history file goes into the archive next?
 //!
-//! A restore to the latest timeline asks the archive for one number after the other and ends at the first that is missing
-//! (`findNewestTimeLine` in timeline.c), so a number that was skipped has to be there. A server that finds a planted file to be
-//! the newest does not start, so none may be there before the real one that is younger than it, and the higher first.
+//! A restore to the latest timeline asks the archive for one number after another and stops at the first missing one
+//! (`findNewestTimeLine` in timeline.c), so skipped numbers must be there. A server does not start if the newest file
+//! is a placeholder. So placeholders are archived only after the newer real file, highest first.
 //!
 //! | the primary | step |
 //! |---|---|
-//! | does not archive, or has no planted file below its youngest real one | nothing, until its next promotion |
-//! | waits for its youngest real one to be archived, or for a planted one | wait |
-//! | has planted ones that are not archived | archive the highest |
+//! | does not archive, or has no placeholder file below its newest real one | nothing, until its next promotion |
+//! | waits for its newest real one to be archived, or for a placeholder one | wait |
+//! | has placeholder ones that are not archived | archive the highest |
 //!
 //! A standby with `archive_mode=always` archives what it receives by itself. On both:
 //!
 //! | the archiver | step |
 //! |---|---|
-//! | has failed with a planted file for a while | set that one aside: all else waits for it |
-//! | fails with another one as well | archive it again: the archive is away |
+//! | has failed with a placeholder file for a while | set that one aside: it blocks all others |
+//! | fails with another one as well | archive it again: the archive is unavailable |
 //! | has archived another one since | archive it again: the archive may have come back |
 //! | has failed with it and archived another one once more | give it up: the archive has another file by that name |
 
-/// What `archive_status` tells of a file.
+/// The state of a file in `archive_status`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// Nothing.
+    /// It has no status file.
     Unknown,
     /// It is to be archived.
     Ready,
-    /// It was set aside, to see whether the archive takes anything else.
+    /// It was set aside, to see whether the archive accepts other files.
     Aside,
     /// It is archived.
     Done,
@@ -37,7 +37,7 @@ pub enum Status {
 pub struct HistoryFile {
     /// Its number.
     pub number: u32,
-    /// Whether the agent made it.
+    /// Whether it is a placeholder that the agent created.
     pub is_planted: bool,
     /// Whether it is archived.
     pub status: Status,
@@ -59,21 +59,21 @@ pub enum Last {
 /// What is to be done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Nothing any more.
+    /// Nothing is left to do.
     Nothing,
     /// Nothing now.
     Wait,
-    /// Have the file with this number archived.
+    /// Archive the file with this number.
     Archive(u32),
-    /// The same, though the archive takes other files.
+    /// Retry it one last time: the archive accepts other files.
     ArchiveOnceMore(u32),
     /// Set it aside.
     SetAside(u32),
-    /// Have it archived no longer.
+    /// Stop trying to archive it.
     GiveUp(u32),
 }
 
-/// What is known.
+/// What is known of the history files and the archiver.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
     /// The history files.
@@ -82,13 +82,13 @@ pub struct Facts<'a> {
     pub is_primary: bool,
     /// What the archiver has done last.
     pub last: Last,
-    /// It has had its time for a planted file.
+    /// The archiver has had enough time for a placeholder.
     pub for_long: bool,
-    /// The number that was archived once more though the archive takes other files.
+    /// The number of the file that has had its last retry.
     pub once_more: Option<u32>,
 }
 
-/// Decides.
+/// Decides the next step.
 #[must_use]
 pub fn next(facts: &Facts<'_>) -> Step {
     let planted = || facts.files.iter().filter(|file| file.is_planted);
@@ -111,8 +111,8 @@ pub fn next(facts: &Facts<'_>) -> Step {
     }
 }
 
-/// The numbers that the primary before this one had skipped, right after a promotion. A standby that fetches their files marks them as
-/// archived (`WalRcvFetchTimeLineHistoryFiles` in walreceiver.c), and the one that planted them may not have got there.
+/// Right after a promotion: the numbers that the previous primary skipped. A standby marks their files as archived when
+/// it fetches them (`WalRcvFetchTimeLineHistoryFiles` in walreceiver.c), but that primary may not have archived them.
 #[must_use]
 pub fn in_doubt(files: &[HistoryFile]) -> Vec<u32> {
     let mut real: Vec<_> = files.iter().filter(|file| !file.is_planted).map(|file| file.number).collect();

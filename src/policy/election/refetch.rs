@@ -9,7 +9,8 @@
 
 use crate::types::{Failure, NodeName};
 
-/// `among` are the voters that are left; `hidden` is the source if it had only reported a minimum.
+/// Checks the votes after a fetch. `among` are the remaining voters; `hidden` is the source if it had only reported a
+/// minimum.
 ///
 /// # Errors
 /// When the election has to be held again.

@@ -4,37 +4,37 @@
 //! last promotion, so no vote is older than that. The rules, in their order:
 //!
 //! 1. a present node takes writes → refuse: two primaries are worse than none.
-//! 2. a present node has a higher position → yield to the highest. When that one may not be promoted (Pacemaker picks the
-//!    candidate again although the scores say otherwise), should not be (it says why), or would take far longer →
-//!    the candidate fetches from it what is missing, and is promoted then.
+//! 2. a present node has a higher position → yield to the highest. If that node may not be promoted (Pacemaker picks
+//!    the candidate again despite the scores), should not be (it says why), or would take far longer → the candidate
+//!    fetches the missing WAL from it and is then promoted.
 //! 3. the candidate's own position is unknown → wait for it; after the election timeout yield to the
 //!    highest known position, unless the candidate is known to have more.
-//! 4. a present node did not answer or cannot tell its position → wait; after the election timeout it
-//!    is left out, and named. Never, when what it has at least is more than the candidate has: then refuse, for as long as it
-//!    is there. It is no better candidate itself, and nobody yields to it; a promotion that comes all the same fetches that.
+//! 4. a present node did not answer or cannot report its position → wait; after the election timeout it is left out,
+//!    and named. But if its known minimum is above the candidate's position → refuse, for as long as it is present. It
+//!    is no better candidate and nobody yields to it; a promotion that comes regardless fetches that WAL.
 //! 5. a node that was stopped holds WAL that the candidate lacks → refuse, for as long as it is
 //!    within reach.
-//! 6. the candidate should not be promoted itself, or has far more to replay than another that has as much → yield to that
-//!    one; to one that has less, when that one can fetch the rest sooner than the candidate could be ready.
-//! 7. something on record speaks against the candidate ([`super::candidacy`]) → refuse, for as long as it is there.
+//! 6. the candidate should not be promoted, or has far more to replay than a node with as much WAL → yield to that
+//!    node; or to one with less, if it can fetch the rest sooner than the candidate could be ready.
+//! 7. there is an objection on record to the candidate ([`super::candidacy`]) → refuse, for as long as it stands.
 //! 8. otherwise promote: the candidate wins ties.
 //!
-//! A node that will replay for long ([`Reach::replaying`]) is neither promoted nor yielded to before it is done: the promotion would
-//! outlast its time, and the restart that follows would end the recovery and begin it again. What it has others do without no more
-//! than without any other's, so those that cannot fetch it wait as well.
+//! A node with a long replay ahead ([`Reach::replaying`]) is neither promoted nor yielded to until it is done: the
+//! promotion would time out, and the following restart would begin the recovery again. Its WAL counts like any other
+//! node's, so candidates that cannot fetch it wait too.
 //!
-//! A node on a timeline that nobody but a person made ([`super::origin`]) is never promoted and never fetched from; when it has
-//! more of the common WAL than the candidate has, the candidate is refused.
+//! A node on a manually created timeline ([`super::origin`]) is never promoted or fetched from. If it has more of the
+//! common WAL than the candidate, the candidate is refused.
 //!
-//! A node that is not consistent, and cannot be before it gets WAL from elsewhere ([`Vote::Incomplete`]), is neither promoted nor
-//! waited for nor fetched from; when the WAL that it has is more than the candidate's, the candidate is refused as in rule 4. Should
-//! it be the candidate, it yields to any node that has as much.
+//! A node that cannot become consistent without WAL from elsewhere ([`Vote::Incomplete`]) is not promoted, waited for
+//! or fetched from. If it has more WAL than the candidate, the candidate is refused as in rule 4. If it is the
+//! candidate, it yields to any node that has as much.
 //!
-//! A node whose instance is being rewound or cloned, or waits for that, has no say: what it alone held is kept aside.
-//! Should it be the candidate, nobody waits for it: it yields to any node that has a position.
+//! A node that is being rewound or cloned, or is waiting for that, has no say: what only it held is kept aside. If it
+//! is the candidate, it yields at once to any node that has a position.
 //!
-//! What this cannot see: a node that is not in the cluster at this moment. Fencing has seen to it that
-//! such a node takes no writes; what it alone received is lost to asynchronous replication.
+//! The rules cannot see a node that is not in the cluster at this moment. Fencing ensures that it takes no writes; WAL
+//! that only it received is lost, as replication is asynchronous.
 
 use std::cmp::Reverse;
 
@@ -42,32 +42,33 @@ use super::candidacy::{Objection, OnRecord, confirm};
 use super::grounds::Grounds;
 use crate::types::{Gather, History, Lsn, NodeName, Position, Reach, Timeline, Vote};
 
-/// Bytes to replay that speak for another node only beyond this: some seconds of replay, which a change of the candidate
-/// costs as well.
+/// A replay backlog up to this size is no reason to prefer another node: it takes some seconds, and so does a change of
+/// candidate.
 pub const REPLAY_TOLERANCE: u64 = 128 << 20;
 
-/// So much is fetched in a moment.
+/// This much WAL can be fetched in a moment.
 const LITTLE: u64 = 64 << 20;
 
-/// Whether a candidate that Pacemaker picks again, for the so many-th time, fetches what another node has more. Much is
-/// fetched only when the candidate was excluded first and nobody else was promoted: a wish for it is not worth a long outage, and where
-/// the other node may be promoted that is quicker. The same goes for a candidate that is unfit: the stickiness of the address may have
-/// picked it again, and only when it is excluded another one is.
+/// Whether a candidate that Pacemaker has picked repeatedly fetches the WAL that another node has beyond its own. A
+/// large amount is fetched only after the candidate was excluded and still nobody else was promoted: a preference for
+/// it is not worth a long outage, and promoting the other node is quicker if allowed. The same holds for an unfit
+/// candidate: the stickiness of the address may have picked it again, and another is picked only once it is excluded.
 #[must_use]
 pub fn insists(picked: u32, theirs: Position, ours: &Vote) -> bool {
     let is_quick = |ours: &Reach| ours.unfit.is_none() && theirs.end.bytes_beyond(ours.end()) <= LITTLE;
     picked >= if ours.reach().is_some_and(is_quick) { 2 } else { 3 }
 }
 
-/// Whether the candidate wrote beyond the point where the line of the last primary, whose timeline another node is on, left its own.
-/// Nothing of that line can be fetched then. Where the record does not tell, it is tried. What a standby has received and not replayed
-/// keeps it from no timeline (`rescanLatestTimeLine` in xlogrecovery.c): a primary that is lost often leaves a part of a record there.
+/// Whether the candidate wrote past the point where the last primary's timeline, which another node is on, forked from
+/// its own. It then cannot fetch that timeline. If the record does not say, the fetch is tried. WAL that was received
+/// but not replayed is no obstacle (`rescanLatestTimeLine` in xlogrecovery.c): a lost primary often leaves a partial
+/// record there.
 #[must_use]
 pub fn has_diverged(own: &Vote, votes: &[(NodeName, Vote)], record: Option<&History>) -> bool {
     let (Vote::At(ours), Some(record)) = (own, record) else { return false };
     let is_younger = |timeline: Timeline| timeline > ours.position.timeline;
     let fork = record.stretches().iter().find(|stretch| is_younger(stretch.timeline));
-    // Of one that does not serve, what is left to replay is an estimate.
+    // For a node that does not serve WAL, the replay backlog is an estimate.
     let unreplayed = if ours.serves { ours.to_replay } else { 0 };
     fork.is_some_and(|fork| ours.end().bytes_beyond(fork.begin) > unreplayed)
         && votes.iter().filter_map(|(_, vote)| vote.at_least()).any(|theirs| is_younger(theirs.timeline))
@@ -80,13 +81,13 @@ pub struct Poll<'a> {
     pub own: &'a Vote,
     /// The votes of the other present nodes.
     pub votes: &'a [(NodeName, Vote)],
-    /// What stopped instances left, of nodes that have not told their position.
+    /// The final positions of stopped nodes that have not reported a position in this election.
     pub left: &'a [(NodeName, Position)],
     /// The nodes of the cluster that take no part. They decide nothing, and are named in the grounds.
     pub absent: &'a [NodeName],
     /// Whether the election timeout is over.
     pub timed_out: bool,
-    /// Whether Pacemaker picks the candidate although the scores prefer the best: yielding is of no use.
+    /// Whether Pacemaker picks the candidate although the scores prefer the best node, so that yielding is useless.
     pub insists: bool,
     /// Whether the candidate can fetch WAL from another standby, without a restart and without being rewound.
     pub can_fetch: bool,
@@ -117,12 +118,12 @@ pub enum Verdict {
         /// Why that node is not promoted.
         because: String,
     },
-    /// Ask again: these nodes may still tell their position.
+    /// Ask again: these nodes may still report their position.
     Wait {
         /// Who is waited for; empty when it is the candidate itself.
         others: Vec<(NodeName, Vote)>,
     },
-    /// The candidate, or the node that has to be promoted before it, is at replaying what it has.
+    /// The candidate, or the node that has to be promoted instead, is still replaying its WAL.
     Replays {
         /// The other node; none when it is the candidate itself.
         other: Option<NodeName>,
@@ -138,7 +139,7 @@ pub enum Verdict {
         /// The candidate's position.
         ours: Position,
     },
-    /// A node on a timeline that a person made holds more of what both have in common.
+    /// A node on a manually created timeline holds more of the common WAL.
     DataInFork {
         /// The node.
         node: NodeName,
@@ -147,13 +148,13 @@ pub enum Verdict {
         /// The candidate's position.
         ours: Position,
     },
-    /// A node cannot tell its position, and has more at least.
+    /// A node cannot report its position, but is known to have more.
     Hidden {
         /// The node.
         node: NodeName,
-        /// What it has at least.
+        /// Its known minimum.
         theirs: Position,
-        /// Why it cannot tell.
+        /// Why it cannot report its position.
         why: String,
         /// The candidate's position.
         ours: Position,
@@ -163,9 +164,9 @@ pub enum Verdict {
         /// The node.
         node: NodeName,
     },
-    /// Nobody present has more, and what is on record speaks against the candidate.
+    /// No present node has more, but there is an objection on record to the candidate.
     Barred {
-        /// What.
+        /// The objection.
         objection: Objection,
     },
 }
@@ -185,7 +186,7 @@ pub fn judge(candidate: &NodeName, poll: &Poll<'_>, on_record: &OnRecord) -> Ver
     }
 }
 
-/// Decides. The order of the votes does not matter.
+/// Decides by the votes alone. Their order does not matter.
 #[must_use]
 pub fn decide(poll: &Poll<'_>) -> Verdict {
     let verdict = compare(poll);
@@ -200,7 +201,7 @@ pub fn decide(poll: &Poll<'_>) -> Verdict {
     waits_for.map(replays).unwrap_or(verdict)
 }
 
-/// Who is waited for that replays, where nothing else is to be waited for.
+/// The replaying node to wait for, if there is nothing else to wait for.
 fn who_replays_first<'a>(verdict: &Verdict, poll: &Poll<'a>) -> Option<(Option<&'a NodeName>, &'a Reach)> {
     let best = best(poll.votes).filter(|(_, theirs)| beats(theirs.position, poll));
     if let Some((node, theirs)) = best.filter(|(_, theirs)| theirs.replaying && !theirs.serves) {
@@ -208,7 +209,7 @@ fn who_replays_first<'a>(verdict: &Verdict, poll: &Poll<'a>) -> Option<(Option<&
     }
     let ours = poll.own.reach().filter(|ours| ours.replaying).map(|ours| (None, ours));
     match verdict {
-        // Who is behind could not fetch the rest.
+        // A node that is behind could not fetch the rest.
         Verdict::Yield { theirs, .. } if ours.is_some_and(|(_, ours)| !ours.serves && *theirs < ours.position) => ours,
         Verdict::Yield { to, .. } => {
             let there = known(poll.votes).find(|(node, _)| *node == to);
@@ -252,19 +253,19 @@ fn known(votes: &[(NodeName, Vote)]) -> impl Iterator<Item = (&NodeName, &Reach)
     votes.iter().filter_map(|(node, vote)| Some((node, vote.reach()?)))
 }
 
-/// The highest position; of equals one that may be promoted, with the least to replay, and the first name, so that every
-/// node would name the same one.
+/// The highest position. Ties go to a node that may be promoted, then to the least replay backlog, then to the first
+/// name, so that every node names the same one.
 fn best(votes: &[(NodeName, Vote)]) -> Option<(&NodeName, &Reach)> {
     known(votes).max_by_key(|(node, reach)| (reach.position, suited(node, reach)))
 }
 
-/// The order among those that are good enough otherwise.
+/// The order among nodes that are otherwise good enough.
 fn suited<'a>(node: &'a NodeName, reach: &Reach) -> impl Ord + use<'a> {
     (reach.unfit.is_none(), Reverse(reach.to_replay), Reverse(node))
 }
 
-/// A candidate that cannot tell its own position may well be the best: it yields only when it had the
-/// time of an election to find out, and to nobody who has less than it certainly has. One that holds nothing never is.
+/// A candidate that does not know its own position may well be the best. It yields only after the election timeout, and
+/// never to a node below its known minimum. A candidate without data is never the best.
 fn beats(theirs: Position, poll: &Poll<'_>) -> bool {
     match poll.own {
         Vote::At(ours) => theirs > ours.position,
@@ -275,7 +276,7 @@ fn beats(theirs: Position, poll: &Poll<'_>) -> bool {
     }
 }
 
-/// A node has more than the candidate.
+/// The verdict when another node has more than the candidate.
 fn in_favour_of(node: &NodeName, theirs: &Reach, poll: &Poll<'_>) -> Verdict {
     let insists =
         || poll.insists.then(|| "Pacemaker does not promote it: a ban, a rule or a score is against it".to_owned());
@@ -303,9 +304,9 @@ fn yield_or_fetch(node: &NodeName, theirs: Position, poll: &Poll<'_>, because: O
     }
 }
 
-/// Why the candidate should rather fetch what a node has than let that one be promoted.
+/// Why the candidate should fetch a node's WAL rather than yield to it.
 fn reason_to_fetch(theirs: &Reach, ours: &Reach) -> Option<String> {
-    // Who is on an older timeline may be beyond the point where the younger one forked off.
+    // A node on an older timeline may be past the point where the newer one forked off.
     if theirs.position.timeline != ours.position.timeline {
         return None;
     }
@@ -313,14 +314,14 @@ fn reason_to_fetch(theirs: &Reach, ours: &Reach) -> Option<String> {
     theirs.unfit.clone().or_else(|| is_fetched_sooner(theirs, ours).then(to_replay))
 }
 
-/// Whether what is missing is fetched and replayed here sooner than the other one has replayed what it has.
+/// Whether fetching and replaying the missing WAL here is quicker than the other node's replay.
 fn is_fetched_sooner(theirs: &Reach, ours: &Reach) -> bool {
     let missing = theirs.end().bytes_beyond(ours.end());
     let here = ours.to_replay.saturating_add(missing.saturating_mul(2)).saturating_add(REPLAY_TOLERANCE);
     theirs.serves && theirs.to_replay > here
 }
 
-/// For a candidate that should not be promoted itself: the highest position that may be.
+/// For a candidate that should not be promoted: the highest node that may be.
 fn fit_in_place_of<'a>(ours: &Reach, best: &Reach, poll: &Poll<'a>) -> Option<(&'a NodeName, &'a Reach)> {
     if ours.unfit.is_none() || poll.insists {
         return None;
@@ -330,7 +331,7 @@ fn fit_in_place_of<'a>(ours: &Reach, best: &Reach, poll: &Poll<'a>) -> Option<(&
     fit.max_by_key(|(node, reach)| (reach.position, suited(node, reach)))
 }
 
-/// For a candidate than which nobody has more: who is to be promoted in its place all the same.
+/// For a candidate with the highest position: the node to promote instead, if any.
 fn better_suited<'a>(ours: &Reach, poll: &Poll<'a>) -> Option<(&'a NodeName, &'a Reach)> {
     if poll.insists {
         return None;
@@ -344,11 +345,11 @@ fn better_suited<'a>(ours: &Reach, poll: &Poll<'a>) -> Option<(&'a NodeName, &'a
     equal.or_else(|| behind.max_by_key(|(node, reach)| (reach.position, suited(node, reach))))
 }
 
-/// What becomes of the candidate when a node that cannot tell its position certainly has more.
+/// The verdict when a node that cannot report its position is known to have more.
 fn hidden_beyond(ours: Position, poll: &Poll<'_>) -> Option<Verdict> {
     let hidden = poll.votes.iter().filter_map(|(node, vote)| match vote {
         Vote::Unknown { why, at_least } => Some((node, (*at_least)?, why, poll.can_fetch)),
-        // It lets nobody in.
+        // It accepts no connections.
         Vote::Incomplete { why, until } => Some((node, *until, why, false)),
         Vote::At(_) | Vote::Primary | Vote::Silent | Vote::Void | Vote::Fork(_) => None,
     });
@@ -361,7 +362,7 @@ fn hidden_beyond(ours: Position, poll: &Poll<'_>) -> Option<Verdict> {
     })
 }
 
-/// The most of the common WAL that is on a node which has left it, when that is more.
+/// The forked node with the most common WAL, if that is more than the candidate has.
 fn forked_beyond(ours: Position, votes: &[(NodeName, Vote)]) -> Option<(&NodeName, Position)> {
     let forks = votes.iter().filter_map(|(node, vote)| match vote {
         Vote::Fork(until) => Some((node, *until)),
@@ -377,16 +378,16 @@ fn without_position(votes: &[(NodeName, Vote)]) -> Vec<(NodeName, Vote)> {
     nodes.into_map().into_iter().collect()
 }
 
-/// The position left by a primary is the *beginning* of its shutdown checkpoint record: a standby that
-/// received the record ends beyond it (tried, 15: checkpoint at 0/5328398, standby's end 0/5328410).
+/// A primary's final position is the *start* of its shutdown checkpoint record: a standby that received the record ends
+/// beyond it (seen with 15: checkpoint at 0/5328398, standby's end 0/5328410).
 fn furthest_left_behind(left: &[(NodeName, Position)], ours: Position) -> Option<(NodeName, Position)> {
     let lacking = left.iter().filter(|(_, theirs)| *theirs >= ours);
     lacking.max_by(|a, b| a.1.cmp(&b.1).then_with(|| b.0.cmp(&a.0))).cloned()
 }
 
-/// What stopped nodes left, as far as it binds this election: a node that has told its position speaks for itself, and so does
-/// the candidate, and one whose timeline counts up to a fork. One that takes part and cannot tell, or holds nothing that counts
-/// yet, does not.
+/// The final positions that bind this election. Those of the candidate, of nodes that reported a position and of forked
+/// nodes are superseded by their votes. That of a voter that cannot report a position, or has no valid data yet, still
+/// binds.
 #[must_use]
 pub fn binding(
     left: &[(NodeName, Position)],
@@ -398,9 +399,9 @@ pub fn binding(
     left.iter().filter(|(node, _)| node != candidate && !has_told(node)).cloned().collect()
 }
 
-/// Among whom a promotion is decided at its last moment, by whom each vote was given among: everybody who was to vote since
-/// the last promotion. The notification of the election that is being decided may not have reached the candidate, and the vote
-/// that it gave in an earlier one does not know of a node that has come since.
+/// The voters for the final check of a promotion: every node that any vote since the last promotion lists. The
+/// candidate may have missed the notification of the current election, and its earlier vote does not list nodes that
+/// have joined since.
 #[must_use]
 pub fn electorate<'a>(votes: impl IntoIterator<Item = (&'a NodeName, &'a [NodeName])>) -> Vec<NodeName> {
     let all = votes.into_iter().flat_map(|(voter, among)| among.iter().chain([voter]));
@@ -433,12 +434,12 @@ mod tests {
 
     const MB: u64 = 1 << 20;
 
-    /// On timeline 1, with so many MB to replay.
+    /// On timeline 1, with this many MB to replay.
     fn replaying(end: u64, mb: u64) -> Vote {
         Vote::At(Reach { to_replay: mb * MB, ..position(1, end).into() })
     }
 
-    /// The same, and it is at it. Others can fetch it when it `serves`.
+    /// On timeline 1, and busy replaying. Others can fetch from it if it `serves`.
     fn at_it(end: u64, mb: u64, serves: bool) -> Vote {
         Vote::At(Reach { to_replay: mb * MB, replaying: true, serves, ..position(1, end).into() })
     }
@@ -584,7 +585,7 @@ mod tests {
         for vote in [unknown(), Vote::Silent, Vote::Void] {
             assert!(binds(vote.clone()), "{vote:?}");
         }
-        // More than it left, or less: its directory is what it is now.
+        // More than its final position, or less: the present state of its directory counts.
         for vote in [at(1, 100), at(1, 150), at(1, 200), at(2, 100), Vote::Primary, Vote::Fork(position(1, 100))] {
             assert!(!binds(vote.clone()), "{vote:?}");
         }
@@ -631,7 +632,7 @@ mod tests {
                 let (why, ours) = ("it is not consistent".to_owned(), position(1, 100));
                 let hidden = Verdict::Hidden { node: node("a"), theirs: position(1, 101), why, ours };
                 assert_eq!(of(&at(1, 100), &[("a", incomplete(101))]), hidden, "nothing can be fetched from it");
-                // Who has as much is promoted in its place, and nobody else.
+                // Only a node that has as much is promoted in its place.
                 let nobody = Verdict::Wait { others: Vec::new() };
                 assert_eq!(yielded_to(&of(&incomplete(100), &[("a", at(1, 100))])), "a");
                 assert_eq!(of(&incomplete(101), &[("a", at(1, 100)), ("b", incomplete(200))]), nobody);
@@ -679,7 +680,7 @@ mod tests {
             (received(50, false), &[("a", at(3, 200))], true),
             (at(2, 101), &[("a", at(3, 200))], true),
             (at(3, 150), &[("a", at(3, 200))], false),
-            // The younger line is not there, or younger than the record.
+            // The newer line is not there, or newer than the record.
             (at(1, 101), &[("a", at(1, 200)), ("b", Vote::Silent)], false),
             (at(3, 101), &[("a", at(4, 200))], false),
             (Vote::Void, &[("a", at(3, 200))], false),
@@ -703,17 +704,17 @@ mod tests {
     #[test]
     fn what_an_unfit_node_has_is_fetched_at_once() {
         assert_eq!(fetches_from(&verdict(&at(1, 100), &[("a", unfit(101))], &[], false)), ("a", position(1, 101)));
-        // The unfit one is asked to yield to who can fetch, and is promoted when there is nobody.
+        // The unfit node yields to one that can fetch, and is promoted if there is none.
         assert_eq!(yielded_to(&verdict(&unfit(101), &[("a", at(1, 100)), ("b", at(1, 99))], &[], false)), "a");
         assert_eq!(yielded_to(&verdict(&unfit(100), &[("a", unfit(101)), ("b", at(1, 99))], &[], false)), "b");
         assert!(promotes(&verdict(&unfit(101), &[("a", unfit(100)), ("b", Vote::Void)], &[], false)));
         assert!(promotes(&verdict_of_insisted(&unfit(101), &[("a", at(1, 100))], false)));
-        // Of an older timeline it may not be able to.
+        // From an older timeline it may not be able to fetch.
         assert_eq!(yielded_to(&verdict(&unfit(101), &[("a", at(2, 50))], &[], false)), "a");
         let younger = Vote::At(Reach { unfit: Some("no room".to_owned()), ..position(2, 101).into() });
         assert_eq!(yielded_to(&verdict(&at(1, 100), &[("a", younger.clone())], &[], false)), "a");
         assert!(promotes(&verdict(&younger, &[("a", at(1, 100))], &[], false)));
-        // Who cannot fetch yields to the one that can, and not to the one that would yield to that.
+        // A node that cannot fetch yields directly to the one that can.
         let votes = [("a", younger.clone()), ("b", at(2, 50))];
         for ours in [at(1, 100), Vote::Void] {
             assert_eq!(yielded_to(&verdict(&ours, &votes, &[], false)), "b");
@@ -763,13 +764,13 @@ mod tests {
             assert_eq!(verdict_of_insisted(&far, &[("a", at(1, 100))], true), replays(None, 129));
             // One that syncs its files after a crash may have little WAL to replay, and minutes to go.
             assert_eq!(verdict(&at_it(100, 1, serves), &[], &[], false), replays(None, 1));
-            // Who has as much and is done is promoted at once, whoever is picked.
+            // A node that has as much and is done is promoted at once, whichever is picked.
             assert_eq!(yielded_to(&verdict(&far, &[("a", at(1, 100)), ("b", far.clone())], &[], false)), "a");
             assert!(promotes(&verdict(&at(1, 100), &[("b", far.clone())], &[], false)));
-            // Of those that are not done each waits, for the one that has less to replay.
+            // Nodes that are not done all wait for the one with less to replay.
             assert_eq!(verdict(&at_it(100, 900, serves), &[("a", far.clone())], &[], false), replays(Some("a"), 129));
             assert_eq!(verdict(&far, &[("a", at_it(100, 900, serves))], &[], false), replays(None, 129));
-            // Of one that is delayed, paused or down nobody knows that waiting helps.
+            // Waiting may not help for a node that is delayed, paused or down.
             let Vote::At(reach) = far else { panic!() };
             let still = Vote::At(Reach { replaying: false, ..reach });
             assert!(promotes(&verdict(&still, &[], &[], false)));
@@ -786,7 +787,7 @@ mod tests {
         let serves = at_it(100, 5000, true);
         assert_eq!(fetches_from(&verdict(&ours, &[("a", serves.clone())], &[], false)).0, "a");
         assert_eq!(yielded_to(&verdict(&serves, &[("a", ours)], &[], false)), "a");
-        // There is no room for its promotion, and nobody gets what it has.
+        // It has no free space for a promotion, and nobody can fetch its WAL.
         let Vote::At(reach) = far else { panic!() };
         let full = Vote::At(Reach { unfit: Some("no room".to_owned()), ..reach });
         assert_eq!(verdict(&full, &[("a", at(1, 99))], &[], false), replays(None, 5000));
@@ -818,7 +819,7 @@ mod tests {
             let barred = Verdict::Barred { objection: Objection::MadeByHand { until: position(1, 100) } };
             assert_eq!(verdict(&fork(100), &[("a", fork(200)), ("b", Vote::Silent)], &[], timed_out), barred);
         }
-        // Of the others one has all that it left with.
+        // One of the others has all WAL up to its final position.
         assert_eq!(yielded_to(&verdict(&at(1, 100), &[("a", fork(110)), ("b", at(1, 120))], &[], false)), "b");
     }
 
@@ -901,8 +902,8 @@ mod tests {
             prop_assert_eq!(one, other);
         }
 
-        /// Whoever is picked first, following the verdicts ends at a node that nobody beats, or that fetches what the best
-        /// has. Nobody is asked twice.
+        /// Whoever is picked first, following the verdicts ends at a node that nobody beats, or that fetches what the
+        /// best has. Nobody is asked twice.
         #[test]
         fn yielding_ends_at_the_best(votes in any_votes(), can_fetch: bool) {
             let known: Vec<_> = votes.into_iter().filter(|(_, v)| matches!(v, Vote::At(_))).collect();

@@ -3,28 +3,27 @@
 //! | the node | score |
 //! |---|---|
 //! | the primary itself | above all |
-//! | is struck off ([`super::strike`]) | minus infinity |
+//! | is disqualified ([`super::strike`]) | minus infinity |
 //! | connected, position known, within `maxlag` | 1000, 990, 980 ... by position, less what it has yet to replay |
-//! | has no such score yet, and is not connected, or has more than [`REPLAY_TOLERANCE`] to replay | 500: an administrator's preference for its node, if it is 500 at most, shall not demote the primary before it has replayed that |
+//! | not ranked yet, and not connected or with more than [`REPLAY_TOLERANCE`] to replay | 500, so that a location preference of up to 500 does not demote the primary yet |
 //! | state `startup` or `backup`, position unknown, or beyond `maxlag` | minus infinity |
 //! | connected, and the agent's role may not see more | kept, but ranked behind the others |
 //! | not connected for less than [`GRACE`] | the same |
 //! | not connected for longer | minus infinity |
 //!
-//! Minus infinity and not just no score: an administrator's `move` is a location constraint of plus infinity, and
-//! would make Pacemaker demote a primary for a standby that the election must then refuse.
+//! Minus infinity is used rather than no score: an administrator's `move` is a location constraint of plus infinity,
+//! and would make Pacemaker demote a primary for a standby that the election must then refuse.
 //!
-//! The scores are hints: the election decides. Two consequences. Scores that are right but for a small
-//! difference of positions stay as they are, because each change starts a transition. And a standby is
-//! not struck off by a single look: right after a promotion no standby has reconnected yet, and a
-//! cluster whose new primary dies then must still find a candidate.
+//! The scores are only hints; the election decides. So they are not changed for small differences in position, because
+//! each change starts a transition. And a standby is not excluded after a single check: right after a promotion no
+//! standby has reconnected yet, and if the new primary dies then, the cluster must still find a candidate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::types::{Gather, Lsn, NodeName, Score};
 
-/// A WAL receiver that is connected to the primary, as `pg_stat_replication` tells.
+/// A WAL receiver that is connected to the primary, as `pg_stat_replication` shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Connected {
     /// Its `application_name`.
@@ -38,8 +37,8 @@ pub struct Connected {
 }
 
 impl Connected {
-    /// Without the rights of `pg_monitor` a role sees the name of a receiver, and neither its state nor how far it is
-    /// (`pg_stat_get_wal_senders` in PostgreSQL's `walsender.c`).
+    /// Whether the details are hidden. Without the rights of `pg_monitor` a role sees a receiver's name, but not its
+    /// state or position (`pg_stat_get_wal_senders` in walsender.c).
     #[must_use]
     pub fn is_hidden(&self) -> bool {
         self.state.is_empty() && self.flushed.is_none()
@@ -57,11 +56,11 @@ pub struct View<'a> {
     pub connected: &'a [Connected],
     /// The scores as they are.
     pub scores: &'a BTreeMap<NodeName, Score>,
-    /// How long ago a monitor first did not find these nodes connected.
+    /// How long ago a monitor first found each of these nodes disconnected.
     pub missing_for: &'a BTreeMap<NodeName, Duration>,
     /// Bytes of lag that exclude a standby.
     pub maxlag: Option<u64>,
-    /// Nodes that are struck off ([`super::strike`]): being connected is not enough for these.
+    /// Nodes that are disqualified ([`super::strike`]): being connected is not enough for these.
     pub barred: &'a BTreeSet<NodeName>,
 }
 
@@ -105,7 +104,7 @@ fn keep((node, score): (&NodeName, &Score)) -> (NodeName, Score) {
     (node.clone(), *score)
 }
 
-/// The standbys that may be promoted, with what they are worth.
+/// The standbys that may be promoted, with their effective positions.
 fn eligible(view: &View<'_>) -> BTreeMap<NodeName, Lsn> {
     let mut eligible = BTreeMap::new();
     for standby in view.connected.iter().filter(|s| s.name != *view.own) {
@@ -121,8 +120,8 @@ fn eligible(view: &View<'_>) -> BTreeMap<NodeName, Lsn> {
     eligible
 }
 
-/// Whether a node has yet to show that it could take over at once. One that came back receives WAL faster than it replays it: the election
-/// would give the role back to the one that was demoted for it, again and again.
+/// Whether a node has yet to show that it could take over at once. A node that has rejoined receives WAL faster than it
+/// replays it: the election would keep giving the role back to the primary that was demoted for it.
 fn is_last(node: &NodeName, view: &View<'_>) -> bool {
     let has_shown = view.scores.get(node).is_some_and(|score| *score > Score::LAST);
     let is_ready = |standby: &Connected| {
@@ -132,15 +131,16 @@ fn is_last(node: &NodeName, view: &View<'_>) -> bool {
     !has_shown && !view.connected.iter().any(|standby| standby.name == *node && is_ready(standby))
 }
 
-/// What a standby has, less what it has yet to replay: one with hours of that would be promoted late. Half of it, because the
-/// election lets another one fetch and replay what is missing when that is sooner ([`super::rules`]).
+/// A standby's effective position: what it has flushed, less half of its replay backlog, which would delay its
+/// promotion. Only half, because the election lets another node fetch and replay the missing WAL if that is quicker
+/// ([`super::rules`]).
 fn worth(flushed: Lsn, replayed: Option<Lsn>) -> Lsn {
     let to_replay = replayed.map_or(0, |replayed| flushed.bytes_beyond(replayed));
     Lsn(flushed.0.saturating_sub(to_replay.saturating_sub(REPLAY_TOLERANCE) / 2))
 }
 
-/// Whether a node that may be promoted keeps its score though it is not known how far it is: it has no connection at all for a
-/// short time, or more of it cannot be seen. One that is seen to be unfit loses its score at once.
+/// Whether a promotable node keeps its score although its position is unknown: it is briefly disconnected, or its
+/// details are hidden. A node that is seen to be unfit loses its score at once.
 fn is_spared(node: &NodeName, eligible: &BTreeMap<NodeName, Lsn>, view: &View<'_>) -> bool {
     let mut connections = view.connected.iter().filter(|standby| standby.name == *node).peekable();
     match connections.peek() {
@@ -150,7 +150,7 @@ fn is_spared(node: &NodeName, eligible: &BTreeMap<NodeName, Lsn>, view: &View<'_
     }
 }
 
-/// Whether the present scores already say what they should, but for small differences.
+/// Whether the current scores are right, apart from small differences in position.
 fn is_in_order(view: &View<'_>, eligible: &BTreeMap<NodeName, Lsn>, spared: &[&NodeName]) -> bool {
     let score = |node: &NodeName| {
         view.scores.get(node).copied().filter(|s| (Score::of_rank(usize::MAX)..Score::PRIMARY).contains(s))

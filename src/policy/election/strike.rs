@@ -1,18 +1,18 @@
-//! Whom does the primary strike off, and whom does it take back?
+//! Which nodes does the primary disqualify from promotion, and which does it reinstate?
 //!
 //! | the node | step |
 //! |---|---|
-//! | streams what the primary has written on its timeline, within `maxlag` | taken back |
+//! | streams what the primary has written on its timeline, within `maxlag` | reinstated |
 //! | connected, within `maxlag`, and catches up | left as it is |
 //! | connected, and the agent's role may not see more | left as it is |
-//! | connected and beyond `maxlag` | struck off |
-//! | not connected, or not to receive WAL, for [`GRACE`] | struck off |
-//! | the primary itself | taken back: it was promoted |
+//! | connected and beyond `maxlag` | disqualified |
+//! | not connected, or not to receive WAL, for [`GRACE`] | disqualified |
+//! | the primary itself | reinstated: it was promoted |
 //!
-//! A node that is struck off is not promoted ([`super::candidacy`]), and has no score until it is taken back. That it
-//! is struck off is permanent, as its score is not: a score goes when its node leaves, and a node that was away for days comes
-//! back without one. So all nodes count, also one that is there without a score: it may have been put in standby mode, and lost its
-//! score with a restart of its cluster services. Said of one that has no instance, there for quorum alone, it harms nobody.
+//! A disqualified node is not promoted ([`super::candidacy`]) and gets no score until it is reinstated. A
+//! disqualification is permanent, unlike a score, which disappears when its node leaves: a node that was away for days
+//! comes back without one. So all nodes are checked, even a present one without a score, which may have been put in
+//! standby mode and had its cluster services restarted. Disqualifying a quorum-only node does no harm.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub struct View<'a> {
     pub maxlag: Option<u64>,
     /// All nodes of the cluster that may have an instance.
     pub nodes: &'a BTreeSet<NodeName>,
-    /// Those that are struck off.
+    /// Those that are disqualified.
     pub struck: &'a BTreeSet<NodeName>,
     /// How long ago a monitor first found these nodes not following.
     pub away_for: &'a BTreeMap<NodeName, Duration>,
@@ -44,9 +44,9 @@ pub struct View<'a> {
 /// What is to be done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// Nodes to strike off, and why.
+    /// Nodes to disqualify, and why.
     pub strike: Vec<(NodeName, String)>,
-    /// Nodes to take back.
+    /// Nodes to reinstate.
     pub take_back: Vec<NodeName>,
     /// Nodes that do not follow now.
     pub away: BTreeSet<NodeName>,
@@ -59,7 +59,7 @@ enum Follows {
     Not,
 }
 
-/// Decides over all nodes.
+/// Decides for all nodes.
 #[must_use]
 pub fn plan(view: &View<'_>) -> Plan {
     let mut plan = Plan::default();
@@ -90,8 +90,8 @@ pub fn plan(view: &View<'_>) -> Plan {
     plan
 }
 
-/// Of several connections the best. One that has got the last of an older timeline is shown as streaming until it asks for the next,
-/// however far behind it is (`WalSndLoop` in walsender.c).
+/// How a node follows, by its best connection. One that has received the end of an older timeline is shown as streaming
+/// until it asks for the next, however far behind it is (`WalSndLoop` in walsender.c).
 fn follows(node: &NodeName, view: &View<'_>) -> Follows {
     let receives = |standby: &&Connected| !matches!(standby.state.as_str(), "startup" | "backup" | "stopping");
     let mut receivers = view.connected.iter().filter(|standby| standby.name == *node).filter(receives);
@@ -115,8 +115,8 @@ mod tests {
         name.parse().unwrap()
     }
 
-    /// What becomes of srv2: `+` taken back, `-` struck off, `~` noted as away. The state `hidden` is one that the role may not
-    /// see.
+    /// What becomes of srv2: `+` reinstated, `-` disqualified, `~` noted as away. The state `hidden` is one that the
+    /// role may not see.
     fn what(state: &str, flushed: Option<u64>, struck: bool, away_s: Option<u64>) -> String {
         let own = node("srv1");
         let shown = if state == "hidden" { "" } else { state }.to_owned();

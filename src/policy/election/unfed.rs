@@ -1,46 +1,46 @@
-//! Does a standby strike itself off?
+//! Does a standby that is not streaming disqualify itself?
 //!
-//! The primary strikes off who does not follow it ([`super::strike`]). One that refuses the agent cannot see its standbys. It is
-//! alive, so its monitors say that much, with another word each time. A standby that does not stream takes that for what
-//! the primary would have written.
+//! The primary disqualifies nodes that do not follow it ([`super::strike`]), but one that refuses the agent's login
+//! cannot see its standbys. Its monitors publish a heartbeat instead, with a new value each time. A standby that is not
+//! streaming takes a changed heartbeat as the disqualification that the primary would have written.
 //!
 //! | the standby | beside it | step |
 //! |---|---|---|
-//! | streams | | starts anew |
-//! | perhaps streams | | waits |
+//! | streams | | resets its timer |
+//! | may be streaming | | waits |
 //! | has not streamed for less than [`GRACE`] | | waits |
-//! | for longer | no primary that cannot see | waits |
-//! | for longer | one whose word it has not had before | remembers the word |
-//! | for longer | one that has changed its word since | strikes itself off: it went on without this node |
+//! | for longer | no primary with a heartbeat | waits |
+//! | for longer | one whose heartbeat is new to it | remembers the value |
+//! | for longer | one whose heartbeat has changed since | disqualifies itself: it went on without this node |
 //!
-//! That a primary is promoted is not enough: it may be dead, and this standby the last copy.
+//! A promoted primary alone proves nothing: it may be dead, and this standby the last copy.
 //!
-//! In maintenance mode no monitor runs, so that nobody is struck off, and a primary may go on for hours without a standby and be lost.
-//! What tells is a server that is down ([`went_unwatched`]):
+//! In maintenance mode no monitor runs and nobody is disqualified, so a primary may go on for hours without a standby
+//! and then be lost. The sign of that is a standby server found down ([`went_unwatched`]):
 //!
 //! | the standby's server | step |
 //! |---|---|
-//! | is found down, and a monitor had found it at work within [`UNWATCHED`] | none: the primary's monitors ran as well |
-//! | is found down, and none had for longer | strikes itself off: it may have been so all that time |
-//! | runs | none: whether it has streamed until then nobody knows, and most often it has |
+//! | is found down, and a monitor had found it running within [`UNWATCHED`] | none: the primary's monitors ran as well |
+//! | is found down, and none had for longer | disqualifies itself: it may have been down all that time |
+//! | runs | none: nobody knows whether it kept streaming, and usually it did |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::scores::GRACE;
 
-/// For so long no monitor runs but in maintenance mode.
+/// Only maintenance mode leaves a gap this long between monitors.
 pub const UNWATCHED: Duration = Duration::from_secs(120);
 
-/// Whether no monitor has run for long, by when one last found the instance at work. What seems to come from the future was noted
-/// before a boot; where nothing is noted the agent has stopped the server itself.
+/// Whether it is long since a monitor last found the instance running. A time in the future was noted before a reboot;
+/// if none is noted, the agent stopped the server itself.
 #[must_use]
 pub fn went_unwatched(watched_ms: Option<i64>, now_ms: i64) -> bool {
     let since = watched_ms.and_then(|watched| u64::try_from(now_ms - watched).ok());
     since.is_some_and(|ms| Duration::from_millis(ms) > UNWATCHED)
 }
 
-/// What primaries that cannot see have said, by their nodes.
+/// The heartbeats of primaries that cannot see their standbys, by node.
 pub type Words = BTreeMap<String, String>;
 
 /// What is to be done.
@@ -50,13 +50,13 @@ pub enum Step {
     Anew,
     /// Nothing.
     Wait,
-    /// Remember what was said.
+    /// Remember the heartbeats.
     Remember,
-    /// Strike itself off: this node went on as the primary.
+    /// Disqualify itself: the named node went on as the primary.
     StrikeOff(String),
 }
 
-/// Decides. `streams` is unknown when it cannot be seen.
+/// Decides the step. `streams` is `None` if that cannot be seen.
 #[must_use]
 pub fn step(streams: Option<bool>, away: Duration, noted: &Words, said: &Words) -> Step {
     match streams {
@@ -107,7 +107,7 @@ mod tests {
             (Some(false), long, "", "srv1=1", Step::Remember),
             (Some(false), long, "srv1=1", "srv1=1", Step::Wait),
             (Some(false), long, "srv1=1", "srv1=2", off()),
-            // What another one has said is no later word of the first.
+            // Another node's heartbeat is not a later value of the first one's.
             (Some(false), long, "srv3=1", "srv1=2", Step::Remember),
             (Some(false), long, "srv1=1 srv3=1", "srv1=2 srv3=1", off()),
             (Some(false), long, "srv1=1", "", Step::Remember),

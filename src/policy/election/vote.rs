@@ -1,12 +1,12 @@
-//! Where does the vote of an instance come from that gives no connection?
+//! Where does the vote come from when the agent cannot connect to the instance?
 //!
 //! | the instance | its vote |
 //! |---|---|
-//! | is a primary | that |
+//! | is a primary | primary |
 //! | has no data directory | none |
-//! | is a standby that refuses | over a replication connection, and from its files |
+//! | is a standby that refuses the agent's login | over a replication connection, and from its files |
 //! | is down, or a standby that starts, stops, or does not answer | from its files |
-//! | would take writes by itself, or its processes may: starting without `standby.signal`, or orphaned | its files say what it has at least |
+//! | may take writes: starting without `standby.signal`, or orphaned | a minimum, from its files |
 
 use crate::types::{Role, State};
 
@@ -15,17 +15,17 @@ use crate::types::{Role, State};
 pub enum Source {
     /// It takes writes.
     Primary,
-    /// It cannot tell, and why.
+    /// It has no position to report, for this reason.
     Nothing(&'static str),
     /// A replication connection, else its files.
     Replication,
     /// Its files.
     Files,
-    /// Its files, and more may come, for this reason.
+    /// Its files give only a minimum, for this reason.
     AtLeastFiles(&'static str),
 }
 
-/// Decides; `signal` is whether `standby.signal` is there.
+/// Decides the source; `signal` is whether `standby.signal` exists.
 #[must_use]
 pub fn source(state: &State, signal: bool) -> Source {
     let unless_standby = |why| if signal { Source::Files } else { Source::AtLeastFiles(why) };

@@ -1,4 +1,4 @@
-//! A verdict in one sentence, for the log and for the exit reason: the values compared, and the way out.
+//! A verdict in one sentence, for the log and for the exit reason: the values compared, and the cure.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ pub trait Commands {
     fn remove_record(&self) -> String;
 }
 
-/// The verdict over this candidate.
+/// The verdict on this candidate as a message.
 #[must_use]
 pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn Commands) -> String {
     match verdict {
@@ -106,7 +106,7 @@ fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u6
     }
 }
 
-/// What speaks against a node, and what an administrator can do.
+/// The objection to a node as a message, with what an administrator can do.
 #[must_use]
 pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Commands) -> String {
     match found {
@@ -132,7 +132,7 @@ pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Com
     }
 }
 
-/// What goes before the reason of a fetch from this node that has failed.
+/// The prefix for the error of a failed fetch from this node; empty unless its vote explains the failure.
 #[must_use]
 pub fn unsent_in_words(from: &NodeName, vote: &Vote) -> String {
     match vote.reach() {

@@ -1,16 +1,16 @@
-//! What makes a standby of the instance?
+//! How is the instance turned into a standby?
 //!
 //! | the instance is | step |
 //! |---|---|
 //! | primary | stop it fast, then start it as a standby |
 //! | standby | done |
 //! | standby that was told to promote and has not done it: it may at any moment | as a primary; by force where it hangs |
-//! | recovering as a standby | done: it is one, and on its way |
-//! | recovering as a primary, another node has what it has | stop it by force, then start it as a standby |
-//! | recovering as a primary, nobody else is known to have that | let it recover, then as found |
-//! | the same, and most of the time is over | stop it by force, then start it as a standby, which may go on after this action |
+//! | recovering as a standby | done: it already is one |
+//! | recovering as a primary, another node has its WAL | stop it by force, then start it as a standby |
+//! | recovering as a primary, nobody else is known to have its WAL | let it recover, then as found |
+//! | the same, and most of the time is over | stop it by force, start it as a standby; that may outlast the action |
 //! | stopped or crashed | gone: answer at once, Pacemaker's `stop` and `start` follow |
-//! | dead postmaster, server processes left | end them, then gone |
+//! | dead postmaster, server processes left | terminate them, then gone |
 //! | alive and silent | stop it with escalation, then gone |
 //! | stopping | finish that, since a smart shutdown waits for its clients for ever; then gone |
 //! | missing | refuse, not on this node |
@@ -22,11 +22,11 @@ use crate::types::{Role, State};
 /// Whether the server was told to leave recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Promotion {
-    /// Not that anybody knows of.
+    /// Not as far as is known.
     None,
     /// It was, and may do so at any moment.
     Ordered,
-    /// It was, and its startup process got nowhere.
+    /// It was, and its startup process made no progress.
     Hangs,
 }
 
@@ -48,13 +48,13 @@ pub enum Step {
     Gone,
     /// Stop the primary, or what may become one, then start it as a standby.
     Restart(Manner),
-    /// It recovers as a primary: [`recovering`] tells for how long that is waited for.
+    /// It is recovering as a primary: [`recovering`] decides how long to wait.
     Recovering,
-    /// End server processes without a postmaster; nothing is left to demote then.
+    /// Terminate server processes without a postmaster; nothing is left to demote then.
     EndOrphans,
     /// Stop the server, in the end by force; nothing is left to demote then.
     StopSilent,
-    /// Bring the shutdown that somebody else has begun to its end; nothing is left to demote then.
+    /// Complete a shutdown that somebody else began; nothing is left to demote then.
     EndShutdown,
     /// Look again in a moment.
     Wait,
@@ -86,7 +86,7 @@ fn standby(promotion: Promotion) -> Step {
     }
 }
 
-/// The step for a primary that recovers, when so much of the demotion's time is left.
+/// The step for a recovering primary, with `left` of the demotion's `time` remaining.
 #[must_use]
 pub fn recovering(is_elsewhere: bool, left: Duration, time: Duration) -> Step {
     match is_elsewhere || left < time * 4 / 10 {

@@ -1,25 +1,25 @@
-//! Does another node have what this primary has?
+//! Does another node have this primary's WAL?
 //!
-//! It is asked before something is given up that would take long here: a shutdown that gets nowhere, a recovery. The answer
-//! decides over time, not over data: what the other lacks after all this node still has, and the election finds it.
+//! This is asked before abandoning something slow: a stalled shutdown, or a recovery. The answer affects only time, not
+//! data: this node keeps any WAL that the other turns out to lack, and the election finds it.
 //!
-//! | a standby | it has what the primary has |
+//! | a standby | has the primary's WAL |
 //! |---|---|
 //! | streams, and has flushed all but [`CLOSE`] | yes |
-//! | the same, where this node may be fenced for it, so that no election sees what it has | only when it has flushed [`ALL`] |
+//! | the same, but this node may be fenced, so that no election sees its WAL | only when it has flushed [`ALL`] |
 //! | streams, and the agent's role may not see how far it is | no |
 //! | catches up, is behind, is not connected | no |
 
 use crate::policy::election::scores::Connected;
 use crate::types::{Gather, Lsn, NodeName};
 
-/// A segment. What is on the way is sent before a fast shutdown ends, and before a recovery ends nothing is written.
+/// One segment. WAL in transit is sent before a fast shutdown ends, and nothing is written during a recovery.
 pub const CLOSE: u64 = 16 << 20;
 
-/// For a primary that may not come to an orderly end.
+/// No tolerance, for a primary that may not shut down cleanly.
 pub const ALL: u64 = 0;
 
-/// The standbys that have what a primary has whose WAL ends here, but for so many bytes at most.
+/// The streaming standbys that are at most `but_for` bytes behind the `end` of the primary's WAL.
 #[must_use]
 pub fn close(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<NodeName> {
     let is_close = |standby: &&Connected| {

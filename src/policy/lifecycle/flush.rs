@@ -1,28 +1,28 @@
-//! Does the WAL of this primary still get to disk?
+//! Does this primary's WAL still reach the disk?
 //!
-//! Where it does not, no commit comes back, while logins and reads may go on for ever. A slow disk is something else: it moves.
+//! If not, no commit returns, while logins and reads may keep working. A slow disk is different: it makes progress.
 //!
 //! | in all monitors for a while | another node has all of it | verdict |
 //! |---|---|---|
-//! | nothing is to be flushed, nobody waits for it, or the end of what is on disk has moved | | it does |
+//! | nothing is to be flushed, nobody waits for it, or the flush position has moved | | it does |
 //! | else, for less than [`HANGS`] | | it may |
-//! | else | no | it does not, and nobody can go on |
-//! | else | yes | it does not: the other one goes on |
+//! | else | no | it does not, and nobody can take over |
+//! | else | yes | it does not: the other node takes over |
 
 use std::time::Duration;
 
-/// How long a disk may bring nothing to an end. Storage that changes over to another path or copy, or is frozen for a backup, mostly
-/// takes less, and a failover costs more than the rest of that.
+/// How long a disk may complete no write. A path or replica switch, or a freeze for a backup, usually takes less, and a
+/// failover costs more than waiting it out.
 pub const HANGS: Duration = Duration::from_secs(30);
 
-/// What one monitor has seen of WAL for which somebody waits: the server, and the end of what is on disk.
+/// What a monitor saw while a flush was awaited: the server's identity and its flush position.
 pub type Seen = ((i32, u64), u64);
 
-/// Since when the same is seen: what was seen before, what is seen now, and the time, in milliseconds since boot.
+/// The current observation, and since when it has been unchanged, in milliseconds since boot.
 #[must_use]
 pub fn since(before: Option<(Seen, u64)>, now: Option<Seen>, now_ms: u64) -> Option<(Seen, u64)> {
     let now = now?;
-    // What seems to come from the future was noted before a boot.
+    // A time in the future was noted before a reboot.
     before.filter(|(seen, since)| *seen == now && *since <= now_ms).or(Some((now, now_ms)))
 }
 

@@ -1,23 +1,25 @@
 //! Which abandoned timeline may a standby be heading for?
 //!
-//! It aims for the youngest timeline of which it finds a history file, and changes only to a child of that one
+//! It targets the newest timeline for which it finds a history file, and then switches only to a child of that one
 //! (`rescanLatestTimeLine` in xlogrecovery.c).
 //!
 //! | the standby | the timeline |
 //! |---|---|
-//! | has to follow a primary | one of the younger ones, or its own, that the primary's history does not have |
-//! | is about to be promoted | a younger one that begins where its WAL ends, or later |
+//! | has to follow a primary | one of the newer ones, or its own, that the primary's history does not have |
+//! | is about to be promoted | a newer one that begins where its WAL ends, or later |
 
 use crate::types::{History, Position, Stretch, Timeline};
 
-/// For a standby at `own` that has the histories of these `younger` timelines, and has to follow this primary.
+/// The abandoned timeline of a standby at `own` that has the histories of these `younger` timelines and must follow
+/// `primary`.
 #[must_use]
 pub fn abandoned(own: Position, younger: &[Stretch], primary: &History) -> Option<Timeline> {
     younger.iter().map(|it| it.timeline).chain([own.timeline]).find(|timeline| !primary.has(*timeline))
 }
 
-/// For one that is about to be promoted. It does not aim for a timeline that began earlier, unless it has streamed past the fork since
-/// its last connection: that case cannot be told from the many timelines that it never aimed for.
+/// The abandoned timeline of a standby about to be promoted. It does not target a timeline that began earlier, unless
+/// it has streamed past the fork since its last connection; that case is indistinguishable from the many timelines it
+/// never targeted.
 #[must_use]
 pub fn ahead(own: Position, younger: &[Stretch]) -> Option<Timeline> {
     younger.iter().find(|it| it.begin >= own.end).map(|it| it.timeline)

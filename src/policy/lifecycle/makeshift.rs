@@ -1,29 +1,30 @@
-//! With which options of the agent's own does a server run that must not, or cannot, be started as it is configured?
+//! Which configuration overrides does a server need that must not, or cannot, be started as configured?
 //!
 //! | the instance | it is started |
 //! |---|---|
 //! | is on a timeline that no promotion by Pacemaker made, and there is no primary | alone |
 //! | has diverged from the last primary, which is not there, and restores from an archive | on its own timeline |
-//! | was not stopped cleanly, there is no primary, and none was on a younger timeline; it restores from an archive | on its own timeline |
-//! | ended while it started, and restores from an archive | once more, on its own timeline |
-//! | has a `restore_command` that hangs | anew, without its archive |
-//! | is told to promote, and its WAL receiver hangs (see [`super::promote`]) | anew, without an upstream |
+//! | stopped uncleanly, no primary now or on a newer timeline, restores from an archive | on its own timeline |
+//! | exited during startup, and restores from an archive | once more, on its own timeline |
+//! | has a `restore_command` that hangs | again, without its archive |
+//! | is told to promote, and its WAL receiver hangs (see [`super::promote`]) | again, without an upstream |
 //! | any other | as it is configured |
 //!
-//! *Alone*: it follows nobody and restores nothing. Whoever is promoted may give its timeline the same number, and PostgreSQL,
-//! which goes by numbers, would then mix the WAL of both. When there is a primary, it is compared with that one and mended.
+//! *Alone*: it follows nobody and restores nothing. The next primary may give its timeline the same number, and
+//! PostgreSQL, which goes by numbers, would mix the WAL of both. Once there is a primary, the instance is compared with
+//! it and repaired.
 //!
-//! *On its own timeline*: a server looks in the archive for the youngest timeline (`recovery_target_timeline = latest`).
-//! When it is not part of that, it ends (`StartupXLOG`: "requested timeline is not a child of this server's history"), so that
-//! the history of a timeline that was given up keeps every instance of the cluster from starting again. When it is, and has
-//! WAL of its own beyond the fork, it may replay that first, as long as the archive lacks the segment of the younger
-//! timeline (`XLogFileReadAnyTLI`), and be damaged. It cannot follow a switch to a younger timeline so: when there is a primary
-//! on one, it is compared with it, and mended or restarted.
+//! *On its own timeline*: a server looks in the archive for the newest timeline (`recovery_target_timeline = latest`).
+//! If it is not in that history, it exits (`StartupXLOG`: "requested timeline is not a child of this server's
+//! history"), so the history file of an abandoned timeline keeps every instance from restarting. If it is, and has its
+//! own WAL beyond the fork, it may replay that while the archive lacks the newer timeline's segment
+//! (`XLogFileReadAnyTLI`), and be corrupted. With this override it cannot follow a timeline switch: once there is a
+//! primary on a newer timeline, it is compared with that, and repaired or restarted.
 
 //!
-//! *Without its archive*: the startup process waits for `restore_command` as long as that takes, before it lets anybody in, before
-//! it tries the primary again and before it ends its recovery (`RestoreArchivedFile`, which calls `system`). An archive that is
-//! away would keep every node of the cluster from starting and from being promoted. What tells it from one that is slow is time:
+//! *Without its archive*: the startup process waits indefinitely for `restore_command` before it accepts connections,
+//! retries the primary or ends its recovery (`RestoreArchivedFile`, which calls `system`). An unreachable archive would
+//! keep every node from starting and from being promoted. Only time distinguishes it from a slow one:
 //!
 //! | `restore_command` | it |
 //! |---|---|
@@ -31,7 +32,8 @@
 //! | for longer, and it and the startup process did something within [`STALLED`] | is waited for |
 //! | for longer, and they did nothing | hangs |
 //!
-//! The node loses nothing by that: it counts for what it has in `pg_wal` in any case. It has its archive back with its next start.
+//! The node loses nothing: only the WAL in its `pg_wal` counts for it anyway. The next start restores the archive
+//! setting.
 
 use std::fmt;
 use std::time::Duration;
@@ -39,7 +41,7 @@ use std::time::Duration;
 use super::progress::STALLED;
 use crate::types::Timeline;
 
-/// The options, beside those of the parameter `start_opts`.
+/// The overrides, passed in addition to the parameter `start_opts`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Makeshift {
     /// Without an upstream and without an archive.
@@ -64,7 +66,7 @@ impl Makeshift {
         settings.into_iter().flat_map(|setting| ["-c".to_owned(), setting]).collect()
     }
 
-    /// As a server's command line tells it. Of two values the last counts.
+    /// The overrides on a server's command line. The last value of a setting wins.
     #[must_use]
     pub fn of(arguments: &[String]) -> Option<Self> {
         let value =
@@ -77,7 +79,7 @@ impl Makeshift {
         }
     }
 
-    /// The same for an archive that hangs.
+    /// The overrides that replace `before` when the archive hangs.
     #[must_use]
     pub fn without_archive(before: Option<Self>) -> Self {
         match before {
@@ -87,8 +89,8 @@ impl Makeshift {
         }
     }
 
-    /// Whether a server that runs so has to be restarted to follow a primary on this timeline from which it has not diverged, when
-    /// it has `waited` so long for WAL that only its archive may have.
+    /// Whether a server with these overrides must be restarted to follow a primary on this timeline, from which it has
+    /// not diverged. `waited` is how long it has needed WAL that only its archive may have.
     #[must_use]
     pub fn is_over(self, primary: Timeline, waited: Option<Duration>) -> bool {
         match self {
@@ -109,8 +111,8 @@ impl fmt::Display for Makeshift {
     }
 }
 
-/// The options of a server that is to be promoted and has a WAL receiver that hangs. Its archive may have more than it has. When it
-/// is not promoted after all it counts as [`Makeshift::Alone`], and is started anew to follow.
+/// The options for a server that is to be promoted and whose WAL receiver hangs. It keeps its archive, which may have
+/// more WAL. If it is not promoted after all, it counts as [`Makeshift::Alone`] and is restarted to follow.
 #[must_use]
 pub fn without_upstream() -> Vec<String> {
     vec!["-c".to_owned(), "primary_conninfo=".to_owned()]
@@ -123,13 +125,14 @@ pub struct Stopped {
     pub is_fork: bool,
     /// It was stopped cleanly.
     pub clean: bool,
-    /// Whether its WAL leads to the last primary's timeline, where that is a younger one: an archive may have what it lacks of it.
+    /// If the last primary's timeline is newer, whether this WAL leads to it: an archive may have the missing part.
     pub leads_on: Option<bool>,
-    /// Its youngest timeline.
+    /// Its newest timeline.
     pub own: Timeline,
 }
 
-/// How it is started. Whether it restores from an archive to the latest timeline is asked only where that matters.
+/// The overrides for a start without a primary. `restores` (from an archive, to the latest timeline) is called only if
+/// needed.
 #[must_use]
 pub fn without_primary(stopped: Stopped, restores: impl FnOnce() -> bool) -> Option<Makeshift> {
     match stopped {
@@ -139,8 +142,8 @@ pub fn without_primary(stopped: Stopped, restores: impl FnOnce() -> bool) -> Opt
     }
 }
 
-/// How a server is tried once more that ended while it started, `None` when it is not. As it is configured only when its
-/// own timeline is what it complains of: its history may have to come from the archive.
+/// The overrides for a second try after the server exited during startup; `None` if there is no second try. They are
+/// dropped only if the server complained about its own timeline, whose history may have to come from the archive.
 #[must_use]
 pub fn second_try(
     first: Option<Makeshift>,
@@ -155,26 +158,26 @@ pub fn second_try(
     }
 }
 
-/// For so long an archive is only slow: the first byte of a file may come from a tape.
+/// For this long an archive counts as merely slow: the first byte of a file may come from a tape.
 pub const SLOW: Duration = Duration::from_secs(30);
 
-/// For so long a server that needs its archive goes on without it: it may hang again, and comes back before it counts for one
-/// that cannot help (see [`crate::policy::rejoin::archive::PATIENCE`]).
+/// How long a server that needs its archive runs without it. The archive may hang again, but is retried before it is
+/// judged unable to help (see [`crate::policy::rejoin::archive::PATIENCE`]).
 const ARCHIVE_AGAIN: Duration = Duration::from_secs(240);
 
 /// What `restore_command` does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Archive {
-    /// Nothing is waited for.
+    /// It is not running.
     Quiet,
-    /// It may bring a file.
+    /// It may still deliver a file.
     Fetches,
-    /// It brings none.
+    /// It hangs.
     Hangs,
 }
 
-/// What `restore_command` does that has been running for so long, if it runs, and that like the startup process has done
-/// nothing for `idle`.
+/// Judges `restore_command` by how long it has been `running`, and how long it and the startup process have been
+/// `idle`.
 #[must_use]
 pub fn archive(running: Option<Duration>, idle: Duration) -> Archive {
     match running {
@@ -184,15 +187,16 @@ pub fn archive(running: Option<Duration>, idle: Duration) -> Archive {
     }
 }
 
-/// Whether an archive holds up a promotion that was ordered so long ago, and had so much `time`: a command that gives up in time is
-/// started again for each file that PostgreSQL asks for (`writeTimeLineHistory`, `findNewestTimeLine` in timeline.c).
+/// Whether the archive holds up a promotion that was `ordered` this long ago and has this much `time`. Even a command
+/// that times out is run again for each file that PostgreSQL asks for (`writeTimeLineHistory`, `findNewestTimeLine` in
+/// timeline.c).
 #[must_use]
 pub fn holds_up_promotion(ordered: Duration, time: Duration, running: impl FnOnce() -> Option<Duration>) -> bool {
     const GLANCE: Duration = Duration::from_secs(3);
     ordered >= SLOW.min(time / 3) && running().is_some_and(|running| running >= GLANCE)
 }
 
-/// The timeline whose history in the archive is the cause, as the server says in English (`StartupXLOG`).
+/// The timeline whose archived history file made the start fail, from the server's English message (`StartupXLOG`).
 #[must_use]
 pub fn misleading(words: &str) -> Option<Timeline> {
     let (_, rest) = words.split_once("requested timeline ")?;

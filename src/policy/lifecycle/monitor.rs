@@ -11,19 +11,19 @@
 //! | alive and silent | 1, as a primary 9 |
 //! | missing | 7 to a probe, else 5 |
 //!
-//! A primary that answers, and whose WAL gets to no disk while another node has what it has, fails with 9: see [`super::flush`].
+//! A primary that answers but cannot flush its WAL fails with 9 if another node has that WAL: see [`super::flush`].
 //!
-//! A standby that answers, and whose receiver or startup process is suspended by a signal or a debugger, gets nothing and shows none of
-//! it. When that was so for [`SUSPENDED`], the answer is 1: a new start helps, and loses nothing.
+//! A standby whose receiver or startup process is suspended by a signal or a debugger still answers, but makes no
+//! progress and does not show it. After [`SUSPENDED`] the answer is 1: a restart helps, and loses nothing.
 //!
-//! A server that is still starting or recovering after that while, however long it takes:
+//! A server that is still starting or recovering after that short wait, however long it takes:
 //!
 //! | it recovers | answer |
 //! |---|---|
-//! | as a standby, gets somewhere or did within [`STANDSTILL`], or streams | 0, it is on its way |
-//! | as a primary, after the crash of a process, got nowhere for [`STALLED`], and another node has what it has | 9: that one is promoted |
-//! | as a primary otherwise, gets somewhere or did within [`STANDSTILL`] | 8: a failure would begin the same recovery again |
-//! | got nowhere for longer, or its startup process is suspended | 1, as a primary 9: a new start may help |
+//! | as a standby, made progress within [`STANDSTILL`], or streams | 0, it is on its way |
+//! | as a primary, after the crash of a process, no progress for [`STALLED`], another node has its WAL | 9: that one is promoted |
+//! | as a primary otherwise, made progress within [`STANDSTILL`] | 8: a failure would restart the recovery |
+//! | no progress for longer, or its startup process is suspended | 1, as a primary 9: a restart may help |
 
 use std::time::Duration;
 
@@ -69,7 +69,7 @@ pub fn answer(state: &State, probe: bool) -> Answer {
     }
 }
 
-/// How long the receiver or the startup process of a standby may be suspended: a debugger that looks at it is soon done.
+/// How long the receiver or the startup process of a standby may be suspended: a debugger usually detaches sooner.
 pub const SUSPENDED: Duration = Duration::from_secs(5);
 
 /// How long a recovery may do nothing: a command that fetches a file from an archive may take long.
@@ -78,13 +78,13 @@ pub const STANDSTILL: Duration = Duration::from_secs(60);
 /// What is known of a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// What the instance is when it is over.
+    /// The role of the instance after the recovery.
     pub role: Role,
-    /// For how long nothing was done.
+    /// How long it has made no progress.
     pub idle: Duration,
     /// Whether its startup process is suspended.
     pub is_suspended: bool,
-    /// Whether another node has what this primary has.
+    /// Whether another node has this primary's WAL.
     pub is_elsewhere: bool,
 }
 
@@ -96,7 +96,8 @@ pub fn recovering(recovery: &Recovery) -> Answer {
     match recovery {
         Recovery { is_suspended: true, .. } => failure("its startup process is suspended by a signal or a debugger"),
         Recovery { idle, .. } if *idle >= STANDSTILL => failure("and has done nothing for a minute"),
-        // One that gets somewhere is left alone: what the others lack of its last writes would be waited for until it has recovered.
+        // A recovery that makes progress is left alone: the others would have to wait for it anyway if they lack its
+        // last writes.
         Recovery { role: Role::Primary, is_elsewhere: true, idle, .. } if *idle >= STALLED => {
             failure("it gets nowhere, and another node has what it has, and takes over")
         }

@@ -1,8 +1,8 @@
-//! Do server processes get anywhere?
+//! Are the server processes making progress?
 //!
-//! A process that works reads, writes or computes, and `/proc` counts that; one that hangs (stopped by a signal, caught in a
-//! lock, waiting for a disk or for somebody who never answers) does none of it. Small amounts do not count: a process that
-//! waits wakes up now and then, and reads 128 bytes from a signalfd each time (latch.c).
+//! A working process reads, writes or computes, and `/proc` counts that. A hanging one (stopped by a signal, blocked on
+//! a lock, a disk or a peer that never answers) does not. Small amounts are ignored: a waiting process wakes up now and
+//! then, and reads 128 bytes from a signalfd each time (latch.c).
 //!
 //! | since the last sign of work | verdict |
 //! |---|---|
@@ -10,15 +10,15 @@
 //! | one has read or written [`BYTES`] | it works |
 //! | one has computed for [`TICKS`] | it works |
 //! | one waits for its disk, and has been woken in between | it works |
-//! | the system does not tell what one has read | it works: nothing is given up on a guess |
-//! | none of that for [`STALLED`] | it gets nowhere |
+//! | the system does not report what one has read | it works: nothing is given up on a guess |
+//! | none of that for [`STALLED`] | it makes no progress |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 
-/// How long processes that do nothing are waited for where somebody else can go on instead.
+/// How long idle processes are waited for when another node can take over.
 pub const STALLED: Duration = Duration::from_secs(10);
 
 /// A page.
@@ -27,15 +27,15 @@ const BYTES: u64 = 8192;
 /// Clock ticks, of 10 ms each.
 const TICKS: u64 = 5;
 
-/// A replay that takes longer is not part of a promotion: half of what its action usually may take is left for surprises.
+/// A longer replay is not done within a promotion: half of the usual action timeout is kept in reserve.
 pub const LONG_REPLAY: Duration = Duration::from_secs(30);
 
-/// A recovery may take minutes with little WAL, and nothing tells how many: after a crash PostgreSQL syncs each file first
-/// (`SyncDataDirectory` in fd.c), and each table that was dropped costs a look at all buffers. One that has taken so long is no part
-/// of a promotion either.
+/// A recovery can take minutes even with little WAL, and gives no estimate: after a crash PostgreSQL first syncs every
+/// file (`SyncDataDirectory` in fd.c), and each dropped table costs a scan of all buffers. One that has taken this long
+/// is not waited for within a promotion either.
 pub const LONG_START: Duration = Duration::from_secs(15);
 
-/// Whether a replay takes long, by the bytes that are left, and those that it has replayed within some time.
+/// Whether replaying the bytes `left` will take long, at the rate of `replayed` bytes `within` this time.
 #[must_use]
 pub fn takes_long(left: u64, replayed: u64, within: Duration) -> bool {
     left > REPLAY_TOLERANCE && u128::from(left) * within.as_millis() > u128::from(replayed) * LONG_REPLAY.as_millis()
@@ -44,9 +44,9 @@ pub fn takes_long(left: u64, replayed: u64, within: Duration) -> bool {
 /// What a process has done since it began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Work {
-    /// Bytes read and written, from wherever; none when the system does not tell.
+    /// Bytes read and written, of any kind; `None` if the system does not report them.
     pub bytes: Option<u64>,
-    /// Clock ticks of computing, its ended children's included.
+    /// Clock ticks of CPU time, including children that have exited.
     pub ticks: u64,
     /// How often it has waited for something, if it waits for its disk.
     pub waits: Option<u64>,
@@ -55,14 +55,14 @@ pub struct Work {
 /// The work of processes, by their ids.
 pub type Works = BTreeMap<i32, Work>;
 
-/// Whether something was done between two looks.
+/// Whether any work was done between two samples.
 #[must_use]
 pub fn has_worked(before: &Works, now: &Works) -> bool {
     before.len() != now.len() || now.iter().any(|(pid, work)| before.get(pid).is_none_or(|before| more(before, work)))
 }
 
-/// For a look that has seen no work: a process that did not wait for its disk at the mark is measured from the first look at which
-/// it does.
+/// Updates the baseline after a sample without work: a process's disk waits are counted from the first sample in which
+/// it waits for its disk.
 pub fn note_waits(mark: &mut Works, now: &Works) {
     for (pid, work) in mark {
         work.waits = work.waits.or_else(|| now.get(pid)?.waits);

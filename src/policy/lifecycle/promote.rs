@@ -1,11 +1,11 @@
-//! What makes a primary of the instance?
+//! How is the instance turned into a primary?
 //!
 //! | the instance is | step |
 //! |---|---|
 //! | primary | done |
 //! | standby | hold the election, then promote |
 //! | stopped or crashed | start it as a standby, then as standby |
-//! | dead postmaster, server processes left | end them, then start |
+//! | dead postmaster, server processes left | terminate them, then start |
 //! | stopping | finish that, then as found |
 //! | starting, silent | wait; the caller's deadline ends that |
 //! | missing | refuse, not on this node |
@@ -15,17 +15,18 @@
 //! | the startup process | step |
 //! |---|---|
 //! | works | wait |
-//! | gets nowhere (see [`super::progress`]), and nobody else voted for as much WAL | wait; the caller's deadline ends that |
-//! | the same, and it is suspended by a signal or a debugger, or the receiver is, for whose end it waits | give up: a new start helps, and its WAL is on disk |
-//! | gets nowhere, and another node has as much and may be promoted | give up in favour of that one |
-//! | is told to promote and gets nowhere, while a WAL receiver is there that neither streams nor is suspended | start it anew without an upstream |
-//! | is in the last segment for longer than [`start::RECOVERY`], and still lets nobody in | hold the election, then promote |
+//! | stalls ([`super::progress`]), and no other voter has as much WAL | wait; the caller's deadline ends that |
+//! | the same, and it or the receiver it waits for is suspended | give up: a restart helps, and its WAL is on disk |
+//! | stalls, and another node has as much and may be promoted | give up in favour of that one |
+//! | stalls when told to promote; a WAL receiver neither streams nor is suspended | restart without an upstream |
+//! | is in the last segment beyond [`start::RECOVERY`], accepting no connections | hold the election, then promote |
 //!
-//! Before it ends a recovery the startup process ends the receiver, and waits for that. One that looks up the primary's name hears no
-//! signal (`getaddrinfo`): while no name server answers, all standbys are held up in the same way, and none is better than this one.
+//! Before it ends a recovery, the startup process terminates the receiver and waits for it. A receiver that is
+//! resolving the primary's name ignores signals (`getaddrinfo`): while no name server answers, all standbys are held up
+//! alike, and none is better than this one.
 //!
-//! The last is a standby that does not know which rows are visible before it has seen the end of a transaction with more than 64
-//! subtransactions (`STANDBY_SNAPSHOT_PENDING` in PostgreSQL's procarray.c). Without a primary that end never comes.
+//! The last row is a standby that has no snapshot until it sees the end of a transaction with more than 64
+//! subtransactions (`STANDBY_SNAPSHOT_PENDING` in procarray.c). Without a primary that end never comes.
 
 use std::time::Duration;
 
@@ -39,9 +40,9 @@ use crate::types::{NodeName, Position, Role, State, Vote};
 pub enum Step {
     /// It takes writes.
     Done,
-    /// Ask the election, then promote.
+    /// Hold the election, then promote.
     Elect,
-    /// It is no standby yet: first what `start` would do.
+    /// It is not a standby yet: first do what `start` would do.
     Start(start::Step),
 }
 
@@ -61,42 +62,42 @@ pub fn is_done(vote: &Vote) -> bool {
     vote.reach().is_some_and(|reach| reach.to_replay == 0)
 }
 
-/// The nodes that may take the candidate's place: by their votes they have what it has, and nothing speaks against them.
+/// The nodes that can replace the candidate: their votes show as much WAL, and they are fit for promotion.
 #[must_use]
 pub fn stand_ins(own: Position, votes: &[(NodeName, Vote)]) -> Vec<NodeName> {
     let may = |vote: &Vote| vote.reach().is_some_and(|reach| reach.position >= own && reach.unfit.is_none());
     votes.iter().filter(|(_, vote)| may(vote)).map(|(node, _)| node.clone()).collect()
 }
 
-/// What is seen of the processes that follow.
+/// What is seen of the WAL receiver and the startup process.
 #[derive(Clone, Copy, Debug)]
 pub struct Followers {
-    /// Whether a WAL receiver streams: unknown of one that is there and does not.
+    /// Whether a WAL receiver is streaming; `None` if one exists but is not streaming.
     pub streams: Option<bool>,
     /// One is suspended by a signal or a debugger.
     pub is_suspended: bool,
 }
 
-/// Whether a server that is told to promote waits for a WAL receiver that hears no signal, by how long its startup process has done
-/// nothing. The followers are looked at only where that matters.
+/// Whether a server that was told to promote is waiting for a WAL receiver that ignores signals. `idle` is how long its
+/// startup process has done nothing; `followers` is called only if needed.
 #[must_use]
 pub fn waits_for_receiver(idle: Duration, followers: impl FnOnce() -> Followers) -> bool {
     let is_deaf = |found: Followers| found.streams.is_none() && !found.is_suspended;
     idle >= STALLED && is_deaf(followers())
 }
 
-/// What becomes of a candidate that is on its way.
+/// What a candidate does while its promotion is pending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Prospect<'a> {
-    /// It may get there.
+    /// It keeps waiting.
     Waits,
-    /// It gives up in favour of this one.
+    /// It gives up in favour of this node.
     Yields(&'a NodeName),
-    /// It gives up to be started anew.
+    /// It gives up to be restarted.
     StartsAnew,
 }
 
-/// Decides, by how long its startup process has done nothing, and whether that or the receiver is suspended.
+/// Decides by how long the startup process has been idle, and whether it or the receiver is suspended.
 #[must_use]
 pub fn prospect(idle: Duration, stand_ins: &[NodeName], is_suspended: bool) -> Prospect<'_> {
     match stand_ins.iter().min() {
@@ -107,6 +108,7 @@ pub fn prospect(idle: Duration, stand_ins: &[NodeName], is_suspended: bool) -> P
     }
 }
 
+/// Whether the vote shows a replay backlog of at most [`REPLAY_TOLERANCE`].
 pub(crate) fn has_replayed(vote: &Vote) -> bool {
     vote.reach().is_some_and(|reach| reach.to_replay <= REPLAY_TOLERANCE)
 }

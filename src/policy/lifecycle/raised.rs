@@ -1,23 +1,23 @@
-//! With which settings must a standby be started that are larger than it is configured?
+//! Which settings must be raised above their configured values for a standby to start?
 //!
-//! Five settings size what a standby needs to keep track of the primary's transactions. The primary writes them to the WAL when they
-//! have changed, and a standby puts them in its control file. PostgreSQL (`CheckRequiredParameterValues`) goes no further where its
-//! own are lower:
+//! Five settings size the memory in which a standby tracks the primary's transactions. The primary writes changes of
+//! them to the WAL, and a standby stores them in its control file. PostgreSQL (`CheckRequiredParameterValues`) stops if
+//! the standby's own values are lower:
 //!
 //! | the server | it |
 //! |---|---|
-//! | starts | ends |
-//! | replays, version 12 and 13 | ends |
-//! | replays, later versions | pauses its replay, and ends when that is resumed or when it is promoted |
+//! | starts | exits |
+//! | replays, version 12 and 13 | exits |
+//! | replays, later versions | pauses its replay, and exits when that is resumed or when it is promoted |
 //!
-//! So a value that a person has raised on the primary alone would leave nobody to take its place. With the primary's values on its
-//! command line a standby starts, follows and can be promoted.
+//! So a value raised on the primary alone would leave no node able to take over. With the primary's values on its
+//! command line, a standby starts, follows and can be promoted.
 
 use std::fmt;
 
 use crate::policy::settings::Settings;
 
-/// The settings.
+/// The settings that must be at least as high as on the primary.
 pub const SIZES: [&str; 5] = [
     "max_connections",
     "max_worker_processes",
@@ -40,7 +40,7 @@ impl fmt::Display for Lower {
     }
 }
 
-/// Those that are lower than the primary's. What is not known is not lower.
+/// The settings that are lower than the primary's. Unknown values are skipped.
 #[must_use]
 pub fn lower(own: &Settings, primary: &Settings) -> Vec<Lower> {
     let value = |settings: &Settings, name: &str| settings.get(name)?.parse().ok();
@@ -48,19 +48,19 @@ pub fn lower(own: &Settings, primary: &Settings) -> Vec<Lower> {
     SIZES.into_iter().filter_map(both).filter(|both| both.own < both.primary).collect()
 }
 
-/// All of them for a message.
+/// Lists the settings for a message.
 #[must_use]
 pub fn in_words(lower: &[Lower]) -> String {
     lower.iter().map(Lower::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// The options of a server that has the primary's.
+/// The command-line options that raise these settings to the primary's values.
 #[must_use]
 pub fn options(lower: &[Lower]) -> Vec<String> {
     lower.iter().flat_map(|lower| ["-c".to_owned(), format!("{}={}", lower.name, lower.primary)]).collect()
 }
 
-/// The same settings where a command line gives them other values. Of two values the last counts.
+/// The `configured` settings, overridden by a command line. The last value of a setting wins.
 #[must_use]
 pub fn as_given(configured: Settings, arguments: &[String]) -> Settings {
     let given = arguments.iter().filter_map(|argument| argument.split_once('='));

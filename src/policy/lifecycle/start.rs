@@ -1,26 +1,28 @@
-//! What brings an instance up as a standby?
+//! How is an instance brought up as a standby?
 //!
 //! | the instance is | step |
 //! |---|---|
 //! | stopped, crashed, never started | launch it with `standby.signal`; PostgreSQL itself recovers |
-//! | dead postmaster, server processes left | end them, they hold shared memory and may still commit |
+//! | dead postmaster, server processes left | terminate them, they hold shared memory and may still commit |
 //! | stopping | finish that: a smart shutdown waits for its clients for ever |
 //! | starting, silent | wait; the caller's deadline ends that |
 //! | standby | done |
 //! | primary | refuse: only `demote` makes a standby of it |
 //! | missing | refuse, not on this node |
 //!
-//! Nobody else is promoted while a start is under way, and no failure elsewhere is acted upon (Pacemaker orders promotions
-//! behind all starts, and plans anew only when its actions in flight have ended). So a recovery is not waited for to its end:
+//! While a start is under way, no node is promoted and no other failure is handled: Pacemaker orders promotions after
+//! all starts, and replans only when the actions in flight have ended. So a start does not wait for a recovery to
+//! finish:
 //!
 //! | it recovers | step |
 //! |---|---|
 //! | for less than [`RECOVERY`] | wait |
-//! | for longer | done: it is a standby on its way, and monitor sees whether it gets somewhere |
+//! | for longer | done: it is a recovering standby, and monitor watches its progress |
 //! | for longer, and does nothing but wait for its archive | wait: [`super::makeshift`] says when that hangs |
 //! | in any way, and most of the action's time is over | done |
 //!
-//! For the same reason a start fails soon whose server or disk does not answer, where another node can go on ([`gives_way`]).
+//! For the same reason a start fails early if its server or disk does not answer and another node can take over
+//! ([`gives_way`]).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -34,9 +36,9 @@ pub enum Step {
     Done,
     /// Make `standby.signal` and start the server.
     Launch,
-    /// End server processes without a postmaster.
+    /// Terminate server processes without a postmaster.
     EndOrphans,
-    /// Bring the shutdown that somebody else has begun to its end.
+    /// Complete a shutdown that somebody else began.
     EndShutdown,
     /// Look again in a moment. The text says what is waited for.
     Wait(String),
@@ -61,20 +63,20 @@ pub fn next(state: &State) -> Step {
     }
 }
 
-/// How long a rewind or a clone is waited for. An ordinary rewind takes less, and what takes longer goes on by itself: a monitor finds
-/// it done. Where its source fails meanwhile it ends, and a node that is lost is not fenced sooner.
+/// How long a rewind or a clone is waited for. An ordinary rewind takes less; a longer one continues in the background
+/// until a monitor finds it done. If its source fails meanwhile it ends, and a lost node is not fenced any sooner.
 pub const RETURN: Duration = Duration::from_secs(10);
 
 /// How long a recovery is waited for. What an ordinary start has to replay takes less.
 pub const RECOVERY: Duration = Duration::from_secs(5);
 
-/// An archive for which nothing has been done for so long is waited for.
+/// A recovery that has been idle this long during a fetch counts as waiting for its archive.
 const AT_WORK: Duration = Duration::from_secs(2);
 
-/// A recovery as an action sees it that waits for it.
+/// A recovery as seen by the action that waits for it.
 #[derive(Clone, Copy, Debug)]
 pub struct Recovery {
-    /// For how long it is waited for.
+    /// How long the action has waited.
     pub waited: Duration,
     /// For how long it has done nothing.
     pub idle: Duration,
@@ -82,7 +84,7 @@ pub struct Recovery {
     pub fetches: bool,
 }
 
-/// Whether the server is left to itself by an action that had `time` for it, of which some is `left`.
+/// Whether an action stops waiting for the recovery, with `left` of its `time` remaining.
 #[must_use]
 pub fn is_left_to_itself(recovery: Recovery, time: Duration, left: Duration) -> bool {
     let waits_for_archive = recovery.fetches && recovery.idle >= AT_WORK;
@@ -90,8 +92,8 @@ pub fn is_left_to_itself(recovery: Recovery, time: Duration, left: Duration) -> 
     left <= time / 10 || !waits_for_archive && recovery.waited >= RECOVERY.min(time / 2)
 }
 
-/// Whether an action that gets nowhere fails before its time is over, by where an instance runs, and the promotion scores. One that
-/// is starting does not run yet: on storage that stalls for all, they would give way to each other.
+/// Whether a stalled action fails early, because another node runs an instance that may be promoted. Starting instances
+/// do not count: on storage that stalls for all nodes, they would give way to each other.
 #[must_use]
 pub fn gives_way(own: &NodeName, running: &[NodeName], scores: &BTreeMap<NodeName, Score>) -> bool {
     scores.iter().any(|(node, score)| node != own && running.contains(node) && score.allows_promotion())

@@ -11,19 +11,19 @@
 //! | up to 95 % | SIGKILL to every server process of this data directory |
 //! | the rest | the answer |
 //!
-//! A `stop` keeps a quarter of its time, and 12 s at most, for what follows the shutdown: what the instance had is put on record,
-//! what it had published is withdrawn. All that is bounded by the deadline of the action, and a cluster or a disk that does not
-//! answer costs what is not done by then, and no node.
+//! A `stop` reserves a quarter of its time, at most 12 s, for recording the final position and withdrawing what the
+//! instance had published. The action's deadline bounds this work: if the cluster or the disk does not answer, the rest
+//! is skipped and the node is not fenced.
 //!
-//! A fast shutdown that gets nowhere (see [`super::progress`]: a process that hangs, a standby that does not confirm, an
-//! `archive_command` that does not return) is given up before that where nothing depends on it:
+//! A fast shutdown that makes no progress (see [`super::progress`]: a hanging process, a standby that does not confirm,
+//! an `archive_command` that does not return) is given up early if nothing depends on it:
 //!
-//! | the instance | a fast shutdown that gets nowhere |
+//! | the instance | a fast shutdown that makes no progress |
 //! |---|---|
 //! | is a standby | is given up: its WAL is on disk |
 //! | has written its shutdown checkpoint | is given up: all that follows is sending and archiving |
-//! | is a primary, and another node has what it has | is given up: the election sees to the rest |
-//! | is a primary, and nobody else is known to have that | has its time |
+//! | is a primary, and another node has its WAL | is given up: the next election compares positions |
+//! | is a primary, and nobody else is known to have its WAL | gets its full time |
 
 use std::time::Duration;
 
@@ -62,7 +62,7 @@ pub struct Stall {
     pub is_standby: bool,
     /// Whether the control file has the shutdown checkpoint.
     pub checkpoint_is_written: bool,
-    /// Whether another node has what this primary has.
+    /// Whether another node has this primary's WAL.
     pub is_elsewhere: bool,
 }
 
@@ -72,8 +72,9 @@ pub fn gives_up(stall: &Stall) -> bool {
     stall.idle >= STALLED && (stall.is_standby || stall.checkpoint_is_written || stall.is_elsewhere)
 }
 
-/// The rest of the budget when a fast shutdown is given up now: what hangs obeys SIGKILL only. What does not obey that waits for
-/// its disk. Nobody waits for a standby, whose node would be fenced for a slow one.
+/// The remaining budget when a fast shutdown is given up now. A hanging process obeys only SIGKILL, and one that
+/// survives that is waiting for its disk. A standby keeps the full time for this: nobody waits for it, and a slow disk
+/// would get its node fenced.
 #[must_use]
 pub fn after_giving_up(budget: Budget, now: Duration, is_standby: bool) -> Budget {
     let immediate = (now + Duration::from_secs(2)).min(budget.immediate);

@@ -1,8 +1,7 @@
-//! Where is the server asked, and whose word counts?
+//! Where does the agent connect to its server, and which answer counts?
 //!
-//! `postmaster.pid` of a live server says where that server listens; a parameter may be wrong, or another instance's. A
-//! connection by TCP is governed by other rules of `pg_hba.conf` than one by socket, so a host that is a parameter is not
-//! given up for a socket.
+//! A live server's `postmaster.pid` says where it listens; a parameter may be wrong, or point to another instance. TCP
+//! and socket connections match different rules of `pg_hba.conf`, so a configured host is not replaced by a socket.
 //!
 //! | pghost and pgport | asked, in this order |
 //! |---|---|
@@ -10,8 +9,8 @@
 //! | another directory, or another port | where the file says; then as configured |
 //! | a host, and the file's port or none is known | as configured; then where the file says |
 //!
-//! What is asked where the file says is certain to be this instance. Elsewhere an answer counts only with a proof, and a
-//! refusal not at all while there is a place that is certain.
+//! The address in the file is certainly this instance's. An answer from elsewhere counts only with proof of identity,
+//! and a refusal from elsewhere is ignored while a certain address exists.
 
 /// A place to connect to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,8 +23,8 @@ pub struct Place {
     pub is_certain: bool,
 }
 
-/// Where to ask, by the parameters (the port may be unusable) and by what `postmaster.pid` says. Directories are compared
-/// as text: links are resolved by the caller.
+/// Where to ask, by the parameters (the port may be unusable) and by what `postmaster.pid` says. Directories are
+/// compared as text: links are resolved by the caller.
 #[must_use]
 pub fn places(configured: (&str, Option<u16>), file: (Option<&str>, Option<u16>)) -> Vec<Place> {
     let by_file = match file {

@@ -1,12 +1,12 @@
 //! Does `pg_hba.conf` let a node replicate from itself?
 //!
-//! An old primary whose address is still on its node would stream from its own server: it looks well fed and gets nothing. So a
-//! line that rejects the node itself comes before the first one that lets replication in. Only what is plain is judged: the file
-//! as it stands, without what it includes, and not what a loopback address is let in for.
+//! An old primary whose node still has the service address would stream from its own server: it looks healthy and
+//! receives nothing. So a line that rejects the node itself must precede the first one that allows replication. Only
+//! the plain case is checked: included files and loopback addresses are ignored.
 
 use core::net::IpAddr;
 
-/// The number of the first line that lets replication in from other hosts, if none before it rejects any.
+/// The number of the first line that allows replication from other hosts, unless an earlier one rejects any.
 #[must_use]
 pub fn lets_itself_in(text: &str) -> Option<usize> {
     for (number, line) in text.lines().enumerate() {

@@ -1,11 +1,11 @@
 //! Which password does a password file have for a connection?
 //!
-//! As libpq reads it ("The Password File" in PostgreSQL's documentation, `passwordFromFile` in `fe-connect.c`): the
-//! first line counts whose four fields all match.
+//! The file is read as libpq does ("The Password File" in PostgreSQL's documentation, `passwordFromFile` in
+//! `fe-connect.c`): the first line whose four fields all match wins.
 //!
 //! | in a line | |
 //! |---|---|
-//! | `host:port:database:user:password` | every other line is none |
+//! | `host:port:database:user:password` | lines of any other form are ignored |
 //! | `*` as a whole field | matches everything |
 //! | `\:` and `\\` | a colon and a backslash, in the password too |
 //! | `#` in front | a comment |
@@ -14,7 +14,7 @@
 //! libpq does not compare the default directory's own name with the lines; here it matches as well, because the default
 //! differs between builds.
 
-/// Whom and what a connection is for.
+/// The connection for which a password is looked up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wanted<'a> {
     /// The host, or the directory of the Unix socket.
@@ -27,7 +27,7 @@ pub struct Wanted<'a> {
     pub user: &'a str,
 }
 
-/// The directories in which PostgreSQL's builds put their socket: that of the sources, and that of the distributions.
+/// The default socket directories of PostgreSQL: upstream's, and the distributions'.
 const DEFAULT_DIRECTORIES: [&str; 3] = ["/tmp", "/var/run/postgresql", "/run/postgresql"];
 
 /// The password in the text of a password file.
@@ -56,13 +56,13 @@ struct Field {
     is_any: bool,
 }
 
-/// A field that a colon ends, and what follows it.
+/// A field ended by a colon, and the rest of the line.
 fn field(line: &str) -> Option<(Field, &str)> {
     let (field, rest) = split(line);
     Some((field, rest?))
 }
 
-/// The text up to a colon that nothing escapes, and what follows the colon, if there is one.
+/// The text up to the first unescaped colon, and the rest after that colon, if there is one.
 fn split(line: &str) -> (Field, Option<&str>) {
     let mut text = String::new();
     let mut characters = line.char_indices();

@@ -1,24 +1,24 @@
-//! What does an error say of the server that answers with it?
+//! What does an error say about the server that returned it?
 //!
 //! | SQLSTATE | meaning | why |
 //! |---|---|---|
 //! | 57P01 to 57P03 | not now | it starts, recovers or shuts down |
-//! | 58000, 58030, XX... | failing | its disk does not give what it needs, or gives rubbish |
-//! | 58P01, a file is missing | shut out | a library that a setting names is missing: a slip. A server whose directory is gone ends by itself, it looks for its lock file every minute |
-//! | 53..., connections, memory, disk | shut out | what runs goes on; without room for WAL the server ends by itself |
-//! | everything else | shut out | roles, databases, rules, passwords, settings: the server is well |
+//! | 58000, 58030, XX... | failing | its disk fails, or returns corrupt data |
+//! | 58P01, a file is missing | refused | a setting names a missing library; without its directory a server exits at its lock file check, every minute |
+//! | 53..., connections, memory, disk | refused | open sessions go on; without space for WAL the server exits |
+//! | everything else | refused | roles, databases, rules, passwords, settings: the server is healthy |
 //!
-//! One failing answer proves nothing: a block that cannot be read may be one database's, and an error may pass. So a server
-//! counts as failing only where every look for some seconds ends so, through another database, too. It can take no
-//! client then, and a primary on which nobody can work any more is better replaced; a standby that fails so would be of no
-//! use as a primary. A server that is shut out by a slip would come back from a restart no better: it is left alone.
+//! One failure proves nothing: an unreadable block may affect only one database, and an error may be transient. So a
+//! server counts as failing only if every check fails for some seconds, through another database too. It then cannot
+//! serve any client: such a primary is better replaced, and such a standby is of no use as a primary. A server that
+//! refuses the agent because of a configuration mistake is left alone, as a restart would not help.
 
 /// What the server means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Meaning {
-    /// It takes no connections at this moment.
+    /// It accepts no connections at this moment.
     NotNow,
-    /// It is alive and does not do this for the agent.
+    /// It is alive and refuses the agent's login or request.
     ShutOut,
     /// It cannot do its work.
     Failing,
@@ -35,7 +35,7 @@ pub fn meaning(sqlstate: &str) -> Meaning {
     }
 }
 
-/// The database through which a server is asked that fails in another one. Both are made by initdb.
+/// The database to try when the server fails in this one. initdb creates both.
 #[must_use]
 pub fn other_database(database: &str) -> &'static str {
     if database == "template1" { "postgres" } else { "template1" }

@@ -2,17 +2,19 @@
 //!
 //! | the instance | trouble |
 //! |---|---|
-//! | is of another database | foreign |
+//! | belongs to another database | foreign |
 //! | wrote on its present timeline without the cluster, which no history shows | wrote |
 //! | has WAL beyond the point where the histories part | diverged; it can be rewound unless its settings or an earlier attempt say no |
 //! | any other | none |
 //!
-//! One that is too far behind again right after it was cloned for that reason is not cloned once more: another copy would fare no better.
+//! An instance that is too far behind again right after being cloned for that reason is not cloned again: it would not
+//! help.
 
 use super::standing::{Standing, Trouble};
 use crate::types::Timeline;
 
-/// `wrote_on` is the instance's timeline if it wrote on it without the cluster; `rewindable` is by its control file.
+/// Finds the trouble, if any. `wrote_on` is the instance's timeline if it wrote on it without the cluster; `rewindable`
+/// comes from its control file.
 #[must_use]
 pub fn diagnose(standing: Standing, wrote_on: Option<Timeline>, rewindable: Result<(), String>) -> Option<Trouble> {
     match (standing, wrote_on) {
@@ -23,7 +25,7 @@ pub fn diagnose(standing: Standing, wrote_on: Option<Timeline>, rewindable: Resu
     }
 }
 
-/// The same trouble, given why an earlier attempt found that a rewind cannot work.
+/// The trouble, updated with the reason why an earlier attempt found that a rewind cannot work.
 #[must_use]
 pub fn after_attempt(trouble: &Trouble, hopeless: Option<String>) -> Trouble {
     match (trouble, hopeless) {
@@ -32,7 +34,7 @@ pub fn after_attempt(trouble: &Trouble, hopeless: Option<String>) -> Trouble {
     }
 }
 
-/// Whether another clone is of no use; `was_cloned` for being too far behind, and has not streamed since.
+/// Whether another clone is useless. `was_cloned`: it was cloned for being too far behind, and has not streamed since.
 #[must_use]
 pub fn was_cloned_in_vain(trouble: &Trouble, was_cloned: bool) -> bool {
     was_cloned && matches!(trouble, Trouble::TooFarBehind { .. })

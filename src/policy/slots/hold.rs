@@ -1,14 +1,14 @@
-//! What does the primary tell the standbys about the members' slots?
+//! Which hold does the primary publish to the standbys for the members' slots?
 //!
-//! | the member's slot on the primary | the word |
+//! | the member's slot on the primary | published |
 //! |---|---|
 //! | there, the member is connected and near | listed, not held |
 //! | there, the member is connected and more than [`FAR`] segments behind | held at its position, rounded down |
 //! | there, the member is away | held at its position |
 //! | missing or invalidated | not listed |
 //!
-//! Each change is a call of a tool, so the word changes rarely: the position of a member that is connected is rounded
-//! down to a multiple of [`COARSE`] segments, and one that is held is held until it has less than one segment to go.
+//! Each change costs a call of a tool, so the hold changes rarely: a connected member's position is rounded down to a
+//! multiple of [`COARSE`] segments, and a held member stays held until it is less than one segment behind.
 //!
 //! A member that is not listed has no slot on the primary. If it asked for one it could not stream, so it does not
 //! ask; see [`super::primary_slot`].
@@ -22,7 +22,7 @@ const FAR: u64 = 2;
 /// Segments to which the position of a connected member is rounded.
 const COARSE: u64 = 16;
 
-/// The word of a primary; `before` is its last one.
+/// The hold that a primary publishes; `before` is the previous one.
 #[must_use]
 pub fn hold(view: &View<'_>, before: &Hold) -> Hold {
     let members = view.members.map(|members| members.others(view.own)).unwrap_or_default();
@@ -46,7 +46,7 @@ fn held_at(view: &View<'_>, restart: Lsn, connected: Option<Lsn>, was_held: bool
     far.then(|| Lsn(position.0 / step * step))
 }
 
-/// The nodes whose slots are on the standby and on hold at the primary, or unknown there.
+/// Whether the member that owns this slot is held or not listed by the primary.
 #[must_use]
 pub fn is_away(slot: &SlotName, hold: &Hold) -> bool {
     !hold.0.iter().any(|(node, at)| at.is_none() && SlotName::of(node) == *slot)

@@ -1,25 +1,25 @@
-//! Which of the agent's replication slots are made, moved and removed?
+//! Which of the agent's replication slots are created, advanced and dropped?
 //!
 //! | the slot | step |
 //! |---|---|
 //! | is not the agent's: another name, logical, or temporary | never touched |
-//! | temporary, of a node that returns ([`OF_RETURNS`]), the WAL volume nearly full | its process is ended |
+//! | temporary, of a node that rejoins ([`OF_RETURNS`]), the WAL volume nearly full | its process is terminated |
 //! | slots are not used | removed, unless it is active |
 //! | the WAL volume nearly full, and it is the one that retains most | given up, and the primary's own with it; nothing else happens then |
 //! | would be given up or removed, and `synchronized_standby_slots` names it (17 and newer) | kept: logical decoding waits for a slot that is named there and missing |
-//! | invalidated on the primary by `idle_replication_slot_timeout` (18 and newer), its node does not stream | left: the administrator wanted no WAL kept for it any longer |
-//! | invalidated by the server otherwise, not active | removed and made anew, also when it is named: nothing waits for longer then |
-//! | on a standby, not active, its node near by the primary's word, and keeps rows from VACUUM since this node was the primary | removed and made anew: nobody moves that any more, and the standby's own feedback has it hold for all nodes |
+//! | invalidated on the primary by `idle_replication_slot_timeout` (18 and newer), its node does not stream | left: the administrator wants no WAL kept for it |
+//! | invalidated by the server otherwise, not active | recreated, even if named there: that prolongs no wait |
+//! | on a standby, not active, its node not held by the primary, and holding back VACUUM since this node was the primary | recreated: nothing advances its xmin, and the standby's feedback applies it to all nodes |
 //! | of a node that left the cluster [`GRACE`] ago, not active | removed |
-//! | of a member with an instance, missing | made where there is room; if bounded, also where that is not known |
+//! | of a member with an instance, missing | created if there is free space; if bounded, also if that is unknown |
 //! | of the primary itself | as a member's; see [`super::return_slot`] |
 //! | on the primary, of a standby that streams without it | moved to what the standby has flushed |
 //! | on a standby | moved to where the primary and the standby's own replay allow, never back |
 //!
-//! A slot of a standby is an insurance: the primary of tomorrow has what the others need. A standby does not know
-//! what the others have. It knows from the primary which members need old WAL ([`super::hold`]), and the word is as
-//! old as the primary's last monitor. So it moves the other members' slots to where its own replay was at the
-//! look before, which is older than that.
+//! Slots on a standby are insurance: a future primary keeps the WAL that the others need. A standby does not know their
+//! positions. It learns from the primary which members need old WAL ([`super::hold`]), and that hold is as old as the
+//! primary's last monitor. So it advances the other members' slots only to its own replay position at the previous
+//! check, which is older still.
 //!
 //! A node without an instance (one for quorum, one for other resources) gets no slot: nobody would ever use it, and it
 //! would retain WAL for ever.
@@ -45,10 +45,10 @@ pub const BOUNDED_FROM: u32 = 13;
 /// How far behind a standby's replay the other members' slots are kept, in segments.
 pub const DISTANCE: u64 = 2;
 
-/// How far a slot of a standby may fall behind before the standby looks where it may move it, in segments.
+/// How many segments a standby's slot may fall behind before the standby checks how far it may advance it.
 pub const LOOK_BEYOND: u64 = 4;
 
-/// What the names of the temporary slots begin with by which a node that is rewound or cloned holds the WAL that it needs.
+/// The name prefix of the temporary slots with which a node holds the WAL that it needs while it is rewound or cloned.
 pub const OF_RETURNS: &str = "rewind_";
 
 /// Why a slot is removed.
@@ -58,7 +58,7 @@ pub enum Why {
     Unused,
     /// The server has invalidated it.
     Lost,
-    /// It keeps rows from VACUUM for a standby that follows another node now.
+    /// It holds back VACUUM for a standby that now follows another node.
     HoldsRows,
     /// Its node is not in the cluster any more.
     Left,
@@ -69,7 +69,7 @@ pub enum Why {
 /// One thing to do with one slot of the agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Make it; it retains WAL from the last checkpoint on.
+    /// Create it; it retains WAL from the last checkpoint on.
     Create(SlotName),
     /// Remove it if it is not active.
     Drop(SlotName, Why),
@@ -77,9 +77,9 @@ pub enum Step {
     Keep(SlotName),
     /// Let it retain less.
     Advance(SlotName, Lsn),
-    /// Tell this process, which the server waits for, once more to end.
+    /// Terminate, once more, this WAL sender that the server is waiting for.
     Release(SlotName, i32),
-    /// Remove it, ending the process that uses it, because the WAL volume is nearly full.
+    /// Remove it, terminating the process that uses it, because the WAL volume is nearly full.
     GiveUp {
         /// The slot.
         name: SlotName,
@@ -102,7 +102,7 @@ pub fn is_used(wish: UseSlots, version: u32, bounded: bool) -> bool {
     }
 }
 
-/// What an administrator may want to know before the first start. It is no complaint.
+/// Advice on slots for an administrator before the first start. It is not an error.
 #[must_use]
 pub fn advice(wish: UseSlots, version: u32, bounded: bool) -> Option<String> {
     let unbounded = if version < BOUNDED_FROM {
@@ -127,15 +127,15 @@ pub fn left_behind(slots: &[Slot], members: &Members, own: &NodeName, role: Role
     own_slots(slots).into_iter().map(|slot| slot.name).filter(|name| !is_kept(name)).into_set()
 }
 
-/// Whether a standby's slots have fallen so far behind, and its replay has come so far since the last look, that
-/// another look is worth a program.
+/// Whether a standby's slots are so far behind, and its replay has advanced so far since the last check, that it is
+/// worth running a program to read the primary's hold.
 #[must_use]
 pub fn needs_look(slots: &[Slot], replayed: Lsn, looked_at: Lsn, segment: u64) -> bool {
     let far = |from: Lsn| replayed.bytes_beyond(from) > LOOK_BEYOND * segment;
     far(looked_at) && own_slots(slots).iter().any(|own| own.slot.user.is_none() && own.slot.restart.is_some_and(far))
 }
 
-/// The slots of nodes that return.
+/// The temporary slots of rejoining nodes.
 pub fn of_returns(slots: &[Slot]) -> impl Iterator<Item = &Slot> {
     slots.iter().filter(|slot| {
         let number = slot.name.strip_prefix(OF_RETURNS).unwrap_or_default();
@@ -143,14 +143,14 @@ pub fn of_returns(slots: &[Slot]) -> impl Iterator<Item = &Slot> {
     })
 }
 
-/// Those by which they hold so many bytes, with their processes.
+/// The slots of rejoining nodes that retain at least `least` bytes, with their processes.
 #[must_use]
 pub fn held_for_returns(slots: &[Slot], end: Lsn, least: u64) -> Vec<(&str, i32)> {
     let holds = |slot: &&Slot| slot.restart.is_some_and(|from| end.bytes_beyond(from) >= least);
     of_returns(slots).filter(holds).filter_map(|slot| Some((slot.name.as_str(), slot.user?))).collect()
 }
 
-/// The steps that set the slots right.
+/// The steps that bring the slots up to date.
 #[must_use]
 pub fn plan(view: &View<'_>) -> Vec<Step> {
     let slots = own_slots(view.slots);
@@ -175,7 +175,7 @@ pub fn plan(view: &View<'_>) -> Vec<Step> {
         .collect()
 }
 
-/// The primary's own slot is the first to go: without it nobody lacks anything yet.
+/// The steps that free space. The primary's own slot goes first: no node needs its WAL yet.
 fn room_made(view: &View<'_>, slots: Vec<OwnSlot<'_>>) -> Option<Vec<Step>> {
     let own = SlotName::of(view.own);
     let (for_return, others): (Vec<_>, Vec<_>) = slots.into_iter().partition(|slot| slot.name == own);
@@ -185,7 +185,7 @@ fn room_made(view: &View<'_>, slots: Vec<OwnSlot<'_>>) -> Option<Vec<Step>> {
     Some(dropped.chain([step]).collect())
 }
 
-/// One that is named there is made anew when it is lost, and never just removed.
+/// A slot in `synchronized_standby_slots` is recreated when invalidated, but never just dropped.
 fn unless_named(view: &View<'_>, step: Step) -> Step {
     match step {
         Step::Drop(name, Why::Unused | Why::Left | Why::NoRoom) | Step::GiveUp { name, .. } if view.names(&name) => {
@@ -225,13 +225,13 @@ fn dropped(view: &View<'_>, slots: &[OwnSlot<'_>]) -> Vec<(SlotName, Why)> {
     idle.filter_map(|own| Some((own.name.clone(), why(own)?))).collect()
 }
 
-/// A standby's slots are never in use, so that they go by the timeout while their nodes stream from the primary.
+/// Slots on a standby are never active, so they time out even while their nodes stream from the primary.
 fn is_left_idle(view: &View<'_>, own: &OwnSlot<'_>) -> bool {
     let streams = || view.flushed.keys().any(|node| SlotName::of(node) == own.name);
     own.slot.idled_out && view.role == Role::Primary && !streams()
 }
 
-/// Whether there is room for another slot.
+/// Whether there is free space for another slot.
 fn has_room(view: &View<'_>) -> bool {
     let roomy = |volume: Volume| volume.free > 2 * volume.limit(view.segment, view.bound);
     view.volume.map_or(view.bound.is_some(), roomy)
@@ -288,7 +288,7 @@ impl Step {
 }
 
 impl fmt::Display for Step {
-    /// What is done, without values that change: it also tells whether this was tried before.
+    /// The step without changing values, because the text also identifies a step that was tried before.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Step::Create(name) => write!(f, "create the replication slot {name}"),

@@ -4,13 +4,13 @@
 //! |---|---|---|
 //! | empty | yes | set it to the node's own slot |
 //! | empty | no, or not known | none: a standby that asks for a slot that is not there cannot stream |
-//! | its own slot, and nothing streams for [`PATIENCE`] | no | take it back, so that it streams without |
+//! | its own slot, and nothing streams for [`PATIENCE`] | no | reset it, to stream without a slot |
 //! | its own slot | else | none |
 //! | another slot of the agent's, copied with another node's files | yes | set it to the node's own slot |
-//! | the same | no, or not known | take it back: it never works |
+//! | the same | no, or not known | reset it: it never works |
 //! | any other | | none: an administrator set it |
 //!
-//! Where slots are not used, a slot of the agent's is taken back.
+//! If slots are not used, a value that names one of the agent's slots is reset.
 
 use std::time::Duration;
 
@@ -40,11 +40,11 @@ pub enum Step {
     Keep,
     /// Set it to the node's own slot.
     Set,
-    /// Take it back.
+    /// Reset it.
     Reset,
 }
 
-/// Whether the step depends on what the primary has.
+/// Whether the step depends on the primary's published hold.
 #[must_use]
 pub fn needs_the_primarys_word(view: &View<'_>) -> bool {
     next(view, Some(true)) != next(view, Some(false))

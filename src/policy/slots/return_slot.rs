@@ -1,8 +1,8 @@
-//! From where on does the primary keep WAL for its own return?
+//! From which position does the primary keep WAL for its own rejoin?
 //!
-//! Should another node become the primary, this one is rewound, and for that it needs its WAL since the last checkpoint that
-//! both have in common (`findLastCheckpoint` in parsexlog.c of `pg_rewind`). The server keeps it only while that is its last
-//! one: not when it went on alone, or was far ahead of its standbys. So the primary has a slot of its own.
+//! If another node becomes the primary, this one is rewound, which needs its WAL since the last common checkpoint
+//! (`findLastCheckpoint` in parsexlog.c of `pg_rewind`). The server keeps that WAL only while the checkpoint is its
+//! latest: not if it went on alone, or was far ahead of its standbys. So the primary has a slot of its own.
 //!
 //! | the last checkpoint | the slot |
 //! |---|---|
@@ -12,7 +12,8 @@
 use super::view::{OwnSlot, View};
 use crate::types::{Lsn, SlotName};
 
-/// What a node must have beyond the beginning of a record to have all of it: a checkpoint's is far shorter than a page.
+/// How far past the start of a checkpoint record a node must be to have all of it: the record is far shorter than a
+/// page.
 const RECORD: u64 = 8192;
 
 /// Where the primary's own slot may be moved to; `slots` are the agent's.

@@ -1,4 +1,4 @@
-//! What is known when the replication slots are looked after.
+//! The facts for maintaining the replication slots.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,31 +19,31 @@ pub struct OwnSlot<'a> {
 pub struct Volume {
     /// What the server may still write.
     pub free: u64,
-    /// All of it.
+    /// The total size.
     pub size: u64,
 }
 
-/// A standby's look at the primary's word.
+/// A standby's reading of the primary's published hold.
 #[derive(Clone, Copy, Debug)]
 pub struct Look<'a> {
-    /// What the primary says.
+    /// The primary's published hold.
     pub hold: &'a Hold,
-    /// How far this standby had replayed at its look before.
+    /// How far this standby had replayed at its previous reading.
     pub replayed_before: Lsn,
 }
 
-/// What is known when the slots are looked after.
+/// What is known when the slots are maintained.
 #[derive(Clone, Debug)]
 pub struct View<'a> {
     /// This node.
     pub own: &'a NodeName,
-    /// What the instance is.
+    /// The role of the instance.
     pub role: Role,
-    /// Whether slots are used, see [`is_used`].
+    /// Whether slots are used, see [`super::plan::is_used`].
     pub used: bool,
     /// Bytes that the server lets a slot retain at most, if it bounds that.
     pub bound: Option<u64>,
-    /// The volume of `pg_wal`. A bound may be more than it has room for.
+    /// The volume of `pg_wal`. The bound may exceed its free space.
     pub volume: Option<Volume>,
     /// The end of the primary's WAL, or what the standby has replayed.
     pub end: Lsn,
@@ -55,13 +55,13 @@ pub struct View<'a> {
     pub slots: &'a [Slot],
     /// The slots that `synchronized_standby_slots` names.
     pub named: &'a BTreeSet<String>,
-    /// The nodes; none when the cluster did not tell.
+    /// The nodes; `None` if the cluster did not answer.
     pub members: Option<&'a Members>,
     /// What the connected standbys have flushed; empty on a standby.
     pub flushed: &'a BTreeMap<NodeName, Lsn>,
     /// How long the cluster has not known the nodes of these slots.
     pub left_for: &'a BTreeMap<SlotName, Duration>,
-    /// A standby's look, where there was reason for one.
+    /// A standby's reading of the hold, if one was needed.
     pub look: Option<Look<'a>>,
     /// How long ago a slot was given up.
     pub gave_up: Option<Duration>,
@@ -75,6 +75,7 @@ pub fn own_slots(slots: &[Slot]) -> Vec<OwnSlot<'_>> {
 }
 
 impl View<'_> {
+    /// Whether `synchronized_standby_slots` names this slot.
     pub(super) fn names(&self, slot: &SlotName) -> bool {
         self.named.contains(slot.as_str())
     }
@@ -89,15 +90,16 @@ impl OwnSlot<'_> {
 }
 
 impl Volume {
-    /// With less than this free, no slot may retain anything: 5 percent, or what the server lets a slot retain if that is less, and at
-    /// least 8 segments.
+    /// The free space below which no slot may retain anything: 5 percent, or the server's bound for a slot if that is
+    /// less, but at least 8 segments.
     #[must_use]
     pub fn limit(self, segment: u64, bound: Option<u64>) -> u64 {
         (self.size / 20).min(bound.unwrap_or(u64::MAX)).max(8 * segment)
     }
 
-    /// What a node that returns has to hold for its end to help: as much as is free, and any segment when 8 more do not fit. Of a large
-    /// volume 5 percent are enough for many returns, and a return that is ended is lost.
+    /// How much WAL a rejoining node must retain for aborting its rejoin to help: as much as is free, or a single
+    /// segment if 8 more do not fit. On a large volume 5 percent is enough for many rejoins, and an aborted one loses
+    /// its work.
     #[must_use]
     pub fn worth_ending(self, segment: u64) -> u64 {
         self.free.saturating_sub(8 * segment).max(segment)
