@@ -361,7 +361,7 @@ fn a_best_node_that_could_not_tell_where_its_wal_ends_is_asked_anew_after_the_fe
     let known = case.best.sql("select pg_last_wal_replay_lsn() - 1000000");
     case.cluster.attributes.set_paper("srv2", &format!("unknown srv2,srv3 1 {known} its files are not read in time"));
     std::thread::sleep(Duration::from_millis(1100));
-    promotion.promote().expect_code(1).expect_reason("srv2 could not tell where its WAL ends");
+    promotion.promote().expect_code(1).expect_reason("srv2 could not report where its WAL ends");
     assert_eq!(case.behind.seen(), Seen::Standby);
     case.assert_settings_are_back();
     promotion.announce(&[&case.best, &case.behind]);

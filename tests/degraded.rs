@@ -79,7 +79,7 @@ fn a_standby_at_a_recovery_target_is_not_told_to_go_on() {
     primary.sql("create table later (n int)");
     wait_until("it has stopped there", || standby.sql("select pg_is_wal_replay_paused()") == "t");
     monitor(&standby).run().expect_code(0);
-    monitor(&standby).run().expect_code(190).expect_reason(&format!("ended at {target}; restart the resource"));
+    monitor(&standby).run().expect_code(190).expect_reason(&format!("stopped at {target}; restart the resource"));
 }
 
 /// A node that is lost may have been the DC's, and for a new one Pacemaker lists again what is long over.

@@ -264,8 +264,7 @@ fn a_node_that_has_more_and_can_never_tell_how_much_is_named_and_nobody_yields_t
     election.announce(&[&best]);
     std::thread::sleep(Duration::from_secs(1));
     let answers = election.announce(&[&best]);
-    let named =
-        "srv3 has WAL up to 0/F000000 on timeline 1 at least and cannot tell where it ends (its disk does not answer)";
+    let named = "srv3 has WAL up to 0/F000000 on timeline 1 at least and cannot report where it ends (its disk does not answer)";
     assert_eq!(logged(&answers, named), 1, "{answers:#?}");
     assert_eq!(cluster.attributes.scores(), format!("srv2={NEVER} srv3=990"));
     best.call("monitor").run().expect_code(0);
@@ -325,7 +324,7 @@ fn a_voter_that_starts_without_standby_signal_is_waited_for() {
     let promotion = Promotion::new(&best, &["srv2", "srv3"]).timeout(4_000);
     let answers = promotion.announce(&[&best, &behind]);
     assert!(
-        logged(&answers, "srv3 (its instance recovers and may become a primary by itself, at least 0/") >= 1,
+        logged(&answers, "srv3 (its instance is recovering and may become a primary by itself, at least 0/") >= 1,
         "{answers:#?}"
     );
     promotion.promote().expect_code(1);

@@ -384,7 +384,7 @@ fn a_primary_whose_recovery_gets_nowhere_is_given_up_where_another_node_has_ever
         std::thread::sleep(Duration::from_secs(1));
         answer = primary.call("monitor").run();
     }
-    answer.expect_code(9).expect_reason("another node has what it has");
+    answer.expect_code(9).expect_reason("another node has its WAL and takes over");
     assert!(begin.elapsed() > Duration::from_secs(10), "it was not let recover");
     announce_recovery_of(&primary);
     let answer = primary.call("demote").timeout(120_000).run().expect_code(0);
@@ -413,7 +413,7 @@ fn a_candidate_that_syncs_its_files_for_long_is_promoted_when_that_is_done() {
     node.call("start").timeout(60_000).run().expect_code(0);
     let promotion = Promotion::new(&node, &["srv1"]).timeout(60_000);
     let answers = promotion.announce(&[&node]);
-    assert_eq!(answers[0].logged("srv1 is still at its recovery, with little WAL to replay"), 1, "{answers:#?}");
+    assert_eq!(answers[0].logged("srv1 is still recovering, with little WAL to replay"), 1, "{answers:#?}");
     assert_eq!(cluster.attributes.scores(), "srv1=-1000000");
     fs::remove_dir_all(many).unwrap();
     node.await_seen(Seen::Standby);

@@ -305,7 +305,7 @@ fn a_node_that_cannot_tell_any_more_takes_back_nothing_that_it_has_told() {
         assert!(cluster.attributes.paper("srv1").starts_with("unknown"));
         wait_until("the election's timeout", || {
             promotion.announce(&[&standby]);
-            promotion.promote().expect_code(1).reason().contains("(it cannot tell its position); fetching")
+            promotion.promote().expect_code(1).reason().contains("(it cannot report its position); fetching")
         });
         assert_eq!(standby.seen(), Seen::Standby);
     }

@@ -223,7 +223,7 @@ fn what_a_standby_has_beyond_a_missing_segment_is_fetched() {
     cluster.attributes.set_address("srv2", gapped.sockets.to_str().unwrap());
     let promotion = Promotion::new(&behind, &["srv2", "srv3"]).election_timeout("1");
     promotion.announce(&[&behind, &gapped]);
-    promotion.promote().expect_code(1).expect_reason("what it is known to have was fetched");
+    promotion.promote().expect_code(1).expect_reason("its known WAL was fetched");
     promotion.announce(&[&behind, &gapped]);
     promotion.promote().expect_code(0);
     behind.sql("select from late");

@@ -39,8 +39,8 @@ impl Condition {
     #[must_use]
     pub fn of_standby(streams: bool, paused: bool, behind: u64) -> Self {
         let (words, degraded) = match (paused, streams) {
-            (true, _) => ("paused", Some("its replay is paused; SELECT pg_wal_replay_resume() goes on")),
-            (_, false) => ("not streaming", Some("it does not stream from the primary; PostgreSQL's log says why")),
+            (true, _) => ("paused", Some("replay is paused; resume with SELECT pg_wal_replay_resume()")),
+            (_, false) => ("not streaming", Some("it does not stream from the primary; see PostgreSQL's log")),
             _ if behind > FAR => ("catching up", None),
             _ => ("streaming", None),
         };
@@ -51,7 +51,7 @@ impl Condition {
     #[must_use]
     pub fn at_target(target: &str) -> Self {
         let reason = format!(
-            "its replay has ended at {target}; restart the resource on this node to have it started without \
+            "replay has stopped at {target}; restart the resource on this node to clear the target \
              (pg_wal_replay_resume() would make it a primary)"
         );
         Self::standby("paused", Some(reason))
@@ -61,7 +61,7 @@ impl Condition {
     #[must_use]
     pub fn paused_by(lower: &[Lower]) -> Self {
         let reason = format!(
-            "its replay is paused, since {}; set the same here as there, and restart the resource on this node",
+            "replay is paused because {}; set the primary's values here, and restart the resource on this node",
             in_words(lower)
         );
         Self::standby("paused", Some(reason))
@@ -82,21 +82,21 @@ impl Condition {
     /// A standby that restores from its archive the WAL that the primary has removed.
     #[must_use]
     pub fn catching_up_from_archive() -> Self {
-        let reason = "the primary has no more the WAL that it needs; it is left to catch up by its restore_command";
+        let reason = "the primary no longer has the WAL that it needs; it is catching up through restore_command";
         Self::standby("catching up from its archive", Some(reason.to_owned()))
     }
 
     /// A standby that needs WAL the primary has removed, and runs without its archive.
     #[must_use]
     pub fn too_far_behind() -> Self {
-        let reason = "the primary has no more the WAL that it needs".to_owned();
+        let reason = "the primary no longer has the WAL that it needs".to_owned();
         Self::standby("too far behind", Some(reason)).without_archive()
     }
 
     /// Adds that the standby was started without its archive.
     #[must_use]
     pub fn without_archive(self) -> Self {
-        let reason = "restore_command did not answer, and it was started without its archive; when that works again, restart \
+        let reason = "restore_command did not answer, so it was started without its archive; once the archive works, restart \
              the resource on this node";
         let degraded = self.degraded.map_or(reason.to_owned(), |first| format!("{first}; {reason}"));
         Condition { words: format!("{}, without its archive", self.words), degraded: Some(degraded), ..self }
@@ -105,14 +105,14 @@ impl Condition {
     /// An instance that is in recovery and accepts no connections yet.
     #[must_use]
     pub fn recovering(role: Role) -> Self {
-        let reason = "it recovers and takes no connections yet; PostgreSQL's log says how far it is";
+        let reason = "it is recovering and accepts no connections yet; see PostgreSQL's log for progress";
         Condition { role, words: "recovering".to_owned(), degraded: Some(reason.to_owned()) }
     }
 
     /// A standby whose upstream is its own server.
     #[must_use]
     pub fn own_upstream() -> Self {
-        let reason = "it streams from itself, so it gets nothing: the address in primary_conninfo is this node's; \
+        let reason = "it streams from itself, so it receives no WAL: the address in primary_conninfo is this node's; \
              reject replication from 'samehost' in pg_hba.conf";
         Self::standby("streaming from itself", Some(reason.to_owned()))
     }
@@ -120,7 +120,7 @@ impl Condition {
     /// An instance that is alive and refuses the agent's login.
     #[must_use]
     pub fn shut_out(role: Role, why: &str) -> Self {
-        let degraded = format!("the server refuses the agent, which sees nothing of it: {why}");
+        let degraded = format!("the server refuses the agent, which cannot check it: {why}");
         Condition { role, words: "refuses the agent".to_owned(), degraded: Some(degraded) }
     }
 

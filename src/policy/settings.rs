@@ -73,7 +73,7 @@ pub fn complaints(settings: &Settings, node: &NodeName) -> Vec<String> {
     }
     if let Some(value) = get("max_wal_senders").filter(|value| value.parse::<u32>().is_ok_and(|n| n < 2)) {
         complaints.push(format!(
-            "max_wal_senders is {}; set it to the number of standbys and some for backups, 10 for instance",
+            "max_wal_senders is {}; set it to the number of standbys plus some for backups, for example 10",
             shown(value)
         ));
     }
@@ -103,7 +103,7 @@ fn complaint_of_conninfo(conninfo: &str, node: &NodeName) -> Option<String> {
         )),
         None => Some(format!(
             "primary_conninfo has no application_name; add application_name={node} (what pg_basebackup -R has written to \
-             postgresql.auto.conf counts more than postgresql.conf)"
+             postgresql.auto.conf overrides postgresql.conf)"
         )),
     }
 }
@@ -125,7 +125,7 @@ pub(crate) fn complaint_of_version(data: &Path, version: &str) -> Option<String>
     let supported = major.is_some_and(|major| major >= OLDEST_VERSION);
     let version: String = version.chars().take(20).flat_map(char::escape_default).collect();
     (!supported).then(|| {
-        format!("{} is of PostgreSQL '{version}'; version {OLDEST_VERSION} or newer is needed", data.display())
+        format!("{} is from PostgreSQL '{version}'; version {OLDEST_VERSION} or newer is needed", data.display())
     })
 }
 
@@ -136,7 +136,9 @@ pub fn complaints_of_clone(promotable: bool, notify: Option<bool>, promoted_max:
         "the clone has notify=false, and without notifications no election can be held; set the meta attribute notify=true".to_owned()
     });
     let several = promoted_max.filter(|max| *max != 1).map(|max| {
-        format!("the clone has promoted-max={max}, and there can be one primary; set the meta attribute promoted-max=1")
+        format!(
+            "the clone has promoted-max={max}, but there can be only one primary; set the meta attribute promoted-max=1"
+        )
     });
     silent.into_iter().chain(several).collect()
 }

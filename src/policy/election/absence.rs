@@ -27,7 +27,7 @@ pub fn came_back(own: &NodeName, on_record: &OnRecord) -> String {
     match on_record.last.as_ref().map(|(last, _)| last).filter(|last| *last != own) {
         None => format!("{own} {CAME_BACK_ALONE}"),
         Some(last) => format!(
-            "{own} came back without more than half of the nodes: {last}, the last primary that it knows, or another one may have gone \
+            "{own} came back without more than half of the nodes: {last}, its last known primary, or another node may have gone \
              on without it"
         ),
     }

@@ -22,14 +22,14 @@ pub fn refuse_stale_votes(
 ) -> Result<(), Failure> {
     if let Some(source) = hidden.filter(|source| !lost.contains(source)) {
         return Err(Failure::generic(format!(
-            "{source} could not tell where its WAL ends; what it is known to have was fetched, and the next election asks it anew"
+            "{source} could not report where its WAL ends; its known WAL was fetched, and the next election asks it again"
         )));
     }
     match among.iter().find(|node| !lost.is_empty() && *node != own) {
         None => Ok(()),
         Some(other) => Err(Failure::generic(format!(
             "a node was lost while its WAL was fetched, and {other} may have received more from it since it voted; the next \
-             election asks it anew"
+             election asks it again"
         ))),
     }
 }

@@ -279,7 +279,7 @@ fn beats(theirs: Position, poll: &Poll<'_>) -> bool {
 /// The verdict when another node has more than the candidate.
 fn in_favour_of(node: &NodeName, theirs: &Reach, poll: &Poll<'_>) -> Verdict {
     let insists =
-        || poll.insists.then(|| "Pacemaker does not promote it: a ban, a rule or a score is against it".to_owned());
+        || poll.insists.then(|| "Pacemaker does not promote it: a ban, a rule or a score prevents that".to_owned());
     let ours = if let Vote::At(ours) = poll.own { Some(ours) } else { None };
     let because = ours.and_then(|ours| insists().or_else(|| reason_to_fetch(theirs, ours)));
     let fitter = match ours.filter(|_| because.is_some()) {
@@ -355,7 +355,7 @@ fn hidden_beyond(ours: Position, poll: &Poll<'_>) -> Option<Verdict> {
     });
     let more = hidden.filter(|(_, theirs, ..)| *theirs > ours);
     let (node, theirs, why, can_fetch) = more.max_by_key(|(node, theirs, ..)| (*theirs, Reverse(*node)))?;
-    let because = "it cannot tell its position".to_owned();
+    let because = "it cannot report its position".to_owned();
     Some(match poll.insists && can_fetch {
         true => Verdict::CatchUp { from: node.clone(), theirs, ours, because },
         false => Verdict::Hidden { node: node.clone(), theirs, why: why.clone(), ours },
@@ -609,7 +609,7 @@ mod tests {
         let hidden = verdict(&at(1, 100), &votes, &[], true);
         let why = "the disk does not answer".to_owned();
         let expected = Verdict::Hidden { node: node("b"), theirs: position(1, 102), why, ours: position(1, 100) };
-        assert_eq!(hidden, expected, "who cannot tell is asked to be promoted, and cannot be");
+        assert_eq!(hidden, expected, "a node without a position must not be yielded to");
         assert_eq!(fetches_from(&verdict_of_insisted(&at(1, 100), &votes, true)), ("b", position(1, 102)));
         let (own, votes) = (at(1, 100), votes.map(|(name, vote)| (node(name), vote)));
         let old =

@@ -34,10 +34,10 @@ pub fn source(state: &State, signal: bool) -> Source {
         State::Restricted { role: Role::Standby, .. } => Source::Replication,
         State::Running(Role::Standby) | State::Stopped => Source::Files,
         State::Absent(_) => Source::Nothing("it has no data directory"),
-        State::Orphaned { .. } => Source::AtLeastFiles("processes of its dead server are left"),
-        State::Starting => unless_standby("its instance recovers and may become a primary by itself"),
-        State::Stopping => unless_standby("its instance is shutting down, and was no standby"),
-        State::Silent { .. } => unless_standby("its instance does not answer, and was no standby"),
+        State::Orphaned { .. } => Source::AtLeastFiles("its postmaster is dead and server processes remain"),
+        State::Starting => unless_standby("its instance is recovering and may become a primary by itself"),
+        State::Stopping => unless_standby("its instance is shutting down and was not a standby"),
+        State::Silent { .. } => unless_standby("its instance does not answer and was not a standby"),
     }
 }
 

@@ -23,7 +23,10 @@ pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn 
     match verdict {
         Verdict::Promote(grounds) => grounds.to_string(),
         Verdict::Yield { to, theirs, ours } => {
-            format!("{candidate} is not the best ({}): {to} has {theirs} and is to be promoted", vote_in_words(ours))
+            format!(
+                "{candidate} is not the best candidate ({}): {to} has {theirs} and is to be promoted",
+                vote_in_words(ours)
+            )
         }
         Verdict::CatchUp { from, theirs, ours, because } => format!(
             "{candidate} has {ours}, {from} has {theirs} and is not to be promoted ({because}); fetching what is missing from it"
@@ -31,19 +34,19 @@ pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn 
         Verdict::Wait { others } => waiting_in_words(candidate, others),
         Verdict::Replays { other, to_replay } => replay_in_words(candidate, other.as_ref(), *to_replay),
         Verdict::DataElsewhere { node, theirs, ours } => format!(
-            "{node} was stopped with WAL up to {theirs} and has not told more since; {candidate} has {ours}, at least {} bytes \
+            "{node} was stopped with WAL up to {theirs} and has reported nothing since; {candidate} has {ours}, at least {} bytes \
              less; start {node} again, or give its data up with: {}",
             missing_bytes(theirs.end, ours.end),
             commands.give_up(node, *theirs)
         ),
         Verdict::DataInFork { node, theirs, ours } => format!(
             "{node} is on a timeline that no promotion by Pacemaker made, and has {} bytes before that, up to {theirs}, which \
-             {candidate} lacks: it has {ours}; stop the instance on {node}: then this reason names the command that gives them up",
+             {candidate} lacks: it has {ours}; stop the instance on {node}: this message then shows the command to give them up",
             theirs.end.bytes_beyond(ours.end)
         ),
         Verdict::Hidden { node, theirs, why, ours } => format!(
-            "{node} has WAL up to {theirs} at least and cannot tell where it ends ({why}); {candidate} has {ours}, {} bytes less; \
-             mend the instance on {node}, or stop the resource there: then this reason names the command that gives its data up",
+            "{node} has WAL up to {theirs} at least and cannot report where it ends ({why}); {candidate} has {ours}, {} bytes less; \
+             repair the instance on {node}, or stop the resource there: this message then shows the command to give its data up",
             theirs.end.bytes_beyond(ours.end)
         ),
         Verdict::AnotherPrimary { node } => {
@@ -80,7 +83,7 @@ impl fmt::Display for Grounds {
 fn waiting_in_words(candidate: &NodeName, others: &[(NodeName, Vote)]) -> String {
     match others {
         [] => format!(
-            "{candidate} cannot tell its own position yet; when election_timeout is over it yields to a node that is known to \
+            "{candidate} does not know its own position yet; after election_timeout it yields to a node that is known to \
              have as much"
         ),
         _ => format!("the position of {} is not known; waiting for it up to election_timeout", named(others)),
@@ -91,17 +94,17 @@ fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u6
     let mb = to_replay >> 20;
     match other {
         _ if to_replay <= REPLAY_TOLERANCE => format!(
-            "{} is still at its recovery, with little WAL to replay; that is waited for; after a crash PostgreSQL syncs each \
-             file first, which recovery_init_sync_method = syncfs (14 and newer) makes quicker",
+            "{} is still recovering, with little WAL to replay; waiting for it; after a crash PostgreSQL syncs each \
+             file first, which recovery_init_sync_method = syncfs (14 and newer) speeds up",
             other.unwrap_or(candidate)
         ),
         None => format!(
-            "{candidate} has {mb} MB of WAL to replay before it can take writes, and is at it; it stands for election again when \
-             that is done"
+            "{candidate} has {mb} MB of WAL to replay before it can take writes; it stands for election again when \
+             replay is done"
         ),
         Some(node) => format!(
-            "{node} has what {candidate} has, or more, and {mb} MB of WAL to replay before others can fetch it or it can take \
-             writes; that is waited for"
+            "{node} has at least as much WAL as {candidate}, and {mb} MB of WAL to replay before others can fetch it or it can take \
+             writes; waiting for it"
         ),
     }
 }
@@ -121,7 +124,7 @@ pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Com
             commands.remove_record()
         ),
         Objection::InMaintenance { primary } => format!(
-            "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end that with: pcs \
+            "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end maintenance with: pcs \
              node unmaintenance {primary}"
         ),
         Objection::MadeByHand { until } => format!(
@@ -138,7 +141,7 @@ pub fn unsent_in_words(from: &NodeName, vote: &Vote) -> String {
     match vote.reach() {
         Some(reach) if !reach.serves => {
             format!(
-                "{from} sends no more than it has replayed since its start: end its recovery_min_apply_delay or its pause; "
+                "{from} sends no more than it has replayed since its start: remove its recovery_min_apply_delay or resume its replay; "
             )
         }
         _ => String::new(),
@@ -166,8 +169,8 @@ fn vote_in_words(vote: &Vote) -> String {
         Vote::Incomplete { why, until } => format!("{why}, and has WAL up to {until}"),
         Vote::Primary => "takes writes".to_owned(),
         Vote::Silent => "did not answer".to_owned(),
-        Vote::Fork(until) => format!("is on a timeline made by hand, from {until} on"),
-        Vote::Void => "has no instance yet: it is being rewound or cloned, or waits for that".to_owned(),
+        Vote::Fork(until) => format!("is on a manually created timeline from {until} on"),
+        Vote::Void => "has no instance yet: it is being rewound or cloned, or is about to be".to_owned(),
     }
 }
 

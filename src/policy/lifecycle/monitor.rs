@@ -59,7 +59,8 @@ pub fn answer(state: &State, probe: bool) -> Answer {
         }
         State::Stopping => Answer::LookAgain("the server is shutting down".to_owned()),
         State::Orphaned { was } => {
-            let reason = "the postmaster is dead and server processes of the data directory still run; stop ends them";
+            let reason =
+                "the postmaster is dead and server processes of the data directory still run; stop will terminate them";
             Answer::Failed(failed(*was), reason.to_owned())
         }
         State::Silent { was, why } => {
@@ -95,14 +96,14 @@ pub fn recovering(recovery: &Recovery) -> Answer {
         |why: &str| Answer::Failed(failed(recovery.role), format!("the server is starting or recovering: {why}"));
     match recovery {
         Recovery { is_suspended: true, .. } => failure("its startup process is suspended by a signal or a debugger"),
-        Recovery { idle, .. } if *idle >= STANDSTILL => failure("and has done nothing for a minute"),
+        Recovery { idle, .. } if *idle >= STANDSTILL => failure("it has made no progress for a minute"),
         // A recovery that makes progress is left alone: the others would have to wait for it anyway if they lack its
         // last writes.
         Recovery { role: Role::Primary, is_elsewhere: true, idle, .. } if *idle >= STALLED => {
-            failure("it gets nowhere, and another node has what it has, and takes over")
+            failure("it makes no progress; another node has its WAL and takes over")
         }
         Recovery { role, .. } => {
-            Answer::RunningWithWarning(*role, "it recovers and takes no connections yet".to_owned())
+            Answer::RunningWithWarning(*role, "it is recovering and accepts no connections yet".to_owned())
         }
     }
 }

@@ -115,7 +115,7 @@ pub fn advice(wish: UseSlots, version: u32, bounded: bool) -> Option<String> {
         UseSlots::Auto | UseSlots::Yes if version >= BOUNDED_FROM && bounded => None,
         UseSlots::Auto if version < BOUNDED_FROM => Some(format!("{unbounded}: slots=auto keeps none; slots=yes does")),
         UseSlots::Auto => Some(format!("{unbounded}: slots=auto keeps none; set a size, or slots=yes")),
-        UseSlots::Yes => Some(format!("{unbounded}: one is given up when the volume of pg_wal is nearly full")),
+        UseSlots::Yes => Some(format!("{unbounded}: a slot is given up when the volume of pg_wal is nearly full")),
     }
 }
 
@@ -297,7 +297,7 @@ impl fmt::Display for Step {
             Step::Drop(name, Why::HoldsRows) => {
                 write!(
                     f,
-                    "make the replication slot {name} anew: it keeps rows from VACUUM for a standby that follows another node now"
+                    "recreate the replication slot {name}: it holds back VACUUM for a standby that now follows another node"
                 )
             }
             Step::Drop(name, Why::Left) => write!(f, "drop the replication slot {name}: it belongs to no other node"),
@@ -307,7 +307,7 @@ impl fmt::Display for Step {
             Step::Keep(name) => write!(f, "remove the replication slot {name}"),
             Step::Advance(name, _) => write!(f, "advance the replication slot {name}"),
             Step::Release(name, _) => {
-                write!(f, "end the process that the server has taken the replication slot {name} from")
+                write!(f, "terminate the WAL sender of slot {name}, which exceeds its limit")
             }
             Step::GiveUp { name, .. } => write!(f, "give up the replication slot {name}"),
         }
