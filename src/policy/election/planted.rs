@@ -7,8 +7,8 @@
 //! | the primary | step |
 //! |---|---|
 //! | does not archive, or has no placeholder file below its newest real one | nothing, until its next promotion |
-//! | waits for its newest real one to be archived, or for a placeholder one | wait |
-//! | has placeholder ones that are not archived | archive the highest |
+//! | waits for its newest real one to be archived, or for a placeholder | wait |
+//! | has placeholders that are not archived | archive the highest |
 //!
 //! A standby with `archive_mode=always` archives what it receives by itself. On both:
 //!

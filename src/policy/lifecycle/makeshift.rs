@@ -6,8 +6,8 @@
 //! | has diverged from the last primary, which is not there, and restores from an archive | on its own timeline |
 //! | stopped uncleanly, no primary now or on a newer timeline, restores from an archive | on its own timeline |
 //! | exited during startup, and restores from an archive | once more, on its own timeline |
-//! | has a `restore_command` that hangs | again, without its archive |
-//! | is told to promote, and its WAL receiver hangs (see [`super::promote`]) | again, without an upstream |
+//! | has a `restore_command` that hangs | again (a restart), without its archive |
+//! | is told to promote, and its WAL receiver hangs (see [`super::promote`]) | again (a restart), without an upstream |
 //! | any other | as it is configured |
 //!
 //! *Alone*: it follows nobody and restores nothing. The next primary may give its timeline the same number, and
