@@ -1,4 +1,4 @@
-//! What every action works with, and how it answers.
+//! What every action works with, and how it returns its result.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use crate::survey::node::Node;
 use crate::sys::{Deadline, for_terminal};
 use crate::types::{ExitCode, Failure};
 
-/// What every action returns: an exit code that is no failure, or a failure with its reason.
+/// What every action returns: an exit code that is not a failure, or a failure with its reason.
 pub(crate) type Outcome = Result<ExitCode, Failure>;
 
-/// The time that is kept for answering: Pacemaker kills an action at its timeout, and its reason is lost.
+/// The time reserved for returning a result: Pacemaker kills an action at its timeout, and the exit reason is lost.
 pub(super) fn reserve(timeout: Duration) -> Duration {
     (timeout / 10).clamp(Duration::from_millis(200), Duration::from_secs(3))
 }
 
-/// `println!` panics when nobody reads.
+/// Writes to standard output. `println!` would panic on a closed pipe.
 pub(super) fn print(text: &str) -> Outcome {
     use std::io::Write;
     let written = std::io::stdout().write_all(for_terminal(text).as_bytes());
@@ -32,7 +32,7 @@ pub(super) struct Context {
 }
 
 impl Context {
-    /// Its deadline is a little before Pacemaker's.
+    /// The context of a request, with a deadline a little before Pacemaker's.
     pub(crate) fn new(request: Request) -> Self {
         let deadline = Deadline::after(request.meta.timeout.saturating_sub(reserve(request.meta.timeout)));
         let node = Node::new(&request.resource, &request.parameters, request.meta.node.clone(), deadline);
@@ -40,7 +40,7 @@ impl Context {
     }
 }
 
-/// The failure of an action whose time is over while it waits for this.
+/// The failure of an action that runs out of time while waiting for `waits_for`.
 pub(super) fn out_of_time(request: &Request, waits_for: &str) -> Failure {
     let ms = request.meta.timeout.as_millis();
     Failure::generic(format!(

@@ -1,4 +1,4 @@
-//! `demote`: the primary becomes a standby, and what it wrote last is on record.
+//! `demote`: the primary becomes a standby, and its final position is put on record.
 
 use std::time::Duration;
 
@@ -29,11 +29,11 @@ use crate::survey::peers::Peers;
 use crate::sys::{Deadline, Pace, Running};
 use crate::types::{ExitCode, Failure};
 
-/// The tools that withdraw what this node has told as a primary.
+/// The running tools that withdraw what this node published as the primary.
 struct Withdrawing {
-    /// Of the slots.
+    /// Withdraws the hold on the slots.
     hold: Option<Running>,
-    /// Of its WAL.
+    /// Withdraw what was published about its WAL.
     published: Vec<Running>,
 }
 
@@ -79,6 +79,9 @@ impl<'a> Demote<'a> {
         }
     }
 
+    /// Turns the primary into a standby. PostgreSQL can do that only by a restart: shut down, by force if the server is
+    /// stuck, record the final position, and start as a standby. Meanwhile, withdraw what the primary published. A
+    /// server that is recovering or shutting down is dealt with first, and the state is then observed again.
     pub(crate) fn run(&self) -> Outcome {
         let time = self.deadline.remaining();
         let mut pace = Pace::up_to(Duration::from_millis(50));
@@ -99,7 +102,7 @@ impl<'a> Demote<'a> {
                 Step::Restart(Manner::Fast) => return self.restart_as_standby(found.session.as_ref()),
                 Step::Restart(Manner::Force) => return self.restart_what_is_stuck(),
                 Step::EndOrphans => {
-                    // They may wait for a disk. The stop that follows decides how long that is borne.
+                    // They may be blocked on a disk. The stop that follows decides how long to tolerate that.
                     let ended = shutdown::end_orphans(self.instance, self.deadline.at_most(STALLED));
                     ended.map_err(Failure::of)?;
                 }
@@ -120,7 +123,7 @@ impl<'a> Demote<'a> {
         }
     }
 
-    /// Whether the server that runs was told to promote, by the agent or by a person.
+    /// Whether the running server was ordered to promote, by the agent or by an administrator.
     fn promotion(&self) -> Promotion {
         let noted = self.notes.load().promotion;
         let is_of_this_server =
@@ -145,7 +148,7 @@ impl<'a> Demote<'a> {
         ))
     }
 
-    /// Most of the time is for the shutdown; the start that follows needs some of it, too.
+    /// Shuts the primary down and starts it as a standby. The shutdown gets most of the time, but not all.
     fn restart_as_standby(&self, session: Option<&Session>) -> Outcome {
         let time = self.deadline.remaining() * 6 / 10;
         let close = session.map(|session| self.peers.close_standbys(session, CLOSE));
@@ -162,7 +165,8 @@ impl<'a> Demote<'a> {
         self.start_after(ending, launching, withdrawing)
     }
 
-    /// The agent has promoted this very server, that is on record, and Pacemaker knows of no other.
+    /// Whether the agent promoted this very server, the promotion is on record, and Pacemaker knows of no other
+    /// primary.
     fn is_the_clusters_primary(&self) -> bool {
         let notes = self.notes.load();
         let is_ours =
@@ -172,15 +176,15 @@ impl<'a> Demote<'a> {
             && self.node.name().is_ok_and(|own| self.transition.is_the_only_primary(&own))
     }
 
-    /// A promotion or a recovery that hangs, or a recovery that need not be waited for. Where this node is stopped in the same
-    /// transition, starting the server in between would only delay whoever is promoted instead.
+    /// Forces down a server whose promotion or recovery hangs, or whose recovery is not worth waiting for, and restarts
+    /// it. If the same transition stops this node, the restart is skipped: it would only delay the next promotion.
     fn restart_what_is_stuck(&self) -> Outcome {
         let withdrawing = self.begin_stepping_down();
         self.notes.change(|notes| notes.handed_to.clear());
         log::warn!("stopping the server at once: {}", progress::startup_in_words(self.instance));
         let ending = shutdown::end_by_force(self.instance, budget(self.deadline.remaining() * 6 / 10));
         let ending = ending.map_err(Failure::of)?;
-        // That stop tells what this node has.
+        // The planned stop publishes this node's final position.
         if self.notes.load().stop_planned == Some(true) {
             self.slots.finish_withdrawing_hold(withdrawing.hold);
             return self.gone();
@@ -188,7 +192,7 @@ impl<'a> Demote<'a> {
         self.start_after(ending, self.relaunch.as_noted(), withdrawing)
     }
 
-    /// What the cluster's tools do while the server ends or starts costs an outage no time.
+    /// Starts withdrawing what was published. The tools run while the server stops and starts, so they add no downtime.
     fn begin_stepping_down(&self) -> Withdrawing {
         Withdrawing { hold: self.slots.begin_withdrawing_hold(), published: self.publisher.begin_withdrawing() }
     }

@@ -1,4 +1,4 @@
-//! What an action does about a fact that is missing: it logs why, and goes on with a value that the caller names.
+//! What an action does when a fact is unavailable: it logs why, and continues with a value given by the caller.
 
 use crate::survey::fact::Fact;
 

@@ -59,17 +59,17 @@ fn act(action: Action, context: &Context) -> Outcome {
     }
 }
 
-/// How long the agent's work is waited for. It answers before that unless it hangs.
+/// How long to wait for an action. It returns before that unless it hangs.
 #[must_use]
 pub fn patience(environment: &Environment) -> Duration {
     let timeout = Meta::read(environment).timeout;
     timeout.saturating_sub(reserve(timeout) / 4).max(Duration::from_secs(1))
 }
 
-/// Does what the marker of a rejoin says: the work of a process of its own.
+/// Runs the rewind or clone described by the marker. This is the worker, a separate process.
 ///
 /// # Errors
-/// When it is not done.
+/// When the rejoin does not complete.
 pub fn rejoin(environment: &Environment, ticket: u64) -> Result<(), Failure> {
     let request = Request::read(environment).map_err(|e| Failure::generic(format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     crate::sys::start_log(&format!("pgbaton({})", request.resource), log::LevelFilter::Info);

@@ -1,4 +1,4 @@
-//! `monitor`: what the instance is. On the primary it also keeps the promotion scores right.
+//! `monitor`: reports the state of the instance. On the primary it also maintains the promotion scores.
 
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ use crate::policy::lifecycle::monitor::{Answer, Recovery, SUSPENDED, answer, rec
 use crate::sys::{Deadline, Pace, ms_since_boot};
 use crate::types::{ExitCode, Failure, Role, State, Timeline};
 
-/// How long a state that will change by itself is looked at. Notifications wait behind a monitor.
+/// How long to wait for a transient state to pass. Notifications queue behind a monitor.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The action `monitor`.
@@ -84,9 +84,13 @@ impl<'a> Monitor<'a> {
         }
     }
 
+    /// Reports whether the instance runs, and in which role. A rejoin in progress answers for itself; otherwise the
+    /// server is observed, with a short wait for transient states. A recurring monitor then does the upkeep: scores on
+    /// the primary, following and repair on a standby, slots and archiving on both. A probe republishes what a restart
+    /// of Pacemaker may have wiped.
     pub(crate) fn run(&self) -> Outcome {
         if self.request.meta.probe {
-            // This node may have been away, and its instance has run on.
+            // This node may have been out of the cluster while its instance kept running.
             self.notes.change(|notes| notes.here = false);
         }
         let answer = self.look();
@@ -126,14 +130,14 @@ impl<'a> Monitor<'a> {
                 }
                 Answer::NotRunning => return Ok(ExitCode::NotRunning),
                 Answer::LookAgain(why) => Failure::generic(why),
-                // A connection that broke may be a backend's crash, from which the server recovers.
+                // A broken connection may be a backend crash, from which the server recovers.
                 Answer::Failed(code, why) if matches!(found.state, State::Silent { .. }) => Failure::new(code, why),
                 Answer::Failed(code, why) => return Err(Failure::new(code, why)),
             };
             let is_recovering = found.state == State::Starting;
             if is_recovering {
                 let watch = recovery.get_or_insert_with(|| progress::watch_recovery(self.instance));
-                // A standby need not be waited for: it serves nobody yet.
+                // There is no need to wait for a standby: it serves no clients yet.
                 if signal_file::has_standby_signal(self.instance) && self.recovery.gets_somewhere(watch) {
                     return self.recovering(watch);
                 }
@@ -147,7 +151,7 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    /// The server goes on as it is, and does not come back from a restart.
+    /// Warns if the data directory was renamed: the server keeps running, but would not survive a restart.
     fn warn_of_renamed(&self) {
         let data = self.instance.data_directory();
         if !data.exists() {
@@ -158,7 +162,7 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    /// A standby whose receiver or startup process is suspended looks well and gets nothing.
+    /// Fails a standby whose WAL receiver or startup process is suspended: it looks healthy but makes no progress.
     fn fail_when_suspended(&self) -> Result<(), Failure> {
         let found = progress::suspended_follower(self.instance);
         let now = ms_since_boot();
@@ -177,7 +181,7 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    /// The answer for a server whose recovery takes longer than a look. A recovery is remembered from one monitor to the next.
+    /// The result for a server whose recovery outlasts this monitor. Progress is tracked from one monitor to the next.
     fn recovering(&self, watch: &mut Watch) -> Outcome {
         let role = if signal_file::has_standby_signal(self.instance) { Role::Standby } else { Role::Primary };
         let recovery = Recovery {
@@ -222,8 +226,8 @@ impl<'a> Monitor<'a> {
         Ok(condition.map_or(healthy(role), |condition| self.report.answer(&condition)))
     }
 
-    /// A probe that finds the instance running is the first question after Pacemaker, or its controller alone, was started
-    /// anew. What was published before may be gone, and the promotion scores are what a failover needs first.
+    /// Republishes this node's attributes. A probe that finds the instance running follows a restart of Pacemaker or of
+    /// its controller. What was published before may be gone, and a failover needs the promotion scores first.
     fn show_again(&self, role: Role) {
         self.notes.change(Notes::tell_all_again);
         if !self.request.in_cluster() {
@@ -237,7 +241,7 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    /// What a recurring monitor does besides looking. Of it only WAL that does not get to disk fails the monitor.
+    /// The upkeep of a recurring monitor. It fails the monitor only if WAL does not reach the disk.
     fn look_after(&self, role: Role, session: &Session) -> Result<Option<Condition>, Failure> {
         let disowned = if role == Role::Primary { self.provenance.disown(session) } else { None };
         if disowned.is_some() {

@@ -1,4 +1,4 @@
-//! `notify`: the election before a promotion, what eases a demotion, whom to follow afterwards.
+//! `notify`: holds the election before a promotion, prepares a demotion, and follows the new primary.
 
 use super::context::{Context, Outcome};
 use super::notes::{Notebook, Notes};
@@ -42,8 +42,10 @@ impl<'a> Notify<'a> {
         }
     }
 
-    /// Pacemaker ignores a notification's failure, so there is none: what went wrong is in the log, and
-    /// `promote` is the guard.
+    /// Drops the notes that the event makes obsolete, then acts on it: holds the election before a promotion and
+    /// follows the new primary after it, prepares a demotion or a stop, and rechecks the upstream after a start.
+    ///
+    /// It never fails, since Pacemaker ignores a failed notification: problems are logged, and `promote` is the guard.
     pub(crate) fn run(&self) -> Outcome {
         let event = self.request.notification.event;
         if let Some((Moment::Post, operation)) = event {
@@ -60,7 +62,8 @@ impl<'a> Notify<'a> {
         Ok(ExitCode::Success)
     }
 
-    /// The promotion may have failed, and the election's timeout runs over all attempts.
+    /// Follows the promoted node and closes the election once it is decided. The promotion may have failed, and the
+    /// election's timeout spans all attempts.
     fn after_promotion(&self) {
         if self.transition.is_candidate() {
             if !signal_file::has_standby_signal(self.instance) {
@@ -82,7 +85,7 @@ impl<'a> Notify<'a> {
         });
     }
 
-    /// A stop that is the first half of a recovery, or of a restart, is told from one for good.
+    /// Notes whether the coming stop is the first half of a recovery or restart, or is final.
     fn prepare_stop(&self) {
         let Ok(own) = self.node.name() else { return };
         let planned = &self.request.notification;
@@ -92,7 +95,7 @@ impl<'a> Notify<'a> {
     }
 }
 
-/// Takes out of the notes what does not hold any more after this was done somewhere in the cluster.
+/// Drops the notes that no longer hold after this operation completed somewhere in the cluster.
 fn outdate(notes: &mut Notes, done: Operation) {
     notes.unlist_degraded_anew();
     if done != Operation::Demote {
@@ -103,12 +106,12 @@ fn outdate(notes: &mut Notes, done: Operation) {
             notes.roster = None;
             notes.handed_to.clear();
         }
-        // A receiver that was a stranger may be a node now, and a node may have struck itself off before.
+        // An unknown receiver may be a cluster node now, and a node may have disqualified itself meanwhile.
         Operation::Start => {
             notes.ignored.clear();
             notes.roster = None;
         }
-        // It was the primary, or may have been: a stream from it is no sign of life any more.
+        // That node was, or may have been, the primary: its stream no longer proves that a primary is alive.
         Operation::Demote => (notes.stop_planned, notes.fed_until_ms) = (None, 0),
         Operation::Stop => notes.fed_until_ms = 0,
     }

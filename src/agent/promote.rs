@@ -23,7 +23,7 @@ use crate::survey::position::Positions;
 use crate::sys::{Deadline, Pace};
 use crate::types::{ExitCode, Failure, State};
 
-/// How often it is looked at whether a server that lets nobody in has replayed its WAL.
+/// How often to check whether a server that accepts no connections has replayed its WAL.
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 
 /// The action `promote`.
@@ -58,6 +58,9 @@ impl<'a> Promote<'a> {
         }
     }
 
+    /// Makes this standby the primary. Starts the server if it is down and waits for its recovery, then has the
+    /// election confirmed and promotes. A hanging archive causes a restart without it; a stuck server fails the action
+    /// early if another node can take over. An existing primary is accepted only if the agent promoted it.
     pub(crate) fn run(&self) -> Outcome {
         let mut launched = self.relaunch.as_noted();
         let mut pace = Pace::up_to(Duration::from_millis(25));
@@ -110,7 +113,7 @@ impl<'a> Promote<'a> {
         }
     }
 
-    /// A promotion that an earlier action ordered has happened. One that a person made has had no election.
+    /// Succeeds if an earlier action ordered the promotion. Fails for a manual one, which bypassed the election.
     fn is_primary_already(&self, session: Option<&Session>) -> Outcome {
         match session
             .filter(|_| self.request.in_cluster())

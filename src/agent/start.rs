@@ -1,4 +1,4 @@
-//! `start`: the instance runs as a standby, whatever it was.
+//! `start`: runs the instance as a standby, whatever its previous role.
 
 use std::time::Duration;
 
@@ -53,6 +53,9 @@ impl<'a> Start<'a> {
         }
     }
 
+    /// Brings the instance up as a standby. Disqualifies the node if it ran unmonitored, resets the notes of the last
+    /// run, and launches the server, after a rewind or clone if needed. Meanwhile the node stands for election if there
+    /// is no primary. Finally, stops an instance of another database cluster, or follows the promoted node.
     pub(crate) fn run(&self) -> Outcome {
         if !self.request.in_cluster() {
             return self.launch.become_standby(Check::Configuration).map(|()| ExitCode::Success);
@@ -65,8 +68,8 @@ impl<'a> Start<'a> {
             (notes.by_hand, notes.cloned_behind, notes.here, notes.fed_until_ms) = (false, false, false, 0);
         });
         let stands = self.directory.has_instance();
-        // The score is written while the server starts: a change of it makes Pacemaker plan anew once the
-        // starts have ended, and not once more after them. Nothing delays the server's own work, which takes longer.
+        // The score is written while the server starts, so that Pacemaker replans once, when the starts have completed,
+        // and not a second time after that. This does not delay the server, whose start takes longer.
         std::thread::scope(|scope| {
             let durable = scope.spawn(|| {
                 self.await_launch();
@@ -84,7 +87,7 @@ impl<'a> Start<'a> {
         })
     }
 
-    /// Waits a moment until a server process is there. A start that is refused has none.
+    /// Waits briefly for a server process to appear. None does if the start is refused.
     fn await_launch(&self) {
         let mut pace = Pace::up_to(Duration::from_millis(10));
         let moment = self.deadline.at_most(Duration::from_secs(1));

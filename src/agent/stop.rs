@@ -1,4 +1,4 @@
-//! `stop`: no server process is left. It needs no SQL, no cluster and no valid configuration.
+//! `stop`: leaves no server process behind. It needs no SQL, no cluster and no valid configuration.
 
 use std::time::Duration;
 
@@ -54,6 +54,9 @@ impl<'a> Stop<'a> {
         }
     }
 
+    /// Terminates a rejoin worker and stops the server, by force if needed. Then records the final position for the
+    /// next election, and withdraws what this node published. Fails, which leads to fencing, only if the worker or the
+    /// server cannot be stopped.
     pub(crate) fn run(&self) -> Outcome {
         supervisor::end_worker(self.instance, self.deadline)?;
         let withdrawing = self.slots.begin_withdrawing_hold();
@@ -77,23 +80,24 @@ impl<'a> Stop<'a> {
         Ok(ExitCode::Success)
     }
 
-    /// The node is fenced next, and what it has told goes with that. A primary that is fenced is one that was lost: what it alone had
-    /// holds up nobody.
+    /// Publishes the final position of a standby that cannot be stopped: fencing follows and wipes the node's
+    /// attributes. A fenced primary counts as lost, so WAL that only it had blocks no election.
     fn leave_before_fencing(&self) {
         if self.final_position.seen_as_primary().is_none() {
             self.final_position.record(Ended::Never, false);
         }
     }
 
-    /// The others may go on without this node, and the cluster is not asked when it comes back whether it was there all the time.
+    /// Notes a loss of quorum: the others may continue without this node, and on its return the cluster is not asked
+    /// whether it was a member all along.
     fn note_loss_of_quorum(&self) {
         if !members::has_quorum(self.deadline.at_most(QUORUM)).unwrap_or(true) {
             self.notes.change(|notes| notes.cut_off_ms = notes.cut_off_ms.or_else(|| Some(ms_since_boot())));
         }
     }
 
-    /// Whether this transition starts the instance again. Without that, what was going on here is over: an election that this
-    /// node has waited in, too.
+    /// Returns whether this transition restarts the instance. If not, forgets what was in progress here, including an
+    /// election that this node was waiting in.
     fn begin_stop(&self) -> bool {
         let mut restarts = false;
         self.notes.change(|notes| {

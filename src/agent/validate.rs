@@ -35,7 +35,7 @@ impl<'a> Validate<'a> {
         }
     }
 
-    /// For `validate-all`: what would keep the agent from asking the server that runs now.
+    /// What keeps the agent from logging in to the running server.
     fn advice_on_login(&self) -> Option<String> {
         if !self.instance.is_running() {
             return None;
@@ -47,8 +47,8 @@ impl<'a> Validate<'a> {
         }
     }
 
-    /// Everything that can be checked before the first start. Each complaint is logged; all of them are
-    /// in the reason.
+    /// Checks the installation, the parameters and then the server's settings. Each problem is logged, and all of them
+    /// are in the exit reason. If there are none, it prints advice on setups that work but are risky.
     pub(crate) fn run(&self) -> Outcome {
         let mut failures = self.checks.complaints_of_start();
         failures.extend(self.complaints_of_parameters());
@@ -98,7 +98,7 @@ impl<'a> Validate<'a> {
         ))
     }
 
-    /// The server runs without them, and a node does not come back. Some distributions have them in another package.
+    /// The server runs without these programs, but a node cannot rejoin. Some distributions package them separately.
     fn advice_on_programs(&self) -> Option<String> {
         let missing = ["pg_waldump", "pg_rewind", "pg_basebackup"].map(|name| self.instance.program(name));
         let missing = missing.iter().find(|path| !path.is_file())?.display();
@@ -107,7 +107,7 @@ impl<'a> Validate<'a> {
         ))
     }
 
-    /// `pg_basebackup -R` writes the node that it has copied from.
+    /// Warns of a fixed upstream node: `pg_basebackup -R` writes the node that it copied from.
     fn advice_on_upstream(&self) -> Option<String> {
         if self.request.parameters.follow().ok()? != Follow::Conninfo {
             return None;
@@ -124,7 +124,7 @@ impl<'a> Validate<'a> {
         })
     }
 
-    /// As a standby it connects to others, and nobody notices.
+    /// Warns of local-only listening, which goes unnoticed on a standby because it only connects to others.
     fn advice_on_listening(&self) -> Option<String> {
         let settings = settings::settings(self.instance, &["listen_addresses"], self.deadline).ok()?;
         let addresses = settings.get("listen_addresses").filter(|addresses| is_local(addresses))?;
@@ -179,7 +179,7 @@ impl<'a> Validate<'a> {
                     "{path} belongs to user id {uid} and not to system_user '{name}'; chown it, or correct system_user"
                 )
             }
-            // Whoever gave it to the owner would give away what the link leads to.
+            // A chown of the path would give away the link's target.
             Ownership::Misled => {
                 format!("a link in {path} leads to what is not its maker's; see who made it, and remove it")
             }
@@ -200,7 +200,7 @@ impl<'a> Validate<'a> {
     }
 }
 
-/// What is no failure but good to know: on standard output, which the cluster's shells show, and in the log.
+/// Prints advice to standard output, which the cluster shells show, and logs it.
 fn advise(text: &str) {
     log::info!("{text}");
     let _ = print(&format!("{text}\n"));

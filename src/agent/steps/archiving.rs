@@ -1,5 +1,5 @@
-//! The numbers of timelines that a promotion has skipped, in the archive. Looked after by the primary's monitor until all are
-//! there, and by that of a standby whose own archiver fails with one; nothing here fails it.
+//! Archives the placeholder history files of timelines that a promotion skipped. The primary's monitor does this until
+//! all are archived, and a standby's monitor when its own archiver fails on one. Nothing here fails a monitor.
 
 use std::time::Duration;
 
@@ -11,10 +11,11 @@ use crate::policy::election::planted::{Facts, Step, in_doubt, next};
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::Role;
 
-/// The longest that one look may take.
+/// The time limit for one round.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// How long the archiver may fail with a file. It tries three times, a second apart, then waits for a minute (pgarch.c).
+/// How long the archiver may keep failing on a file. It tries three times, a second apart, then waits for a minute
+/// (pgarch.c).
 const REFUSED: Duration = Duration::from_secs(20);
 
 /// Keeps the archiver going.
@@ -29,7 +30,7 @@ impl<'a> Archiving<'a> {
         Self { instance: &context.node.instance, notes: &context.notes, deadline: context.node.deadline }
     }
 
-    /// Has the history files archived that this primary's promotion has planted, one with each monitor.
+    /// Archives the placeholder history files of this primary's promotion, one per monitor.
     pub(crate) fn archive_planted(&self, session: &Session) {
         let notes = self.notes.load();
         if notes.published_timeline.is_some() && notes.planted_archived != notes.published_timeline {
@@ -37,7 +38,8 @@ impl<'a> Archiving<'a> {
         }
     }
 
-    /// Right after the promotion: its monitor has those archived, too, that the last primary may not have got to.
+    /// Right after a promotion: marks the placeholders that the previous primary may not have archived, for the monitor
+    /// to archive too.
     pub(crate) fn doubt_planted(&self) {
         let deadline = self.deadline.at_most(LOOK);
         let files = planted::history_files(self.instance).unwrap_or_default();
@@ -46,14 +48,14 @@ impl<'a> Archiving<'a> {
         doubted.unwrap_or_else(|error| log::warn!("the numbers of skipped timelines may be in no archive: {error}"));
     }
 
-    /// Sees to it that none of them holds up the archiver of this standby, which has one with `archive_mode=always`.
+    /// Keeps placeholders from blocking this standby's archiver, which runs with `archive_mode=always`.
     pub(crate) fn archive_past_planted(&self, session: &Session, fails_with_history: bool) {
         if fails_with_history || self.notes.load().planted_since_ms.is_some() {
             self.archive_next(session, Role::Standby);
         }
     }
 
-    /// Sees to it that the rest of a timeline, which the archive refuses, holds up nothing else.
+    /// Keeps a `.partial` segment that the archive refuses from blocking other files.
     pub(crate) fn archive_past_partial(&self, session: &Session) {
         let (ready, deadline) = (partial::ready_partials(self.instance), self.deadline.at_most(LOOK));
         let refused =

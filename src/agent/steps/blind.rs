@@ -1,5 +1,7 @@
-//! A primary whose server refuses the agent cannot see who follows it, so that it strikes off only who is not in the cluster, or is stopped. It
-//! says that it is alive, and a standby that does not stream strikes itself off by that.
+//! Upkeep of a server that refuses the agent's login.
+//!
+//! Such a primary cannot see its standbys, so it disqualifies only nodes that are out of the cluster or stopped. It
+//! publishes that it is alive, and a standby that is not streaming disqualifies itself on seeing that.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +22,7 @@ use crate::survey::timeline::Timelines;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Failure, NodeName, Role, Score};
 
-/// Looks after a server that refuses the agent.
+/// Looks after a server that refuses the agent's login.
 pub(crate) struct Blind<'a> {
     node: &'a Node,
     instance: &'a Instance,
@@ -50,7 +52,7 @@ impl<'a> Blind<'a> {
         }
     }
 
-    /// What a recurring monitor does for an instance that is alive and gives no connection.
+    /// The upkeep of a recurring monitor for an instance that is alive but cannot be queried.
     pub(crate) fn look_after(&self, role: Role) -> Option<Condition> {
         if role == Role::Primary {
             if let Err(failure) = self.go_on_blindly(self.deadline.at_most(TIME)) {
@@ -60,13 +62,14 @@ impl<'a> Blind<'a> {
         }
         let streams = progress::streams_by_title(self.instance);
         self.exclusion.note_fed(streams);
-        // Nobody else gives it a score: its primary, if there was one, may have been refused as well.
+        // No other node gives it a score: its primary, if there was one, may refuse the agent's login too.
         let is_away = self.candidacy.note_stream(streams == Some(true) && self.candidacy.is_fed()) >= 2;
         let why_not = if is_away { self.candidacy.stand_if_possible() } else { None };
         why_not.map(Condition::not_to_be_promoted)
     }
 
-    /// Only of a server that the agent is known to have promoted.
+    /// Publishes that this primary is alive and disqualifies absent nodes, provided that the agent promoted this
+    /// server.
     fn go_on_blindly(&self, deadline: Deadline) -> Result<(), Failure> {
         let own = self.node.name()?;
         let before = self.notes.load();
@@ -78,7 +81,7 @@ impl<'a> Blind<'a> {
         self.keep_own_score(&own, deadline)?;
         let mut notes = before.clone();
         let read = self.strikes.refresh_roster(&own, None, &mut notes, deadline);
-        // Who is there, and has an instance that runs, may be connected.
+        // Any member with a running instance may be connected.
         let mut present = members::present(deadline).map_err(Failure::of)?;
         let standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
         present.retain(|node| standbys.contains(node));
@@ -97,8 +100,9 @@ impl<'a> Blind<'a> {
         Ok(())
     }
 
-    /// For a probe: after cluster services were restarted in maintenance mode all scores are gone, and Pacemaker would demote this
-    /// primary when that ends, before its first monitor. One that another node has meanwhile says who stays.
+    /// Restores this primary's score in a probe. Restarting cluster services in maintenance mode wipes all scores, and
+    /// Pacemaker would demote this primary when maintenance ends, before its first monitor. If another node has a
+    /// primary's score by now, that score decides which one stays.
     pub(crate) fn keep_score_of_promoted(&self) {
         let server = progress::postmaster_identity(self.instance);
         if server.is_none() || self.notes.load().promoted_server != server {
@@ -115,7 +119,7 @@ impl<'a> Blind<'a> {
         kept.unwrap_or_else(|why| log::warn!("this primary may be without a promotion score: {why}"));
     }
 
-    /// The attribute daemon may have been started anew; without a score Pacemaker would demote this primary.
+    /// Restores the score after a restart of the attribute daemon; without one Pacemaker would demote this primary.
     fn keep_own_score(&self, own: &NodeName, deadline: Deadline) -> Result<(), Failure> {
         let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
         let has_it = scores.get(own).is_some_and(|score| *score >= Score::PRIMARY);

@@ -1,4 +1,4 @@
-//! What would keep this node from doing its part: the checks of `start` and `validate-all`.
+//! The checks of `start` and `validate-all`: what would keep this node from working in the cluster.
 
 use super::follow::Follower;
 use crate::agent::context::Context;
@@ -36,6 +36,7 @@ impl<'a> Checks<'a> {
         }
     }
 
+    /// Advice on an order constraint that should not be symmetrical.
     pub(crate) fn advice_on_order(&self) -> Option<String> {
         let order = self.cluster.reversed_order(self.deadline.at_most(ONE_LOOK)).ok()??;
         Some(format!(
@@ -44,13 +45,13 @@ impl<'a> Checks<'a> {
         ))
     }
 
-    /// What `start` refuses before it starts the server.
+    /// Fails on the problems that `start` checks for before it starts the server.
     pub(crate) fn refuse_bad_environment(&self) -> Result<(), Failure> {
         all_in_one(&self.complaints_of_start())
     }
 
-    /// What `start` refuses of a server that it has just started: one that could not do its part. Asked of
-    /// the server itself, this costs a millisecond, and before the start a program for each setting.
+    /// Stops a server that `start` has just started if its settings are unusable. Asking the server takes a
+    /// millisecond; checking before the start would take one program run per setting.
     pub(crate) fn stop_if_misconfigured(&self, session: Option<&Session>) -> Result<(), Failure> {
         session.iter().for_each(|session| self.follow.correct_own_name(session));
         let asked = session.and_then(|session| session.settings(&NEEDED_TO_START, self.deadline).ok());
@@ -69,8 +70,8 @@ impl<'a> Checks<'a> {
         self.stop_for(&complaints)
     }
 
-    /// Whether the cluster has had a primary, and has none now: what would keep this node from following is no reason to be
-    /// without it.
+    /// Whether the cluster had a primary and has none now. A setting that only keeps this node from following is then
+    /// no reason to do without the node.
     fn has_lost_its_primary(&self) -> bool {
         let deadline = self.deadline.at_most(ONE_LOOK);
         let has_had_one = || record::last_primary(self.cluster, deadline).is_ok_and(|last| last.is_some());
@@ -79,11 +80,13 @@ impl<'a> Checks<'a> {
             && members::promoted(self.cluster, deadline).is_ok_and(|promoted| promoted.is_empty())
     }
 
-    /// A server with `hot_standby` off never takes connections, so it is not asked but its files.
+    /// Stops a server with `hot_standby` off. It never accepts connections, so its configuration files are read
+    /// instead.
     pub(crate) fn stop_if_not_hot_standby(&self) -> Result<(), Failure> {
         self.stop_for(&self.complaints_of_settings(&["hot_standby"]))
     }
 
+    /// Stops the server and fails if there are any complaints.
     pub(crate) fn stop_for(&self, complaints: &[Failure]) -> Result<(), Failure> {
         if !complaints.is_empty() {
             log::warn!("stopping the server that was just started: it could not do its part");
@@ -93,6 +96,7 @@ impl<'a> Checks<'a> {
         all_in_one(complaints)
     }
 
+    /// The problems with the installation, the clone's options and the names.
     pub(crate) fn complaints_of_start(&self) -> Vec<Failure> {
         let installed = |text: String| Failure::new(ExitCode::NotInstalled, text);
         let arguments = |text: &str| Failure::new(ExitCode::Arguments, text);
@@ -116,7 +120,8 @@ impl<'a> Checks<'a> {
         failures
     }
 
-    /// Names that could not be told from others. Where none looks so, nobody is asked.
+    /// A resource or node name that is indistinguishable from another. The list of nodes is read only if this node's
+    /// name is truncated.
     fn complaint_of_names(&self) -> Option<Failure> {
         let resource = &self.request.resource;
         if let Ok(Some(other)) = self.cluster.namesake(self.deadline) {
@@ -140,6 +145,7 @@ impl<'a> Checks<'a> {
         ))
     }
 
+    /// The problems with these settings, read from the configuration files.
     pub(crate) fn complaints_of_settings(&self, names: &[&'static str]) -> Vec<Failure> {
         match settings::settings(self.instance, names, self.deadline) {
             Ok(settings) => self.complaints_of(&settings),
@@ -157,7 +163,7 @@ impl<'a> Checks<'a> {
     }
 }
 
-/// One failure with all reasons and the exit code of the first.
+/// Combines failures into one, with all the reasons and the exit code of the first.
 pub(crate) fn all_in_one(failures: &[Failure]) -> Result<(), Failure> {
     let Some(first) = failures.first() else { return Ok(()) };
     let reasons: Vec<_> = failures.iter().map(ToString::to_string).collect();

@@ -1,4 +1,4 @@
-//! Who else has what this instance has: for what is given up here only where somebody can go on instead.
+//! Finds another node with this instance's data, for steps that are taken only if such a node can take over.
 
 use crate::agent::context::Context;
 use crate::agent::notes::Notebook;
@@ -29,8 +29,8 @@ impl<'a> Elsewhere<'a> {
         }
     }
 
-    /// A node that has what this instance has, that is in the cluster and may be promoted: one of these, or without a server
-    /// to ask, of those that the last monitor saw. Not knowing is as good as none.
+    /// A node that has this instance's data, is in the cluster and may be promoted. It is one of `close` or, with no
+    /// server to ask, one of those the last monitor saw. `None` also if that cannot be determined.
     pub(crate) fn successor(&self, close: Option<&[String]>) -> Option<NodeName> {
         if !self.request.in_cluster() {
             return None;

@@ -1,8 +1,8 @@
-//! Following the promoted node without a virtual address: the host in a standby's `primary_conninfo` is kept right.
+//! Following the promoted node without a virtual address, by updating the host in a standby's `primary_conninfo`.
 //!
-//! After a promotion each standby is notified. What a lost or killed notification leaves undone is done by the next
-//! monitor that finds the standby not streaming, by the next notification of a start, and by the standby's own start.
-//! Nothing here fails an action: a problem is told in the log once.
+//! Each standby is notified after a promotion. If that notification is lost or killed, the work is done by the next
+//! monitor that finds the standby not streaming, by the next start notification, or by the standby's own start. Nothing
+//! here fails an action: a problem is logged once.
 
 use std::time::{Duration, Instant};
 
@@ -17,34 +17,36 @@ use crate::survey::node::Node;
 use crate::sys::{Deadline, Pace, ms_since_boot};
 use crate::types::{Conninfo, ConninfoError, Follow, NodeName, Role, State};
 
-/// How long all of it may take.
+/// The time limit for all of it.
 const PATIENCE: Duration = Duration::from_secs(6);
 
-/// How long a standby is looked at after a change. It takes milliseconds when the promoted node can be reached, and what
-/// is ordered after a promotion waits for its notifications.
+/// How long to wait for streaming after a change. It takes milliseconds if the promoted node is reachable, and actions
+/// ordered after a promotion wait for its notifications.
 const SETTLE: Duration = Duration::from_secs(3);
 
-/// A standby that does not stream asks the cluster not more often.
+/// The minimum interval between queries to the cluster by a standby that is not streaming.
 const BETWEEN_QUESTIONS: Duration = Duration::from_secs(10);
 
 /// What is wrong, and the cure.
 pub(super) type Problem = String;
 
+/// An error as a [`Problem`].
 pub(super) fn problem(error: impl ToString) -> Problem {
     error.to_string()
 }
 
-/// What the standby's `primary_conninfo` is.
+/// The standby's current `primary_conninfo`.
 pub(crate) fn upstream(session: &Session, deadline: Deadline) -> Result<Upstream, Problem> {
     let upstream = upstream::upstream(session, deadline).map_err(problem)?;
     upstream.ok_or_else(|| "the agent's role may not see primary_conninfo; grant it pg_monitor".to_owned())
 }
 
+/// The parsed `primary_conninfo`, or why it is unusable.
 pub(super) fn parsed(conninfo: Result<Conninfo, ConninfoError>) -> Result<Conninfo, Problem> {
     conninfo.map_err(|e| format!("primary_conninfo cannot be parsed: {e}; correct it"))
 }
 
-/// Nothing that is written anywhere counts then.
+/// The command line overrides every configuration file.
 pub(super) const FIXED: &str = "primary_conninfo is given on the server's command line; take it out of start_opts";
 
 /// Keeps `primary_conninfo` pointed at the promoted node.
@@ -69,7 +71,7 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// After a promotion, with the promoted nodes as the notification names them.
+    /// Follows the promoted node named in the notification of a promotion.
     pub(crate) fn follow_after_promotion(&self) {
         let promoted = self.request.notification.promote.as_slice();
         if self.follows_promoted() && self.node.name().is_ok_and(|own| leader(&own, promoted).is_some()) {
@@ -77,16 +79,16 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// After a start, its own or another node's: an old primary that has come back as a standby looks like an upstream
-    /// to a standby that still names it.
+    /// Rechecks the upstream after a start on any node: an old primary that is back as a standby looks like a valid
+    /// upstream to a standby that still points at it.
     pub(crate) fn follow_after_start(&self) {
         if self.follows_promoted() {
             self.note_problem(self.follow_by_itself(None));
         }
     }
 
-    /// A base backup that a person has made brings the name of the node that it was taken from, or none. Without its own one
-    /// the node would not be recognised by the primary.
+    /// Sets `application_name` to this node's name, by which the primary recognises it. A manual base backup carries
+    /// the name of its source node, or none.
     pub(crate) fn correct_own_name(&self, session: &Session) {
         if self.follows_promoted() {
             self.note_problem(self.name_itself(session, self.deadline.at_most(PATIENCE)));
@@ -108,7 +110,7 @@ impl<'a> Follower<'a> {
         Ok(())
     }
 
-    /// In a standby's monitor. While it streams, nothing but one query.
+    /// Retargets a standby that is not streaming. While it streams, this costs its monitor one query.
     pub(crate) fn follow_unless_streaming(&self, session: &Session) {
         if !self.follows_promoted() {
             return;
@@ -127,6 +129,7 @@ impl<'a> Follower<'a> {
         }
     }
 
+    /// Whether the agent manages the upstream: in a cluster, with `follow=promoted`.
     pub(crate) fn follows_promoted(&self) -> bool {
         self.request.in_cluster() && self.request.parameters.follow() == Ok(Follow::Promoted)
     }
@@ -140,8 +143,7 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// Makes the standby follow the promoted node, unless it does already. Who is promoted is asked for when it is not
-    /// given.
+    /// Makes the standby follow the promoted node, unless it does already. Without `promoted`, the cluster is asked.
     fn follow(&self, session: &Session, promoted: Option<&[NodeName]>, deadline: Deadline) -> Result<(), Problem> {
         self.refuse_old_version()?;
         let own = self.node.name().map_err(problem)?;
@@ -160,7 +162,7 @@ impl<'a> Follower<'a> {
         new.then_some(()).ok_or_else(needed)
     }
 
-    /// Whether enough time has passed since the last question to the cluster. It is noted.
+    /// Whether enough time has passed since the last query to the cluster. If so, notes the time of this one.
     fn claim_question(&self) -> bool {
         let (before, now) = (self.notes.load(), ms_since_boot());
         let passed = |asked: u64| Duration::from_millis(now.saturating_sub(asked)) >= BETWEEN_QUESTIONS;
@@ -171,7 +173,7 @@ impl<'a> Follower<'a> {
         may
     }
 
-    /// Tells a problem, once until it is another one or gone.
+    /// Logs a problem once, until it changes or goes away.
     fn note_problem(&self, result: Result<(), Problem>) {
         let before = self.notes.load();
         let problem = result.err();
@@ -182,7 +184,7 @@ impl<'a> Follower<'a> {
     }
 }
 
-/// The new connection string, `None` when the present one is right.
+/// The new connection string, or `None` if the current one is right.
 fn changed(session: &Session, host: &str, deadline: Deadline) -> Result<Option<Conninfo>, Problem> {
     let upstream = upstream(session, deadline)?;
     let present = parsed(upstream.conninfo)?;
@@ -211,7 +213,7 @@ fn write(session: &Session, conninfo: &Conninfo, deadline: Deadline) -> Result<(
     Ok(())
 }
 
-/// Looks until the standby streams from the new host, and tells how that went.
+/// Waits until the standby streams from the new host, and logs how long that took.
 fn await_streaming(session: &Session, host: &str, deadline: Deadline) -> Result<(), Problem> {
     let (begin, settled) = (Instant::now(), deadline.at_most(SETTLE));
     let mut pace = Pace::up_to(Duration::from_millis(50));

@@ -1,4 +1,4 @@
-//! What the actions do, by subject. Each subject is a small struct whose fields name all that it needs.
+//! What the actions do, by subject. Each subject is a small struct whose fields name everything it needs.
 
 pub(crate) mod archiving;
 pub(crate) mod blind;

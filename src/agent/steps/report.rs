@@ -1,17 +1,17 @@
-//! What is told of this node's instance: a public node attribute with few words, and the exit codes 190 and 191 with the reason
-//! for what is degraded.
+//! Reports the state of this node's instance: in a short public node attribute and, if it is degraded, by the exit
+//! codes 190 and 191 with a reason.
 //!
-//! Pacemaker lists such an answer under "Failed Resource Actions", and it stays there after the next monitor has answered 0
-//! (seen, 2.1.5). So the agent removes it itself when the reason is gone.
+//! Pacemaker lists such a result under "Failed Resource Actions", and keeps it there after the next monitor has
+//! returned 0 (seen, 2.1.5). So the agent removes it when the cause is gone.
 //!
-//! While it is listed, Pacemaker takes that monitor for active: one that was cancelled, for a change of roles or by
-//! maintenance mode, is not started again (seen, 2.1.5; the scheduler's `process_recurring` counts `last_failure`). An instance
-//! must not be left without a monitor, so only a second, slower one gives these answers, which has `OCF_CHECK_LEVEL=10`. The
-//! first one, which is never listed, removes them; Pacemaker then starts the second one again.
+//! While it is listed, Pacemaker considers that monitor active: one that was cancelled, by a role change or by
+//! maintenance mode, is not restarted (seen, 2.1.5; the scheduler's `process_recurring` counts `last_failure`). An
+//! instance must not be left unmonitored, so only a second, slower monitor with `OCF_CHECK_LEVEL=10` returns these
+//! codes. The first one, which is never listed, removes them; Pacemaker then restarts the second.
 //!
-//! A controller never forgets that a monitor has answered so, and confirms that monitor's cancellation to the DC that started
-//! it only: a new DC waits in vain, for the monitor's timeout and 60 s (seen, 2.1.5; `did_lrm_rsc_op_fail` in
-//! `process_lrm_event`). When the old DC's node was lost, a promotion waits with it. So the examples have no such monitor.
+//! A controller never forgets that a monitor returned such a code, and confirms that monitor's cancellation only to the
+//! DC that started it: a new DC waits in vain for the monitor's timeout plus 60 s (seen, 2.1.5; `did_lrm_rsc_op_fail`
+//! in `process_lrm_event`). If the old DC's node was lost, a promotion waits too. So the examples have no such monitor.
 
 use std::time::Duration;
 
@@ -25,17 +25,17 @@ use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Degraded, ExitCode, Failure, Role};
 
-/// The longest that one call for the attribute or the listed answer may take.
+/// The time limit for one call about the attribute or the listed result.
 pub(super) const CALL: Duration = Duration::from_secs(2);
 
-/// How often the attribute is looked at: it goes with the attribute daemon, which nobody tells the agent of.
+/// How often the attribute is checked: it vanishes when the attribute daemon restarts, and the agent is not notified.
 const BETWEEN_LOOKS_MS: u64 = 60_000;
 
-/// Pacemaker's controller remembers a listed answer, and lists it again for every new DC. When that has come with a change of
-/// the cluster, a notification tells; this is for when it has not.
+/// How often a listed result is removed again. Pacemaker's controller remembers it and lists it again for every new DC.
+/// A notification covers a new DC that comes with a change of the cluster; this covers the other cases.
 const BETWEEN_REMOVALS_MS: u64 = 60_000;
 
-/// Shows what the instance is doing.
+/// Reports what the instance is doing.
 pub(crate) struct Report<'a> {
     request: &'a Request,
     node: &'a Node,
@@ -55,7 +55,7 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// Tells of a refusal, once until it is another one or gone, and what to show for it.
+    /// Logs a refused login once, until it changes or goes away, and returns the condition to report for it.
     pub(crate) fn note_shut_out(&self, found: Option<(Role, &str)>) -> Option<Condition> {
         let refused = found.map(|(_, why)| why.to_owned());
         let mut is_new = false;
@@ -70,9 +70,9 @@ impl<'a> Report<'a> {
         Some(Condition::shut_out(role, why))
     }
 
-    /// Whether this is a deep monitor's first answer since the instance has its role. It has to be a plain one, since Pacemaker
-    /// shows it as pending otherwise, and a quick one: it comes at the moment in which the address moves, beside the plain
-    /// monitor, which looks after everything.
+    /// Notes a deep monitor, and returns whether this is its first run in the current role. That run must return a
+    /// plain code, or Pacemaker shows it as pending. It must also be quick: it comes just as the address moves,
+    /// alongside the plain monitor, which does all the upkeep.
     pub(crate) fn note_deep_monitor(&self) -> bool {
         if !self.request.meta.deep {
             return false;
@@ -87,7 +87,7 @@ impl<'a> Report<'a> {
         begins
     }
 
-    /// Shows what the instance is doing, and answers the monitor.
+    /// Publishes what the instance is doing, and returns the monitor's exit code.
     pub(crate) fn answer(&self, condition: &Condition) -> ExitCode {
         if self.note_deep_monitor() {
             return healthy(condition.role);
@@ -100,8 +100,8 @@ impl<'a> Report<'a> {
         told.unwrap_or(healthy(condition.role))
     }
 
-    /// Shows these words once two monitors in a row have seen them: what passes by is not shown. Each change
-    /// makes Pacemaker plan anew.
+    /// Publishes a state once two monitors in a row have seen it. Transient states are skipped, because every change
+    /// makes Pacemaker replan.
     fn show(&self, words: &str, notes: &mut Notes) {
         if notes.state_seen.as_deref() != Some(words) {
             notes.state_seen = Some(words.to_owned());
@@ -120,7 +120,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// Whether the state that was shown is there no longer. Not knowing is as good as being there.
+    /// Checks whether the published state has vanished, and if so republishes that this node has been here. If the
+    /// check fails, the state is assumed to be present.
     fn notice_lost_state(&self, notes: &mut Notes) -> bool {
         let now = ms_since_boot();
         if now.saturating_sub(notes.state_checked_ms) < BETWEEN_LOOKS_MS {
@@ -129,7 +130,7 @@ impl<'a> Report<'a> {
         notes.state_checked_ms = now;
         let shown = self.node.name().ok().zip(state::states(self.cluster, self.deadline.at_most(CALL)).ok());
         let is_lost = shown.is_some_and(|(own, shown)| !shown.contains_key(&own));
-        // What else this node has told went with it, and so did its score.
+        // Everything else this node published vanished with it, including its score.
         if is_lost {
             notes.fed_until_ms = 0;
             let told = if notes.here { ballots::note_here(self.cluster, self.deadline.at_most(CALL)) } else { Ok(()) };
@@ -138,8 +139,8 @@ impl<'a> Report<'a> {
         is_lost
     }
 
-    /// The answer of a deep monitor for a degraded instance, once two monitors in a row have seen the same reason. Every
-    /// monitor takes back what is no longer so.
+    /// The exit code of a deep monitor for a degraded instance, once two monitors in a row have seen the same reason.
+    /// Every monitor withdraws a report that no longer applies.
     fn tell_if_degraded(&self, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
         let reason = condition.degraded.clone().filter(|_| self.tells_degraded());
         let (seen, reported) = (notes.degraded_seen.take(), notes.degraded_told.take());
@@ -171,7 +172,7 @@ impl<'a> Report<'a> {
         wish == Degraded::Report && self.request.meta.knows_degraded
     }
 
-    /// Removes what an earlier answer has left in the list of failed actions.
+    /// Removes an earlier degraded result from the list of failed actions.
     fn unlist_degraded(&self, notes: &mut Notes) {
         let Some(last) = notes.degraded_unlisted_ms else { return };
         let now = ms_since_boot();
@@ -188,9 +189,9 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// A stopped instance does nothing. None of this may fail its stop. Where the same transition starts it again, what is shown stays
-    /// until a monitor knows better: a change now makes Pacemaker plan anew while the instance is down, and 2.1.5 then fills its
-    /// place with a standby that it stops on another node (seen).
+    /// Clears the state of a stopped instance; this never fails the stop. If the same transition restarts the instance,
+    /// the attribute stays until a monitor updates it: a change now makes Pacemaker replan while the instance is down,
+    /// and 2.1.5 then fills its place with a standby that it stops on another node (seen).
     pub(crate) fn clear(&self, restarts: bool) {
         let before = self.notes.load();
         if !self.request.in_cluster() {
@@ -212,7 +213,7 @@ impl<'a> Report<'a> {
     }
 }
 
-/// What a monitor answers where there is nothing to tell.
+/// The exit code of a monitor with nothing to report.
 pub(crate) fn healthy(role: Role) -> ExitCode {
     match role {
         Role::Primary => ExitCode::RunningPromoted,

@@ -56,7 +56,7 @@ impl<'a> Standby<'a> {
         }
     }
 
-    /// A look at a standby: what it is doing, and whether it needs to be mended. `None` when it cannot be seen.
+    /// Checks what a standby is doing, and repairs it if needed. `None` if its state cannot be read.
     pub(crate) fn look_after(&self, session: &Session) -> Option<Condition> {
         let deadline = self.deadline.at_most(CALL);
         let following = match following::following(session, self.node.name().ok().as_ref(), deadline) {
@@ -91,7 +91,7 @@ impl<'a> Standby<'a> {
                 progress::streams_by_title(self.instance)
             });
         }
-        // A receiver tries again every few seconds, and the address moves with the primary.
+        // A receiver retries every few seconds, and the address moves with the primary.
         if self.candidacy.note_stream(streams && self.candidacy.is_fed()) < 2 {
             return Some(condition);
         }
@@ -105,8 +105,9 @@ impl<'a> Standby<'a> {
         }
     }
 
-    /// Where there is a primary the next election is another one, however soon it comes. A receiver believes a lost one for a while.
-    /// A vote is left where the election was refused, and the primary has gone on.
+    /// Forgets an election once there is a primary: the next one is a new election, however soon it comes. Streaming is
+    /// no proof, since a receiver notices a lost primary late. A vote remains if the election was refused and the
+    /// primary carried on.
     fn forget_decided_election(&self) {
         let is_noted = self.notes.load().undecided_since_ms.is_some();
         let promoted = || members::promoted(self.cluster, self.deadline.at_most(CALL)).unwrap_or_default();
@@ -116,7 +117,8 @@ impl<'a> Standby<'a> {
         }
     }
 
-    /// There is nothing to follow, or nothing that keeps this standby from following.
+    /// Stands for election or reports why not, when there is no primary or nothing keeps this standby from following
+    /// it.
     fn stand_or_tell_why_not(&self, condition: Condition) -> Condition {
         self.candidacy.stand_if_possible().map_or(condition, Condition::not_to_be_promoted)
     }

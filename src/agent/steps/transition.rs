@@ -16,11 +16,13 @@ impl<'a> Transition<'a> {
         Self { request: &context.request, node: &context.node }
     }
 
+    /// Whether the transition promotes this node.
     pub(crate) fn is_candidate(&self) -> bool {
         self.node.name().is_ok_and(|own| self.request.notification.promote.contains(&own))
     }
 
-    /// As far as Pacemaker knows. Of several, the scores as they are say who stays.
+    /// Whether Pacemaker knows of no primary but this node. If there are several, the current scores decide which
+    /// stays.
     pub(crate) fn is_the_only_primary(&self, own: &NodeName) -> bool {
         matches!(&self.request.notification.promoted[..], [one] if one == own)
     }

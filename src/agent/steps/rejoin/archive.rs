@@ -1,4 +1,4 @@
-//! A standby that needs WAL which the primary has no more, and which its archive may have.
+//! A standby that needs WAL which the primary has removed, but which its archive may have.
 
 use crate::agent::context::Context;
 use crate::agent::notes::{ArchiveNote, Notebook, now, time_since};
@@ -12,7 +12,7 @@ use crate::policy::rejoin::standing::Trouble;
 use crate::sys::Deadline;
 use crate::types::Lsn;
 
-/// Leaves a standby to its archive while that helps.
+/// Lets a standby catch up from its archive as long as it makes progress.
 pub(super) struct ArchiveRecovery<'a> {
     instance: &'a Instance,
     notes: &'a Notebook,
@@ -24,7 +24,8 @@ impl<'a> ArchiveRecovery<'a> {
         Self { instance: &context.node.instance, notes: &context.notes, overrides: Overrides::new(context) }
     }
 
-    /// What this standby is doing, when it is too far behind for the primary and its archive may bring it what it needs.
+    /// The condition of a standby that is too far behind the primary, if its archive may supply the WAL. Notes its
+    /// progress.
     pub(crate) fn catching_up_from_archive(
         &self,
         trouble: &Trouble,
@@ -40,7 +41,7 @@ impl<'a> ArchiveRecovery<'a> {
         self.left_to_archive(trouble, Look { is_paused, ..look })
     }
 
-    /// The same of one that takes no connections yet.
+    /// Like [`Self::catching_up_from_archive`], for a standby that accepts no connections yet.
     pub(crate) fn recovering_from_archive(
         &self,
         trouble: &Trouble,

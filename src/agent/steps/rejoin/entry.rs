@@ -1,4 +1,4 @@
-//! What has to happen before the server of an instance that is down is launched: nothing, a rewind, or a clone.
+//! What has to happen before a stopped instance is started: nothing, a rewind, or a clone.
 
 use std::time::Duration;
 
@@ -20,13 +20,13 @@ use crate::survey::rejoin::Comparison;
 use crate::sys::Deadline;
 use crate::types::{Failure, Record};
 
-/// What a look at the promoted instance has shown.
+/// The result of comparing this instance with the primary.
 enum Compared {
-    /// There is none.
+    /// There is no primary.
     NoPrimary,
-    /// This instance can follow it.
+    /// This instance can follow the primary.
     CanFollow,
-    /// It cannot.
+    /// This instance cannot follow the primary.
     Trouble(Trouble, Record),
 }
 
@@ -58,7 +58,7 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// Whatever was planned, the cluster of now decides.
+    /// Resumes an interrupted rejoin. The current state of the cluster decides, whatever was planned.
     fn resume(&self, marker: &Marker) -> Result<WayIn, Failure> {
         let primary = self.primaries.promoted().or_warn(None);
         match attempt::next(&self.comparison.attempt_facts(marker, primary.as_ref())?) {
@@ -76,13 +76,13 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// What has to happen before the server of an instance that is down is launched.
+    /// Prepares a stopped instance for its start: begins or resumes a rewind or clone if one is needed.
     pub(crate) fn prepare(&self) -> Result<WayIn, Failure> {
         match supervisor::rejoining(self.instance)? {
             Rejoining::No => self.prepare_without_marker(),
-            // A start looks anew: the directory may have been filled, the parameter changed.
+            // A start checks again: the directory may have been filled, or the parameter changed.
             Rejoining::Waiting(_) => self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker()),
-            // Somebody has emptied what was made.
+            // Somebody has emptied the rewound or cloned directory.
             Rejoining::Done(_) if self.instance.has_empty_directory() => {
                 self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
             }
@@ -118,7 +118,7 @@ impl<'a> Entry<'a> {
         if self.request.in_cluster() { self.prepare_stopped(None) } else { Ok(WayIn::Launch(None)) }
     }
 
-    /// A directory that is half rewound or cloned is never started.
+    /// Fails for a half rewound or half cloned directory, which must never be started.
     pub(crate) fn refuse_half_made(&self) -> Result<(), Failure> {
         match supervisor::rejoining(self.instance)? {
             Rejoining::No | Rejoining::Done(_) => Ok(()),
@@ -135,7 +135,7 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// `old` is the marker of an attempt that has changed nothing.
+    /// Prepares an instance with no rejoin in progress. `old` is the marker of an attempt that changed nothing.
     fn prepare_stopped(&self, old: Option<&Marker>) -> Result<WayIn, Failure> {
         if self.directory.may_wait_for_primary()? {
             return self.clone_or_wait();
@@ -153,7 +153,7 @@ impl<'a> Entry<'a> {
         Ok(WayIn::Launch(makeshift))
     }
 
-    /// What keeps this instance, which is down, from following the promoted one.
+    /// What keeps this stopped instance from following the primary.
     fn compare_with_primary(&self, old: Option<&Marker>) -> Result<Compared, Failure> {
         let primary = self.primaries.published(self.deadline.at_most(Duration::from_secs(5))).or_warn(None);
         let Some(primary) = primary else { return Ok(Compared::NoPrimary) };
@@ -168,7 +168,8 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// For `start`. What the cluster does not tell now it tells a later monitor.
+    /// Clones into an empty directory, or waits for a primary. If the cluster does not answer now, a later monitor asks
+    /// again.
     fn clone_or_wait(&self) -> Result<WayIn, Failure> {
         if let Some(primary) = self.primaries.promoted().or_warn(None) {
             return self.planner.mend(&Trouble::Empty, &primary, None);

@@ -1,4 +1,4 @@
-//! A standby whose server runs and does not stream: it is restarted, rewound or cloned, or the reason is shown.
+//! A running standby that is not streaming: it is restarted, rewound or cloned, or the reason is reported.
 
 use std::time::Duration;
 
@@ -33,10 +33,11 @@ use crate::survey::rejoin::Comparison;
 use crate::sys::Deadline;
 use crate::types::{Failure, Record};
 
-/// So many monitors in a row find a standby without a stream before it is started anew: a primary that recovers in place is back by then.
+/// How many monitors in a row must find a standby not streaming before it is restarted. A primary that recovers in
+/// place is back by then.
 const LOOKS: u32 = 6;
 
-/// Has a running standby rewound, cloned or restarted.
+/// Rewinds, clones or restarts a running standby.
 pub(crate) struct Mending<'a> {
     request: &'a Request,
     instance: &'a Instance,
@@ -74,7 +75,8 @@ impl<'a> Mending<'a> {
         }
     }
 
-    /// For a standby that nothing else keeps from following this primary: it is started anew for the primary's timeline.
+    /// Restarts a standby with the primary's timeline as its target, if only an abandoned timeline keeps it from
+    /// following.
     fn head_for(&self, primary: &Record, session: &Session) -> Result<Option<Condition>, Failure> {
         if self.notes.load().looks_without_stream < LOOKS {
             return Ok(None);
@@ -83,7 +85,7 @@ impl<'a> Mending<'a> {
         let wanted = primary.history.last().timeline;
         let younger = misleading::younger_timelines(self.instance, own.timeline);
         let Some(given_up) = abandoned(own, &younger, &primary.history) else { return Ok(None) };
-        // A server does not start for a timeline of which there is no history.
+        // A server does not start without the history file of its target timeline.
         let may_go_there =
             !options::keeps_to(self.instance, wanted) && timelines::lineage_of(self.instance, wanted).is_ok();
         if !may_go_there || !self.positions.has_no_wal_left(session) || !self.primaries.is_promoted(&primary.primary)? {
@@ -98,8 +100,8 @@ impl<'a> Mending<'a> {
         Ok(Some(Condition::standby("starting", None)))
     }
 
-    /// For a standby that nothing keeps from following this primary but its archive, which PostgreSQL asks before it tries the
-    /// primary again.
+    /// Restarts a standby without its archive if only a hanging archive keeps it from following: PostgreSQL tries the
+    /// archive before it retries the primary.
     fn leave_hanging_archive(&self, primary: &Record) -> Result<Option<Condition>, Failure> {
         let hangs = progress::fetches_for(self.instance).is_some_and(|running| running >= STANDSTILL);
         if !hangs || !self.primaries.is_promoted(&primary.primary)? || self.overrides.archive(STALLED) != Archive::Hangs
@@ -112,8 +114,8 @@ impl<'a> Mending<'a> {
         Ok(Some(Condition::standby("starting", None)))
     }
 
-    /// For a standby that lets nobody in though it has replayed all that it has: it may wait for the end of a transaction, which only a younger
-    /// timeline has.
+    /// Drops the overrides of a standby that has replayed all its WAL and still accepts no connections. It may be
+    /// waiting for the end of a transaction that only a later timeline contains.
     pub(crate) fn end_makeshift_of_shut(&self) -> Result<Option<Condition>, Failure> {
         if options::makeshift(self.instance).is_none() || !self.positions.is_done_but_shut() {
             return Ok(None);
@@ -122,8 +124,8 @@ impl<'a> Mending<'a> {
         primary.map_or(Ok(None), |primary| self.end_makeshift(&primary, false))
     }
 
-    /// For a standby that does not stream, though nothing keeps it from following this primary, or only WAL that its archive
-    /// may have.
+    /// Restarts a standby without its obsolete overrides. It is not streaming, although it could follow this primary or
+    /// lacks only WAL that its archive may have.
     fn end_makeshift(&self, primary: &Record, needs_archive: bool) -> Result<Option<Condition>, Failure> {
         let waited = if needs_archive { progress::age(self.instance) } else { None };
         let is_over = |makeshift: &Makeshift| makeshift.is_over(primary.history.last().timeline, waited);
@@ -140,8 +142,8 @@ impl<'a> Mending<'a> {
         Ok(Some(Condition::standby("starting", None)))
     }
 
-    /// What keeps this running standby, which does not stream, from following; it is mended, or the reason
-    /// why not is returned.
+    /// Finds out why this running standby is not streaming and repairs it, or returns the reason why it is not
+    /// repaired.
     pub(crate) fn mend_running(&self, session: &Session) -> Result<Option<Condition>, Failure> {
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let Some(primary) = self.primaries.published(deadline).or_warn(None) else { return Ok(None) };
@@ -165,8 +167,8 @@ impl<'a> Mending<'a> {
         }
     }
 
-    /// The server of a rewound or cloned instance waits for ever for WAL that the primary has removed before it was sent, or
-    /// that it never had.
+    /// Repairs a rewound or cloned instance whose server would wait forever for WAL that the primary removed before
+    /// sending it, or never had.
     pub(crate) fn mend_recovering(&self, marker: &Marker) -> Result<Option<Condition>, Failure> {
         if self.candidacy.note_stream(false) < 2 {
             return Ok(None);
@@ -189,7 +191,7 @@ impl<'a> Mending<'a> {
         self.mend_or_refuse(&trouble, &primary, Some(marker)).map(Some)
     }
 
-    /// Has an instance mended whose server runs, or says why not.
+    /// Stops the server and begins a rewind or clone, or reports why that is refused.
     fn mend_or_refuse(&self, trouble: &Trouble, primary: &Record, done: Option<&Marker>) -> Result<Condition, Failure> {
         let was_cloned = done.is_some_and(|done| done.spare) || self.notes.load().cloned_behind;
         let planned = match was_cloned_in_vain(trouble, was_cloned) {
@@ -210,7 +212,7 @@ impl<'a> Mending<'a> {
     }
 }
 
-/// Another copy would fare no better than this one.
+/// The message for a fresh clone that cannot follow. Another clone would fare no better.
 fn cloned_in_vain(trouble: &Trouble, primary: &Record) -> String {
     let primary = &primary.primary;
     format!(

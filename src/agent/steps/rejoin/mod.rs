@@ -1,4 +1,4 @@
-//! The return of an instance that cannot follow the primary.
+//! Rejoining an instance that cannot follow the primary.
 
 pub(crate) mod archive;
 pub(crate) mod entry;

@@ -1,4 +1,5 @@
-//! `monitor` while an instance is rewound or cloned, or waits for that. Each further attempt begins with a look at the cluster as it is now.
+//! `monitor` while an instance is being rewound or cloned, or waits for that. Every retry begins with the current state
+//! of the cluster.
 
 use super::mending::Mending;
 use super::plan::Planner;
@@ -21,7 +22,7 @@ use crate::survey::rejoin::Comparison;
 use crate::sys::Deadline;
 use crate::types::{ExitCode, Failure, State};
 
-/// The words of the node attribute while a half rewound or cloned instance has no primary to go on with, and the reason.
+/// The state attribute and its reason while a half rewound or cloned instance has no primary to continue from.
 const NO_SOURCE: &str = "waiting for a primary to go on with";
 const NO_SOURCE_REASON: &str = "the instance is half rewound or cloned, and no other node is promoted to go on from";
 
@@ -59,8 +60,8 @@ impl<'a> RejoinMonitor<'a> {
         }
     }
 
-    /// Another attempt when it is due. An untouched instance without a primary waits for nothing: it takes part in the
-    /// election of one.
+    /// Begins another attempt when one is due. An untouched instance does not wait if there is no primary: it takes
+    /// part in the election.
     fn monitor_interrupted(&self, marker: &Marker) -> Result<ExitCode, Failure> {
         let primary = self.primaries.promoted().or_warn(None);
         let is_due = supervisor::rejoin_is_due(self.instance, marker) || (marker.is_untouched() && primary.is_none());
@@ -88,7 +89,7 @@ impl<'a> RejoinMonitor<'a> {
         }
     }
 
-    /// What is refused is looked at again, the later the more often it was.
+    /// Notes a refusal in the marker. It is retried later, with a delay that grows with every refusal.
     fn note_refusal(&self, marker: &Marker, why: &str) -> Result<ExitCode, Failure> {
         self.notes.warn_once(why);
         let (failures, last_failure) = (marker.failures.saturating_add(1), Some(why.to_owned()));
@@ -97,8 +98,8 @@ impl<'a> RejoinMonitor<'a> {
         Ok(self.waiting.report_progress(&marker))
     }
 
-    /// `monitor` while there is no instance but one on its way: it counts as running, because the node takes
-    /// part in the cluster and needs no recovery. `None` when the instance itself is to be looked at.
+    /// Advances a rejoin and returns the monitor's result, or `None` if the instance itself is to be monitored. A
+    /// rejoining instance counts as running, because the node takes part in the cluster and needs no recovery.
     pub(crate) fn answer(&self) -> Option<Result<ExitCode, Failure>> {
         let rejoining = supervisor::rejoining(self.instance);
         if matches!(rejoining, Ok(Rejoining::No)) {
@@ -143,8 +144,9 @@ impl<'a> RejoinMonitor<'a> {
         }
     }
 
-    /// Of a server that runs. A half rewound one shows pages of two timelines; what another one has would count for nothing once it is
-    /// down, as long as the marker is there. The start that follows sees to that, or says what to do.
+    /// The failure for a server started manually during a rejoin. A half rewound one mixes pages of two timelines. Any
+    /// other one's data would be disregarded once it is down, as long as the marker exists. The start that follows
+    /// deals with that, or says what to do.
     fn refuse_started_by_hand(&self, marker: &Marker) -> Option<Failure> {
         let why = match (marker.task, marker.find(self.instance.data_directory())) {
             _ if marker.is_untouched() => return None,
@@ -161,7 +163,7 @@ impl<'a> RejoinMonitor<'a> {
         self.launch.become_standby(Check::Nothing).map(|()| ExitCode::Success)
     }
 
-    /// Of a server that was rewound or cloned. `None` when it is to be looked at as any other.
+    /// Monitors the recovery after a rewind or clone. `None` if the server is to be monitored like any other.
     fn monitor_recovery(&self, marker: &Marker) -> Option<ExitCode> {
         match self.node.state() {
             State::Starting if self.request.meta.probe => Some(ExitCode::Success),
@@ -181,7 +183,7 @@ impl<'a> RejoinMonitor<'a> {
     }
 }
 
-/// The condition of an instance whose recovery goes on by itself.
+/// The condition of an instance whose recovery needs no help.
 fn recovering() -> Condition {
     let reason = "the instance recovers after it was rewound or cloned, and streams when that is done";
     Condition::standby("recovering", Some(reason.to_owned()))

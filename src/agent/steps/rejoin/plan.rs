@@ -1,4 +1,4 @@
-//! Planning a rewind or a clone in the marker, and starting and ending the worker that does it.
+//! Planning a rewind or a clone in the marker, and starting and terminating the worker that does it.
 
 use std::time::Duration;
 
@@ -24,16 +24,16 @@ use crate::survey::rejoin::Comparison;
 use crate::sys::{Deadline, Pace};
 use crate::types::{ExitCode, Failure, Follow, NodeName, Record, Rejoin};
 
-/// How long a worker may take until it has its lock.
+/// How long a worker may take to acquire its lock.
 const WORKER_BEGINS: Duration = Duration::from_secs(3);
 
-/// How long one may take to end.
+/// How long a worker may take to exit.
 const WORKER_ENDS: Duration = Duration::from_secs(5);
 
 /// What a start has to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WayIn {
-    /// Launch the server, as it is configured or not.
+    /// Launch the server, with these overrides if any.
     Launch(Option<Makeshift>),
     /// Nothing more: the instance is being rewound or cloned, and joins when that is done.
     UnderWay,
@@ -65,8 +65,8 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The marker of a rewind that is done in vain, written as that of one that was interrupted. Nobody is at work, and no server
-    /// runs.
+    /// Reopens a completed rewind whose source was lost too early, by rewriting its marker as interrupted. No worker
+    /// and no server may be running.
     pub(crate) fn replan_if_in_vain(&self, done: &Marker) -> Result<Option<Marker>, Failure> {
         let Some((source, end)) = self.comparison.is_in_vain(done).or_warn(None) else { return Ok(None) };
         let again = done.clone().again(reach::has_begun_to_recover(self.instance).then_some((&source, end)));
@@ -78,13 +78,13 @@ impl<'a> Planner<'a> {
         Ok(Some(again))
     }
 
-    /// The marker that counts: what was planned for a rewound instance, and refused, counts for nothing when that was done in vain.
+    /// The marker in effect. A refused plan for a rewound instance is dropped if that rewind turns out to be in vain.
     pub(crate) fn renew_marker(&self, marker: &Marker) -> Result<Marker, Failure> {
         let again = marker.done_before().map(|done| self.replan_if_in_vain(done)).transpose()?.flatten();
         Ok(again.unwrap_or_else(|| marker.clone()))
     }
 
-    /// The marker for the next attempt, with the parameters as they are now.
+    /// The marker for the next attempt, with the current parameters.
     pub(crate) fn going_on(
         &self,
         attempt: &Attempt,
@@ -111,7 +111,7 @@ impl<'a> Planner<'a> {
         Ok(aimed)
     }
 
-    /// The instance has answered: what its marker stood for is over.
+    /// Removes the marker of a completed rejoin, once the server has answered.
     pub(crate) fn forget_rejoin(&self) {
         let Ok(Rejoining::Done(marker)) = supervisor::rejoining(self.instance) else { return };
         if marker.spare {
@@ -123,13 +123,15 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// Removes the marker, so that the server can be launched.
     pub(crate) fn end_of_rejoin(&self) -> Result<WayIn, Failure> {
         let removed = supervisor::finish_rejoin(self.instance, self.deadline);
         removed.map_err(|e| Failure::generic(format!("cannot remove the marker of the rejoin: {e}")))?;
         Ok(WayIn::Launch(None))
     }
 
-    /// A worker may hang for hours on a source that has lost its power.
+    /// Terminates a worker that has changed nothing if its source is no longer promoted. It could hang for hours on a
+    /// source that lost power.
     pub(crate) fn end_work_for_lost(&self, marker: &Marker) -> Option<Marker> {
         let is_lost = || {
             let promoted = members::promoted(self.cluster, self.deadline.at_most(Duration::from_secs(5)));
@@ -138,8 +140,8 @@ impl<'a> Planner<'a> {
         if marker.is_untouched() && is_lost() { self.end_untouched_work() } else { None }
     }
 
-    /// Ends a worker that has changed nothing yet: the instance is still what it was, and may be all that is left of the data.
-    /// The marker, when nobody is at work any more.
+    /// Terminates a worker that has changed nothing yet: the instance is intact, and may be the last copy of the data.
+    /// Returns the marker once the worker is gone.
     pub(crate) fn end_untouched_work(&self) -> Option<Marker> {
         match supervisor::rejoining(self.instance) {
             Ok(Rejoining::UnderWay(marker)) if marker.is_untouched() => {}
@@ -153,14 +155,16 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Has an instance mended that cannot follow, if the parameter allows it.
+    /// Rewinds or clones an instance that cannot follow, if the parameter `rejoin` allows it.
     pub(crate) fn mend(&self, trouble: &Trouble, primary: &Record, old: Option<&Marker>) -> Result<WayIn, Failure> {
         let marker = self.plan_mending(trouble, primary, old)?;
         self.set_to_work(&marker)
     }
 
-    /// `old` is the marker of an earlier attempt that has changed nothing: what it found out, and how often it failed; or of a
-    /// return that is done and not over: what it has kept is not forgotten.
+    /// Chooses between rewind and clone, and writes the marker.
+    ///
+    /// `old` is the marker of an earlier attempt that changed nothing, whose findings and failure count carry over, or
+    /// of a completed rejoin whose server has not answered yet, whose kept-aside data carries over.
     pub(crate) fn plan_mending(
         &self,
         trouble: &Trouble,
@@ -206,7 +210,7 @@ impl<'a> Planner<'a> {
         Ok(marker)
     }
 
-    /// A marker without a primary.
+    /// A new marker, without a source yet.
     pub(crate) fn new_marker(&self, task: Task, trouble: &Trouble) -> Result<Marker, Failure> {
         Ok(Marker {
             version: 0,
@@ -261,7 +265,7 @@ impl<'a> Planner<'a> {
         })
     }
 
-    /// The primary's address where standbys follow the promoted node, and not whom `primary_conninfo` names.
+    /// The primary's address with `follow=promoted`; `None` if `primary_conninfo` decides.
     fn host_to_follow(&self, primary: &NodeName) -> Result<Option<String>, Failure> {
         if self.request.parameters.follow()? == Follow::Conninfo {
             return Ok(None);
@@ -270,6 +274,7 @@ impl<'a> Planner<'a> {
         Ok(Some(address(primary, &addresses.of_nodes).to_owned()))
     }
 
+    /// Starts the worker for this marker, without waiting for it.
     pub(crate) fn start_worker(&self, marker: &Marker) -> Result<(), Failure> {
         let marker = Marker { worked_in: supervisor::kept_and_worked_in(self.instance), ..marker.clone() };
         let ticket = supervisor::new_ticket(self.instance, &marker, self.deadline)?;
@@ -277,6 +282,7 @@ impl<'a> Planner<'a> {
         started.map_err(|e| Failure::generic(format!("cannot start the rejoin: {e}")))
     }
 
+    /// Starts the worker and waits a while for it to finish.
     pub(crate) fn set_to_work(&self, marker: &Marker) -> Result<WayIn, Failure> {
         self.start_worker(marker)?;
         let begins = self.deadline.at_most(WORKER_BEGINS);
@@ -290,7 +296,7 @@ impl<'a> Planner<'a> {
         self.await_worker(marker)
     }
 
-    /// Waits for the worker for a while, some of the time left for the start of the server.
+    /// Waits a while for the worker, leaving some time for the start of the server.
     pub(crate) fn await_worker(&self, marker: &Marker) -> Result<WayIn, Failure> {
         let patience = self.deadline.at_most(RETURN.min(self.deadline.remaining() * 2 / 3));
         let mut pace = Pace::up_to(Duration::from_millis(100));

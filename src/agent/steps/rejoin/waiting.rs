@@ -1,8 +1,8 @@
-//! A node without an instance, which is to be made from a primary, while there is none.
+//! A node with an empty data directory that waits for a primary to clone from.
 //!
-//! Nobody is at work then: what the node waits for is in the marker beside the empty directory, and every monitor looks
-//! for a primary. `start` answers 0, as it does for a clone under way, so that nothing has to be cleaned up when the
-//! primary comes; `stop` ends the waiting by removing the marker, and the next `start` begins anew.
+//! No worker runs meanwhile: the marker beside the empty directory records the wait, and every monitor looks for a
+//! primary. `start` returns 0, as it does during a clone, so that nothing needs a cleanup when the primary appears.
+//! `stop` ends the wait by removing the marker, and the next `start` begins again.
 
 use super::plan::Planner;
 use super::words::condition_of;
@@ -43,11 +43,13 @@ impl<'a> Waiting<'a> {
         }
     }
 
+    /// Publishes the state of the rejoin, and returns the monitor's exit code.
     pub(crate) fn report_progress(&self, marker: &Marker) -> ExitCode {
         self.report.answer(&condition_of(marker))
     }
 
-    /// For `monitor`. It counts as running whatever it finds: a recovery would change nothing.
+    /// Begins the clone once there is a primary. The monitor reports "running" in any case: a recovery would change
+    /// nothing.
     pub(crate) fn clone_or_go_on_waiting(&self, marker: &Marker) -> Result<ExitCode, Failure> {
         let is_empty = self.instance.has_empty_directory();
         let primary = if is_empty { self.primaries.promoted().or_warn(None) } else { None };
@@ -69,7 +71,7 @@ impl<'a> Waiting<'a> {
         Ok(self.report.answer(&Condition::standby(words, Some(why))))
     }
 
-    /// Somebody has put an instance where one was to be cloned to.
+    /// Reports that somebody has put an instance where the clone was to go.
     pub(crate) fn report_filled(&self) -> ExitCode {
         let why = self.filled_in_words();
         self.notes.warn_once(&why);

@@ -4,6 +4,7 @@ use crate::instance::rejoin::{Marker, Phase, Task};
 use crate::policy::condition::Condition;
 use crate::policy::rejoin::standing::Trouble;
 
+/// The task as a verb for messages.
 pub(super) fn doing(task: Task) -> &'static str {
     match task {
         Task::Rewind => "rewinding",
@@ -11,7 +12,7 @@ pub(super) fn doing(task: Task) -> &'static str {
     }
 }
 
-/// The few words of the node attribute.
+/// The short value of the state attribute.
 pub(super) fn in_words(marker: &Marker) -> String {
     match (marker.task, marker.percent, marker.failures) {
         _ if marker.phase == Phase::Waiting => WAITING.to_owned(),
@@ -23,6 +24,7 @@ pub(super) fn in_words(marker: &Marker) -> String {
     }
 }
 
+/// The condition to report during a rejoin.
 pub(super) fn condition_of(marker: &Marker) -> Condition {
     let failure = || marker.last_failure.as_deref().unwrap_or("the system log says why");
     let cannot_be_rewound = marker.task == Task::Rewind && marker.hopeless.is_some();
@@ -38,6 +40,7 @@ pub(super) fn condition_of(marker: &Marker) -> Condition {
     Condition::standby(in_words(marker), Some(reason))
 }
 
+/// The state attribute of an instance that cannot follow and is not repaired.
 pub(super) fn state_of(trouble: &Trouble) -> String {
     match trouble {
         Trouble::Diverged(divergence, _) => format!("diverged at {}", divergence.fork),
@@ -48,5 +51,5 @@ pub(super) fn state_of(trouble: &Trouble) -> String {
     }
 }
 
-/// The words of the node attribute.
+/// The state attribute while an empty directory waits for a primary.
 pub(super) const WAITING: &str = "waiting for a primary to clone from";

@@ -1,5 +1,5 @@
-//! An action that gets nowhere with a server or a disk fails soon where another node can go on: Pacemaker promotes nobody before it
-//! has ended.
+//! An action that makes no progress with a server or a disk fails early if another node can take over: Pacemaker
+//! promotes no node until the action has ended.
 
 use std::time::Instant;
 
@@ -15,10 +15,9 @@ use crate::types::{ExitCode, Failure, State};
 /// Whether the configuration is checked before the server is started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Check {
-    /// For `start`: refuse a server that could not do its part.
+    /// For `start`: refuse a server whose configuration is unusable.
     Configuration,
-    /// For `demote` and `promote`: a slip in the configuration must not keep a server down that was
-    /// running a moment ago.
+    /// For `demote` and `promote`: a configuration mistake must not keep a server down that was running a moment ago.
     Nothing,
 }
 
@@ -40,7 +39,8 @@ impl<'a> GiveWay<'a> {
         }
     }
 
-    /// For each look of an action that waits for its server. `answered` is when that was not silent last.
+    /// Gives way if the server has been unresponsive for too long. Called in every round of a wait; `answered` is when
+    /// the server last responded.
     pub(crate) fn bear_silence(&self, state: &State, answered: &mut Instant, check: Check) -> Result<(), Failure> {
         match state {
             State::Silent { .. } if answered.elapsed() < STALLED => return Ok(()),
@@ -51,13 +51,13 @@ impl<'a> GiveWay<'a> {
         Ok(())
     }
 
-    /// Before the files of an instance are looked at that is down.
+    /// Checks that the volumes respond, before the files of a stopped instance are read.
     pub(crate) fn await_volumes(&self, check: Check) -> Result<(), Failure> {
         volume::stuck_volume(self.instance, self.deadline.at_most(STALLED))
             .map_or(Ok(()), |why| self.fail_for_another(check, &why))
     }
 
-    /// The first thing that has to get to the disk for a server.
+    /// Writes `standby.signal`, the first write that has to reach the disk before a start.
     pub(crate) fn write_standby_signal(&self, check: Check) -> Result<(), Failure> {
         let written = match signal_file::write_standby_signal(self.instance, self.deadline.at_most(STALLED)) {
             Err(stuck @ SignalFileError::Timeout(_)) => {
@@ -69,7 +69,8 @@ impl<'a> GiveWay<'a> {
         written.map_err(Failure::of)
     }
 
-    /// The error of a start is a hard one: Pacemaker would repeat any other up to `migration-threshold`.
+    /// Fails if another node can take over. A start fails with a hard error: Pacemaker would retry any other up to
+    /// `migration-threshold` times.
     pub(crate) fn fail_for_another(&self, check: Check, why: &str) -> Result<(), Failure> {
         if !self.request.in_cluster() || !self.peers.can_another_go_on() {
             return Ok(());

@@ -1,7 +1,7 @@
-//! A server that goes for a timeline which was given up: of a primary that was lost at once, or that a person made.
+//! A server that targets an abandoned timeline: that of a primary that was lost at once, or of a manual promotion.
 //!
-//! It takes the youngest one of which it finds a history, in its archive, too, and leaves that for one of its children only
-//! (`rescanLatestTimeLine` in xlogrecovery.c).
+//! PostgreSQL picks the latest timeline for which it finds a history file, in the archive too, and leaves it only for a
+//! descendant (`rescanLatestTimeLine` in xlogrecovery.c).
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::survey::position::Positions;
 use crate::sys::{Deadline, Pace};
 use crate::types::Timeline;
 
-/// Turns a server away from an abandoned timeline.
+/// Detects a server that targets an abandoned timeline.
 pub(crate) struct Heading<'a> {
     instance: &'a Instance,
     deadline: Deadline,
@@ -31,9 +31,9 @@ impl<'a> Heading<'a> {
         }
     }
 
-    /// The own timeline of such a server that is about to be promoted. It would write the other one into the history of the new
-    /// timeline, as its parent (`writeTimeLineHistory` gets the target), and other nodes would not find where theirs part. What its archive has
-    /// is replayed first.
+    /// The current timeline of a server that is about to be promoted, if it targets an abandoned one. It would record
+    /// the target as the new timeline's parent (`writeTimeLineHistory` gets the target), and other nodes would not find
+    /// their fork point. WAL from the archive is replayed first.
     pub(crate) fn heads_elsewhere(&self, session: &Session) -> Option<Timeline> {
         let own = self.positions.whereabouts(session)?;
         let younger = misleading::younger_timelines(self.instance, own.timeline);
@@ -41,7 +41,7 @@ impl<'a> Heading<'a> {
         if options::keeps_to(self.instance, own.timeline) {
             return None;
         }
-        // It may be looking into its archive at this moment.
+        // It may be reading from its archive right now.
         let (mut pace, shortly) = (Pace::up_to(Duration::from_millis(50)), self.deadline.at_most(ONE_LOOK));
         while !self.positions.has_no_wal_left(session) {
             if !pace.step(shortly) {

@@ -63,12 +63,13 @@ impl<'a> Launch<'a> {
         }
     }
 
-    /// Goes through the steps of [`start::next`] until the instance is a standby that answers, or is on its way
-    /// to become one: rewound or cloned, which may take longer than this action.
+    /// Takes the steps of [`start::next`] until the instance is a standby that answers, or is about to become one: a
+    /// rewind or clone may outlast this action.
     pub(crate) fn become_standby(&self, check: Check) -> Result<(), Failure> {
         self.launch_standby(check, self.relaunch.as_noted())
     }
 
+    /// Like [`Self::become_standby`], with the given launch options.
     pub(crate) fn launch_standby(&self, check: Check, mut launched: Launching) -> Result<(), Failure> {
         let mut pace = Pace::up_to(Duration::from_millis(10));
         let begin = Instant::now();
@@ -129,8 +130,8 @@ impl<'a> Launch<'a> {
         }
     }
 
-    /// A backup that was restored with `recovery.signal` would not be brought to its target, but made a standby. That is
-    /// for a person to decide. A server that was running a moment ago has only left the file lying.
+    /// Refuses a backup restored with `recovery.signal`: it would become a standby instead of reaching its recovery
+    /// target, which is an administrator's decision. For a server that was just running, the file is only a leftover.
     fn refuse_unfinished_restore(&self, check: Check) -> Result<(), Failure> {
         if check == Check::Nothing || !signal_file::has_recovery_signal(self.instance) {
             return Ok(());
@@ -142,7 +143,7 @@ impl<'a> Launch<'a> {
         )))
     }
 
-    /// Takes one step and says what is waited for next.
+    /// Takes one step and returns what is being waited for next.
     pub(crate) fn take_step(&self, step: Step, check: Check, launched: &mut Launching) -> Result<String, Failure> {
         match step {
             Step::Done => Ok(String::new()),
@@ -163,8 +164,8 @@ impl<'a> Launch<'a> {
         }
     }
 
-    /// A server that was launched by this action and ended is not launched again, but with other options: its own words are
-    /// the reason.
+    /// Launches the server. If it exits, this action relaunches it only with different options; otherwise the server's
+    /// own output is the exit reason.
     fn launch_once(&self, check: Check, launched: &mut Launching) -> Result<String, Failure> {
         let waiting = Ok("the server was started and has not answered yet".to_owned());
         if let Some(server) = &mut launched.server {
@@ -176,7 +177,7 @@ impl<'a> Launch<'a> {
             self.checks.refuse_bad_environment()?;
         }
         self.entry.refuse_half_made()?;
-        // Only its power takes the status of its WAL from a primary.
+        // A primary loses the archive status of its WAL only in a power failure.
         let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(self.instance);
         self.give_way.write_standby_signal(check)?;
         let begin = Instant::now();
@@ -200,8 +201,8 @@ impl<'a> Launch<'a> {
         self.unarchived.set_unarchived_aside(was_primary)
     }
 
-    /// What the server that has ended needs to start, or why it is not tried again. Its settings may be too low once more when it has
-    /// replayed another change of the primary's.
+    /// Chooses other options for a server that exited, or fails if none would help. Its settings may be too low again
+    /// after it has replayed another change made on the primary.
     fn launch_otherwise(&self, launched: &mut Launching, status: ExitStatus, words: &str) -> Result<(), Failure> {
         let lower = sizes::configured_lower(self.instance, self.deadline.at_most(ONE_LOOK));
         if !lower.is_empty() && lower != launched.raised {
@@ -215,7 +216,7 @@ impl<'a> Launch<'a> {
         Ok(())
     }
 
-    /// Takes out of `pg_wal` what the server would not start from, or be led astray by.
+    /// Removes from `pg_wal` what would keep the server from starting or lead it to the wrong timeline.
     fn clear_way_for_recovery(&self, control: &ControlData) -> Result<(), Failure> {
         let misleading = misleading::remove_misleading_histories(self.instance, control, self.deadline);
         let misleading = misleading.map_err(|e| {
@@ -233,7 +234,7 @@ impl<'a> Launch<'a> {
         Ok(())
     }
 
-    /// That it cannot be found out keeps no server from trying.
+    /// Sets aside the incomplete first segment of a timeline. If the check fails, the server is started anyway.
     fn set_first_segment_aside(&self, control: &ControlData) {
         match first_segment::set_first_segment_aside(self.instance, control, self.deadline.at_most(ONE_LOOK)) {
             Ok(None) => {}

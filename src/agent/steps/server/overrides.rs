@@ -1,4 +1,4 @@
-//! A server that is started with options of the agent's own, and started anew when they are in the way.
+//! Starting a server with overrides of its configuration, and deciding when to give up its archive.
 
 use std::time::Duration;
 
@@ -51,7 +51,8 @@ impl<'a> Overrides<'a> {
         }
     }
 
-    /// For an instance that is down while there is no primary. One that `is_elected` is about to become it.
+    /// The overrides for a stopped instance while there is no primary. One that `is_elected` is about to be promoted;
+    /// any other may first disqualify itself for having been absent.
     pub(crate) fn makeshift_without_primary(&self, is_elected: bool) -> Option<Makeshift> {
         let deadline = self.deadline.at_most(QUESTIONS);
         let control = control::control_data(self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
@@ -74,8 +75,8 @@ impl<'a> Overrides<'a> {
         makeshift
     }
 
-    /// What an archive brings of the last primary's timeline hides that this instance was away then, and may lack the end. So that goes
-    /// on record before.
+    /// Puts on record that this instance was absent during the last primary's timeline; returns `false` if that fails.
+    /// WAL from the archive would hide the absence, and may lack the end of that timeline.
     fn record_absence(&self, own: Timeline, durable: Option<&Durable>) -> bool {
         let deadline = self.deadline.at_most(QUESTIONS);
         let note = |durable: &Durable| {
@@ -94,7 +95,8 @@ impl<'a> Overrides<'a> {
         noted.map_err(|failure| log::warn!("it is not on record yet that this instance was away: {failure}")).is_ok()
     }
 
-    /// For a server that has just ended while it started.
+    /// The overrides for a second attempt after the server exited during startup; `None` if there is to be no second
+    /// attempt.
     pub(crate) fn makeshift_after_end(&self, first: Option<Makeshift>, words: &str) -> Option<Option<Makeshift>> {
         let deadline = self.deadline.at_most(QUESTIONS);
         let second = second_try(first, words, self.timelines.own_timeline(deadline).known()?, || {
@@ -119,15 +121,15 @@ impl<'a> Overrides<'a> {
         !get("restore_command").is_empty() && get("recovery_target_timeline") == "latest"
     }
 
-    /// What the archive does for a startup process that has done nothing for so long.
+    /// What the archive is doing for a startup process that has been idle this long.
     pub(crate) fn archive(&self, idle: Duration) -> Archive {
         let found = if idle >= STALLED { archive(progress::fetches_for(self.instance), idle) } else { Archive::Quiet };
         if found == Archive::Hangs && !self.gives_up_archive() { Archive::Quiet } else { found }
     }
 
-    /// Whether the server can be started anew without its archive.
+    /// Whether the server can be restarted without its archive. If so, logs that it will be.
     pub(crate) fn gives_up_archive(&self) -> bool {
-        // A recovery_end_command is a program of the startup process, too.
+        // A recovery_end_command is a child of the startup process, too.
         let settings = settings::settings(
             self.instance,
             &["restore_command", "recovery_end_command"],
@@ -146,6 +148,7 @@ impl<'a> Overrides<'a> {
         true
     }
 
+    /// Whether the running server was started without its archive.
     pub(crate) fn runs_without_archive(&self) -> bool {
         matches!(options::makeshift(self.instance), Some(Makeshift::WithoutArchive(_)))
     }

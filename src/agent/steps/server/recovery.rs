@@ -1,4 +1,4 @@
-//! A recovery that outlasts an action, and a replay that is held up.
+//! A recovery that outlasts an action, and a replay that is blocked.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +10,10 @@ use crate::instance::{Instance, Session, Watch};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Deadline, ms_since_boot};
 
-/// How long a replay has to wait for queries, and how often that is looked at. Locks are waited for a moment all the time.
+/// How long replay must be blocked by queries, and how often that is checked. Short lock waits happen all the time.
 pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
 
-/// Follows a recovery from one action to the next.
+/// Tracks a recovery from one action to the next.
 pub(crate) struct CrashRecovery<'a> {
     instance: &'a Instance,
     notes: &'a Notebook,
@@ -25,13 +25,13 @@ impl<'a> CrashRecovery<'a> {
         Self { instance: &context.node.instance, notes: &context.notes, deadline: context.node.deadline }
     }
 
-    /// A standby that follows has nothing to do when its primary writes nothing, and may have to wait before it lets anybody in:
-    /// until a transaction with many subtransactions ends there.
+    /// Whether the recovery makes progress. Streaming counts: a standby is idle while its primary writes nothing, and
+    /// may accept no connections until a transaction with many subtransactions ends there.
     pub(crate) fn gets_somewhere(&self, watch: &mut Watch) -> bool {
         watch.has_worked() || progress::streams_by_title(self.instance) == Some(true)
     }
 
-    /// How long the recovery has done nothing, as far as the monitors have seen.
+    /// How long the recovery has made no progress, as far as the monitors have seen. Notes any progress.
     pub(crate) fn idle_recovery(&self, watch: &mut Watch) -> Duration {
         let noted = self.notes.load().recovery;
         let now = progress::postmaster_identity(self.instance);
@@ -46,7 +46,7 @@ impl<'a> CrashRecovery<'a> {
         }
     }
 
-    /// Notes that the server recovers, and was seen to get somewhere.
+    /// Notes that the server is in recovery and has made progress.
     pub(crate) fn note_recovery(&self) {
         let postmaster = progress::postmaster_identity(self.instance);
         let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked_ms: ms_since_boot() });
@@ -58,7 +58,7 @@ impl<'a> CrashRecovery<'a> {
         self.notes.change(|notes| notes.recovery = note);
     }
 
-    /// The server has answered after a recovery that a start did not wait for.
+    /// Notes that the server has answered after a recovery that a start did not wait for.
     pub(crate) fn recovered(&self) {
         if self.notes.load().recovery.is_none() {
             return;
@@ -67,7 +67,7 @@ impl<'a> CrashRecovery<'a> {
         log::info!("the recovery is over, the server takes connections");
     }
 
-    /// Queries go on after a promotion, but it waits for none of them.
+    /// Terminates clients whose queries block replay. Queries survive a promotion, but it must not wait for them.
     pub(crate) fn end_queries_in_the_way(&self, session: Option<&Session>, idle: Duration, looked: &mut Instant) {
         if idle < HELD_UP || looked.elapsed() < HELD_UP {
             return;

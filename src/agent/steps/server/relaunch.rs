@@ -1,4 +1,4 @@
-//! A server that has to be started once more, with other options.
+//! Restarting the server with different options.
 
 use super::overrides::Overrides;
 use super::shutdown::Shutdown;
@@ -22,20 +22,20 @@ use crate::types::{Failure, Timeline};
 pub(crate) struct Launching {
     pub(super) server: Option<Launched>,
     pub(super) makeshift: Option<Makeshift>,
-    /// It has ended once.
+    /// It has already exited once.
     pub(super) again: bool,
     /// Its archive hangs.
     without_archive: bool,
     /// Its WAL receiver hangs.
     pub(super) without_upstream: bool,
-    /// Settings that are lower than the primary's: it gets the primary's.
+    /// Settings that are lower than the primary's; the server is started with the primary's values.
     pub(super) raised: Vec<Lower>,
-    /// It was the cluster's only primary a moment ago, and was stopped cleanly: there is nobody to compare it with.
+    /// It was the cluster's only primary a moment ago and shut down cleanly: there is no primary to compare it with.
     pub(super) handed_over: bool,
 }
 
 impl Launching {
-    /// For the demotion of such a one.
+    /// For the restart of the only primary after its clean shutdown.
     pub(crate) fn after_handing_over() -> Launching {
         Launching { handed_over: true, ..Launching::default() }
     }
@@ -45,6 +45,7 @@ impl Launching {
         self.without_archive
     }
 
+    /// Logs which settings are too low, and raises them for the next launch.
     pub(super) fn note_raised(&mut self, lower: Vec<Lower>) {
         let why = in_words(&lower);
         log::warn!(
@@ -53,18 +54,20 @@ impl Launching {
         self.raised = lower;
     }
 
+    /// The command-line options for all overrides.
     pub(super) fn options(&self) -> Vec<String> {
         let makeshift = self.makeshift().map(Makeshift::options).unwrap_or_default();
         let upstream = if self.without_upstream { without_upstream() } else { Vec::new() };
         [makeshift, upstream, raised::options(&self.raised)].concat()
     }
 
+    /// The overrides, including that of a hanging archive.
     pub(super) fn makeshift(&self) -> Option<Makeshift> {
         if self.without_archive { Some(Makeshift::without_archive(self.makeshift)) } else { self.makeshift }
     }
 }
 
-/// Ends the server so that it is started with other options.
+/// Stops the server so that it can be started with different options.
 pub(crate) struct Relaunch<'a> {
     request: &'a Request,
     instance: &'a Instance,
@@ -90,21 +93,21 @@ impl<'a> Relaunch<'a> {
         }
     }
 
-    /// For a promotion, which has no primary to compare with.
+    /// Chooses the overrides for a start within a promotion, which has no primary to compare with.
     pub(crate) fn begin_without_primary(&self, launching: &mut Launching) {
         if launching.server.is_none() && self.request.in_cluster() {
             launching.makeshift = launching.makeshift.or_else(|| self.overrides.makeshift_without_primary(true));
         }
     }
 
-    /// Ends a server that goes for a timeline which was given up. It is started once more, for this one.
+    /// Stops a server that targets an abandoned timeline, to be restarted with `timeline` as its target.
     pub(crate) fn keep_to(&self, launching: &mut Launching, timeline: Timeline) -> Result<(), Failure> {
         launching.makeshift = Some(Makeshift::OnTimeline(timeline));
         self.start_anew(launching)
     }
 
-    /// As a promotion that failed had to start the server, as long as nobody is promoted: the replay may have outlasted that, and would
-    /// have to begin once more.
+    /// The options with which a failed promotion had to start the server, as long as no node is promoted. Replay may
+    /// have outlasted that promotion, and would otherwise have to start over.
     pub(crate) fn as_noted(&self) -> Launching {
         let nobody_is_promoted = |_: &RelaunchNote| {
             members::promoted(self.cluster, self.deadline.at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
@@ -122,7 +125,7 @@ impl<'a> Relaunch<'a> {
         }
     }
 
-    /// For the next action, if this promotion does not get to the end.
+    /// Notes the options for the next action, in case this promotion does not complete.
     pub(crate) fn note_relaunch(&self, launching: &Launching) {
         let timeline = match launching.makeshift {
             Some(Makeshift::OnTimeline(timeline)) => Some(timeline.0),
@@ -134,13 +137,14 @@ impl<'a> Relaunch<'a> {
         });
     }
 
-    /// Ends a server whose archive hangs. It is started once more, without that.
+    /// Stops a server whose archive hangs, to be restarted without the archive.
     pub(crate) fn leave_archive(&self, launching: &mut Launching) -> Result<(), Failure> {
         launching.without_archive = true;
         self.start_anew(launching)
     }
 
-    /// Ends a server whose WAL receiver hangs, which a fast shutdown would wait for. It is started once more, without an upstream.
+    /// Forces down a server whose WAL receiver hangs, to be restarted without an upstream. A fast shutdown would wait
+    /// for the receiver.
     pub(crate) fn leave_upstream(&self, launching: &mut Launching) -> Result<(), Failure> {
         let ended = shutdown::end_by_force(self.instance, budget(self.deadline.remaining() / 2));
         ended.map_err(Failure::of)?;
@@ -148,14 +152,14 @@ impl<'a> Relaunch<'a> {
         Ok(())
     }
 
-    /// Ends the server, which is down then, and to be started.
+    /// Stops the server, so that the caller's next step launches it again.
     pub(crate) fn start_anew(&self, launching: &mut Launching) -> Result<(), Failure> {
         self.shutdown.end_for_mending()?;
         launching.server = None;
         Ok(())
     }
 
-    /// The same for a server that would not go on with these settings.
+    /// Stops a server whose settings are too low to continue replay, to be restarted with the primary's values.
     pub(crate) fn raise(&self, launching: &mut Launching, lower: Vec<Lower>) -> Result<(), Failure> {
         launching.note_raised(lower);
         self.start_anew(launching)

@@ -1,4 +1,4 @@
-//! Ending the server, within the time that the action can spare.
+//! Stopping the server within the time that the action can spare.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::policy::lifecycle::stop::budget;
 use crate::sys::Deadline;
 use crate::types::Failure;
 
-/// Ends the server.
+/// Stops the server.
 pub(crate) struct Shutdown<'a> {
     instance: &'a Instance,
     notes: &'a Notebook,
@@ -29,18 +29,19 @@ impl<'a> Shutdown<'a> {
         }
     }
 
+    /// Whether the notes say that an administrator promoted this server.
     pub(crate) fn was_promoted_by_hand(&self) -> bool {
         self.notes.load().by_hand
     }
 
-    /// Ends the server in a monitor, which has to do more after that.
+    /// Stops the server in half of the remaining time: the action has more to do afterwards.
     pub(crate) fn end_for_mending(&self) -> Result<(), Failure> {
         let ended = shutdown::end(self.instance, budget(self.deadline.remaining() / 2), &[], &|| false);
         ended.map(drop).map_err(Failure::of)
     }
 
-    /// Ends the server within this time. The checkpoint of a fast shutdown removes WAL from before a promotion by hand, which a
-    /// rewind needs; and nobody is handed over to.
+    /// Stops the server within this time. A manually promoted one is stopped by force: the checkpoint of a fast
+    /// shutdown would remove WAL from before the promotion, which a rewind needs, and there is no handover.
     pub(crate) fn end(
         &self,
         time: Duration,
@@ -54,7 +55,7 @@ impl<'a> Shutdown<'a> {
         ending.map_err(Failure::of)
     }
 
-    /// Makes a fast shutdown of one that somebody else has begun, in most of the time: the action has more to do.
+    /// Turns a shutdown that somebody else began into a fast one, leaving some time for the rest of the action.
     pub(crate) fn end_shutdown(&self) -> Result<(), Failure> {
         log::warn!("somebody is shutting the server down; its clients are not waited for");
         self.end(self.deadline.remaining() * 6 / 10, &[], &|| self.elsewhere.successor(None).is_some()).map(drop)

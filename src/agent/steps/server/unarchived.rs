@@ -1,4 +1,4 @@
-//! WAL that is in no archive yet, of an instance that was a primary.
+//! WAL that a former primary has not archived yet.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::policy::rejoin::unarchived::{Step, next};
 use crate::sys::Deadline;
 use crate::types::{Failure, Role};
 
-/// The longest that a monitor's look may take.
+/// The time limit within a monitor.
 const LOOK: Duration = Duration::from_secs(2);
 
-/// Saves WAL that is in no archive yet.
+/// Preserves WAL that is not archived yet.
 pub(crate) struct Unarchived<'a> {
     request: &'a Request,
     instance: &'a Instance,
@@ -34,18 +34,18 @@ impl<'a> Unarchived<'a> {
         }
     }
 
-    /// Before the server is started as a standby: its first restartpoint would remove it. That this fails keeps no server from
-    /// starting, which may be the only one.
+    /// Sets unarchived WAL aside before the server starts as a standby, whose first restartpoint would remove it. A
+    /// failure does not keep the server from starting, since it may be the only one.
     ///
     /// # Errors
-    /// When it takes so long that it is still under way: no server may run beside that, and the next attempt goes on with it.
+    /// When it is still in progress at its deadline: no server may run alongside it, and the next attempt resumes it.
     pub(crate) fn set_unarchived_aside(&self, was_primary: bool) -> Result<(), Failure> {
         let deadline = self.deadline.at_most(self.deadline.remaining() / 2);
         let set_aside = || {
             let control = was_primary.then(|| control::control_data(self.instance, deadline)).transpose();
             let control = control.map_err(|e| e.to_string())?.filter(|control| !control.was_stopped_cleanly());
             let was_primary = control.map(|control| control.segment_size);
-            // Where no power was lost a look is cheaper than the question.
+            // Unless power was lost, checking the files is cheaper than reading the setting.
             let has_some =
                 || unarchived::has_unarchived(self.instance, was_primary, deadline).map_err(|e| e.to_string());
             if was_primary.is_none() && !has_some()? {
@@ -82,7 +82,7 @@ impl<'a> Unarchived<'a> {
         Ok(())
     }
 
-    /// In the monitor of a running server.
+    /// Archives the WAL that was set aside, or hands it back to the server's archiver. Called by the monitor.
     pub(crate) fn look_after(&self, session: &Session, role: Role, streams: bool) {
         if !unarchived::has_unarchived_aside(self.instance) {
             return;
@@ -91,7 +91,7 @@ impl<'a> Unarchived<'a> {
         let looked_after = || {
             let mode = unarchived::archive_mode(session, deadline).map_err(|e| e.to_string())?;
             match next(&mode, role == Role::Primary, streams) {
-                // A command that is under way ends first: no archive gets a file from two at the same time.
+                // Let a running command finish first: the archive must not get a file from two senders at once.
                 Step::Archive | Step::GiveBack if supervisor::is_at_work(self.instance) => Ok(()),
                 Step::GiveBack => unarchived::give_unarchived_back(self.instance, deadline).map_err(|e| e.to_string()),
                 Step::Archive if unarchived::archiving_is_due(self.instance) => {

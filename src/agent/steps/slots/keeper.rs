@@ -1,4 +1,4 @@
-//! What one look after the slots knows, and how it remembers failures.
+//! The state of one round of slot upkeep, and how it remembers failures.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::policy::slots::view::Volume;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Members, NodeName, SlotName};
 
-/// One look after the slots, with what the next one is to know.
+/// One round of slot upkeep, with the notes for the next.
 pub(super) struct Keeper<'a> {
     pub(super) instance: &'a Instance,
     pub(super) cluster: &'a Cluster,
@@ -21,24 +21,24 @@ pub(super) struct Keeper<'a> {
     pub(super) notes: SlotNotes,
 }
 
-/// The longest that one question to the cluster may take: what it would tell can wait for another monitor.
+/// The time limit for one query to the cluster: the answer can wait for another monitor.
 pub(super) const QUESTION: Duration = Duration::from_secs(1);
 
-/// How long after a failure the same is not tried again.
+/// How long to wait before retrying what failed.
 pub(super) const RETRY: Duration = Duration::from_secs(120);
 
-/// What the server does not tell.
+/// The facts that do not come from the server.
 pub(super) struct Surroundings {
     pub(super) members: Option<Members>,
     pub(super) left_for: BTreeMap<SlotName, Duration>,
     pub(super) volume: Option<Volume>,
 }
 
-/// What an order has left of the connection.
+/// The state of the connection after a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Connection {
     Usable,
-    /// Its last query may not be answered yet.
+    /// Its last query may still be running.
     Spent,
 }
 
@@ -49,7 +49,7 @@ pub(super) fn tell_once(notes: &mut SlotNotes, what: &str, why: &str) {
     }
 }
 
-/// As [`tell_once`], of the cluster's tools.
+/// Like [`tell_once`], for an error of the cluster's tools.
 pub(super) fn tell_of_cluster(notes: &mut SlotNotes, what: &str, why: &ClusterError) {
     tell_once(notes, what, &why.to_string());
 }

@@ -1,4 +1,5 @@
-//! What the server does not tell: from the notes while it is fresh, else from the cluster, which costs a program.
+//! The facts that do not come from the server: from the notes while they are fresh, otherwise from the cluster, which
+//! costs a program run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,20 +16,20 @@ use crate::policy::slots::view::Volume;
 use crate::sys::ms_since_boot;
 use crate::types::{Gather, Hold, Lsn, Members, NodeName, Role, SlotName};
 
-/// How often the cluster is asked whether it still knows a node that is away.
+/// How often to ask whether an absent node still belongs to the cluster.
 const NODES: Duration = Duration::from_secs(300);
 
-/// How often a standby asks for the primary's word while it cannot have what it wants.
+/// How often a standby asks for the primary's published hold while it lacks what it needs.
 const WORD: Duration = Duration::from_secs(60);
 const READ_NODES: &str = "read the cluster's nodes";
 const READ_WORD: &str = "read what the primary published about slots";
 
-/// Whether this failed a moment ago.
+/// Whether this failed too recently to be retried.
 pub(super) fn failed_lately(keeper: &Keeper<'_>, what: &str) -> bool {
     keeper.notes.refused.get(what).is_some_and(|since| time_since(*since) < RETRY)
 }
 
-/// What the connected standbys have flushed. Where the cluster does not tell its nodes they are what their names say.
+/// The flush positions of the connected standbys. Without the cluster's node list, their names are taken as node names.
 pub(super) fn flushed(keeper: &Keeper<'_>, members: Option<&Members>) -> Result<BTreeMap<NodeName, Lsn>, SqlError> {
     let receivers = standbys::sending(keeper.session, keeper.deadline)?.receivers;
     let node = |name: &str| match members {
@@ -40,15 +41,16 @@ pub(super) fn flushed(keeper: &Keeper<'_>, members: Option<&Members>) -> Result<
     Ok(standbys.filter_map(|receiver| Some((node(&receiver.name)?, receiver.flushed?))).into_map())
 }
 
+/// Gathers the facts that do not come from the server.
 pub(super) fn surroundings(keeper: &mut Keeper<'_>, role: Role, somebody_is_away: bool) -> Surroundings {
     let members = members(keeper, somebody_is_away);
     let left_for = left_for(keeper, role, members.as_ref());
     Surroundings { members, left_for, volume: volume(keeper) }
 }
 
-/// The nodes of the cluster: asked for when nothing is known, after a notification that something has changed, and
-/// now and then while a slot's node is away, which may have left for good, or while some node has no instance, which may
-/// have been cut off when the cluster was asked. `None` when nothing is known.
+/// The nodes of the cluster, or `None` if unknown. The cluster is asked when nothing is known, and after a notification
+/// of a change. It is also asked periodically while a slot's node is absent (it may have been removed) or a node has no
+/// instance (it may have been cut off at the last query).
 fn members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Members> {
     let may_have_changed =
         somebody_is_away || !keeper.notes.left.is_empty() || keeper.notes.instances.len() < keeper.notes.nodes.len();
@@ -64,7 +66,7 @@ fn members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Members> {
     (!members.nodes.is_empty()).then_some(members)
 }
 
-/// Every instance that was started has a promotion score, were it minus infinity.
+/// Every instance that was started has a promotion score, if only minus infinity.
 fn ask_for_members(keeper: &Keeper<'_>) -> Result<Members, ClusterError> {
     let cluster = keeper.cluster;
     let nodes: BTreeSet<_> = members::nodes(keeper.deadline.at_most(QUESTION))?.into_iter().into_set();
@@ -82,7 +84,7 @@ fn note(keeper: &mut Keeper<'_>, members: &Members) {
     keeper.notes.refused.remove(READ_NODES);
 }
 
-/// How long the cluster has not known the nodes of some slots. It is noted.
+/// For each slot whose node has left the cluster, how long ago that was. Updates the notes.
 fn left_for(keeper: &mut Keeper<'_>, role: Role, members: Option<&Members>) -> BTreeMap<SlotName, Duration> {
     let Some(members) = members else { return BTreeMap::new() };
     let left = left_behind(&keeper.facts.slots, members, &keeper.own, role);
@@ -92,13 +94,13 @@ fn left_for(keeper: &mut Keeper<'_>, role: Role, members: Option<&Members>) -> B
     left.into_iter().map(|(name, since)| (name, time_since(since))).into_map()
 }
 
-/// The volume of the WAL.
+/// The volume that holds the WAL.
 pub(super) fn volume(keeper: &mut Keeper<'_>) -> Option<Volume> {
     let found = volume::wal_volume(keeper.instance);
     found.map_err(|cause| tell_once(&mut keeper.notes, "look at the volume of pg_wal", &cause.to_string())).ok()
 }
 
-/// How long no WAL receiver has been streaming. It is noted.
+/// How long no WAL receiver has been streaming. Updates the notes.
 pub(super) fn unfed_for(keeper: &mut Keeper<'_>) -> Duration {
     if keeper.facts.streaming {
         keeper.notes.unfed_since_ms = None;
@@ -107,7 +109,7 @@ pub(super) fn unfed_for(keeper: &mut Keeper<'_>) -> Duration {
     time_since(*keeper.notes.unfed_since_ms.get_or_insert_with(now))
 }
 
-/// When slots are worth a look at the primary's word: the replay position at the look before.
+/// The replay position at the previous check, if the slots are due for a check against the primary's published hold.
 pub(super) fn due_look(keeper: &mut Keeper<'_>) -> Option<Lsn> {
     let end = keeper.facts.end;
     let before = keeper.notes.looked_at.as_deref().and_then(|text| text.parse().ok()).filter(|at| *at <= end);
@@ -119,8 +121,8 @@ pub(super) fn due_look(keeper: &mut Keeper<'_>) -> Option<Lsn> {
     (!failed_lately && needs_look(&keeper.facts.slots, end, before, keeper.facts.segment)).then_some(before)
 }
 
-/// The primary's word, if there is reason to ask for it: the outer `None` is that it was not asked for or the cluster
-/// did not answer, the inner one that there is none.
+/// The primary's published hold, if there is reason to read it. The outer `None` means that it was not read or the
+/// cluster did not answer, the inner one that there is none.
 pub(super) fn word(keeper: &mut Keeper<'_>, unfed_for: Duration, for_slots: bool) -> Option<Option<Hold>> {
     let for_name = wants_word_for_name(keeper, unfed_for);
     if !(for_slots || for_name) || failed_lately(keeper, READ_WORD) {

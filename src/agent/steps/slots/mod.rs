@@ -1,7 +1,7 @@
-//! The replication slots, looked after by the monitor. Nothing here fails it.
+//! Upkeep of the replication slots by the monitor. Nothing here fails the monitor.
 //!
-//! What cannot be done is a warning in the log, once, and is tried again after [`RETRY`], so that neither the log nor
-//! the server's fills up.
+//! A failure is logged once as a warning and retried after [`keeper::RETRY`], so that neither the agent's log nor the
+//! server's fills up.
 
 pub(crate) mod keeper;
 pub(crate) mod knowledge;

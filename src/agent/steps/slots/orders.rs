@@ -1,4 +1,4 @@
-//! What is done about slots: orders to the server, and the primary's word to the standbys.
+//! Changes to the slots: commands to the server, and the hold that the primary publishes for its standbys.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::policy::slots::plan::{BOUNDED_FROM, Step, held_for_returns, of_return
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::SlotName;
 
-/// How long a request for a checkpoint is waited for: the server goes on with it by itself.
+/// How long to wait for a requested checkpoint: the server completes it on its own.
 const CHECKPOINT: Duration = Duration::from_millis(300);
 
 /// Logical decoding waits for a slot that is named there and missing (`StandbySlotsHaveCaughtup` in slot.c).
@@ -21,8 +21,8 @@ const NAMED: &str =
 
 const PUBLISH: &str = "publish what the standbys need to know about slots";
 
-/// Takes the steps. One that the server refuses does not keep the others from being taken; any other failure does,
-/// because the connection is of no use then.
+/// Takes the steps. If the server refuses one, the others are still taken; any other failure ends the round, because
+/// the connection is unusable then.
 pub(super) fn take(keeper: &mut Keeper<'_>, steps: Vec<Step>) -> Result<Connection, SqlError> {
     let mut connection = Connection::Usable;
     for step in steps {
@@ -73,7 +73,7 @@ fn order(keeper: &mut Keeper<'_>, step: &Step) -> Result<(), SqlError> {
     Ok(())
 }
 
-/// The WAL that the slot retained is removed by the next checkpoint, so one is asked for.
+/// Drops a slot to free space, and requests the checkpoint that removes the WAL it retained.
 fn give_up(
     keeper: &mut Keeper<'_>,
     name: &SlotName,
@@ -97,8 +97,8 @@ fn give_up(
     Ok(())
 }
 
-/// A checkpoint is asked for only while they hold the WAL: with PostgreSQL's default `wal_keep_size` it removes what any other
-/// standby that is away needs next.
+/// Serves rejoining nodes, and drops their slots if space runs out. A checkpoint is requested only while they hold the
+/// WAL: with PostgreSQL's default `wal_keep_size` it removes what any other absent standby needs next.
 pub(super) fn serve_returns(keeper: &mut Keeper<'_>) -> Connection {
     if of_returns(&keeper.facts.slots).next().is_some() {
         show_timeline_in_control_file(keeper.instance, keeper.session, keeper.deadline);
@@ -106,7 +106,8 @@ pub(super) fn serve_returns(keeper: &mut Keeper<'_>) -> Connection {
     give_up_returns(keeper)
 }
 
-/// What nodes that return hold has no bound but this. Their processes are ended by a signal: the agent's role may not be allowed to.
+/// The only limit on the WAL that rejoining nodes hold. Their processes are terminated by a signal, since the agent's
+/// role may lack the privilege.
 fn give_up_returns(keeper: &mut Keeper<'_>) -> Connection {
     let (end, segment) = (keeper.facts.end, keeper.facts.segment);
     let may_hold = !held_for_returns(&keeper.facts.slots, end, segment).is_empty();
@@ -132,14 +133,14 @@ fn give_up_returns(keeper: &mut Keeper<'_>) -> Connection {
     Connection::Spent
 }
 
-/// By a checkpoint, which goes on by itself. Whether it was in time does not matter; this is the last order over this connection.
+/// Requests a checkpoint, which completes on its own. A timeout does not matter: this is the connection's last command.
 fn remove_wal(keeper: &Keeper<'_>) {
     if let Err(error) = keeper.session.checkpoint(keeper.deadline.at_most(CHECKPOINT)) {
         log::debug!("a checkpoint to remove WAL was asked for: {error}");
     }
 }
 
-/// Sets `primary_slot_name`, or takes it back.
+/// Sets or resets `primary_slot_name`.
 pub(super) fn write_name(keeper: &mut Keeper<'_>, name: Option<&SlotName>) -> Result<(), SqlError> {
     let value = name.map(ToString::to_string).unwrap_or_default();
     let what = match name {
@@ -168,7 +169,7 @@ pub(super) fn write_name(keeper: &mut Keeper<'_>, name: Option<&SlotName>) -> Re
     }
 }
 
-/// Publishes this primary's word, or withdraws it, when it differs from the last one.
+/// Publishes or withdraws this primary's hold, if it has changed.
 pub(super) fn publish(keeper: &mut Keeper<'_>, word: Option<String>) {
     if keeper.notes.published == word || knowledge::failed_lately(keeper, PUBLISH) {
         return;
@@ -200,9 +201,10 @@ fn cure(step: &Step) -> &'static str {
     }
 }
 
-/// For a node that is being rewound, whose role may not ask for it: a rewind has to wait until its source's control file shows the
-/// timeline that the source writes. By itself the server takes minutes for the checkpoint that follows a promotion. It goes on with
-/// one when nobody waits for it any more, and the connection that asked is of no use then: it has one of its own.
+/// Requests a checkpoint for a node that is being rewound, whose role may not be allowed to. A rewind must wait until
+/// its source's control file shows the current timeline, and the checkpoint after a promotion takes minutes by itself.
+/// The request uses a separate connection: the server completes the checkpoint after the wait is abandoned, and that
+/// connection is unusable meanwhile.
 fn show_timeline_in_control_file(instance: &Instance, session: &Session, deadline: Deadline) {
     match standbys::control_file_lags(session, deadline.at_most(Duration::from_secs(1))) {
         Ok(true) => {

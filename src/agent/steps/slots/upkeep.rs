@@ -1,4 +1,4 @@
-//! One look after the slots, on a primary or on a standby.
+//! One round of slot upkeep, on a primary or on a standby.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,10 +20,10 @@ use crate::survey::node::Node;
 use crate::sys::{Deadline, Running};
 use crate::types::{Failure, Hold, Lsn, NodeName, Role, SlotName};
 
-/// The share of a monitor that slots may take.
+/// The time that slots may take in a monitor.
 const TIME: Duration = Duration::from_secs(5);
 
-/// How long a failure is remembered. What still fails is tried, and remembered, again before that.
+/// How long a failure is remembered. One that persists is retried, and remembered again, before that.
 const REMEMBERED: Duration = Duration::from_secs(600);
 
 static NOBODY: BTreeMap<NodeName, Lsn> = BTreeMap::new();
@@ -52,7 +52,7 @@ impl<'a> Slots<'a> {
         }
     }
 
-    /// Makes, moves and removes the agent's slots; on a standby it keeps `primary_slot_name`, too.
+    /// Creates, advances and drops the agent's slots; on a standby it also maintains `primary_slot_name`.
     pub(crate) fn maintain(&self, role: Role, session: &Session) {
         let before = self.notes.load();
         let mut notes = before.clone();
@@ -86,14 +86,14 @@ impl<'a> Slots<'a> {
         self.notes.change(|notes| notes.slots.published = None);
     }
 
-    /// Starts withdrawing what this node has published as the primary, when it ceases to be it.
+    /// Starts withdrawing the hold that this node published as the primary.
     pub(crate) fn begin_withdrawing_hold(&self) -> Option<Running> {
         self.notes.load().slots.published?;
         let begun = hold::begin_publishing_hold(self.cluster, None);
         begun.map_err(|e| log::warn!("cannot withdraw what this node published about slots: {e}")).ok()
     }
 
-    /// Waits shortly for the end of that. A monitor makes up for what fails.
+    /// Waits briefly for the hold to be withdrawn. If that fails, a monitor does it later.
     pub(crate) fn finish_withdrawing_hold(&self, withdrawing: Option<Running>) {
         let Some(running) = withdrawing else { return };
         match running.finish(self.deadline.at_most(Duration::from_secs(1))) {
@@ -138,13 +138,13 @@ fn keep_on_primary(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     Ok(())
 }
 
-/// Whether some slot is not in use: its node is away, or streams without it.
+/// Whether some slot is not in use: its node is absent, or streams without it.
 fn somebody_is_away(keeper: &Keeper<'_>) -> bool {
     let for_return = SlotName::of(&keeper.own);
     own_slots(&keeper.facts.slots).iter().any(|own| own.slot.user.is_none() && own.name != for_return)
 }
 
-/// A standby asks for its slot only when it is told that the slot is there.
+/// Publishes the hold. A standby uses its slot only after the primary has published that it exists.
 fn tell_standbys(keeper: &mut Keeper<'_>, around: &Surroundings, flushed: &BTreeMap<NodeName, Lsn>) {
     if around.members.is_some() {
         let before: Option<Hold> = keeper.notes.published.as_deref().and_then(|text| text.parse().ok());
@@ -163,7 +163,7 @@ fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     let word = word.flatten();
     let is_away = |name: &SlotName| word.as_ref().map(|word| is_away(name, word));
     let somebody_is_away = own_slots(&keeper.facts.slots).iter().any(|own| is_away(&own.name) == Some(true));
-    // One that is away would need a base backup for that.
+    // Dropping the slot of an absent node for that reason would cost it a base backup.
     for slot in &mut keeper.facts.slots {
         slot.holds_rows &= SlotName::recognized(&slot.name).is_some_and(|name| is_away(&name) == Some(false));
     }
@@ -174,7 +174,7 @@ fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     orders::take(keeper, steps).map(drop)
 }
 
-/// Slots are not used (any more).
+/// Drops the agent's slots and resets `primary_slot_name`, when slots are not in use.
 fn take_back(keeper: &mut Keeper<'_>, role: Role) -> Result<(), SqlError> {
     keeper.notes.nodes_asked_ms = None;
     keep_name(keeper, false, Duration::ZERO, None)?;
@@ -182,7 +182,7 @@ fn take_back(keeper: &mut Keeper<'_>, role: Role) -> Result<(), SqlError> {
     orders::take(keeper, steps).map(drop)
 }
 
-/// What the server tells, without what has to be asked for elsewhere.
+/// A view with the server's facts only.
 fn view<'b>(keeper: &'b Keeper<'_>, role: Role) -> View<'b> {
     View {
         own: &keeper.own,
@@ -213,8 +213,8 @@ fn view_in<'b>(keeper: &'b Keeper<'_>, around: &'b Surroundings, role: Role) -> 
     }
 }
 
-/// Keeps `primary_slot_name`. What was written and is not in effect yet (version 12 before its next start, an option
-/// on the server's command line) is not written again.
+/// Maintains `primary_slot_name`. A value that was written but is not in effect yet (version 12 before its next start,
+/// an option on the server's command line) is not written again.
 fn keep_name(keeper: &mut Keeper<'_>, used: bool, unfed_for: Duration, provided: Option<bool>) -> Result<(), SqlError> {
     let slot = SlotName::of(&keeper.own);
     let written = keeper.notes.written_name.clone().map(|(name, _)| name);
