@@ -227,7 +227,7 @@ fn a_timeline_that_a_person_made_is_not_mixed_with_another_one_of_its_number() {
     second.call("monitor").run().expect_code(8);
     lose_power(&cluster, &[&primary]);
     let demoted = second.call("demote").run().expect_code(0);
-    assert_eq!(demoted.logged("it is started without an upstream"), 1, "{demoted:#?}");
+    assert_eq!(demoted.logged("starting it without an upstream"), 1, "{demoted:#?}");
     assert_eq!((second.seen(), second.sql("show primary_conninfo").as_str()), (Seen::Standby, ""));
     let promotion = Promotion::new(&third, &["srv2", "srv3"]);
     promotion.announce(&[&second, &third]);

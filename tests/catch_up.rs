@@ -418,7 +418,7 @@ fn a_connection_string_on_the_command_line_is_said_to_be_in_the_way() {
         .args(["start", "--no-wait", "--silent", "-l", "/dev/null", "-o", options, "-D"])
         .arg(&case.behind.data));
     case.behind.await_seen(Seen::Standby);
-    case.insist().promote().expect_code(1).expect_reason("take it out of start_opts");
+    case.insist().promote().expect_code(1).expect_reason("remove it from start_opts");
     assert_eq!(case.behind.seen(), Seen::Standby);
 }
 

@@ -884,7 +884,7 @@ fn a_half_rewound_directory_is_rewound_to_the_primary_that_is_there_then() {
     old.call("stop").run().expect_code(0);
     lose_first_source(&cluster, &new, &third);
     let start = old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
-    assert_eq!(start.logged("rewinding from srv3 now, and no longer from srv2"), 1, "{start:#?}");
+    assert_eq!(start.logged("rewinding from srv3 now instead of srv2"), 1, "{start:#?}");
     assert_eq!(old.seen(), Seen::Standby, "{start:#?} {:?}", marker(&old));
     expect_same(&old, &third);
 }
@@ -1109,7 +1109,7 @@ fn such_a_copy_that_is_started_by_hand_is_not_taken_for_a_standby() {
     fs::rename(&old.data, old.data.with_file_name("away")).unwrap();
     old.back_up(&new);
     old.run_as_standby();
-    old.call("monitor").run().expect_code(1).expect_reason("has another database in it");
+    old.call("monitor").run().expect_code(1).expect_reason("contains another database");
     old.call("stop").run().expect_code(0);
     expect_left_alone(&old, &new);
 }

@@ -219,7 +219,7 @@ fn a_directory_that_was_filled_meanwhile_is_neither_overwritten_nor_started_befo
     let mut initdb = as_owner("initdb");
     run(initdb.args(["--no-sync", "--auth=trust", "--username=postgres", "-D"]).arg(&scene.empty.data));
     promote(&scene.cluster, &scene.other, &["srv2"]);
-    let told: usize = (0..3).map(|_| scene.call("monitor").run().expect_code(0).logged("nothing is done to it")).sum();
+    let told: usize = (0..3).map(|_| scene.call("monitor").run().expect_code(0).logged("so it is left alone")).sum();
     assert_eq!(told, 1);
     assert!(scene.cluster.attributes.state("srv1").contains("was filled"));
     assert_eq!(scene.empty.seen(), Seen::Down);
@@ -327,11 +327,11 @@ fn a_clone_whose_primary_is_gone_is_made_from_the_next_one() {
         let call = empty.call("start").parameter("rejoin", "clone").parameter("follow", "promoted");
         call.parameter("start_opts", &options).timeout(60_000).run_to_the_end().expect_code(0)
     };
-    assert_eq!(start().logged("cloning has failed"), 1);
+    assert_eq!(start().logged("cloning failed"), 1);
     assert_eq!(empty.seen(), Seen::Down);
     first.crash();
     cluster.attributes.set_promoted(&[]);
-    assert_eq!(start().logged("cloning cannot go on: there is no primary"), 1);
+    assert_eq!(start().logged("cloning cannot continue: there is no primary"), 1);
     promote(&cluster, next, &["srv3"]);
     // A volume is mounted over the directory that the attempts were about to fill.
     let (data, hidden) = (&empty.data, empty.data.with_file_name("hidden"));

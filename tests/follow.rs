@@ -277,7 +277,7 @@ fn a_cluster_that_does_not_answer_fails_nothing_and_is_told_once() {
         }
         for expected in [1, 0] {
             let answer = told_of_promotion(&standby, "srv2").run().expect_code(0);
-            assert_eq!(answer.logged("may not follow the promoted node"), expected, "{answer:?}");
+            assert_eq!(answer.logged("may not be following the promoted node"), expected, "{answer:?}");
         }
         call(&standby, "monitor").run().expect_code(0);
     }
@@ -316,7 +316,7 @@ fn a_setting_on_the_command_line_is_told_and_not_fought() {
     standby.stop_fast();
     let options = "-c \"primary_conninfo=host=/nowhere application_name=srv3\"";
     let answer = call(&standby, "start").parameter("start_opts", options).run().expect_code(0);
-    assert_eq!(answer.logged("take it out of start_opts"), 1, "{answer:?}");
+    assert_eq!(answer.logged("remove it from start_opts"), 1, "{answer:?}");
 }
 
 #[test]

@@ -210,7 +210,7 @@ fn an_archive_command_that_never_returns_holds_up_no_demotion() {
     assert_eq!(answer.logged("the control file says 'shut down'"), 1, "{answer:#?}");
     assert!(cluster.attributes.paper("srv1").starts_with("left 1 "), "{}", cluster.attributes.paper("srv1"));
     // Nobody else would archive it.
-    assert_eq!(answer.logged("files of WAL are in no archive yet"), 1, "{answer:#?}");
+    assert_eq!(answer.logged("WAL files are not archived yet"), 1, "{answer:#?}");
 }
 
 #[test]
@@ -334,7 +334,7 @@ fn a_recovery_that_outlasts_a_start_goes_on_and_is_told() {
     ends(&node);
     node.await_seen(Seen::Standby);
     let answer = node.call("monitor").run().expect_code(0);
-    assert_eq!(answer.logged("the recovery is over"), 1, "{answer:#?}");
+    assert_eq!(answer.logged("recovery is complete"), 1, "{answer:#?}");
 }
 
 #[test]

@@ -113,7 +113,7 @@ fn the_number_of_a_server_that_is_gone_may_be_another_process_of_its_owner() {
     other.kill().unwrap();
     other.wait().unwrap();
     let start = start.expect_code(0);
-    assert_eq!(start.logged("tried again"), 0, "{start:#?}");
+    assert_eq!(start.logged("retried"), 0, "{start:#?}");
     expect_following(&old, &new);
 }
 

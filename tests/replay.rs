@@ -111,7 +111,7 @@ fn a_query_on_the_standby_holds_up_no_promotion() {
         primary.sql(conflicts);
         lose(&cluster, &primary);
         let answer = promote(&standby);
-        assert!(answer.logged("its replay waits for a query") > 0, "{answer:#?}");
+        assert!(answer.logged("a query blocks replay") > 0, "{answer:#?}");
         assert!(clients[0].batch_execute("select").is_err());
     }
 }

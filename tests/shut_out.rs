@@ -577,7 +577,7 @@ fn no_action_waits_to_its_end_for_such_a_server_where_another_node_can_go_on() {
             damage();
             call.run_to_the_end()
         };
-        answer.expect_code(*code).expect_reason("the server is of no use: all it answers is an error");
+        answer.expect_code(*code).expect_reason("the server is unresponsive: all it answers is an error");
     });
 }
 

@@ -281,7 +281,7 @@ fn an_instance_that_is_starting_or_recovering() {
         recovering,
         &[
             cell("start", 0, Seen::Standby).meanwhile(go_on),
-            cell("start", 0, Seen::Silent).timeout(5_000).log("goes on in the background"),
+            cell("start", 0, Seen::Silent).timeout(5_000).log("continues in the background"),
             cell("stop", 0, Seen::Down).timeout(10_000),
             cell("monitor", 0, Seen::Standby).meanwhile(go_on),
             cell("monitor", 0, Seen::Silent),
@@ -296,7 +296,7 @@ fn an_instance_that_is_starting_or_recovering() {
         stopped_startup_process,
         &[
             cell("stop", 0, Seen::Down).timeout(12_000),
-            cell("start", 0, Seen::Silent).timeout(5_000).log("goes on in the background"),
+            cell("start", 0, Seen::Silent).timeout(5_000).log("continues in the background"),
             cell("monitor", 1, Seen::Silent).timeout(5_000).reason("suspended by a signal"),
             cell("demote", 0, Seen::Silent).at_once(),
         ],
@@ -478,7 +478,7 @@ fn a_primary_whose_directory_was_renamed_is_none_that_was_stopped() {
         let renamed = node.data.with_file_name("main.old");
         fs::rename(&node.data, &renamed).unwrap();
         let before = node.call(action).run();
-        let is_told = before.code == 8 && before.logged("is not there any more, and its server goes on") == 1;
+        let is_told = before.code == 8 && before.logged("no longer exists, but its server is still running") == 1;
         assert!(*action != "monitor" || is_told, "{before:#?}");
         node.call("stop").run().expect_code(0);
         assert!(servers_in(&renamed).is_empty(), "{before:#?}");

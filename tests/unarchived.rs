@@ -87,7 +87,7 @@ fn a_lost_primary_that_can_follow_has_its_wal_archived_when_the_archive_is_back(
     let segments = ready(&old.data);
     assert!(segments.len() >= 3, "{segments:?}");
     let start = old.call("start").timeout(60_000).run().expect_code(0);
-    assert_eq!(start.logged("are in no archive yet"), 1, "{start:#?}");
+    assert_eq!(start.logged("files are not archived yet"), 1, "{start:#?}");
     let_standby_clean_up(&new, &old);
     old.call("monitor").run().expect_code(0);
     archive.open();

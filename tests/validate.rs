@@ -40,7 +40,7 @@ fn root_is_not_told_to_give_away_what_a_link_of_the_owner_leads_to() {
     let owner = nix::unistd::User::from_name("postgres").unwrap().unwrap();
     std::os::unix::fs::lchown(&node.data, Some(owner.uid.as_raw()), None).unwrap();
     let told = node.call("validate-all").run().expect_code(5);
-    assert!(told.stderr.contains("see who made it") && !told.stderr.contains("chown"), "{told:#?}");
+    assert!(told.stderr.contains("check who created it") && !told.stderr.contains("chown"), "{told:#?}");
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn a_server_that_nobody_could_reach_as_the_primary_is_told() {
         let node = Cluster::new().node("srv1");
         node.configure(&format!("listen_addresses = '{addresses}'"));
         let answer = node.call("validate-all").run().expect_code(0);
-        assert_eq!(answer.logged("could be reached from no other one"), times, "{addresses} {answer:#?}");
+        assert_eq!(answer.logged("would be unreachable for standbys"), times, "{addresses} {answer:#?}");
     }
 }
 
@@ -73,7 +73,7 @@ fn an_upstream_that_is_one_node_is_told() {
     for (host, times) in [("srv2", 1), ("10.0.0.1", 0), ("srv1,srv2", 0)] {
         node.configure(&format!("primary_conninfo = 'host={host} application_name=srv1'"));
         let answer = node.call("validate-all").run().expect_code(0);
-        assert_eq!(answer.logged("primary_conninfo leads to srv2 alone"), times, "{host} {answer:#?}");
+        assert_eq!(answer.logged("primary_conninfo points only at srv2"), times, "{host} {answer:#?}");
     }
 }
 
@@ -110,7 +110,7 @@ fn nodes_whose_long_names_postgresql_cannot_tell_apart_are_refused() {
     cluster.attributes.set_members(&[&long("1"), "srv2"]);
     validate().expect_code(0);
     cluster.attributes.set_members(&[&long("1"), &long("2")]);
-    validate().expect_code(5).expect_reason("cuts an application_name after 63 bytes");
+    validate().expect_code(5).expect_reason("truncates application_name to 63 bytes");
 }
 
 #[test]

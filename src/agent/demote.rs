@@ -117,7 +117,7 @@ impl<'a> Demote<'a> {
                 Step::RefuseAbsent(what) => return Err(Failure::new(ExitCode::NotInstalled, what)),
                 Step::Recovering | Step::Wait if pace.step(self.deadline) => {}
                 Step::Recovering | Step::Wait => {
-                    return Err(out_of_time(self.request, "the server does not come out of its recovery"));
+                    return Err(out_of_time(self.request, "the server is still in recovery"));
                 }
             }
         }
@@ -181,7 +181,7 @@ impl<'a> Demote<'a> {
     fn restart_what_is_stuck(&self) -> Outcome {
         let withdrawing = self.begin_stepping_down();
         self.notes.change(|notes| notes.handed_to.clear());
-        log::warn!("stopping the server at once: {}", progress::startup_in_words(self.instance));
+        log::warn!("stopping the server immediately: {}", progress::startup_in_words(self.instance));
         let ending = shutdown::end_by_force(self.instance, budget(self.deadline.remaining() * 6 / 10));
         let ending = ending.map_err(Failure::of)?;
         // The planned stop publishes this node's final position.
@@ -199,7 +199,7 @@ impl<'a> Demote<'a> {
 
     fn start_after(&self, ending: Ending, launching: Launching, withdrawing: Withdrawing) -> Outcome {
         if ending == Ending::Forced {
-            log::warn!("this demotion is no clean hand-over; the election will see to it that nothing is lost");
+            log::warn!("demoted by force; the next election compares positions before promoting");
         }
         let left = self.final_position.record_checkpoint(ending);
         let started = self.launch.launch_standby(Check::Nothing, launching);

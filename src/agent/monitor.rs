@@ -157,7 +157,8 @@ impl<'a> Monitor<'a> {
         if !data.exists() {
             let data = data.display();
             self.notes.warn_once(&format!(
-                "{data} is not there any more, and its server goes on: give the directory its name back before the server is stopped"
+                "{data} no longer exists, but its server is still running; rename the directory back before the \
+                 server is stopped"
             ));
         }
     }
@@ -173,8 +174,8 @@ impl<'a> Monitor<'a> {
         match found.zip(suspended) {
             Some(((pid, title), (_, since))) if Duration::from_millis(now.saturating_sub(since)) >= SUSPENDED => {
                 Err(Failure::generic(format!(
-                    "process {pid} ({title}) is suspended by a signal or a debugger, and this standby gets nothing; it has to be started \
-                     anew"
+                    "process {pid} ({title}) is suspended by a signal or a debugger, so this standby makes no \
+                     progress; it must be restarted"
                 )))
             }
             _ => Ok(()),

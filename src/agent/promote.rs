@@ -73,7 +73,7 @@ impl<'a> Promote<'a> {
             if found.state == State::Starting && Instant::now() >= look {
                 look = Instant::now() + BETWEEN_LOOKS;
                 if self.positions.is_done_but_shut() {
-                    log::warn!("the server has replayed its WAL and lets nobody in yet; it is promoted as it is");
+                    log::warn!("the server has replayed its WAL but accepts no connections yet; promoting it anyway");
                     step = Step::Elect;
                 }
             }

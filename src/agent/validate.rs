@@ -92,8 +92,10 @@ impl<'a> Validate<'a> {
         let (path, text) = settings::hba_file(self.instance, self.deadline)?;
         let line = lets_itself_in(&text)?;
         Some(format!(
-            "line {line} of {} lets the replication role in, and none before it rejects this node itself, which would stream from its \
-             own server while the address is still here; put 'host replication ROLE samehost reject' with its role before it",
+            "line {line} of {} admits the replication role, and no earlier line rejects this node itself, which would \
+             stream from its \
+             own server while the address is still here; put 'host replication ROLE samehost reject' with its \
+             role before it",
             path.display()
         ))
     }
@@ -103,7 +105,8 @@ impl<'a> Validate<'a> {
         let missing = ["pg_waldump", "pg_rewind", "pg_basebackup"].map(|name| self.instance.program(name));
         let missing = missing.iter().find(|path| !path.is_file())?.display();
         Some(format!(
-            "{missing} is missing, without which a node cannot come back by itself: install the package that has it (postgresql-contrib)"
+            "{missing} is missing, so a node cannot rejoin automatically; install the package that contains it \
+             (postgresql-contrib)"
         ))
     }
 
@@ -118,8 +121,9 @@ impl<'a> Validate<'a> {
         let nodes = members::nodes(self.deadline.at_most(ONE_LOOK)).ok()?;
         nodes.iter().any(|node| node.is_named(host)).then(|| {
             format!(
-                "primary_conninfo leads to {host} alone, also when another node is the primary: give it the virtual address, all nodes, or set \
-                 follow=promoted; pg_basebackup -R writes it to postgresql.auto.conf, which counts more than postgresql.conf"
+                "primary_conninfo points only at {host}, even when another node is the primary; use the virtual \
+                 address, list all nodes, or set \
+                 follow=promoted; pg_basebackup -R writes it to postgresql.auto.conf, which overrides postgresql.conf"
             )
         })
     }
@@ -129,7 +133,8 @@ impl<'a> Validate<'a> {
         let settings = settings::settings(self.instance, &["listen_addresses"], self.deadline).ok()?;
         let addresses = settings.get("listen_addresses").filter(|addresses| is_local(addresses))?;
         Some(format!(
-            "listen_addresses is '{addresses}': as the primary this node could be reached from no other one, standbys included; set it to '*'"
+            "listen_addresses is '{addresses}': as the primary this node would be unreachable for standbys and remote \
+             clients; set it to '*'"
         ))
     }
 
@@ -139,8 +144,10 @@ impl<'a> Validate<'a> {
         let parent = data.parent().unwrap_or(Path::new("/")).display();
         (!may).then(|| {
             format!(
-                "{0} may not write in {parent}, beside the data directory: a promotion cannot note its timeline there, and nothing \
-                 can be kept aside, rewound, cloned or fetched from another node; move that into a directory of {0}'s",
+                "{0} may not write in {parent}, beside the data directory: a promotion cannot record its timeline \
+                 there, and nothing \
+                 can be kept aside, rewound, cloned or fetched from another node; move the data directory into a \
+                 directory owned by {0}",
                 owner.name()
             )
         })
@@ -181,7 +188,10 @@ impl<'a> Validate<'a> {
             }
             // A chown of the path would give away the link's target.
             Ownership::Misled => {
-                format!("a link in {path} leads to what is not its maker's; see who made it, and remove it")
+                format!(
+                    "a link in {path} points to something that the link's owner does not own; check who created it, \
+                     and remove it"
+                )
             }
             Ownership::Of(_) | Ownership::Unknown => return None,
         };

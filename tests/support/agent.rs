@@ -77,7 +77,7 @@ impl Call {
     pub(crate) fn run_to_the_end(&self) -> Answer {
         let (mut answer, mut log) = (self.run(), Vec::new());
         for _ in 0..10 {
-            if answer.logged("goes on in the background") == 0 {
+            if answer.logged("continues in the background") == 0 {
                 break;
             }
             log.append(&mut answer.log);

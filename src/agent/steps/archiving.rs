@@ -45,7 +45,8 @@ impl<'a> Archiving<'a> {
         let files = planted::history_files(self.instance).unwrap_or_default();
         let doubted =
             in_doubt(&files).into_iter().try_for_each(|number| planted::doubt_history(self.instance, number, deadline));
-        doubted.unwrap_or_else(|error| log::warn!("the numbers of skipped timelines may be in no archive: {error}"));
+        doubted
+            .unwrap_or_else(|error| log::warn!("the history files of skipped timelines may not be archived: {error}"));
     }
 
     /// Keeps placeholders from blocking this standby's archiver, which runs with `archive_mode=always`.
@@ -63,10 +64,10 @@ impl<'a> Archiving<'a> {
         let Some(name) = refused.filter(|name| ready.contains(name)) else { return };
         match partial::leave_partial_to_archive(self.instance, &name, deadline) {
             Ok(()) => log::warn!(
-                "the archive does not take {name}, and may have another file by that name; it is archived no longer: the first \
-                 segment of the next timeline has all of it"
+                "the archive refuses {name} and may have another file of that name; skipping it: the first segment of \
+                 the next timeline contains all of its WAL"
             ),
-            Err(error) => self.notes.warn_once(&format!("{name} holds up the archiver: {error}")),
+            Err(error) => self.notes.warn_once(&format!("{name} blocks the archiver: {error}")),
         }
     }
 
@@ -79,14 +80,16 @@ impl<'a> Archiving<'a> {
                 (notes.planted_since_ms, notes.planted_once_more) = (None, None);
             }
             Ok(_) => {}
-            Err(why) => self.notes.warn_once(&format!("the numbers of skipped timelines are not archived yet: {why}")),
+            Err(why) => {
+                self.notes.warn_once(&format!("the history files of skipped timelines are not archived yet: {why}"))
+            }
         }
         notes.refused = self.notes.load().refused;
         self.notes.save(&notes, &before);
     }
 
     fn next_planted(&self, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
-        let files = planted::history_files(self.instance).map_err(|e| format!("cannot look into pg_wal: {e}"))?;
+        let files = planted::history_files(self.instance).map_err(|e| format!("cannot read pg_wal: {e}"))?;
         if !files.iter().any(|file| file.is_planted) {
             return Ok(Step::Nothing);
         }
@@ -105,7 +108,7 @@ impl<'a> Archiving<'a> {
                 notes.planted_once_more = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
                 planted::archive_history(self.instance, number, deadline).map_err(|e| e.to_string())?;
                 log::info!(
-                    "timeline {number} was skipped: archiving its history file, so that a restore finds what follows"
+                    "timeline {number} was skipped: archiving its history file, so that a restore finds later timelines"
                 );
             }
             Step::SetAside(number) => {
@@ -114,8 +117,8 @@ impl<'a> Archiving<'a> {
             Step::GiveUp(number) => {
                 planted::leave_history_to_archive(self.instance, number, deadline).map_err(|e| e.to_string())?;
                 log::warn!(
-                    "the archive refuses {number:08X}.history, probably because it has another file by that name, of a primary \
-                     that was lost; it is archived no longer, so that nothing else waits for it"
+                    "the archive refuses {number:08X}.history, probably because it has another file of that name from \
+                     a lost primary; skipping it so that it does not block other files"
                 );
             }
             Step::Nothing | Step::Wait => {}

@@ -55,8 +55,8 @@ impl<'a> Blind<'a> {
     /// The upkeep of a recurring monitor for an instance that is alive but cannot be queried.
     pub(crate) fn look_after(&self, role: Role) -> Option<Condition> {
         if role == Role::Primary {
-            if let Err(failure) = self.go_on_blindly(self.deadline.at_most(TIME)) {
-                log::warn!("the standbys do not know that this primary goes on and cannot see them: {failure}");
+            if let Err(failure) = self.publish_alive(self.deadline.at_most(TIME)) {
+                log::warn!("cannot publish that this primary is alive but unable to see its standbys: {failure}");
             }
             return None;
         }
@@ -70,7 +70,7 @@ impl<'a> Blind<'a> {
 
     /// Publishes that this primary is alive and disqualifies absent nodes, provided that the agent promoted this
     /// server.
-    fn go_on_blindly(&self, deadline: Deadline) -> Result<(), Failure> {
+    fn publish_alive(&self, deadline: Deadline) -> Result<(), Failure> {
         let own = self.node.name()?;
         let before = self.notes.load();
         if before.promoted_server.is_none() || before.promoted_server != progress::postmaster_identity(self.instance) {

@@ -40,8 +40,9 @@ impl<'a> Checks<'a> {
     pub(crate) fn advice_on_order(&self) -> Option<String> {
         let order = self.cluster.reversed_order(self.deadline.at_most(ONE_LOOK)).ok()??;
         Some(format!(
-            "the order constraint {order} is symmetrical: what comes after the promotion is stopped before the primary is demoted or recovered, \
-             which waits for that, and standbys that stream through an address among it do not get the last WAL; give it symmetrical=false"
+            "the order constraint {order} is symmetrical: demotion and recovery of the primary wait until the \
+             dependent resources have stopped, and standbys that stream through an address among them miss the last \
+             WAL; set symmetrical=false"
         ))
     }
 
@@ -62,7 +63,7 @@ impl<'a> Checks<'a> {
         };
         if !complaints.is_empty() && self.has_lost_its_primary() {
             let tell = |complaint| {
-                log::warn!("{complaint}; it goes on, since there is no primary and it may have what is needed")
+                log::warn!("{complaint}; leaving the server running: there is no primary, and its data may be needed")
             };
             complaints.iter().for_each(tell);
             return Ok(());
@@ -89,7 +90,7 @@ impl<'a> Checks<'a> {
     /// Stops the server and fails if there are any complaints.
     pub(crate) fn stop_for(&self, complaints: &[Failure]) -> Result<(), Failure> {
         if !complaints.is_empty() {
-            log::warn!("stopping the server that was just started: it could not do its part");
+            log::warn!("stopping the server that was just started: it cannot work in this cluster");
             let ended = shutdown::end(self.instance, budget(self.deadline.remaining()), &[], &|| false);
             ended.map_err(Failure::of)?;
         }
@@ -109,7 +110,8 @@ impl<'a> Checks<'a> {
         }
         if self.request.parameters.recovery_template.is_some() {
             failures.push(arguments(
-                "parameter recovery_template is set: PostgreSQL 12 and newer read no recovery.conf; remove the parameter and set primary_conninfo in postgresql.conf",
+                "parameter recovery_template is set: PostgreSQL 12 and newer read no recovery.conf; remove the \
+                 parameter and set primary_conninfo in postgresql.conf",
             ));
         }
         let meta = &self.request.meta;
@@ -128,8 +130,8 @@ impl<'a> Checks<'a> {
             return Some(Failure::new(
                 ExitCode::Arguments,
                 format!(
-                    "the resources {other} and {resource} share the name of a node attribute, pgbaton-{resource}; give one of them \
-                     another name"
+                    "the resources {other} and {resource} share the name of a node attribute, pgbaton-{resource}; \
+                     rename one of them"
                 ),
             ));
         }
@@ -139,8 +141,8 @@ impl<'a> Checks<'a> {
         Some(Failure::new(
             ExitCode::NotInstalled,
             format!(
-                "PostgreSQL cannot tell {own} from {other}: it cuts an application_name after 63 bytes, and these are the same \
-                 up to there; give one of the nodes another name"
+                "PostgreSQL cannot tell {own} from {other}: it truncates application_name to 63 bytes, and these are \
+                 equal up to there; rename one of the nodes"
             ),
         ))
     }

@@ -30,24 +30,8 @@ const BETWEEN_QUESTIONS: Duration = Duration::from_secs(10);
 /// What is wrong, and the cure.
 pub(super) type Problem = String;
 
-/// An error as a [`Problem`].
-pub(super) fn problem(error: impl ToString) -> Problem {
-    error.to_string()
-}
-
-/// The standby's current `primary_conninfo`.
-pub(crate) fn upstream(session: &Session, deadline: Deadline) -> Result<Upstream, Problem> {
-    let upstream = upstream::upstream(session, deadline).map_err(problem)?;
-    upstream.ok_or_else(|| "the agent's role may not see primary_conninfo; grant it pg_monitor".to_owned())
-}
-
-/// The parsed `primary_conninfo`, or why it is unusable.
-pub(super) fn parsed(conninfo: Result<Conninfo, ConninfoError>) -> Result<Conninfo, Problem> {
-    conninfo.map_err(|e| format!("primary_conninfo cannot be parsed: {e}; correct it"))
-}
-
 /// The command line overrides every configuration file.
-pub(super) const FIXED: &str = "primary_conninfo is given on the server's command line; take it out of start_opts";
+pub(super) const FIXED: &str = "primary_conninfo is given on the server's command line; remove it from start_opts";
 
 /// Keeps `primary_conninfo` pointed at the promoted node.
 pub(crate) struct Follower<'a> {
@@ -104,7 +88,7 @@ impl<'a> Follower<'a> {
             return Err(FIXED.to_owned());
         }
         write(session, &named, deadline)?;
-        log::info!("application_name in primary_conninfo is {own} now, this node's name");
+        log::info!("application_name in primary_conninfo is now {own}, this node's name");
         let mut pace = Pace::up_to(Duration::from_millis(50));
         while present()?.conninfo.as_ref() != Ok(&named) && pace.step(deadline) {}
         Ok(())
@@ -178,10 +162,26 @@ impl<'a> Follower<'a> {
         let before = self.notes.load();
         let problem = result.err();
         if let Some(problem) = problem.as_ref().filter(|problem| before.follow_problem.as_ref() != Some(problem)) {
-            log::warn!("this standby may not follow the promoted node: {problem}");
+            log::warn!("this standby may not be following the promoted node: {problem}");
         }
         self.notes.save(&Notes { follow_problem: problem, ..before.clone() }, &before);
     }
+}
+
+/// An error as a [`Problem`].
+pub(super) fn problem(error: impl ToString) -> Problem {
+    error.to_string()
+}
+
+/// The standby's current `primary_conninfo`.
+pub(crate) fn upstream(session: &Session, deadline: Deadline) -> Result<Upstream, Problem> {
+    let upstream = upstream::upstream(session, deadline).map_err(problem)?;
+    upstream.ok_or_else(|| "the agent's role may not see primary_conninfo; grant it pg_monitor".to_owned())
+}
+
+/// The parsed `primary_conninfo`, or why it is unusable.
+pub(super) fn parsed(conninfo: Result<Conninfo, ConninfoError>) -> Result<Conninfo, Problem> {
+    conninfo.map_err(|e| format!("primary_conninfo cannot be parsed: {e}; correct it"))
 }
 
 /// The new connection string, or `None` if the current one is right.
@@ -197,16 +197,19 @@ fn changed(session: &Session, host: &str, deadline: Deadline) -> Result<Option<C
 
 fn write(session: &Session, conninfo: &Conninfo, deadline: Deadline) -> Result<(), Problem> {
     if !upstream::may_set_primary_conninfo(session, deadline).map_err(problem)? {
-        return Err("the agent's role may not set primary_conninfo; make it a superuser, or from PostgreSQL 15 on grant \
-             it ALTER SYSTEM on parameter primary_conninfo and EXECUTE on function pg_reload_conf(); allow_alter_system \
+        return Err(
+            "the agent's role may not set primary_conninfo; make it a superuser, or from PostgreSQL 15 on grant \
+             it ALTER SYSTEM on parameter primary_conninfo and EXECUTE on function pg_reload_conf(); \
+             allow_alter_system \
              must not be off"
-            .to_owned());
+                .to_owned(),
+        );
     }
     upstream::set_primary_conninfo(session, conninfo, deadline)
         .map_err(|e| format!("primary_conninfo cannot be set: {e}"))?;
     if *conninfo != conninfo.without_secrets() {
         log::warn!(
-            "primary_conninfo holds a secret, and PostgreSQL logs the new value of a setting that it reads anew; \
+            "primary_conninfo holds a secret, and PostgreSQL logs the new value of a setting on reload; \
              move the secret to a password file (.pgpass)"
         );
     }
@@ -219,9 +222,7 @@ fn await_streaming(session: &Session, host: &str, deadline: Deadline) -> Result<
     let mut pace = Pace::up_to(Duration::from_millis(50));
     while !upstream::streams_from(session, host, deadline).map_err(problem)? {
         if !pace.step(settled) {
-            return Err(format!(
-                "it does not stream from {host} yet; the server goes on trying, and its log tells why"
-            ));
+            return Err(format!("it does not stream from {host} yet; the server keeps trying, see its log"));
         }
     }
     log::info!("streaming from {host} after {} ms", begin.elapsed().as_millis());

@@ -95,9 +95,9 @@ impl<'a> Report<'a> {
         let before = self.notes.load();
         let mut notes = before.clone();
         self.show(&condition.words, &mut notes);
-        let told = self.tell_if_degraded(condition, &mut notes);
+        let reported = self.report_if_degraded(condition, &mut notes);
         self.notes.save(&notes, &before);
-        told.unwrap_or(healthy(condition.role))
+        reported.unwrap_or(healthy(condition.role))
     }
 
     /// Publishes a state once two monitors in a row have seen it. Transient states are skipped, because every change
@@ -133,16 +133,18 @@ impl<'a> Report<'a> {
         // Everything else this node published vanished with it, including its score.
         if is_lost {
             notes.fed_until_ms = 0;
-            let told = if notes.here { ballots::note_here(self.cluster, self.deadline.at_most(CALL)) } else { Ok(()) };
-            told.unwrap_or_else(|error| log::warn!("cannot note again that this node has been here: {error}"));
+            let reported =
+                if notes.here { ballots::note_here(self.cluster, self.deadline.at_most(CALL)) } else { Ok(()) };
+            reported
+                .unwrap_or_else(|error| log::warn!("cannot republish that this node has been in the cluster: {error}"));
         }
         is_lost
     }
 
     /// The exit code of a deep monitor for a degraded instance, once two monitors in a row have seen the same reason.
     /// Every monitor withdraws a report that no longer applies.
-    fn tell_if_degraded(&self, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
-        let reason = condition.degraded.clone().filter(|_| self.tells_degraded());
+    fn report_if_degraded(&self, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
+        let reason = condition.degraded.clone().filter(|_| self.reports_degraded());
         let (seen, reported) = (notes.degraded_seen.take(), notes.degraded_told.take());
         let before = Memory { seen, reported, withdrawn: notes.degraded_withdrawn };
         let Step { withdraws, reports, memory } = step(&before, reason, self.request.meta.deep);
@@ -164,7 +166,7 @@ impl<'a> Report<'a> {
         Some(code)
     }
 
-    fn tells_degraded(&self) -> bool {
+    fn reports_degraded(&self) -> bool {
         let wish = self.request.parameters.degraded().unwrap_or_else(|failure| {
             log::warn!("{failure}; degraded states are reported");
             Degraded::Report
@@ -185,7 +187,7 @@ impl<'a> Report<'a> {
         });
         match removed {
             Ok(()) => notes.degraded_unlisted_ms = Some(now.max(1)),
-            Err(why) => log::warn!("the degraded state that is over stays listed as a failed action: {why}"),
+            Err(why) => log::warn!("cannot remove a past degraded state from the failed actions: {why}"),
         }
     }
 
@@ -206,7 +208,7 @@ impl<'a> Report<'a> {
             self.unlist_degraded(&mut notes);
         }
         if let Some(Err(error)) = hiding.map(|running| running.finish(shortly)) {
-            log::warn!("the state of this stopped instance is still shown: {error}");
+            log::warn!("cannot clear the state attribute of this stopped instance: {error}");
             notes.state_shown = before.state_shown.clone();
         }
         self.notes.save(&notes, &before);

@@ -62,7 +62,7 @@ impl<'a> Standby<'a> {
         let following = match following::following(session, self.node.name().ok().as_ref(), deadline) {
             Ok(following) => following,
             Err(error) => {
-                log::warn!("cannot see how this standby follows: {error}");
+                log::warn!("cannot read the replication state of this standby: {error}");
                 return None;
             }
         };
@@ -96,7 +96,7 @@ impl<'a> Standby<'a> {
             return Some(condition);
         }
         match self.mending.mend_running(session) {
-            Ok(None) => Some(self.stand_or_tell_why_not(condition)),
+            Ok(None) => Some(self.stand_or_report_why_not(condition)),
             Ok(mending) => mending,
             Err(failure) => {
                 log::warn!("this standby does not stream: {failure}");
@@ -119,7 +119,7 @@ impl<'a> Standby<'a> {
 
     /// Stands for election or reports why not, when there is no primary or nothing keeps this standby from following
     /// it.
-    fn stand_or_tell_why_not(&self, condition: Condition) -> Condition {
+    fn stand_or_report_why_not(&self, condition: Condition) -> Condition {
         self.candidacy.stand_if_possible().map_or(condition, Condition::not_to_be_promoted)
     }
 }

@@ -36,7 +36,7 @@ impl<'a> ArchiveRecovery<'a> {
             return None;
         }
         let look = following::recovery_from_archive(session, deadline);
-        let look = look.map_err(|e| log::warn!("cannot see whether this standby has an archive: {e}")).ok()?;
+        let look = look.map_err(|e| log::warn!("cannot check whether this standby has an archive: {e}")).ok()?;
         let is_paused = look.is_paused || conflict::replay_waits_for_clients(self.instance);
         self.left_to_archive(trouble, Look { is_paused, ..look })
     }

@@ -65,12 +65,12 @@ impl<'a> Entry<'a> {
             Attempt::Anew if self.request.in_cluster() => self.prepare_stopped(Some(marker)),
             Attempt::Anew => self.planner.end_of_rejoin(),
             Attempt::Wait => {
-                log::warn!("{} cannot go on: there is no primary", in_words(marker));
+                log::warn!("{} cannot continue: there is no primary", in_words(marker));
                 Ok(WayIn::UnderWay)
             }
             Attempt::Refuse(why) => Err(Failure::generic(why)),
             going @ (Attempt::GoOn | Attempt::Clone) => {
-                log::info!("going on with what was interrupted: {}", marker.why);
+                log::info!("resuming the interrupted rejoin: {}", marker.why);
                 self.planner.set_to_work(&self.planner.going_on(&going, marker, primary.as_ref())?)
             }
         }
@@ -94,7 +94,7 @@ impl<'a> Entry<'a> {
             Rejoining::UnderWay(marker) => self.planner.await_worker(&marker),
             Rejoining::Interrupted(marker) if supervisor::was_put_back(self.instance, &marker) => {
                 log::warn!(
-                    "{} was filled while it was to be cloned: that instance is looked at, and the copy goes",
+                    "{} was filled while a clone was pending; checking that instance and removing the copy",
                     self.instance.data_directory().display()
                 );
                 let removed = supervisor::remove_copies(self.instance, &marker, self.deadline);
@@ -107,7 +107,7 @@ impl<'a> Entry<'a> {
                 self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
             }
             Rejoining::Interrupted(marker) if supervisor::was_replaced(self.instance, &marker) => {
-                log::info!("another directory is in the place of the one that could not follow; it is looked at anew");
+                log::info!("the data directory that could not follow was replaced; checking the new one");
                 self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
             }
             Rejoining::Interrupted(marker) => self.resume(&self.planner.renew_marker(&marker)?),
@@ -147,7 +147,7 @@ impl<'a> Entry<'a> {
             Compared::CanFollow => None,
         };
         if old.is_some() {
-            log::info!("nothing keeps this instance from being started any more; what was planned is forgotten");
+            log::info!("this instance can be started now; cancelling the planned rejoin");
             self.planner.end_of_rejoin()?;
         }
         Ok(WayIn::Launch(makeshift))
@@ -178,7 +178,7 @@ impl<'a> Entry<'a> {
         let marker = self.planner.new_marker(Task::Clone, &Trouble::Empty)?;
         supervisor::plan_rejoin(self.instance, marker, self.deadline)?;
         let data = self.instance.data_directory().display();
-        log::warn!("{data} is empty and there is no primary: {WAITING}; this node has no say in elections until then");
+        log::warn!("{data} is empty and there is no primary: {WAITING}; this node does not vote until then");
         Ok(WayIn::UnderWay)
     }
 }

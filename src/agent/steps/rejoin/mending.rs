@@ -92,7 +92,8 @@ impl<'a> Mending<'a> {
             return Ok(None);
         }
         log::warn!(
-            "this standby, at {own}, may go for timeline {given_up}, which was given up; it is started anew to follow to {wanted}"
+            "this standby, at {own}, may target the abandoned timeline {given_up}; restarting it to follow \
+             timeline {wanted}"
         );
         let mut launching = Launching::default();
         self.relaunch.keep_to(&mut launching, wanted)?;
@@ -136,7 +137,7 @@ impl<'a> Mending<'a> {
         if !self.primaries.is_promoted(&primary.primary)? {
             return Ok(None);
         }
-        log::info!("the server was started {makeshift}; it is started anew to follow {}", primary.primary);
+        log::info!("the server was started {makeshift}; restarting it to follow {}", primary.primary);
         self.shutdown.end_for_mending()?;
         self.launch.become_standby(Check::Nothing)?;
         Ok(Some(Condition::standby("starting", None)))
@@ -216,7 +217,8 @@ impl<'a> Mending<'a> {
 fn cloned_in_vain(trouble: &Trouble, primary: &Record) -> String {
     let primary = &primary.primary;
     format!(
-        "this instance was cloned, and cannot follow {primary} again: {trouble}; have {primary} keep more WAL (wal_keep_size, or \
-         slots with max_slot_wal_keep_size), then restart the resource on this node to have it cloned once more"
+        "this instance was cloned, and cannot follow {primary} again: {trouble}; have {primary} keep more WAL \
+         (wal_keep_size, or \
+         slots with max_slot_wal_keep_size), then restart the resource on this node to clone it again"
     )
 }

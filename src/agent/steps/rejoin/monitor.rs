@@ -24,7 +24,7 @@ use crate::types::{ExitCode, Failure, State};
 
 /// The state attribute and its reason while a half rewound or cloned instance has no primary to continue from.
 const NO_SOURCE: &str = "waiting for a primary to go on with";
-const NO_SOURCE_REASON: &str = "the instance is half rewound or cloned, and no other node is promoted to go on from";
+const NO_SOURCE_REASON: &str = "the instance is half rewound or cloned, and no other node is promoted to continue from";
 
 /// Answers a monitor during a rejoin.
 pub(crate) struct RejoinMonitor<'a> {
@@ -151,10 +151,10 @@ impl<'a> RejoinMonitor<'a> {
         let why = match (marker.task, marker.find(self.instance.data_directory())) {
             _ if marker.is_untouched() => return None,
             (Task::Rewind, Found::Same) => "is half rewound, unless a backup was restored there",
-            _ => "is being rewound or cloned, and has another database in it",
+            _ => "is being rewound or cloned, and contains another database",
         };
         Some(Failure::generic(format!(
-            "{} {why}, and somebody has started its server; it is to be stopped",
+            "{} {why}, and its server was started manually; it must be stopped",
             self.instance.data_directory().display()
         )))
     }
@@ -169,7 +169,7 @@ impl<'a> RejoinMonitor<'a> {
             State::Starting if self.request.meta.probe => Some(ExitCode::Success),
             State::Starting => {
                 let mending = self.mending.mend_recovering(marker).unwrap_or_else(|failure| {
-                    log::warn!("this instance recovers: {failure}");
+                    log::warn!("cannot check or repair this recovering instance: {failure}");
                     None
                 });
                 Some(self.report.answer(&mending.unwrap_or_else(recovering)))
@@ -185,7 +185,7 @@ impl<'a> RejoinMonitor<'a> {
 
 /// The condition of an instance whose recovery needs no help.
 fn recovering() -> Condition {
-    let reason = "the instance recovers after it was rewound or cloned, and streams when that is done";
+    let reason = "the instance is recovering after a rewind or clone, and will stream afterwards";
     Condition::standby("recovering", Some(reason.to_owned()))
 }
 

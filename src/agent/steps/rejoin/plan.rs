@@ -71,7 +71,8 @@ impl<'a> Planner<'a> {
         let Some((source, end)) = self.comparison.is_in_vain(done).or_warn(None) else { return Ok(None) };
         let again = done.clone().again(reach::has_begun_to_recover(self.instance).then_some((&source, end)));
         log::warn!(
-            "this instance was rewound to {}, which is lost, and needs WAL that only that one would give it, so it is half rewound",
+            "this instance was rewound to {}, which is lost, and needs WAL that only that node could send, so it is \
+             half rewound",
             done.primary
         );
         supervisor::plan_rejoin(self.instance, again.clone(), self.deadline)?;
@@ -104,11 +105,11 @@ impl<'a> Planner<'a> {
         };
         let Some(primary) = primary else { return Ok(marker) };
         let was = marker.primary.clone();
-        let aimed = self.retarget(primary, marker)?;
-        if aimed.primary != was {
-            log::info!("{} from {} now, and no longer from {was}", doing(aimed.task), aimed.primary);
+        let retargeted = self.retarget(primary, marker)?;
+        if retargeted.primary != was {
+            log::info!("{} from {} now instead of {was}", doing(retargeted.task), retargeted.primary);
         }
-        Ok(aimed)
+        Ok(retargeted)
     }
 
     /// Removes the marker of a completed rejoin, once the server has answered.
@@ -182,8 +183,7 @@ impl<'a> Planner<'a> {
             .transpose()?
             .and_then(|facts| facts.hopeless);
         let data = self.instance.data_directory().display();
-        let with_cure =
-            |why: &String| format!("{why} (if that was corrected, 'pgbaton abandon {data}' has it tried again)");
+        let with_cure = |why: &String| format!("{why} (once that is fixed, retry with 'pgbaton abandon {data}')");
         let trouble = &after_attempt(trouble, hopeless.as_ref().map(with_cure));
         let task = match remedy(trouble, rejoin) {
             Remedy::Refuse(why) => {
@@ -306,12 +306,12 @@ impl<'a> Planner<'a> {
                 Rejoining::Waiting(_) => return Ok(WayIn::UnderWay),
                 Rejoining::UnderWay(_) if pace.step(patience) => {}
                 Rejoining::UnderWay(now) => {
-                    log::info!("{} goes on in the background; the instance joins when it is done", in_words(&now));
+                    log::info!("{} continues in the background; the instance joins when it is done", in_words(&now));
                     return Ok(WayIn::UnderWay);
                 }
                 Rejoining::Interrupted(now) => {
                     let why = now.last_failure.unwrap_or_else(|| marker.why.clone());
-                    log::warn!("{} has failed and is tried again: {why}", doing(now.task));
+                    log::warn!("{} failed and will be retried: {why}", doing(now.task));
                     return Ok(WayIn::UnderWay);
                 }
             }

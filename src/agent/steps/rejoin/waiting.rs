@@ -88,8 +88,8 @@ impl<'a> Waiting<'a> {
 
     fn filled_in_words(&self) -> String {
         format!(
-            "{} was filled, or has another directory in its place, so nothing is done to it; when it is complete, restart the \
-             resource on this node to have it started",
+            "{} was filled or replaced, so it is left alone; when it is complete, restart the resource on this node \
+             to start it",
             self.instance.data_directory().display()
         )
     }

@@ -4,6 +4,9 @@ use crate::instance::rejoin::{Marker, Phase, Task};
 use crate::policy::condition::Condition;
 use crate::policy::rejoin::standing::Trouble;
 
+/// The state attribute while an empty directory waits for a primary.
+pub(super) const WAITING: &str = "waiting for a primary to clone from";
+
 /// The task as a verb for messages.
 pub(super) fn doing(task: Task) -> &'static str {
     match task {
@@ -26,7 +29,7 @@ pub(super) fn in_words(marker: &Marker) -> String {
 
 /// The condition to report during a rejoin.
 pub(super) fn condition_of(marker: &Marker) -> Condition {
-    let failure = || marker.last_failure.as_deref().unwrap_or("the system log says why");
+    let failure = || marker.last_failure.as_deref().unwrap_or("see the system log");
     let cannot_be_rewound = marker.task == Task::Rewind && marker.hopeless.is_some();
     let reason = match (marker.task, marker.failures > 1 || cannot_be_rewound || marker.crowded) {
         _ if marker.phase == Phase::Waiting => {
@@ -34,8 +37,8 @@ pub(super) fn condition_of(marker: &Marker) -> Condition {
         }
         (Task::Rewind, true) => format!("the instance cannot be rewound: {}", failure()),
         (Task::Clone, true) => format!("the instance cannot be cloned: {}", failure()),
-        (Task::Rewind, false) => "the instance is being rewound and streams when that is done".to_owned(),
-        (Task::Clone, false) => "the instance is being cloned and streams when that is done".to_owned(),
+        (Task::Rewind, false) => "the instance is being rewound and will stream afterwards".to_owned(),
+        (Task::Clone, false) => "the instance is being cloned and will stream afterwards".to_owned(),
     };
     Condition::standby(in_words(marker), Some(reason))
 }
@@ -50,6 +53,3 @@ pub(super) fn state_of(trouble: &Trouble) -> String {
         Trouble::Foreign { .. } => "another cluster".to_owned(),
     }
 }
-
-/// The state attribute while an empty directory waits for a primary.
-pub(super) const WAITING: &str = "waiting for a primary to clone from";

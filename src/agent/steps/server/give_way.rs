@@ -44,7 +44,7 @@ impl<'a> GiveWay<'a> {
     pub(crate) fn bear_silence(&self, state: &State, answered: &mut Instant, check: Check) -> Result<(), Failure> {
         match state {
             State::Silent { .. } if answered.elapsed() < STALLED => return Ok(()),
-            State::Silent { why, .. } => self.fail_for_another(check, &format!("the server is of no use: {why}"))?,
+            State::Silent { why, .. } => self.fail_for_another(check, &format!("the server is unresponsive: {why}"))?,
             _ => {}
         }
         *answered = Instant::now();
@@ -83,7 +83,7 @@ impl<'a> GiveWay<'a> {
             Check::Nothing => Failure::generic(why),
             Check::Configuration => Failure::new(
                 ExitCode::NotInstalled,
-                format!("{why}: it is tried again after failure-timeout, or 'pcs resource cleanup'"),
+                format!("{why}: the start is retried after failure-timeout or 'pcs resource cleanup'"),
             ),
         })
     }

@@ -49,7 +49,8 @@ impl<'a> Heading<'a> {
             }
         }
         log::warn!(
-            "the server, at {own}, may go for timeline {elsewhere}, which was given up; it is started anew to be promoted where it is"
+            "the server, at {own}, may target the abandoned timeline {elsewhere}; restarting it to promote it on its \
+             current timeline"
         );
         Some(own.timeline)
     }

@@ -119,7 +119,7 @@ impl<'a> Launch<'a> {
                 if is_left_to_itself(recovery, time, self.deadline.remaining()) {
                     self.recovery.note_recovery();
                     log::info!(
-                        "the recovery goes on in the background, monitor tells; the instance joins when it is done"
+                        "recovery continues in the background, tracked by monitor; the instance joins when it is done"
                     );
                     return Ok(());
                 }
@@ -138,8 +138,10 @@ impl<'a> Launch<'a> {
         }
         let data = self.instance.data_directory().display();
         Err(Failure::generic(format!(
-            "{data} has a recovery.signal, as a restored backup has: either finish the restore without the cluster (pg_ctl \
-             start, wait until it takes writes, pg_ctl stop), or remove {data}/recovery.signal to have it started as a standby"
+            "{data} has a recovery.signal, like a restored backup: either finish the restore without the \
+             cluster (pg_ctl \
+             start, wait until it accepts writes, pg_ctl stop), or remove {data}/recovery.signal to start it \
+             as a standby"
         )))
     }
 
@@ -153,11 +155,12 @@ impl<'a> Launch<'a> {
                 Err(Failure::new(ExitCode::NotInstalled, what))
             }
             Step::RefusePrimary => Err(Failure::generic(
-                "the instance already runs as a primary, and start only makes standbys; stop it, then let the cluster start it",
+                "the instance already runs as a primary, and start only makes standbys; stop it, then let the \
+                 cluster start it",
             )),
             Step::EndOrphans => {
                 shutdown::end_orphans(self.instance, self.deadline).map_err(Failure::of)?;
-                Ok("ending the processes of a dead postmaster".to_owned())
+                Ok("terminating the processes of a dead postmaster".to_owned())
             }
             Step::EndShutdown => self.shutdown.end_shutdown().map(|()| "the server was shutting down".to_owned()),
             Step::Launch => self.launch_once(check, launched),
@@ -196,7 +199,7 @@ impl<'a> Launch<'a> {
         signal_file::remove_stale_pid_file(self.instance, self.deadline).map_err(Failure::of)?;
         match control::control_data(self.instance, self.deadline) {
             Ok(control) => self.clear_way_for_recovery(&control)?,
-            Err(why) => log::warn!("{why}; the server is started without a look at its WAL"),
+            Err(why) => log::warn!("{why}; starting the server without checking its WAL"),
         }
         self.unarchived.set_unarchived_aside(was_primary)
     }
@@ -211,7 +214,7 @@ impl<'a> Launch<'a> {
         }
         let again = if launched.again { None } else { self.overrides.makeshift_after_end(launched.makeshift, words) };
         let log = self.instance.log_file().display();
-        let ended = || Failure::generic(format!("the server ended while it started ({status}): {words}; see {log}"));
+        let ended = || Failure::generic(format!("the server exited during startup ({status}): {words}; see {log}"));
         (launched.makeshift, launched.again) = (again.ok_or_else(ended)?, true);
         Ok(())
     }
@@ -220,13 +223,11 @@ impl<'a> Launch<'a> {
     fn clear_way_for_recovery(&self, control: &ControlData) -> Result<(), Failure> {
         let misleading = misleading::remove_misleading_histories(self.instance, control, self.deadline);
         let misleading = misleading.map_err(|e| {
-            Failure::generic(format!(
-                "cannot remove the history files of timelines that this instance is no part of: {e}"
-            ))
+            Failure::generic(format!("cannot remove the history files of timelines foreign to this instance: {e}"))
         })?;
         for path in misleading {
             log::warn!(
-                "removed {}: this instance is no part of that timeline, and the server would go for it",
+                "removed {}: that timeline is foreign to this instance, and the server would target it",
                 path.display()
             );
         }
@@ -239,12 +240,12 @@ impl<'a> Launch<'a> {
         match first_segment::set_first_segment_aside(self.instance, control, self.deadline.at_most(ONE_LOOK)) {
             Ok(None) => {}
             Ok(Some(aside)) => log::warn!(
-                "the server went down while it received the first segment of a timeline; that part, from which it would not start, is \
-                 set aside as {} and is fetched again",
+                "the server went down while receiving the first segment of a timeline and would not start from it; \
+                 the incomplete segment is set aside as {} and will be fetched again",
                 aside.display()
             ),
             Err(why) => {
-                log::warn!("cannot see whether the WAL has the first segment of a timeline in part only: {why}")
+                log::warn!("cannot check whether the first segment of a timeline is incomplete: {why}")
             }
         }
     }

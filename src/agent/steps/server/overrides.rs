@@ -67,8 +67,8 @@ impl<'a> Overrides<'a> {
         let makeshift = without_primary(stopped, || self.restores_to_latest(deadline));
         if let Some(fork) = fork {
             log::warn!(
-                "this instance left the cluster's timelines at {} for one that no promotion by Pacemaker made: it is started \
-                 without an upstream, so that it does not mix that with another one's of the same number",
+                "this instance left the cluster's timelines at {} for one that Pacemaker did not create; starting it \
+                 without an upstream, so that it does not mix two timelines of the same number",
                 fork.end
             );
         }
@@ -92,7 +92,7 @@ impl<'a> Overrides<'a> {
             }
         };
         let noted = durable.map_or(Ok(()), note);
-        noted.map_err(|failure| log::warn!("it is not on record yet that this instance was away: {failure}")).is_ok()
+        noted.map_err(|failure| log::warn!("cannot record yet that this instance was absent: {failure}")).is_ok()
     }
 
     /// The overrides for a second attempt after the server exited during startup; `None` if there is to be no second
@@ -104,13 +104,10 @@ impl<'a> Overrides<'a> {
         })?;
         let how = second.map_or("as it is configured".to_owned(), |second| second.to_string());
         let cause = misleading(words).map(|timeline| {
-            format!(
-                ": restore_command finds {:08X}.history, of a timeline that this instance is no part of",
-                timeline.0
-            )
+            format!(": restore_command finds {:08X}.history, of a timeline foreign to this instance", timeline.0)
         });
         let cause = cause.unwrap_or_default();
-        log::warn!("the server ended while it started: {words}; it is tried once more {how}{cause}");
+        log::warn!("the server exited during startup: {words}; trying once more {how}{cause}");
         Some(second)
     }
 
@@ -142,8 +139,8 @@ impl<'a> Overrides<'a> {
         }
         let s = progress::fetches_for(self.instance).unwrap_or_default().as_secs();
         log::warn!(
-            "restore_command has not come back for {s} s, and the server waits for it: it is started anew without its archive; \
-             when that works again, restart the resource on this node"
+            "restore_command has not returned for {s} s and blocks the server; restarting the server without its \
+             archive; when the archive works again, restart the resource on this node"
         );
         true
     }

@@ -52,7 +52,7 @@ impl<'a> CrashRecovery<'a> {
         let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked_ms: ms_since_boot() });
         if self.notes.load().recovery.is_none() {
             log::warn!(
-                "the server recovers and takes no connections yet; it is left to that as long as it gets somewhere"
+                "the server is in recovery and accepts no connections yet; waiting as long as it makes progress"
             );
         }
         self.notes.change(|notes| notes.recovery = note);
@@ -64,7 +64,7 @@ impl<'a> CrashRecovery<'a> {
             return;
         }
         self.notes.change(|notes| (notes.recovery, notes.flushed) = (None, None));
-        log::info!("the recovery is over, the server takes connections");
+        log::info!("recovery is complete; the server accepts connections");
     }
 
     /// Terminates clients whose queries block replay. Queries survive a promotion, but it must not wait for them.
@@ -76,9 +76,7 @@ impl<'a> CrashRecovery<'a> {
         progress::end_slot_sync(self.instance);
         let ended = conflict::end_clients_in_the_way(self.instance, session, self.deadline.at_most(ONE_LOOK));
         if let Ok(clients @ 1..) = ended {
-            log::warn!(
-                "its replay waits for a query on this standby: the connections of its {clients} clients are ended"
-            );
+            log::warn!("a query blocks replay on this standby; terminated the connections of its {clients} clients");
         }
     }
 }

@@ -49,7 +49,8 @@ impl Launching {
     pub(super) fn note_raised(&mut self, lower: Vec<Lower>) {
         let why = in_words(&lower);
         log::warn!(
-            "{why}: PostgreSQL does not go on so, and the server is started with the primary's; set the same in this node's configuration"
+            "{why}: replay cannot continue, so the server is started with the primary's values; set the same in this \
+             node's configuration"
         );
         self.raised = lower;
     }

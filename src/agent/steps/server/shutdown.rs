@@ -57,7 +57,7 @@ impl<'a> Shutdown<'a> {
 
     /// Turns a shutdown that somebody else began into a fast one, leaving some time for the rest of the action.
     pub(crate) fn end_shutdown(&self) -> Result<(), Failure> {
-        log::warn!("somebody is shutting the server down; its clients are not waited for");
+        log::warn!("the server is already shutting down; not waiting for its clients");
         self.end(self.deadline.remaining() * 6 / 10, &[], &|| self.elsewhere.successor(None).is_some()).map(drop)
     }
 }

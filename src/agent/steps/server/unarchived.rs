@@ -63,19 +63,20 @@ impl<'a> Unarchived<'a> {
         match set_aside() {
             Ok(0) => {}
             Ok(number) => log::warn!(
-                "{number} files of WAL are in no archive yet; they are kept in {}/unarchived, and archived when this instance follows a \
+                "{number} WAL files are not archived yet; they are kept in {}/unarchived, and archived when this \
+                 instance follows a \
                  primary or is one",
                 pg_wal.display()
             ),
             Err(why) if deadline.remaining().is_zero() => {
                 return Err(Failure::generic(format!(
-                    "WAL in {} that is in no archive yet is being set aside: {why}",
+                    "unarchived WAL in {} is still being set aside: {why}",
                     pg_wal.display()
                 )));
             }
             Err::<_, String>(why) => log::warn!(
-                "WAL that is in no archive yet cannot be set aside: {why}; the server removes it in some minutes unless it is \
-                 promoted: copy what archive_status/*.ready names from {}",
+                "cannot set unarchived WAL aside: {why}; the server removes it within minutes unless it is promoted; \
+                 copy the files named by archive_status/*.ready from {}",
                 pg_wal.display()
             ),
         }
@@ -101,7 +102,7 @@ impl<'a> Unarchived<'a> {
             }
         };
         looked_after().unwrap_or_else(|why: String| {
-            self.notes.warn_once(&format!("cannot look after WAL that is in no archive yet: {why}"));
+            self.notes.warn_once(&format!("cannot archive the WAL that was set aside: {why}"));
         });
     }
 }

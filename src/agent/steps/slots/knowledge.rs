@@ -20,9 +20,9 @@ use crate::types::{Gather, Hold, Lsn, Members, NodeName, Role, SlotName};
 const NODES: Duration = Duration::from_secs(300);
 
 /// How often a standby asks for the primary's published hold while it lacks what it needs.
-const WORD: Duration = Duration::from_secs(60);
+const BETWEEN_HOLD_READS: Duration = Duration::from_secs(60);
 const READ_NODES: &str = "read the cluster's nodes";
-const READ_WORD: &str = "read what the primary published about slots";
+const READ_HOLD: &str = "read what the primary published about slots";
 
 /// Whether this failed too recently to be retried.
 pub(super) fn failed_lately(keeper: &Keeper<'_>, what: &str) -> bool {
@@ -97,7 +97,7 @@ fn left_for(keeper: &mut Keeper<'_>, role: Role, members: Option<&Members>) -> B
 /// The volume that holds the WAL.
 pub(super) fn volume(keeper: &mut Keeper<'_>) -> Option<Volume> {
     let found = volume::wal_volume(keeper.instance);
-    found.map_err(|cause| tell_once(&mut keeper.notes, "look at the volume of pg_wal", &cause.to_string())).ok()
+    found.map_err(|cause| tell_once(&mut keeper.notes, "check the volume of pg_wal", &cause.to_string())).ok()
 }
 
 /// How long no WAL receiver has been streaming. Updates the notes.
@@ -117,20 +117,20 @@ pub(super) fn due_look(keeper: &mut Keeper<'_>) -> Option<Lsn> {
         keeper.notes.looked_at = Some(end.to_string());
         return None;
     };
-    let failed_lately = keeper.notes.look_failed_ms.is_some_and(|since| time_since(since) < WORD);
+    let failed_lately = keeper.notes.look_failed_ms.is_some_and(|since| time_since(since) < BETWEEN_HOLD_READS);
     (!failed_lately && needs_look(&keeper.facts.slots, end, before, keeper.facts.segment)).then_some(before)
 }
 
 /// The primary's published hold, if there is reason to read it. The outer `None` means that it was not read or the
 /// cluster did not answer, the inner one that there is none.
 pub(super) fn word(keeper: &mut Keeper<'_>, unfed_for: Duration, for_slots: bool) -> Option<Option<Hold>> {
-    let for_name = wants_word_for_name(keeper, unfed_for);
-    if !(for_slots || for_name) || failed_lately(keeper, READ_WORD) {
+    let for_name = wants_hold_for_name(keeper, unfed_for);
+    if !(for_slots || for_name) || failed_lately(keeper, READ_HOLD) {
         return None;
     }
     let word = hold::of_primary(keeper.cluster, keeper.deadline.at_most(QUESTION));
-    let word = word.map_err(|error| tell_of_cluster(&mut keeper.notes, READ_WORD, &error)).ok()?;
-    keeper.notes.refused.remove(READ_WORD);
+    let word = word.map_err(|error| tell_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
+    keeper.notes.refused.remove(READ_HOLD);
     if for_name {
         keeper.notes.name_asked_ms = Some(ms_since_boot());
     }
@@ -141,9 +141,9 @@ pub(super) fn word(keeper: &mut Keeper<'_>, unfed_for: Duration, for_slots: bool
     Some(word)
 }
 
-fn wants_word_for_name(keeper: &Keeper<'_>, unfed_for: Duration) -> bool {
+fn wants_hold_for_name(keeper: &Keeper<'_>, unfed_for: Duration) -> bool {
     let own = SlotName::of(&keeper.own);
     let view = View { value: &keeper.facts.primary_slot_name, own: &own, used: true, unfed_for };
-    let asked_lately = keeper.notes.name_asked_ms.is_some_and(|asked| time_since(asked) < WORD);
+    let asked_lately = keeper.notes.name_asked_ms.is_some_and(|asked| time_since(asked) < BETWEEN_HOLD_READS);
     needs_the_primarys_word(&view) && keeper.notes.written_name.is_none() && !asked_lately
 }

@@ -17,7 +17,7 @@ const CHECKPOINT: Duration = Duration::from_millis(300);
 
 /// Logical decoding waits for a slot that is named there and missing (`StandbySlotsHaveCaughtup` in slot.c).
 const NAMED: &str =
-    "synchronized_standby_slots names it, and logical decoding would wait for it; take it out there first";
+    "synchronized_standby_slots names it, and logical decoding would wait for it; remove it from that setting first";
 
 const PUBLISH: &str = "publish what the standbys need to know about slots";
 
@@ -65,7 +65,7 @@ fn order(keeper: &mut Keeper<'_>, step: &Step) -> Result<(), SqlError> {
             log::debug!("{step} to {to}");
         }
         Step::Release(name, user) => {
-            log::warn!("{step}: its standby takes nothing, and no checkpoint can end meanwhile");
+            log::warn!("{step}: its standby accepts no WAL, which blocks checkpoints");
             slots::end_user_of_slot(keeper.session, *user, name, keeper.deadline)?;
         }
         Step::GiveUp { name, user, retained, free } => give_up(keeper, name, *user, *retained, *free)?,
@@ -90,8 +90,10 @@ fn give_up(
         return Ok(());
     }
     log::warn!(
-        "gave up the replication slot {name}, which retained {retained} bytes of WAL: {free} bytes are free on the volume of pg_wal; \
-         its node may have to be made anew when it returns; give that volume more room, or set max_slot_wal_keep_size to less than that"
+        "gave up the replication slot {name}, which retained {retained} bytes of WAL: {free} bytes are free on the \
+         volume of pg_wal; \
+         its node may have to be cloned when it rejoins; enlarge that volume, or set max_slot_wal_keep_size \
+         below its size"
     );
     remove_wal(keeper);
     Ok(())
@@ -122,8 +124,9 @@ fn give_up_returns(keeper: &mut Keeper<'_>) -> Connection {
     }
     for (name, pid) in held {
         log::warn!(
-            "gave up the temporary replication slot {name}, by which a node that returns held WAL: {} bytes are free on the volume of \
-             pg_wal; the node may have to be made anew; give that volume more room",
+            "gave up the temporary replication slot {name}, which retained WAL for a rejoining node: {} bytes are \
+             free on the volume of \
+             pg_wal; the node may have to be cloned; enlarge that volume",
             volume.free
         );
         processes::end_process(keeper.instance, pid);
@@ -136,7 +139,7 @@ fn give_up_returns(keeper: &mut Keeper<'_>) -> Connection {
 /// Requests a checkpoint, which completes on its own. A timeout does not matter: this is the connection's last command.
 fn remove_wal(keeper: &Keeper<'_>) {
     if let Err(error) = keeper.session.checkpoint(keeper.deadline.at_most(CHECKPOINT)) {
-        log::debug!("a checkpoint to remove WAL was asked for: {error}");
+        log::debug!("requested a checkpoint to remove WAL: {error}");
     }
 }
 
@@ -145,7 +148,7 @@ pub(super) fn write_name(keeper: &mut Keeper<'_>, name: Option<&SlotName>) -> Re
     let value = name.map(ToString::to_string).unwrap_or_default();
     let what = match name {
         Some(name) => format!("set primary_slot_name to {name}"),
-        None => format!("take primary_slot_name '{}' back", keeper.facts.primary_slot_name),
+        None => format!("reset primary_slot_name '{}'", keeper.facts.primary_slot_name),
     };
     if keeper.notes.written_name.as_ref().is_some_and(|(name, _)| *name == value)
         || knowledge::failed_lately(keeper, &what)
@@ -189,14 +192,16 @@ pub(super) fn publish(keeper: &mut Keeper<'_>, word: Option<String>) {
 fn cure(step: &Step) -> &'static str {
     match step {
         Step::Create(_) => {
-            "the agent's role (pguser) needs the attribute REPLICATION, and max_replication_slots room for a slot per node"
+            "the agent's role (pguser) needs the attribute REPLICATION, and max_replication_slots must allow a \
+             slot per node"
         }
         Step::Drop(..) | Step::Keep(_) | Step::Advance(..) => {
             "the agent's role (pguser) needs the attribute REPLICATION"
         }
         Step::Release(..) => "the agent's role (pguser) needs pg_signal_backend",
         Step::GiveUp { .. } => {
-            "the agent's role (pguser) needs the attribute REPLICATION and pg_signal_backend; free space on the volume of pg_wal"
+            "the agent's role (pguser) needs the attribute REPLICATION and pg_signal_backend; free space on the \
+             volume of pg_wal"
         }
     }
 }
@@ -213,6 +218,6 @@ fn show_timeline_in_control_file(instance: &Instance, session: &Session, deadlin
             drop(own.and_then(|own| own.checkpoint(shortly)));
         }
         Ok(false) => {}
-        Err(error) => log::warn!("cannot see whether the control file shows the present timeline: {error}"),
+        Err(error) => log::warn!("cannot check whether the control file shows the current timeline: {error}"),
     }
 }

@@ -57,7 +57,7 @@ impl<'a> Slots<'a> {
         let before = self.notes.load();
         let mut notes = before.clone();
         if let Err(failure) = self.look_after_slots(role, session, &mut notes.slots) {
-            tell_once(&mut notes.slots, "look after the replication slots", &failure.to_string());
+            tell_once(&mut notes.slots, "maintain the replication slots", &failure.to_string());
         }
         self.notes.save(&notes, &before);
     }
@@ -115,7 +115,7 @@ fn keep(keeper: &mut Keeper<'_>, role: Role, used: bool) -> Result<(), SqlError>
     match role {
         Role::Primary if used => keep_on_primary(keeper),
         Role::Standby if used => keep_on_standby(keeper),
-        Role::Primary | Role::Standby => take_back(keeper, role),
+        Role::Primary | Role::Standby => remove_all(keeper, role),
     }
 }
 
@@ -134,7 +134,7 @@ fn keep_on_primary(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
         keeper.facts = facts;
         flushed = knowledge::flushed(keeper, members)?;
     }
-    tell_standbys(keeper, &around, &flushed);
+    publish_hold(keeper, &around, &flushed);
     Ok(())
 }
 
@@ -145,7 +145,7 @@ fn somebody_is_away(keeper: &Keeper<'_>) -> bool {
 }
 
 /// Publishes the hold. A standby uses its slot only after the primary has published that it exists.
-fn tell_standbys(keeper: &mut Keeper<'_>, around: &Surroundings, flushed: &BTreeMap<NodeName, Lsn>) {
+fn publish_hold(keeper: &mut Keeper<'_>, around: &Surroundings, flushed: &BTreeMap<NodeName, Lsn>) {
     if around.members.is_some() {
         let before: Option<Hold> = keeper.notes.published.as_deref().and_then(|text| text.parse().ok());
         let view = View { flushed, ..view_in(keeper, around, Role::Primary) };
@@ -175,7 +175,7 @@ fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
 }
 
 /// Drops the agent's slots and resets `primary_slot_name`, when slots are not in use.
-fn take_back(keeper: &mut Keeper<'_>, role: Role) -> Result<(), SqlError> {
+fn remove_all(keeper: &mut Keeper<'_>, role: Role) -> Result<(), SqlError> {
     keeper.notes.nodes_asked_ms = None;
     keep_name(keeper, false, Duration::ZERO, None)?;
     let steps = plan(&View { used: false, ..view(keeper, role) });
