@@ -6,6 +6,7 @@
 #   make test-long        the same with the long scenarios, and random faults on two, three and five nodes: three hours
 #   make lint             formatting and lints; licences and advisories where cargo-deny is installed; a build with the oldest
 #                         Rust that is supported where rustup has it
+#   make docs             rewrites README's table of parameters and the agent's manual page from src/parameters/table.rs
 #   make demo             a switchover and a failover of a real cluster under a writing client
 #   make lab              the same cluster, left up to play with
 #   make lab-scenarios    every scenario of tests/lab (SHORT=1: without the long ones)
@@ -76,6 +77,10 @@ lint: has-cargo
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
 	@if $(CARGO) +$(MSRV) --version >/dev/null 2>&1; then $(CARGO) +$(MSRV) check --workspace --all-targets --locked; fi
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check licenses bans sources; fi
+
+.PHONY: docs
+docs: has-cargo
+	PGBATON_REWRITE_DOCS=1 $(CARGO) test --locked --package pgbaton --test reference
 
 lab: lab-deps lab-build lab-stage
 	$(LAB) up --install $(STAGE) $(LAB_OPTIONS)

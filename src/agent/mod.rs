@@ -14,7 +14,7 @@ mod validate;
 
 use std::time::Duration;
 
-use crate::ocf::{Action, Environment, META_DATA, Meta, Request};
+use crate::ocf::{Action, Environment, Meta, Request, meta_data};
 use crate::types::{ExitCode, Failure};
 use context::{Context, Outcome, print, reserve};
 use demote::Demote;
@@ -33,7 +33,7 @@ use validate::Validate;
 pub fn run(word: &str, environment: &Environment) -> Outcome {
     let action = word.parse().map_err(|()| unknown_action(word))?;
     match action {
-        Action::MetaData => return print(META_DATA),
+        Action::MetaData => return print(&meta_data()),
         Action::Methods => return print(&Action::ALL.map(|(name, _)| format!("{name}\n")).concat()),
         _ => {}
     }

@@ -1,46 +1,148 @@
-//! The agent's description.
+//! The agent's description of itself: the output of the action `meta-data`.
+//!
+//! The XML must pass the DTD of OCF 1.0, which ocf-tester uses and which knows neither `reloadable` nor `deprecated`, so
+//! both are left out. For an agent with a `reload` action, Pacemaker may read `unique="0"` as "reloadable" (the rule of
+//! OCF 1.0). This agent advertises neither `reload` nor `reload-agent`, so every change of a parameter restarts it.
 
-/// What the action `meta-data` prints. It needs no privilege and no other program.
-pub const META_DATA: &str = include_str!("metadata.xml");
+use crate::parameters::{Content, Entry, TABLE, Unset};
+
+/// The agent in one line.
+pub const SUMMARY: &str = "PostgreSQL primary and standbys, elected by WAL position";
+
+/// The agent in a few sentences, with literal text between backticks.
+pub const DESCRIPTION: &str = "Manages PostgreSQL streaming replication as a promotable clone. Every instance starts \
+    as a standby. Before Pacemaker promotes one, the nodes compare their WAL positions: a node that lacks WAL which \
+    another node has is not promoted. Quorum, fencing, membership and the virtual IP address remain with Pacemaker and \
+    Corosync. Every instance needs `recovery_target_timeline=latest`, `hot_standby=on`, and a `primary_conninfo` whose \
+    `application_name` is the name of its node. The parameters shared with `ocf:heartbeat:pgsqlms` have the same \
+    meanings and, except for `pghost`, the same defaults.";
+
+/// The meta attributes that the clone needs, each with the reason.
+pub const CLONE_ATTRIBUTES: [(&str, &str); 3] = [
+    ("promotable=true", "Lets Pacemaker promote an instance to primary."),
+    ("notify=true", "The nodes publish their positions when they are notified of a promotion."),
+    ("promoted-max=1", "There is only one primary."),
+];
+
+/// An operation as the meta-data advises it.
+#[derive(Clone, Copy, Debug)]
+pub struct Advised {
+    /// The name of the action.
+    pub action: &'static str,
+    /// The timeout in seconds.
+    pub timeout: u32,
+    /// For a monitor: the role that it watches, and its interval in seconds.
+    pub recurring: Option<(&'static str, u32)>,
+}
+
+/// The advertised operations. pcs copies all but `meta-data` and `validate-all` into the resource definition.
+pub const ADVISED: [Advised; 9] = [
+    Advised { action: "start", timeout: 60, recurring: None },
+    Advised { action: "stop", timeout: 60, recurring: None },
+    Advised { action: "promote", timeout: 60, recurring: None },
+    Advised { action: "demote", timeout: 120, recurring: None },
+    Advised { action: "monitor", timeout: 10, recurring: Some(("Promoted", 2)) },
+    Advised { action: "monitor", timeout: 10, recurring: Some(("Unpromoted", 10)) },
+    Advised { action: "notify", timeout: 60, recurring: None },
+    Advised { action: "meta-data", timeout: 5, recurring: None },
+    Advised { action: "validate-all", timeout: 20, recurring: None },
+];
+
+/// What the action `meta-data` prints. It needs no privileges and no other program.
+#[must_use]
+pub fn meta_data() -> String {
+    let version = env!("CARGO_PKG_VERSION");
+    let attributes = CLONE_ATTRIBUTES.map(|(attribute, _)| attribute).join(" ");
+    let texts = texts(&format!("{DESCRIPTION}\n\nThe clone needs the meta attributes `{attributes}`."), SUMMARY);
+    let parameters: String = TABLE.iter().map(parameter).collect();
+    let actions: String = ADVISED.iter().map(action).collect();
+    format!(
+        r#"<?xml version="1.0"?>
+<!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
+<resource-agent name="postgresql" version="{version}">
+<version>1.1</version>
+{texts}
+<parameters>
+{parameters}</parameters>
+<actions>
+{actions}</actions>
+</resource-agent>
+"#
+    )
+}
+
+fn parameter(entry: &Entry) -> String {
+    let (name, unique, texts) = (entry.name, u32::from(entry.unique), texts(entry.long, entry.short));
+    let content = match entry.content {
+        Content::String => "string",
+        Content::Integer => "integer",
+    };
+    let default = match entry.default {
+        Unset::Value(value) => escaped(value),
+        Unset::Empty | Unset::SameAs(_) => String::new(),
+    };
+    format!(
+        r#"<parameter name="{name}" unique="{unique}" required="0">
+{texts}
+<content type="{content}" default="{default}"/>
+</parameter>
+"#
+    )
+}
+
+fn action(advised: &Advised) -> String {
+    let Advised { action, timeout, recurring } = advised;
+    let recurring = recurring.map(|(role, interval)| format!(r#" depth="0" interval="{interval}s" role="{role}""#));
+    format!("<action name=\"{action}\" timeout=\"{timeout}s\"{}/>\n", recurring.unwrap_or_default())
+}
+
+fn texts(long: &str, short: &str) -> String {
+    let (long, short) = (escaped(long), escaped(short));
+    format!("<longdesc lang=\"en\">{long}</longdesc>\n<shortdesc lang=\"en\">{short}</shortdesc>")
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::parameters::Parameters;
 
-    /// DTD processing is off in the parser, and the schemas are checked elsewhere.
-    fn parse() -> roxmltree::Document<'static> {
+    /// The values of an attribute in all elements with this tag. The schemas are checked in `tests/packaging.rs`.
+    fn values(xml: &str, tag: &str, attribute: &str) -> Vec<String> {
         let options = roxmltree::ParsingOptions { allow_dtd: true, ..Default::default() };
-        roxmltree::Document::parse_with_options(META_DATA, options).unwrap()
+        let document = roxmltree::Document::parse_with_options(xml, options).unwrap();
+        let elements = document.descendants().filter(|node| node.has_tag_name(tag));
+        elements.map(|node| node.attribute(attribute).unwrap().to_owned()).collect()
     }
 
     #[test]
-    fn the_defaults_are_those_of_the_code() {
-        let document = parse();
-        let default = |wanted: &str| {
-            let mut parameters = document.descendants().filter(|n| n.has_tag_name("parameter"));
-            let parameter = parameters.find(|n| n.attribute("name") == Some(wanted)).unwrap();
-            let content = parameter.children().find(|n| n.has_tag_name("content")).unwrap();
-            content.attribute("default").unwrap_or_default().to_owned()
-        };
-        assert_eq!(default("system_user"), Parameters::SYSTEM_USER);
-        assert_eq!(default("bindir"), Parameters::BINDIR);
-        assert_eq!(default("pgdata"), Parameters::PGDATA);
-        assert_eq!(default("pghost"), Parameters::PGHOST);
-        assert_eq!(default("pgport"), Parameters::PGPORT);
-        assert_eq!(default("maxlag"), Parameters::MAXLAG);
-        assert_eq!(default("pgdatabase"), Parameters::PGDATABASE);
-        assert_eq!(default("election_timeout"), Parameters::ELECTION_TIMEOUT);
-        assert_eq!(default("slots"), Parameters::SLOTS);
-        assert_eq!(default("follow"), Parameters::FOLLOW);
+    fn a_parameter_has_the_type_and_the_default_of_its_entry() {
+        let xml = meta_data();
+        let columns = [("parameter", "name"), ("parameter", "unique"), ("content", "type"), ("content", "default")];
+        let columns = columns.map(|(tag, attribute)| values(&xml, tag, attribute));
+        let rows: Vec<_> = (0..TABLE.len()).map(|row| columns.each_ref().map(|column| column[row].as_str())).collect();
+        for row in [
+            ["pgdata", "1", "string", "/var/lib/pgsql/data"],
+            ["pgport", "0", "integer", "5432"],
+            ["pguser", "0", "string", ""],
+        ] {
+            assert!(rows.contains(&row), "{row:?} is not in {rows:?}");
+        }
     }
 
-    /// pcs copies every listed action but meta-data and validate-all into the configuration.
+    #[test]
+    fn markup_in_an_entry_is_escaped() {
+        let text = "<a> & \"b\"";
+        let xml = parameter(&Entry { default: Unset::Value(text), short: text, long: text, ..TABLE[0] });
+        assert_eq!(values(&xml, "content", "default"), [text]);
+    }
+
+    /// pcs would copy any other action into the configuration, and `reload` would change the meaning of `unique`.
     #[test]
     fn nothing_but_operations_is_listed() {
-        let document = parse();
-        let mut actions: Vec<_> =
-            document.descendants().filter(|n| n.has_tag_name("action")).filter_map(|n| n.attribute("name")).collect();
+        let mut actions = values(&meta_data(), "action", "name");
         actions.sort_unstable();
         actions.dedup();
         let expected = ["demote", "meta-data", "monitor", "notify", "promote", "start", "stop", "validate-all"];

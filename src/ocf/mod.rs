@@ -8,6 +8,6 @@ mod request;
 
 pub use environment::Environment;
 pub use exit::report;
-pub use metadata::META_DATA;
+pub use metadata::{ADVISED, Advised, CLONE_ATTRIBUTES, DESCRIPTION, SUMMARY, meta_data};
 pub use notification::{Moment, Notification, Operation};
 pub use request::{Action, Meta, Request};

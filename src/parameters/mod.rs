@@ -1,5 +1,12 @@
 //! The resource's parameters.
+//!
+//! One table defines them. [`Parameters`], the complaints of `validate-all`, the environment of the rejoin worker, the
+//! meta-data, the table in the README and the manual page are all made from it. To add a parameter, add an entry to
+//! `table.rs` and run `make docs`.
 
+mod entry;
+mod parsers;
 mod table;
 
-pub use table::Parameters;
+pub use entry::{Content, Entry, Unset};
+pub use table::{Parameters, TABLE};

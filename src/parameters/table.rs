@@ -1,226 +1,252 @@
-//! The resource's parameters.
+//! The table of parameters.
+//!
+//! A parameter that accepts any text is a public field. One that can be malformed (`String => Type`) is kept as text and
+//! parsed by its accessor, so that a mistake in it fails only the actions that need it. [`Entry`] explains the keys.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::types::{Degraded, ExitCode, Failure, Follow, Rejoin, UseSlots};
+use super::entry::Unset::{Empty, SameAs, Value};
+use super::entry::{Content, Entry, Field, parameters, value};
+use super::parsers::{limit, malformed, one_of, positive, seconds};
+use crate::types::{Degraded, Failure, Follow, Rejoin, UseSlots};
 
-/// The parameters with their defaults. Those that could be malformed are kept as text and read where
-/// they are needed, so that a slip in one of them cannot stop an action that does not need it.
-#[derive(Clone, Debug)]
-pub struct Parameters {
-    /// The operating system user that owns the instance.
-    pub system_user: String,
-    /// The directory of PostgreSQL's programs.
-    pub bindir: PathBuf,
-    /// What `postgres -D` gets.
-    pub pgdata: PathBuf,
-    /// The data directory, when it is another than `pgdata`.
-    pub datadir: Option<PathBuf>,
-    /// The directory of the Unix socket, or a host.
-    pub pghost: String,
-    /// Additional options for the server.
-    pub start_opts: String,
-    /// The role for the agent's SQL.
-    pub pguser: String,
-    /// The database for the agent's SQL.
-    pub pgdatabase: String,
-    /// PAF's deprecated parameter, when it is set.
-    pub recovery_template: Option<String>,
-    pgport: String,
-    maxlag: String,
-    election_timeout: String,
-    follow: String,
-    rejoin: String,
-    keep_aside: String,
-    slots: String,
-    degraded: String,
+parameters! {
+    /// The values of the resource's parameters, with the defaults applied.
+    #[derive(Clone, Debug)]
+    pub struct Parameters;
+
+    pub system_user: String {
+        default: Value("postgres"),
+        reloadable: false,
+        short: "Operating system user that owns the instance",
+        long: "The operating system user that owns the instance. PostgreSQL's programs run as this user. A server that \
+            runs as another user counts as this instance if that user owns the data directory, unless the path leads \
+            through a symbolic link made by neither root nor that user.",
+        worker: true,
+    }
+
+    pub bindir: PathBuf {
+        default: Value("/usr/bin"),
+        reloadable: false,
+        short: "Directory of PostgreSQL's programs",
+        long: "The directory of `postgres`, `pg_ctl`, `pg_controldata`, `pg_waldump`, `psql`, `pg_rewind` and \
+            `pg_basebackup`. On Debian this is, for example, `/usr/lib/postgresql/15/bin`.",
+        worker: true,
+    }
+
+    pub pgdata: PathBuf {
+        default: Value("/var/lib/pgsql/data"),
+        reloadable: false,
+        short: "Directory that is passed to `postgres -D`",
+        long: "The directory that is passed to `postgres -D`. This is the data directory or, if `datadir` is set, the \
+            directory of `postgresql.conf`.",
+        unique: true,
+        worker: true,
+    }
+
+    pub datadir: Option<PathBuf> {
+        default: Empty,
+        reloadable: false,
+        short: "Data directory, if it differs from `pgdata`",
+        long: "The data directory, if `data_directory` in `postgresql.conf` names a directory other than `pgdata`. \
+            Otherwise leave it unset.",
+        unique: true,
+        worker: true,
+    }
+
+    pub pghost: String {
+        default: Value("/var/run/postgresql"),
+        reloadable: false,
+        short: "Socket directory or host of the instance",
+        long: "The directory of the Unix socket, or the host, through which the agent connects to the instance. The \
+            address in the instance's `postmaster.pid` takes precedence. The agent does not trust answers from the \
+            server of another instance.",
+        worker: true,
+    }
+
+    pgport: String => u16 {
+        parser: positive,
+        expected: "a number from 1 to 65535",
+        default: Value("5432"),
+        reloadable: false,
+        short: "Port of the instance",
+        long: "The port on which the instance listens. The port in the instance's `postmaster.pid` takes precedence.",
+        content: Content::Integer,
+        worker: true,
+    }
+
+    pub pguser: String {
+        default: SameAs("system_user"),
+        reloadable: true,
+        short: "Role for the agent's SQL",
+        long: "The role for the agent's SQL, by default the name of the system user. A password is read from the \
+            system user's `~/.pgpass`. Over a Unix socket it is sent only to a server that runs as that user. \
+            Membership in `pg_monitor` is enough for the basic functions. Without it the primary cannot see the \
+            positions of its standbys, logs this, and leaves the scores of connected standbys unchanged. It also does \
+            not reinstate a standby that was away, which then cannot be promoted until the role has `pg_monitor`. As a \
+            superuser, or with `pg_checkpoint` from PostgreSQL 15 on, the agent shortens a switchover by requesting a \
+            checkpoint first. With `EXECUTE` on `pg_wal_replay_resume()` a paused standby can fetch WAL from a node \
+            that is ahead. Replication slots need a superuser, and `follow=promoted` needs the privileges that are \
+            listed under `follow`.",
+    }
+
+    pub pgdatabase: String {
+        default: Value("postgres"),
+        reloadable: true,
+        short: "Database for the agent's SQL",
+        long: "The database for the agent's SQL. The agent stores nothing in it.",
+        worker: true,
+    }
+
+    maxlag: String => Option<u64> {
+        parser: limit,
+        expected: "a number of bytes, 0 for no limit",
+        default: Value("0"),
+        reloadable: true,
+        short: "Bytes of lag above which a standby is not promoted; 0 for no limit",
+        long: "The number of bytes by which a standby may lag behind the primary and still have a promotion score. The \
+            value 0 means no limit. See pgbaton-election(7).",
+        content: Content::Integer,
+    }
+
+    pub start_opts: String {
+        default: Empty,
+        reloadable: false,
+        short: "Additional options for the server",
+        long: "Additional options for the server, for example `-c \
+            config_file=/etc/postgresql/15/main/postgresql.conf`. Quotes group words, and nothing is expanded. The \
+            server also gets the variables from Debian's `environment` file next to that configuration file, and no \
+            others.",
+        worker: true,
+    }
+
+    election_timeout: String => Duration {
+        parser: seconds,
+        expected: "a number of seconds, for instance 60",
+        default: Value("60"),
+        reloadable: true,
+        short: "Seconds to wait for a standby whose position is unknown",
+        long: "The number of seconds that a promotion waits for a standby that is present but cannot report its \
+            position, because it does not answer or its WAL is unreadable. The election then proceeds without that \
+            standby, and the log names it and what it may hold. If the standby is known to have more WAL, it is not \
+            skipped, and an administrator must decide. The time accumulates across attempts. A standby that is still \
+            replaying WAL does report its position. See pgbaton-election(7).",
+        content: Content::Integer,
+    }
+
+    rejoin: String => Rejoin {
+        parser: one_of(&[("none", Rejoin::None), ("rewind", Rejoin::Rewind), ("clone", Rejoin::Clone)]),
+        expected: "none, rewind or clone",
+        default: Value("rewind"),
+        reloadable: true,
+        short: "Repair of an instance that cannot follow: `none`, `rewind` or `clone`",
+        long: "What the agent does with an instance that cannot follow the primary. With `none` it refuses the \
+            instance and reports the reason and the remedy. With `rewind` it runs `pg_rewind` on an instance that has \
+            WAL outside the primary's history, after keeping that WAL aside next to the data directory. With `clone` \
+            it also runs `pg_basebackup` for an instance that cannot be rewound, is too far behind or is empty. The \
+            old directory is renamed first, and so are `pg_wal` and tablespaces that are links to directories \
+            elsewhere. A node with an empty directory waits until there is a primary. Connections use \
+            `primary_conninfo`. See pgbaton-rejoin(7) for the privileges that its role needs.",
+    }
+
+    keep_aside: String => u32 {
+        parser: positive,
+        expected: "a number of directories, at least 1",
+        default: Value("3"),
+        reloadable: true,
+        short: "Number of kept-aside directories to retain",
+        long: "The number of kept-aside directories to retain next to the data directory. When there are more, the \
+            agent removes directories that it created: first those without a commit that the primary lacks, then the \
+            oldest. WAL and tablespaces elsewhere that were moved aside with a directory are removed with it. See \
+            pgbaton-rejoin(7).",
+        content: Content::Integer,
+    }
+
+    slots: String => UseSlots {
+        parser: one_of(&[("auto", UseSlots::Auto), ("yes", UseSlots::Yes), ("no", UseSlots::No)]),
+        expected: "auto, yes or no",
+        default: Value("auto"),
+        reloadable: true,
+        short: "Maintain replication slots: `auto`, `yes` or `no`",
+        long: "Whether the agent maintains, on every node, a physical replication slot for every other node. A node \
+            that was away then finds the WAL it needs, even after a promotion. A slot's name is `pgbaton_` followed by \
+            the node's name. With `auto` slots are used where `max_slot_wal_keep_size` (PostgreSQL 13 and newer) \
+            limits what they retain. With `yes` they are always used; without that limit a slot is given up before the \
+            WAL volume is full. With `no` they are not used, and the agent removes its own. The role `pguser` must be \
+            a superuser: it creates the slots and sets `primary_slot_name` where that is empty. See \
+            pgbaton-slots(7).",
+    }
+
+    degraded: String => Degraded {
+        parser: one_of(&[("report", Degraded::Report), ("hide", Degraded::Hide)]),
+        expected: "'report' or 'hide'",
+        default: Value("report"),
+        reloadable: true,
+        short: "Degraded states in deep monitors: `report` or `hide`",
+        long: "Whether a monitor with `OCF_CHECK_LEVEL=10` returns 190 (degraded) or 191 (degraded, promoted), with \
+            the reason. A standby is degraded when it does not stream, is paused, has diverged, or is being rewound or \
+            cloned. A primary is degraded when it has fewer streaming standbys than there are other nodes with an \
+            instance. With `report` these codes are returned once two consecutive monitors have seen the condition. \
+            Pacemaker 2.1.0 and newer treats them as success and lists them under `Failed Resource Actions`; the agent \
+            clears them when the cause is gone. With `hide` only the node attribute `RESOURCE-state` shows the \
+            condition. The plain monitor never returns these codes: while one is listed, Pacemaker does not restart a \
+            monitor that was cancelled, for example by maintenance mode. See pgbaton-states(7).",
+    }
+
+    follow: String => Follow {
+        parser: one_of(&[("conninfo", Follow::Conninfo), ("promoted", Follow::Promoted)]),
+        expected: "'conninfo' or 'promoted'",
+        default: Value("conninfo"),
+        reloadable: true,
+        short: "Upstream of the standbys: `conninfo` (as configured) or `promoted` (the promoted node)",
+        long: "Which server the standbys follow. With `conninfo` they follow the host in `primary_conninfo`, for \
+            example a virtual IP address, and the agent leaves that setting alone. With `promoted` the agent sets that \
+            host to the promoted node after each promotion, by `ALTER SYSTEM` and a reload. It also removes `hostaddr` \
+            and surplus ports, and changes nothing else. The host is the node's name, or the value of its node \
+            attribute `pgbaton-RESOURCE-address`. This needs PostgreSQL 13 or newer and a role that may set \
+            `primary_conninfo`. That is a superuser or, from PostgreSQL 15 on, a role with `pg_monitor`, `ALTER \
+            SYSTEM` on that setting and `EXECUTE` on `pg_reload_conf()`. Keep passwords in a password file, because \
+            PostgreSQL logs the new value of a setting when it reloads. See pgbaton-setup(7).",
+    }
+
+    pub recovery_template: Option<String> {
+        default: Empty,
+        reloadable: false,
+        short: "Deprecated: must not be set",
+        long: "Deprecated. This was the template for `recovery.conf`, which PostgreSQL 12 and newer do not read. The \
+            agent supports only those versions, so `validate-all` and `start` fail when it is set.",
+        deprecated: true,
+    }
 }
 
 impl Parameters {
-    /// Default of `system_user`.
-    pub const SYSTEM_USER: &str = "postgres";
-    /// Default of `bindir`.
-    pub const BINDIR: &str = "/usr/bin";
-    /// Default of `pgdata`.
-    pub const PGDATA: &str = "/var/lib/pgsql/data";
-    /// Default of `pghost`.
-    pub const PGHOST: &str = "/var/run/postgresql";
-    /// Default of `pgport`.
-    pub const PGPORT: &str = "5432";
-    /// Default of `maxlag`.
-    pub const MAXLAG: &str = "0";
-    /// Default of `pgdatabase`.
-    pub const PGDATABASE: &str = "postgres";
-    /// Default of `election_timeout`.
-    pub const ELECTION_TIMEOUT: &str = "60";
-    /// Default of `rejoin`.
-    pub const REJOIN: &str = "rewind";
-    /// Default of `keep_aside`.
-    pub const KEEP_ASIDE: &str = "3";
-    /// Default of `slots`.
-    pub const SLOTS: &str = "auto";
-    /// Default of `degraded`.
-    pub const DEGRADED: &str = "report";
-    /// Default of `follow`.
-    pub const FOLLOW: &str = "conninfo";
-
-    /// Reads the parameters; `get` has the value of each one that is set.
-    pub fn read<'a>(get: impl Fn(&str) -> Option<&'a str>) -> Self {
-        let or = |name: &str, default: &str| get(name).unwrap_or(default).to_owned();
-        let system_user = or("system_user", Self::SYSTEM_USER);
-        Parameters {
-            bindir: or("bindir", Self::BINDIR).into(),
-            pgdata: or("pgdata", Self::PGDATA).into(),
-            datadir: get("datadir").map(PathBuf::from),
-            pghost: or("pghost", Self::PGHOST),
-            start_opts: or("start_opts", ""),
-            pguser: or("pguser", &system_user),
-            pgdatabase: or("pgdatabase", Self::PGDATABASE),
-            recovery_template: get("recovery_template").map(str::to_owned),
-            pgport: or("pgport", Self::PGPORT),
-            maxlag: or("maxlag", Self::MAXLAG),
-            election_timeout: or("election_timeout", Self::ELECTION_TIMEOUT),
-            rejoin: or("rejoin", Self::REJOIN),
-            keep_aside: or("keep_aside", Self::KEEP_ASIDE),
-            slots: or("slots", Self::SLOTS),
-            follow: or("follow", Self::FOLLOW),
-            degraded: or("degraded", Self::DEGRADED),
-            system_user,
-        }
-    }
-
-    /// The parameters that another process of the agent needs to find the instance, as the environment has them.
+    /// The environment variables that pass the parameters on to the rejoin worker.
     #[must_use]
     pub fn variables(&self) -> Vec<(String, String)> {
-        let path = |path: &PathBuf| path.to_string_lossy().into_owned();
-        let mut variables = vec![
-            ("system_user", self.system_user.clone()),
-            ("bindir", path(&self.bindir)),
-            ("pgdata", path(&self.pgdata)),
-            ("pghost", self.pghost.clone()),
-            ("pgport", self.pgport.clone()),
-            ("start_opts", self.start_opts.clone()),
-            ("pgdatabase", self.pgdatabase.clone()),
-        ];
-        variables.extend(self.datadir.iter().map(|directory| ("datadir", path(directory))));
-        variables.into_iter().map(|(name, value)| (format!("OCF_RESKEY_{name}"), value)).collect()
+        let names = TABLE.iter().filter(|entry| entry.worker).map(|entry| entry.name);
+        names.filter_map(|name| Some((format!("OCF_RESKEY_{name}"), self.text(name)?))).collect()
     }
 
-    /// The data directory itself.
+    /// The data directory: `datadir` if it is set, otherwise `pgdata`.
     #[must_use]
-    pub fn data_directory(&self) -> &std::path::Path {
+    pub fn data_directory(&self) -> &Path {
         self.datadir.as_deref().unwrap_or(&self.pgdata)
     }
-
-    /// The server's port.
-    ///
-    /// # Errors
-    /// When the text is no port.
-    pub fn pgport(&self) -> Result<u16, Failure> {
-        let port = self.pgport.parse().ok().filter(|port| *port > 0);
-        port.ok_or_else(|| malformed("pgport", &self.pgport, "a number from 1 to 65535"))
-    }
-
-    /// How many bytes a standby may lag behind and still be promoted; `None` is without a limit.
-    ///
-    /// # Errors
-    /// When the text is no number.
-    pub fn maxlag(&self) -> Result<Option<u64>, Failure> {
-        let bytes: Result<u64, _> = self.maxlag.parse();
-        let bytes = bytes.map_err(|_| malformed("maxlag", &self.maxlag, "a number of bytes, 0 for no limit"))?;
-        Ok((bytes > 0).then_some(bytes))
-    }
-
-    /// How long an election waits for a node that cannot tell its position.
-    ///
-    /// # Errors
-    /// When the text is no number of seconds.
-    pub fn election_timeout(&self) -> Result<Duration, Failure> {
-        let text = self.election_timeout.trim_end_matches('s');
-        let seconds = text.parse::<u32>().ok().filter(|s| *s > 0);
-        let expected = "a number of seconds, for instance 60";
-        let seconds = seconds.ok_or_else(|| malformed("election_timeout", &self.election_timeout, expected))?;
-        Ok(Duration::from_secs(seconds.into()))
-    }
-
-    /// What may be done with an instance that cannot follow.
-    ///
-    /// # Errors
-    /// When the text is none of the words.
-    pub fn rejoin(&self) -> Result<Rejoin, Failure> {
-        match self.rejoin.as_str() {
-            "none" => Ok(Rejoin::None),
-            "rewind" => Ok(Rejoin::Rewind),
-            "clone" => Ok(Rejoin::Clone),
-            other => Err(malformed("rejoin", other, "none, rewind or clone")),
-        }
-    }
-
-    /// How many directories with what was kept aside may be there.
-    ///
-    /// # Errors
-    /// When the text is no number.
-    pub fn keep_aside(&self) -> Result<u32, Failure> {
-        let number = self.keep_aside.parse().ok().filter(|number| *number > 0);
-        number.ok_or_else(|| malformed("keep_aside", &self.keep_aside, "a number of directories, at least 1"))
-    }
-
-    /// Whether the agent keeps replication slots.
-    ///
-    /// # Errors
-    /// When the text is none of the three words.
-    pub fn slots(&self) -> Result<UseSlots, Failure> {
-        match self.slots.as_str() {
-            "auto" => Ok(UseSlots::Auto),
-            "yes" => Ok(UseSlots::Yes),
-            "no" => Ok(UseSlots::No),
-            other => Err(malformed("slots", other, "auto, yes or no")),
-        }
-    }
-
-    /// Whether monitor reports a degraded instance.
-    ///
-    /// # Errors
-    /// When the text is none of the two words.
-    pub fn degraded(&self) -> Result<Degraded, Failure> {
-        match self.degraded.as_str() {
-            "report" => Ok(Degraded::Report),
-            "hide" => Ok(Degraded::Hide),
-            other => Err(malformed("degraded", other, "'report' or 'hide'")),
-        }
-    }
-
-    /// Whom the standbys follow.
-    ///
-    /// # Errors
-    /// When the text is none of the two words.
-    pub fn follow(&self) -> Result<Follow, Failure> {
-        match self.follow.as_str() {
-            "conninfo" => Ok(Follow::Conninfo),
-            "promoted" => Ok(Follow::Promoted),
-            other => Err(malformed("follow", other, "'conninfo' or 'promoted'")),
-        }
-    }
-}
-
-fn malformed(name: &str, value: &str, expected: &str) -> Failure {
-    let value: String = value.chars().take(40).flat_map(char::escape_default).collect();
-    Failure::new(ExitCode::Arguments, format!("parameter {name} is '{value}'; it must be {expected}"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ocf::Environment;
+    use crate::types::ExitCode;
 
-    fn read(environment: &Environment) -> Parameters {
-        Parameters::read(|name| environment.get(&format!("OCF_RESKEY_{name}")))
+    fn read(set: &[(&str, &str)]) -> Parameters {
+        Parameters::read(|name| set.iter().find(|(other, _)| *other == name).map(|(_, value)| *value))
     }
 
     #[test]
     fn the_defaults_are_those_of_paf() {
-        let parameters = read(&Environment::default());
+        let parameters = read(&[]);
         assert_eq!(parameters.system_user, "postgres");
         assert_eq!(parameters.pguser, "postgres");
         assert_eq!(parameters.data_directory(), PathBuf::from("/var/lib/pgsql/data"));
@@ -234,21 +260,21 @@ mod tests {
 
     #[test]
     fn a_word_that_is_none_is_named_with_its_cure() {
-        let parameters = read(&Environment::from([("OCF_RESKEY_rejoin", "Clone"), ("OCF_RESKEY_keep_aside", "0")]));
+        let parameters = read(&[("rejoin", "Clone"), ("keep_aside", "0")]);
         let reasons = [parameters.rejoin().unwrap_err().to_string(), parameters.keep_aside().unwrap_err().to_string()];
         assert!(reasons[0].contains("none, rewind or clone") && reasons[1].contains("at least 1"), "{reasons:?}");
     }
 
     #[test]
     fn degraded_is_one_of_two_words() {
-        let degraded = |text| read(&Environment::from([("OCF_RESKEY_degraded", text)])).degraded();
-        assert_eq!((degraded(""), degraded("hide")), (Ok(Degraded::Report), Ok(Degraded::Hide)));
+        let degraded = |text| read(&[("degraded", text)]).degraded();
+        assert_eq!((read(&[]).degraded(), degraded("hide")), (Ok(Degraded::Report), Ok(Degraded::Hide)));
         assert!(degraded("no").unwrap_err().to_string().contains("'report' or 'hide'"));
     }
 
     #[test]
     fn slots_is_one_of_three_words() {
-        let slots = |text| read(&Environment::from([("OCF_RESKEY_slots", text)])).slots();
+        let slots = |text| read(&[("slots", text)]).slots();
         assert_eq!(slots("yes"), Ok(UseSlots::Yes));
         assert_eq!(slots("no"), Ok(UseSlots::No));
         for text in ["Yes", "true", "1", "automatic"] {
@@ -259,9 +285,8 @@ mod tests {
     #[test]
     fn a_malformed_number_is_named_with_its_cure() {
         let long = "1".repeat(10_000);
-        for text in ["0", "-1", "65536", "5432;id", "5432\n", &long, "$(id)"] {
-            let text = if text == "5432\n" { "54\n32" } else { text };
-            let parameters = read(&Environment::from([("OCF_RESKEY_pgport", text)]));
+        for text in ["0", "-1", "65536", "5432;id", "54\n32", &long, "$(id)"] {
+            let parameters = read(&[("pgport", text)]);
             let failure = parameters.pgport().unwrap_err();
             let reason = failure.to_string();
             assert!(reason.contains("pgport") && reason.contains("65535") && reason.len() < 400, "{reason}");
@@ -271,7 +296,7 @@ mod tests {
 
     #[test]
     fn whom_to_follow_is_one_of_two_words() {
-        let read = |text| read(&Environment::from([("OCF_RESKEY_follow", text)])).follow();
+        let read = |text| read(&[("follow", text)]).follow();
         assert_eq!((read("promoted"), read("conninfo")), (Ok(Follow::Promoted), Ok(Follow::Conninfo)));
         for text in ["Promoted", "primary", "promoted conninfo", "$(id)"] {
             assert!(read(text).unwrap_err().to_string().contains("'conninfo' or 'promoted'"), "{text}");
@@ -280,9 +305,44 @@ mod tests {
 
     #[test]
     fn the_agents_role_follows_the_system_user() {
-        let user = [("OCF_RESKEY_system_user", "pg")];
-        assert_eq!(read(&Environment::from(user)).pguser, "pg");
-        let both = [("OCF_RESKEY_system_user", "pg"), ("OCF_RESKEY_pguser", "monitor")];
-        assert_eq!(read(&Environment::from(both)).pguser, "monitor");
+        let user = [("system_user", "pg")];
+        assert_eq!(read(&user).pguser, "pg");
+        let both = [("system_user", "pg"), ("pguser", "monitor")];
+        assert_eq!(read(&both).pguser, "monitor");
+    }
+
+    #[test]
+    fn limits_and_durations_are_parsed() {
+        let parameters = read(&[("maxlag", "4096"), ("election_timeout", "90s")]);
+        assert_eq!(parameters.maxlag(), Ok(Some(4096)));
+        assert_eq!(parameters.election_timeout(), Ok(Duration::from_secs(90)));
+        assert!(read(&[("election_timeout", "0")]).election_timeout().is_err());
+    }
+
+    #[test]
+    fn every_malformed_value_is_a_complaint_and_no_default_is() {
+        assert_eq!(read(&[]).complaints(), []);
+        let parameters = read(&[("follow", "x"), ("pgport", "x"), ("pghost", "x")]);
+        assert_eq!(parameters.complaints(), [parameters.pgport().unwrap_err(), parameters.follow().unwrap_err()]);
+    }
+
+    #[test]
+    fn a_default_refers_only_to_an_earlier_entry() {
+        for (index, entry) in TABLE.iter().enumerate() {
+            let SameAs(other) = entry.default else { continue };
+            assert!(TABLE[..index].iter().any(|earlier| earlier.name == other), "{}", entry.name);
+        }
+    }
+
+    #[test]
+    fn the_worker_gets_what_it_needs_to_find_the_instance() {
+        let variables = |set| {
+            let pairs = read(set).variables().into_iter().map(|(name, value)| format!("{name}={value}"));
+            pairs.collect::<Vec<_>>().join(" ").replace("OCF_RESKEY_", "")
+        };
+        let expected = "system_user=postgres bindir=/usr/bin pgdata=/var/lib/pgsql/data pghost=/var/run/postgresql \
+            pgport=x pgdatabase=postgres start_opts=";
+        assert_eq!(variables(&[("pgport", "x"), ("pguser", "monitor"), ("maxlag", "1")]), expected);
+        assert!(variables(&[("datadir", "/data")]).contains(" datadir=/data "));
     }
 }
