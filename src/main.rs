@@ -1,4 +1,4 @@
-//! The executable: `pgbaton ocf ACTION` for Pacemaker, anything else for people.
+//! The executable: `pgbaton ocf ACTION` for Pacemaker, anything else for administrators.
 
 use clap::Parser;
 use pgbaton::ocf::{Environment, report};
@@ -20,7 +20,7 @@ fn main() {
 fn exit_code() -> i32 {
     let mut arguments = std::env::args_os().skip(1);
     if arguments.next().is_some_and(|word| word == "ocf") {
-        // As the interpreter of the entry in `resource.d` it is told that file first (execve(2)).
+        // As the interpreter of the entry in `resource.d` it gets that file's path first (execve(2)).
         let mut arguments = arguments.peekable();
         arguments.next_if(|word| word.as_encoded_bytes().contains(&b'/'));
         let word = arguments.next().unwrap_or_default();
@@ -33,11 +33,11 @@ fn exit_code() -> i32 {
     }
 }
 
-/// By a person, as root or as the instance's owner.
+/// `pgbaton abandon`: run by an administrator, as root or as the instance's system user.
 fn abandon(data: &std::path::Path) -> i32 {
     match operator::abandon(data) {
-        Ok(told) => {
-            println!("{}", sys::for_terminal(&told));
+        Ok(outcome) => {
+            println!("{}", sys::for_terminal(&outcome));
             0
         }
         Err(failure) => {
@@ -47,7 +47,7 @@ fn abandon(data: &std::path::Path) -> i32 {
     }
 }
 
-/// The worker: started by the agent, as the instance's owner.
+/// The rejoin worker: started by the agent, as the instance's system user.
 fn rejoin(ticket: u64) -> i32 {
     let done = agent::rejoin(&Environment::of_this_process(), ticket);
     if let Err(failure) = &done {

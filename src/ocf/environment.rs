@@ -7,7 +7,7 @@ use std::collections::HashMap;
 pub struct Environment(HashMap<String, String>);
 
 impl Environment {
-    /// The process's environment. Values that are not UTF-8 are kept as far as they are.
+    /// The process's environment. Bytes that are not valid UTF-8 are replaced.
     #[must_use]
     pub fn of_this_process() -> Self {
         let lossy = |text: std::ffi::OsString| text.to_string_lossy().into_owned();

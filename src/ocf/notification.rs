@@ -27,14 +27,14 @@ pub enum Operation {
 
 /// What Pacemaker plans. The lists describe the cluster *before* the transition.
 ///
-/// They are whole in `notify` actions only. Others have them, too, which is not promised; where a node is fenced in the
-/// same transition, their list of stops has that node's alone (seen, 2.1.5: `pe__order_notifs_after_fencing` collects what
-/// it knows so far, and the first list that an action gets stays).
+/// The lists are complete only in `notify` actions. Other actions get them too, but that is not guaranteed: if a node is
+/// fenced in the same transition, their list of stops contains only that node. (Seen with Pacemaker 2.1.5:
+/// `pe__order_notifs_after_fencing` collects what it knows so far, and an action keeps the first list that it gets.)
 #[derive(Clone, Debug, Default)]
 pub struct Notification {
-    /// When and of what, in a `notify` action.
+    /// What a `notify` action announces.
     pub event: Option<(Moment, Operation)>,
-    /// Nodes with a running unpromoted instance, in older versions all with a running instance.
+    /// Nodes with a running unpromoted instance, or in older versions all nodes with a running instance.
     pub active: Vec<NodeName>,
     /// Nodes with a promoted instance.
     pub promoted: Vec<NodeName>,
@@ -67,7 +67,7 @@ impl Notification {
     }
 
     /// The nodes whose instance runs when the planned promotion comes: those that run now or are
-    /// started in this transition, less those that are stopped in it for good.
+    /// started in this transition, except those that it stops and does not restart.
     #[must_use]
     pub fn present_at_promotion(&self) -> Vec<NodeName> {
         let running = [&self.active, &self.promoted, &self.unpromoted].into_iter().flatten();
@@ -94,7 +94,7 @@ fn operation(environment: &Environment) -> Option<Operation> {
     }
 }
 
-/// Words that cannot be node names are left out.
+/// Parses a list of nodes, skipping words that are not valid node names.
 fn nodes(list: &str) -> Vec<NodeName> {
     list.split_whitespace().filter_map(|word| word.parse().ok()).collect()
 }

@@ -16,7 +16,7 @@ pub enum Action {
     Start,
     /// Stop the instance.
     Stop,
-    /// Tell the instance's state.
+    /// Report the instance's state.
     Monitor,
     /// Make the standby the primary.
     Promote,
@@ -55,27 +55,27 @@ impl FromStr for Action {
     }
 }
 
-/// What Pacemaker tells about the operation itself.
+/// What Pacemaker passes about the operation itself.
 #[derive(Clone, Debug)]
 pub struct Meta {
     /// When Pacemaker would kill the action.
     pub timeout: Duration,
-    /// A monitor that asks whether the resource is there at all: its interval is 0, or not given (2.1.5).
+    /// Whether this is a probe, a one-time monitor: its interval is 0, or missing (Pacemaker 2.1.5).
     pub probe: bool,
-    /// Between two monitors of this kind, in milliseconds; 0 for a probe.
+    /// The monitor's interval in milliseconds; 0 for a probe.
     pub interval_ms: u64,
-    /// A monitor that looks at more than whether the instance runs: `OCF_CHECK_LEVEL` of 10 or more.
+    /// Whether the monitor checks more than that the instance runs: `OCF_CHECK_LEVEL` of 10 or more.
     pub deep: bool,
-    /// This node's name, where Pacemaker gave it.
+    /// This node's name, if Pacemaker passed it.
     pub node: Option<NodeName>,
-    /// Whether the resource is a promotable clone, as far as Pacemaker says.
+    /// Whether the resource is a promotable clone, according to Pacemaker.
     pub promotable: bool,
-    /// The value of the meta attribute `notify`, where Pacemaker gave it.
+    /// The value of the meta attribute `notify`, if Pacemaker passed it.
     pub notify: Option<bool>,
-    /// The value of `promoted-max`, where Pacemaker gave it.
+    /// The value of `promoted-max`, if Pacemaker passed it.
     pub promoted_max: Option<u32>,
-    /// Whether the exit codes 190 and 191 are known: they came with version 1.1 of the resource agent API. Before that,
-    /// they were failures.
+    /// Whether Pacemaker knows the exit codes 190 and 191, which came with version 1.1 of the resource agent API. Older
+    /// versions treat them as failures.
     pub knows_degraded: bool,
 }
 
@@ -121,17 +121,17 @@ pub struct Request {
     pub resource: String,
     /// The resource's parameters.
     pub parameters: Parameters,
-    /// About the operation.
+    /// The operation's meta attributes.
     pub meta: Meta,
-    /// About the notification, and in some versions of Pacemaker there for other actions too.
+    /// The planned transition. Some versions of Pacemaker pass it to actions other than `notify` as well.
     pub notification: Notification,
-    /// The directory for what lasts until the next boot.
+    /// The directory for files that last until the next boot.
     pub run_directory: PathBuf,
 }
 
 impl Request {
     /// Whether Pacemaker runs the resource as a promotable clone. Outside of a cluster, under ocf-tester
-    /// for instance, there is nobody to ask and no score to write.
+    /// for instance, there is no cluster to query and no score to write.
     #[must_use]
     pub fn in_cluster(&self) -> bool {
         self.meta.promotable
@@ -140,7 +140,7 @@ impl Request {
     /// Reads the environment.
     ///
     /// # Errors
-    /// When the resource's name is none: it becomes part of attribute and file names.
+    /// When the resource's name is invalid: it becomes part of attribute and file names.
     pub fn read(environment: &Environment) -> Result<Self, ParseNodeNameError> {
         let instance = environment.get("OCF_RESOURCE_INSTANCE").unwrap_or("default");
         let resource = instance.split_once(':').map_or(instance, |(name, _)| name);

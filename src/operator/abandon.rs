@@ -1,4 +1,4 @@
-//! `pgbaton abandon`: a person ends the rejoin of an instance.
+//! `pgbaton abandon`: an administrator gives up the rejoin of an instance.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,19 +8,19 @@ use crate::ocf::{Environment, Request};
 use crate::sys::{Deadline, Owner};
 use crate::types::Failure;
 
-/// Ends the return of an instance that is half rewound or cloned, and tells what there is now. Nothing is destroyed.
+/// Abandons the rejoin of a half rewound or cloned instance and describes the resulting state. Nothing is destroyed.
 ///
 /// # Errors
-/// When it is under way, or a file cannot be renamed.
+/// When the rejoin is still running, or a file cannot be renamed.
 pub fn abandon(data: &Path) -> Result<String, Failure> {
     let unknown = || {
         let data = data.display();
         Failure::generic(format!(
-            "{data}: no such directory, root's, or behind another user's link; name a data directory"
+            "{data} is missing, owned by root, or behind another user's link; specify a data directory"
         ))
     };
-    // The marker lies beside the path that the agent is given, which may be a link, and may lead to nothing now.
-    let owner = owner_of_return(data)?.ok_or_else(unknown)?;
+    // The marker is next to the configured path, which may be a link, possibly a dangling one.
+    let owner = owner_of_rejoin(data)?.ok_or_else(unknown)?;
     let parent = data.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let data = match data.file_name() {
         Some(name) => parent.canonicalize().map(|parent| parent.join(name)),
@@ -39,12 +39,12 @@ pub fn abandon(data: &Path) -> Result<String, Failure> {
     )
 }
 
-/// Whoever has put a marker there has no part in another user's directory.
-fn owner_of_return(data: &Path) -> Result<Option<Owner>, Failure> {
+/// The user that owns the directory or its marker. Creating a marker must not give access to another user's directory.
+fn owner_of_rejoin(data: &Path) -> Result<Option<Owner>, Failure> {
     let marker = crate::instance::rejoin::marker_path(data);
     match (Owner::of_path(data), Owner::of_path(&marker)) {
         (Some(owner), Some(other)) if owner.uid() != other.uid() => Err(Failure::generic(format!(
-            "{} is {}'s, and {} is {}'s; remove what is not yours",
+            "{} belongs to {}, but {} to {}; remove the one that is not yours",
             data.display(),
             owner.name(),
             marker.display(),

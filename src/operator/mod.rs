@@ -1,4 +1,4 @@
-//! Commands for people.
+//! Commands for administrators.
 
 mod abandon;
 
@@ -28,15 +28,15 @@ pub enum Command {
         /// start, stop, monitor, promote, demote, notify, validate-all, meta-data or methods
         action: String,
     },
-    /// End the return of an instance that is half rewound or cloned; destroys nothing
+    /// Abandon an unfinished rewind or clone; destroys nothing
     Abandon {
         /// The data directory; the resource must be stopped on this node
         data: std::path::PathBuf,
     },
-    /// Rewind or clone an instance, as the agent has planned it
+    /// Rewind or clone an instance, as planned by the agent
     #[command(hide = true)]
     Rejoin {
-        /// The number that the marker names
+        /// The ticket number in the marker
         ticket: u64,
     },
 }

@@ -1,41 +1,41 @@
-//! The values of the parameters that are one of a few words.
+//! The values of the parameters that take one of a few words.
 
-/// Whether the agent keeps replication slots, the parameter `slots`.
+/// Whether the agent keeps replication slots (the parameter `slots`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UseSlots {
     /// Where `max_slot_wal_keep_size` bounds what a slot can retain.
     Auto,
-    /// Everywhere.
+    /// Always.
     Yes,
-    /// Nowhere.
+    /// Never.
     No,
 }
 
-/// Whether a deep monitor answers 190 and 191 for a degraded instance, the parameter `degraded`.
+/// Whether a deep monitor returns 190 or 191 for a degraded instance (the parameter `degraded`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Degraded {
-    /// It does.
+    /// The monitor returns these codes.
     Report,
     /// Only the node attribute shows it.
     Hide,
 }
 
-/// Whom the standbys follow.
+/// Which server the standbys follow (the parameter `follow`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Follow {
-    /// Whom `primary_conninfo` names. It is left as it is.
+    /// The host in `primary_conninfo`, which the agent leaves alone.
     Conninfo,
-    /// The promoted node: the agent keeps the host in `primary_conninfo` right.
+    /// The promoted node: the agent updates the host in `primary_conninfo`.
     Promoted,
 }
 
-/// The value of the parameter `rejoin`.
+/// How the agent may repair an instance that cannot follow the primary (the parameter `rejoin`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rejoin {
-    /// A person does it.
+    /// Not at all: an administrator repairs it.
     None,
     /// An instance that has diverged is rewound.
     Rewind,
-    /// What cannot be rewound is made anew from the primary.
+    /// In addition, an instance that cannot be rewound is cloned from the primary.
     Clone,
 }

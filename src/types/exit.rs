@@ -2,8 +2,8 @@
 
 /// The exit codes of the OCF resource agent API 1.1 that this agent uses.
 ///
-/// `OCF_ERR_CONFIGURED` (6) is missing on purpose: it is fatal on all nodes, and everything that this
-/// agent can complain of may differ from node to node.
+/// `OCF_ERR_CONFIGURED` (6) is missing on purpose: it is fatal on all nodes, and every problem that
+/// this agent detects may differ from node to node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExitCode {
     /// Done; for monitor: running, unpromoted.
@@ -22,9 +22,9 @@ pub enum ExitCode {
     RunningPromoted = 8,
     /// Promoted and failed.
     FailedPromoted = 9,
-    /// Running, unpromoted, and not all is well. Pacemaker takes it for a success.
+    /// Running, unpromoted, but degraded. Pacemaker treats it as success.
     Degraded = 190,
-    /// Running, promoted, and not all is well. Pacemaker takes it for a success.
+    /// Running, promoted, but degraded. Pacemaker treats it as success.
     DegradedPromoted = 191,
 }
 
@@ -36,7 +36,7 @@ impl ExitCode {
     }
 }
 
-/// An action's failure. There is none without a reason: one line with the cause, the values and the cure.
+/// An action's failure. It always has a reason: one line with the cause, the values and the cure.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct Failure {
@@ -45,7 +45,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// A failure with an exit code of its own.
+    /// A failure with a specific exit code.
     pub fn new(code: ExitCode, reason: impl Into<String>) -> Self {
         Failure { code, reason: reason.into() }
     }
@@ -55,7 +55,7 @@ impl Failure {
         Failure::new(ExitCode::Generic, reason)
     }
 
-    /// A generic failure whose reason is what an error says.
+    /// A generic failure with an error's message as its reason.
     pub fn of(error: impl ToString) -> Self {
         Failure::generic(error.to_string())
     }

@@ -1,13 +1,13 @@
 //! Sets and maps that are filled one by one.
 //!
-//! `collect` sorts first, and the program has a sort of its own for each type then, 5 kB each. Here there are a few nodes, slots
-//! or files, and nothing to gain by that.
+//! `collect` sorts first, which adds a sort routine of 5 kB to the binary for each type. With only a few nodes, slots or
+//! files, sorting gains nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For every iterator. Of equal keys the last one counts, as with `collect`.
+/// Collects any iterator without sorting. Among equal keys the last one wins, as with `collect`.
 pub trait Gather: Iterator + Sized {
-    /// As a set.
+    /// Collects the items into a set.
     fn into_set(self) -> BTreeSet<Self::Item>
     where
         Self::Item: Ord,
@@ -17,7 +17,7 @@ pub trait Gather: Iterator + Sized {
         set
     }
 
-    /// As a map.
+    /// Collects the pairs into a map.
     fn into_map<K: Ord, V>(self) -> BTreeMap<K, V>
     where
         Self: Iterator<Item = (K, V)>,

@@ -1,4 +1,4 @@
-//! The history of a timeline: which timelines it grew out of, and where.
+//! The history of a timeline: its ancestors, and where each one forked off.
 
 use std::fmt;
 use std::str::FromStr;
@@ -25,7 +25,7 @@ impl FromStr for SystemId {
     }
 }
 
-/// What tells two promotions apart that gave their timelines the same number: a digest of the first WAL
+/// Distinguishes two promotions that chose the same timeline number: a digest of the first WAL
 /// record of the timeline, which holds the time of the promotion in microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PromotionId(pub u64);
@@ -37,11 +37,11 @@ pub struct Stretch {
     pub timeline: Timeline,
     /// Where it began: the end of its parent's part.
     pub begin: Lsn,
-    /// The promotion that made it, where it is known.
+    /// The promotion that created it, if known.
     pub id: Option<PromotionId>,
 }
 
-/// The timelines from the first to the one that is written, as `<timeline>@<lsn>[#<id>]` parted by blanks.
+/// The timelines from the first to the current one, written as `<timeline>@<lsn>[#<id>]` separated by spaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History(Vec<Stretch>);
 
@@ -50,35 +50,35 @@ pub struct History(Vec<Stretch>);
 pub enum Common {
     /// They have nothing in common.
     Nothing,
-    /// Up to this position; there at least one of them branched off.
+    /// They agree up to this position, where at least one of them forked off.
     Until(Lsn),
-    /// They are the same, and so is all WAL to come.
+    /// They are the same, and so is all future WAL.
     All,
 }
 
 impl History {
-    /// Whether it has more of this timeline than up to there.
+    /// Whether this history stays on `timeline` beyond `at`.
     #[must_use]
     pub fn goes_beyond(&self, timeline: Timeline, at: Lsn) -> bool {
         let ends = self.0.iter().skip(1).map(|next| next.begin).chain([Lsn(u64::MAX)]);
         self.0.iter().zip(ends).any(|(stretch, end)| stretch.timeline == timeline && end > at)
     }
 
-    /// Whether it leads through this timeline.
+    /// Whether this history includes the timeline.
     #[must_use]
     pub fn has(&self, timeline: Timeline) -> bool {
         self.0.iter().any(|stretch| stretch.timeline == timeline)
     }
 
-    /// The history of a timeline by the text of its history file (`%08X.history`, documented in
+    /// Parses the history file of a timeline (`%08X.history`, documented in
     /// PostgreSQL's `timeline.c`): a line has the parent, the position of the fork, and a reason.
     ///
-    /// A server that is promoted before it has reached the timeline that it went for, as after a restore to a point in time, names that one
-    /// as the parent, with all that led there. What lies beyond the fork was given up with it: PostgreSQL looks from the last line on
-    /// (`tliOfPointInHistory`).
+    /// A server that is promoted before it reaches its target timeline, as after point-in-time recovery, still names that
+    /// timeline as its parent, with all its ancestors. Entries beyond the fork are dropped here, because PostgreSQL
+    /// searches backwards from the last line (`tliOfPointInHistory`).
     ///
     /// # Errors
-    /// When a line is not of that form, or the numbers do not grow.
+    /// When a line is not of that form, or the numbers do not increase.
     pub fn of_file(timeline: Timeline, text: &str) -> Result<History, ParsePositionError> {
         let written = History::as_written(timeline, text)?;
         let mut stretches: Vec<Stretch> = Vec::new();
@@ -90,7 +90,7 @@ impl History {
         if history.is_ordered() { Ok(history) } else { Err(ParsePositionError::of(text)) }
     }
 
-    /// The same with all lines, which is how `pg_rewind` reads it.
+    /// Parses a history file without dropping any entry, as `pg_rewind` does.
     ///
     /// # Errors
     /// When a line is not of that form.
@@ -109,19 +109,19 @@ impl History {
         Ok(History(stretches))
     }
 
-    /// Whether the parent of the last timeline, as it is written, is one that its server never came to.
+    /// Whether the last timeline names a parent that its server never reached.
     #[must_use]
     pub fn names_unreached_parent(&self) -> bool {
         matches!(self.0.as_slice(), [.., parent, last] if parent.begin >= last.begin)
     }
 
-    /// The history of a timeline that has no history file, the first one.
+    /// The history of the first timeline, which has no history file.
     #[must_use]
     pub fn of_first(timeline: Timeline) -> History {
         History(vec![Stretch { timeline, begin: Lsn(0), id: None }])
     }
 
-    /// One timeline, without those that it grew out of.
+    /// One timeline, without its ancestors.
     #[must_use]
     pub fn of_stretch(stretch: Stretch) -> History {
         History(vec![stretch])
@@ -131,27 +131,27 @@ impl History {
         self.0.windows(2).all(|pair| pair[0].timeline < pair[1].timeline && pair[0].begin <= pair[1].begin)
     }
 
-    /// The timeline that is written.
+    /// The current timeline.
     #[must_use]
     pub fn last(&self) -> Stretch {
-        // A history is never empty: both constructors and the parser see to it.
+        // A history is never empty: the constructors and the parser ensure that.
         self.0.last().copied().unwrap_or(Stretch { timeline: Timeline(1), begin: Lsn(0), id: None })
     }
 
-    /// The timelines, the first one first.
+    /// The timelines, oldest first.
     #[must_use]
     pub fn stretches(&self) -> &[Stretch] {
         &self.0
     }
 
-    /// The timeline on which a position lies that this history leads to: what was written up to a fork is the parent's.
+    /// The timeline of a position in this history. WAL up to a fork belongs to the parent.
     #[must_use]
     pub fn timeline_at(&self, end: Lsn) -> Timeline {
         let begun = self.0.iter().rev().find(|stretch| stretch.begin < end);
         begun.or(self.0.first()).map_or(Timeline(1), |stretch| stretch.timeline)
     }
 
-    /// The same history with what is known of the promotion that made its last timeline.
+    /// The same history with this promotion id for its last timeline.
     #[must_use]
     pub fn with_last_id(mut self, id: Option<PromotionId>) -> History {
         if let Some(last) = self.0.last_mut() {
@@ -170,7 +170,7 @@ impl History {
         self
     }
 
-    /// The same history without what is known of the promotions.
+    /// The same history without promotion ids.
     #[must_use]
     pub fn without_ids(&self) -> History {
         History(self.0.iter().map(|stretch| Stretch { id: None, ..*stretch }).collect())
@@ -193,7 +193,7 @@ impl History {
 }
 
 impl Stretch {
-    /// Whether it is the same timeline. What is not known of the promotion of one of them says nothing.
+    /// Whether it is the same timeline. Promotion ids are compared only if both are known.
     #[must_use]
     pub fn is_same(&self, other: &Stretch) -> bool {
         let differs = self.id.zip(other.id).is_some_and(|(ours, theirs)| ours != theirs);

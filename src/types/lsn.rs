@@ -7,13 +7,13 @@ use std::str::FromStr;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lsn(pub u64);
 
-/// A timeline of the WAL. It grows by one or more at every promotion.
+/// A timeline of the WAL. Its number increases by one or more at every promotion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timeline(pub u32);
 
 /// How far a node's WAL reaches: the timeline first, then the end of WAL on it.
 ///
-/// The order of the fields is the order of comparison: the younger timeline wins, whatever the LSN,
+/// The order of the fields is the order of comparison: the newer timeline wins, regardless of the LSN,
 /// because its WAL is what the last primary wrote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {

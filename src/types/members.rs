@@ -16,7 +16,7 @@ pub struct Members {
 }
 
 impl Members {
-    /// The slots of all nodes but this one.
+    /// All nodes except `own`, by the names of their slots.
     #[must_use]
     pub fn others(&self, own: &NodeName) -> BTreeMap<SlotName, &NodeName> {
         let others = self.nodes.iter().chain(&self.instances).filter(|node| *node != own);

@@ -1,4 +1,4 @@
-//! The values that every part of the agent speaks of.
+//! The value types that all parts of the agent share.
 
 mod choice;
 mod conninfo;

@@ -19,23 +19,23 @@ impl NodeName {
         &self.0
     }
 
-    /// What PostgreSQL shows of it as an `application_name`: it cuts names at `NAMEDATALEN`, 64 bytes with the end's
-    /// (`pgstat_report_appname` in backend_status.c). The characters are of one byte each.
+    /// The name as PostgreSQL shows it in `application_name`: truncated to `NAMEDATALEN`, 64 bytes including the
+    /// terminator (`pgstat_report_appname` in backend_status.c). Node names are ASCII, so a byte is a character.
     #[must_use]
     pub fn application_name(&self) -> &str {
         self.0.get(..63).unwrap_or(&self.0)
     }
 
-    /// Whether this `application_name` is the node's, as it was given or as PostgreSQL cuts it.
+    /// Whether this `application_name` is the node's, in full or as PostgreSQL truncates it.
     #[must_use]
     pub fn is_named(&self, application_name: &str) -> bool {
         [self.as_str(), self.application_name()].contains(&application_name)
     }
 
-    /// Of these the node that a WAL receiver with this `application_name` is, if it can be only one.
+    /// The node of the WAL receiver with this `application_name`, if exactly one of `nodes` matches.
     pub fn of_application<'a>(name: &str, nodes: impl IntoIterator<Item = &'a NodeName>) -> Option<&'a NodeName> {
-        let mut meant = nodes.into_iter().filter(|node| node.application_name() == name);
-        meant.next().filter(|_| meant.next().is_none())
+        let mut matching = nodes.into_iter().filter(|node| node.application_name() == name);
+        matching.next().filter(|_| matching.next().is_none())
     }
 }
 

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// A promotion score as Pacemaker counts: ±1,000,000 is infinity, and only a positive score allows a
+/// A promotion score on Pacemaker's scale: ±1,000,000 is infinity, and only a positive score allows a
 /// promotion ("Pacemaker Explained", promotable clones).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Score(i32);
@@ -11,12 +11,13 @@ pub struct Score(i32);
 impl Score {
     /// Never to be promoted, whatever a location constraint says.
     pub const NEVER: Score = Score(-1_000_000);
-    /// The weakest score that allows a promotion: a candidate until the election knows better.
+    /// The weakest score that allows a promotion: a candidate until an election ranks it.
     pub const CANDIDATE: Score = Score(1);
-    /// A standby that is not worth a demotion yet, also where a location constraint prefers its node (by 500 at most), and may be promoted when there is no primary.
+    /// A standby that may be promoted when there is no primary, but does not yet justify a switchover, even if a location
+    /// constraint prefers its node (by at most 500).
     pub const LAST: Score = Score(500);
-    /// What an election gives the node that it prefers to the one that Pacemaker picked: more than any
-    /// other node has, a primary that was just demoted included.
+    /// The score of a node that an election prefers to Pacemaker's choice. It is above every other score, including that
+    /// of a primary that was just demoted.
     pub const ELECTED: Score = Score(1002);
     /// The primary's own score, above every standby's.
     pub const PRIMARY: Score = Score(1001);

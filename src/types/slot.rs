@@ -5,10 +5,10 @@ use std::fmt;
 use super::lsn::Lsn;
 use super::node::NodeName;
 
-/// What the name of every slot of the agent begins with.
+/// The prefix of every slot that the agent manages.
 const PREFIX: &str = "pgbaton_";
 
-/// `NAMEDATALEN` less the closing zero byte: longer names are refused by PostgreSQL.
+/// `NAMEDATALEN` minus the terminator: PostgreSQL rejects longer names.
 const LONGEST: usize = 63;
 
 /// Between the readable part of a name and its hash.
@@ -91,13 +91,13 @@ pub struct Slot {
     pub restart: Option<Lsn>,
     /// Whether `wal_status` is `lost`.
     pub lost: bool,
-    /// Whether that is so because nobody used it for `idle_replication_slot_timeout`.
+    /// Whether it was lost because it was unused for `idle_replication_slot_timeout`.
     pub idled_out: bool,
-    /// It keeps VACUUM from removing rows, as `hot_standby_feedback` of the standby that used it last asked.
+    /// Whether it keeps VACUUM from removing rows, because its last standby had `hot_standby_feedback` on.
     pub holds_rows: bool,
-    /// The server has told its process to end, because the slot retains too much, and waits for that. The checkpointer
-    /// does nothing else meanwhile: WAL is not removed, and no checkpoint ends (seen, 15: a sender whose standby has lost
-    /// power tries to send its last words until TCP gives up).
+    /// Whether the server is waiting for the slot's process to terminate because the slot retains too much WAL. Meanwhile
+    /// the checkpointer is blocked: no WAL is removed and no checkpoint completes. (Seen with PostgreSQL 15: a WAL sender
+    /// whose standby has lost power tries to send its final message until TCP gives up.)
     pub revoked: bool,
 }
 

@@ -1,11 +1,11 @@
-//! What an instance was found to be.
+//! The observed state of an instance.
 
 use std::fmt;
 
-/// The side of replication that an instance is on.
+/// The role of an instance in replication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Role {
-    /// Takes writes.
+    /// Accepts writes.
     Primary,
     /// In recovery.
     Standby,
@@ -20,7 +20,7 @@ impl fmt::Display for Role {
     }
 }
 
-/// What the local instance is at the moment of looking. Every policy is a `match` on this.
+/// The state of the local instance when it was observed. Every policy is a `match` on this.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum State {
     /// The data directory or the server's programs are not on this node, and no server process
@@ -29,27 +29,27 @@ pub enum State {
     /// No server process: cleanly stopped, crashed, or never started since a backup. They are one
     /// state, because a start with `standby.signal` is right for each of them.
     Stopped,
-    /// The postmaster is dead and server processes of this data directory are left.
+    /// The postmaster is dead and server processes of this data directory remain.
     Orphaned {
-        /// What the instance was by its files.
+        /// The role according to the instance's files.
         was: Role,
     },
-    /// The server runs and does not take connections yet: starting, or recovering from a crash.
+    /// The server runs and does not accept connections yet: starting, or recovering from a crash.
     Starting,
     /// The server is shutting down.
     Stopping,
     /// The server answered a query.
     Running(Role),
-    /// The server is alive and refuses the agent: too many clients, a missing role or database.
+    /// The server is alive and refuses the agent's login: too many clients, a missing role or database.
     Restricted {
-        /// The role by its files.
+        /// The role according to the instance's files.
         role: Role,
-        /// The server's own words.
+        /// The server's error message.
         why: String,
     },
     /// The postmaster is alive and does not answer in time.
     Silent {
-        /// What the instance was by its files.
+        /// The role according to the instance's files.
         was: Role,
         /// What was tried and how it failed.
         why: String,

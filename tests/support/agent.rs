@@ -163,7 +163,7 @@ impl Answer {
     /// The exit reason, without what tells where all of it is; empty when there is none.
     pub(crate) fn reason(&self) -> String {
         let reason = self.stderr.lines().find_map(|line| line.strip_prefix(REASON)).unwrap_or_default();
-        reason.replace(" [all of it: journalctl _UID=0 | grep pgbaton]", "")
+        reason.replace(" [full text: journalctl _UID=0 | grep pgbaton]", "")
     }
 
     pub(crate) fn logged(&self, text: &str) -> usize {
