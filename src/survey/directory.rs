@@ -4,6 +4,7 @@ use super::node::Node;
 use crate::instance::Instance;
 use crate::instance::rejoin::supervisor::{self, Rejoining};
 use crate::instance::wal::reach;
+use crate::policy::rejoin::directory::{Stage, has_instance, holds_nothing};
 use crate::policy::rejoin::standing::waits_for_primary;
 use crate::types::Failure;
 
@@ -24,15 +25,8 @@ impl<'a> Directory<'a> {
     /// Whether the directory's contents do not count, because the instance is being rebuilt from a primary, or is
     /// waiting for that. Data that an administrator has put there meanwhile does count.
     pub fn holds_nothing(&self) -> bool {
-        match supervisor::rejoining(self.instance) {
-            Ok(Rejoining::No) => false,
-            Ok(Rejoining::Waiting(_)) => self.instance.missing().is_some(),
-            // A rewind or clone that has not begun leaves the instance unchanged.
-            Ok(Rejoining::UnderWay(marker) | Rejoining::Interrupted(marker)) => !marker.is_untouched(),
-            // A server that has begun to recover may have streamed since, and acknowledged commits.
-            Ok(Rejoining::Done(_)) => !reach::has_begun_to_recover(self.instance),
-            Err(_) => true,
-        }
+        let stage = stage_of(supervisor::rejoining(self.instance).ok().as_ref());
+        holds_nothing(stage, || self.instance.missing().is_some(), || reach::has_begun_to_recover(self.instance))
     }
 
     /// Whether a rewind or clone is pending, running or interrupted. `monitor` reports such an instance as a standby.
@@ -53,13 +47,24 @@ impl<'a> Directory<'a> {
     /// Whether there is an instance that may stand for election. One that is being rebuilt, or is waiting for that,
     /// does not count; a directory that was filled while the node waited for a primary counts like any other.
     pub fn has_instance(&self) -> bool {
-        match supervisor::rejoining(self.instance) {
-            _ if self.instance.is_running() => true,
-            Ok(Rejoining::No | Rejoining::Waiting(_)) => !self.instance.has_empty_directory(),
-            Ok(Rejoining::Done(_)) => true,
-            Ok(Rejoining::Interrupted(marker)) if supervisor::was_put_back(self.instance, &marker) => true,
-            Ok(Rejoining::Interrupted(marker)) => marker.is_untouched() && !self.instance.has_empty_directory(),
-            Ok(Rejoining::UnderWay(_)) | Err(_) => false,
-        }
+        let rejoining = supervisor::rejoining(self.instance).ok();
+        let was_put_back = || {
+            let Some(Rejoining::Interrupted(marker)) = &rejoining else { return false };
+            supervisor::was_put_back(self.instance, marker)
+        };
+        let is_empty = || self.instance.has_empty_directory();
+        has_instance(stage_of(rejoining.as_ref()), self.instance.is_running(), is_empty, was_put_back)
+    }
+}
+
+/// The marker's state as the policy sees it; `None` stands for a marker that cannot be read.
+fn stage_of(rejoining: Option<&Rejoining>) -> Stage {
+    match rejoining {
+        Some(Rejoining::No) => Stage::None,
+        Some(Rejoining::Waiting(_)) => Stage::Waiting,
+        Some(Rejoining::UnderWay(marker)) => Stage::Running { untouched: marker.is_untouched() },
+        Some(Rejoining::Interrupted(marker)) => Stage::Interrupted { untouched: marker.is_untouched() },
+        Some(Rejoining::Done(_)) => Stage::Done,
+        None => Stage::Unreadable,
     }
 }

@@ -11,12 +11,13 @@ use crate::instance::rejoin::{Found, Marker, Task};
 use crate::instance::server::position;
 use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Instance, Session};
-use crate::policy::rejoin::attempt::{Facts, Progress, Source, fitness, is_in_vain};
+use crate::policy::rejoin::attempt::{Facts, Progress, Source, is_in_vain};
 use crate::policy::rejoin::diagnosis::diagnose;
+use crate::policy::rejoin::retry::{Attempted, FirstRewind, may_be_behind, source};
 use crate::policy::rejoin::standing::Reference;
 use crate::policy::rejoin::standing::{OwnWal, Standing, Trouble, standing_with};
 use crate::sys::Deadline;
-use crate::types::{Failure, History, Lsn, NodeName, Record, Rejoin, Timeline};
+use crate::types::{Failure, History, Lsn, NodeName, Record, Timeline};
 
 /// Compares this instance with a primary.
 #[derive(Debug)]
@@ -77,26 +78,10 @@ impl<'a> Comparison<'a> {
         let same = primary.is_some_and(|primary| {
             primary.primary.as_str() == marker.primary && primary.history.last().timeline.0 == marker.timeline
         });
-        let source = match (primary, marker.first_fork()) {
-            (None, _) => Source::Nobody,
-            (Some(primary), Some((history, fork))) if progress == Progress::HalfRewound => {
-                let system = control::control_data(self.instance, self.deadline)
-                    .map_or(primary.system, |control| control.system);
-                let wal = |history, end| OwnWal { system, history, end: Some(end) };
-                match marker.replayed() {
-                    Err(()) => Source::Unfit("the marker's replay position cannot be parsed".to_owned()),
-                    Ok(replayed) => {
-                        let replayed = replayed.map(|(history, end)| wal(history, end));
-                        fitness(&wal(history, Lsn(u64::MAX)), fork, replayed.as_ref(), &Reference::of(primary))
-                    }
-                }
-            }
-            // A rewind begun by an older agent can continue only with its original source.
-            (Some(_), None) if progress == Progress::HalfRewound && !same => {
-                Source::Unfit("an older version of the agent began it with another primary".to_owned())
-            }
-            (Some(_), _) => Source::Fit,
-        };
+        let first =
+            marker.first_fork().map(|(history, fork)| FirstRewind { history, fork, replayed: marker.replayed() });
+        let system = || control::control_data(self.instance, self.deadline).ok().map(|control| control.system);
+        let source = primary.map_or(Source::Nobody, |primary| source(progress, primary, same, first, system));
         let hopeless = marker.hopeless.clone().filter(|_| same);
         Ok(Facts { progress, source, rejoin: self.node.parameters.rejoin()?, hopeless })
     }
@@ -112,14 +97,16 @@ impl<'a> Comparison<'a> {
         };
         // A rewound instance contains changes from WAL that it has yet to receive, so it looks diverged: see
         // [`Self::is_in_vain`].
-        let trouble = if old.done_before().is_some() { Ok(None) } else { self.of_stopped(primary) };
-        // An archive that was unavailable when the clone was planned may supply the WAL now.
-        let is_still_wanted = || {
-            let has_archive = || settings::setting(self.instance, "restore_command", deadline).is_some();
-            self.node.parameters.rejoin() == Ok(Rejoin::Clone) && (old.done_before().is_some() || !has_archive())
+        let was_done = old.done_before().is_some();
+        let trouble = if was_done { Ok(None) } else { self.of_stopped(primary) };
+        let facts = Attempted {
+            has_trouble: matches!(trouble, Ok(Some(_))),
+            was_clone: old.task == Task::Clone,
+            was_done,
+            rejoin: self.node.parameters.rejoin().ok(),
         };
-        let may_be_behind = !matches!(trouble, Ok(Some(_))) && old.task == Task::Clone && is_still_wanted();
-        may_be_behind.then(behind).flatten().map_or(trouble, |behind| Ok(Some(behind)))
+        let has_archive = || settings::setting(self.instance, "restore_command", deadline).is_some();
+        may_be_behind(facts, has_archive).then(behind).flatten().map_or(trouble, |behind| Ok(Some(behind)))
     }
 
     /// Why this instance must not stand for election, if its system identifier differs from the last primary's. One

@@ -10,6 +10,7 @@
 //! | the record names this node, on this timeline | ours: the note was lost, or an older agent promoted it |
 //! | the agent reserved this timeline here, the record is older, no other primary | ours: not on record yet, or an old configuration was restored |
 //! | there is no record, and no other primary | ours: nothing says otherwise, and there is nobody to protect |
+//! | its timeline continues from where the cluster stopped ([`goes_on`]), no monitor saw it created manually, no other primary | ours: the database was run without the cluster |
 //! | any other | made manually |
 //!
 //! A standby may be on a timeline that is not on record, or not yet: the primary writes the record some seconds after
@@ -32,6 +33,8 @@ pub struct Facts<'a> {
     pub record: Option<(&'a NodeName, Timeline)>,
     /// A promotion of this node by the agent reserved that timeline, and it is not known to have been created manually.
     pub was_ordered: bool,
+    /// This timeline was seen being created manually.
+    pub by_hand: bool,
     /// Another node has published that it is a primary.
     pub primary_elsewhere: bool,
 }
@@ -46,14 +49,14 @@ pub enum Origin {
 }
 
 /// Decides who promoted a server that the agent is not known to have promoted.
-#[must_use]
-pub fn origin(facts: &Facts<'_>) -> Origin {
+pub fn origin(facts: &Facts<'_>, goes_on_from_stop: impl FnOnce() -> bool) -> Origin {
     let is_ours = match facts.record {
         Some((primary, timeline)) if timeline == facts.timeline => primary == facts.own,
         Some((_, timeline)) => facts.was_ordered && timeline < facts.timeline && !facts.primary_elsewhere,
         None => !facts.primary_elsewhere,
     };
-    if is_ours { Origin::Ours } else { Origin::ByHand }
+    let is_adopted = || !facts.by_hand && !facts.primary_elsewhere && goes_on_from_stop();
+    if is_ours || is_adopted() { Origin::Ours } else { Origin::ByHand }
 }
 
 /// What is known of the timeline that an instance's WAL ends on.
@@ -143,8 +146,32 @@ mod tests {
             (None, true, true, Origin::ByHand),
         ] {
             let record = record.map(|(node, timeline)| (node, Timeline(timeline)));
-            let facts = Facts { own: &own, timeline: Timeline(2), record, was_ordered, primary_elsewhere: elsewhere };
-            assert_eq!(origin(&facts), expected, "{facts:?}");
+            let facts = Facts {
+                own: &own,
+                timeline: Timeline(2),
+                record,
+                was_ordered,
+                by_hand: false,
+                primary_elsewhere: elsewhere,
+            };
+            assert_eq!(origin(&facts, || false), expected, "{facts:?}");
+        }
+    }
+
+    /// `None`: must not be asked.
+    #[test]
+    fn a_timeline_that_continues_from_the_stop_is_adopted() {
+        let own: NodeName = "srv1".parse().unwrap();
+        for (last, by_hand, primary_elsewhere, goes_on, expected) in [
+            (2, false, false, None, Origin::Ours),
+            (1, false, false, Some(true), Origin::Ours),
+            (1, false, false, Some(false), Origin::ByHand),
+            (1, true, false, None, Origin::ByHand),
+            (1, false, true, None, Origin::ByHand),
+        ] {
+            let (timeline, record) = (Timeline(2), Some((&own, Timeline(last))));
+            let facts = Facts { own: &own, timeline, record, was_ordered: false, by_hand, primary_elsewhere };
+            assert_eq!(origin(&facts, || goes_on.unwrap()), expected, "{facts:?}");
         }
     }
 

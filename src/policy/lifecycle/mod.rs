@@ -3,6 +3,7 @@
 pub mod demote;
 pub mod elsewhere;
 pub mod flush;
+pub mod handover;
 pub mod heading;
 pub mod makeshift;
 pub mod monitor;

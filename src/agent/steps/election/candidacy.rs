@@ -12,6 +12,7 @@ use crate::instance::process::progress;
 use crate::instance::wal::reach;
 use crate::policy::election::candidacy::{score_at_start, stands_again};
 use crate::policy::election::durable::Durable;
+use crate::policy::election::eligibility::{Facts, is_eligible};
 use crate::policy::election::patience::{Noted, may_stand_again};
 use crate::policy::election::words::objection_in_words;
 use crate::policy::lifecycle::promote::has_replayed;
@@ -79,23 +80,15 @@ impl<'a> Candidacy<'a> {
             return scores::write(self.cluster, &[(own, None)], deadline).map_err(Failure::of);
         }
         let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
-        // A primary's score may be left over from one that has been stopped.
-        let high: Vec<_> = scores.iter().filter(|(node, score)| **node != own && **score >= Score::PRIMARY).collect();
-        let promoted = if high.is_empty() { Ok(Vec::new()) } else { members::promoted(self.cluster, deadline) };
-        let elsewhere = promoted.as_ref().map_or(true, |nodes| high.iter().any(|(node, _)| nodes.contains(node)));
-        let mut may_stand = has_instance && !elsewhere;
-        // An unreadable record may hold an objection to this node. A monitor asks again, and until then the node is not
-        // marked as present.
-        if durable.is_none() {
-            may_stand = false;
-        }
+        let facts = Facts { own: &own, scores: &scores, has_instance, knows_record: durable.is_some() };
+        let mut may_stand = is_eligible(facts, || members::promoted(self.cluster, deadline).ok());
         if let Some(durable) = durable.filter(|_| may_stand) {
             if let Some(found) = self.exclusion.settle_objection(&own, durable, deadline)? {
                 log::warn!("{}", objection_in_words(&found, &own, self.cluster));
                 may_stand = false;
             }
         }
-        // A node without an instance is not back yet: see [`takes_itself_back`].
+        // A node is not back until it has an instance (see `takes_itself_back`) and has checked the record.
         let has_come = durable.is_some() && has_instance;
         let noted = if has_come { ballots::note_here(self.cluster, deadline).map_err(Failure::of) } else { Ok(()) };
         let wanted = score_at_start(scores.get(&own).copied(), may_stand).map(|score| (own, Some(score)));

@@ -9,10 +9,9 @@ use crate::agent::notes::{Notebook, UnfedNote, time_since};
 use crate::cluster::{Cluster, ballots, finish, ledger, members, record, scores};
 use crate::instance::Instance;
 use crate::instance::files::promise;
-use crate::policy::election::absence::{came_back, was_cut_off};
-use crate::policy::election::candidacy::{
-    Lacks, Objection, OnRecord, are_too_few, may_fetch, may_have_been_passed_over, objection,
-};
+use crate::policy::election::absence::came_back;
+use crate::policy::election::candidacy::{Lacks, Objection, OnRecord, may_fetch, objection};
+use crate::policy::election::doubt::{Facts, doubts_in_minority, doubts_on_return};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::scores::GRACE;
 use crate::policy::election::unfed::{Step, step};
@@ -155,22 +154,16 @@ impl<'a> Exclusion<'a> {
         on_record: &OnRecord,
         deadline: Deadline,
     ) -> Result<bool, Failure> {
-        // Usually the answer is no, whichever nodes are present. The attribute is also lost when its daemon restarts;
-        // the note is cleared by the probe or start with which a node comes back.
-        let alone = std::slice::from_ref(own);
-        if !may_have_been_passed_over(own, &durable.nodes, alone, on_record) {
-            return Ok(false);
-        }
         let notes = self.notes.load();
-        let was_cut_off = was_cut_off(own, notes.cut_off_ms.map(time_since), on_record);
-        if !was_cut_off && (notes.here || ballots::here(self.cluster, deadline).map_err(Failure::of)?.contains(own)) {
-            return Ok(false);
-        }
-        let present = members::present(deadline).map_err(Failure::of)?;
-        Ok(may_have_been_passed_over(own, &durable.nodes, &present, on_record))
+        // The attribute is also lost when its daemon restarts; the note is cleared by the probe or start with which a
+        // node comes back.
+        let is_established = || Ok(notes.here || ballots::here(self.cluster, deadline)?.contains(own));
+        let facts = Facts { own, nodes: &durable.nodes, on_record };
+        doubts_on_return(facts, notes.cut_off_ms.map(time_since), is_established, || members::present(deadline))
+            .map_err(Failure::of)
     }
 
-    /// Disqualifies this node if too few nodes vote with it: see [`are_too_few`]. Returns `durable`, updated.
+    /// Disqualifies this node if too few nodes vote with it: see [`doubts_in_minority`]. Returns `durable`, updated.
     pub(crate) fn strike_off_in_minority(
         &self,
         (own, vote): (&NodeName, &Vote),
@@ -178,21 +171,11 @@ impl<'a> Exclusion<'a> {
         mut durable: Durable,
     ) -> Result<Durable, Failure> {
         let on_record = durable.on_record();
-        let is_judged = || {
-            let last = on_record.last.as_ref().map(|(_, timeline)| timeline.0);
-            on_record.lacks.contains_key(own) || self.notes.load().doubted_timeline == last
-        };
-        let without_last = |nodes: &[NodeName]| -> Vec<_> {
-            nodes.iter().filter(|node| on_record.last.as_ref().is_none_or(|(last, _)| last != *node)).cloned().collect()
-        };
-        if !are_too_few(&durable.nodes, &without_last(among), &on_record) || is_judged() {
-            return Ok(durable);
-        }
-        let speaks = self.ledger.last_primary_speaks((own, vote.at_least()), among, &durable)?;
-        let is_too_few = |nodes: &[NodeName]| {
-            are_too_few(&durable.nodes, &if speaks { nodes.to_vec() } else { without_last(nodes) }, &on_record)
-        };
-        if is_too_few(among) && is_too_few(&members::present(self.deadline).map_err(Failure::of)?) {
+        let doubted = || self.notes.load().doubted_timeline.map(Timeline);
+        let speaks = || self.ledger.last_primary_speaks((own, vote.at_least()), among, &durable);
+        let present = || members::present(self.deadline).map_err(Failure::of);
+        let facts = Facts { own, nodes: &durable.nodes, on_record: &on_record };
+        if doubts_in_minority(facts, among, doubted, speaks, present)? {
             let why = format!("{own} is among fewer than half of the nodes, and an absent standby may have more WAL");
             durable.lacks.insert(own.clone(), self.strike_itself_off(own, why, &on_record, self.deadline)?);
         }

@@ -15,11 +15,11 @@ use crate::instance::files::control;
 use crate::instance::wal::reach;
 use crate::instance::{ControlData, Ending, Instance};
 use crate::ocf::Request;
-use crate::policy::election::ballots::Told;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::final_position::{
     Facts, FinalPosition, final_position, is_overtaken, is_permanent, last_before,
 };
+use crate::policy::election::stopped::{Data, data, last_on_disk, lower_bound};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::survey::directory::Directory;
 use crate::survey::ledger::{Ledger, STEP};
@@ -216,20 +216,14 @@ impl<'a> FinalPositions<'a> {
         // may not be the cluster's.
         let asks = ended != Ended::Fast || checkpoint.is_none() || seen.is_none();
         let (told, durable) = if asks { self.ledger.told_and_on_record(own) } else { (Ok(None), Durable::default()) };
-        // Another database may have been put into the directory since.
-        let is_of_this = |(_, of): &Told| of.zip(control).is_none_or(|(of, control)| of == control.system);
-        let told = told.or_warn(None).filter(is_of_this).map(|(at, _)| at);
+        let told = told.or_warn(None);
         let fork = checkpoint.and_then(|checkpoint| self.lineage.fork_of(checkpoint.timeline, &durable));
         let checkpoint = fork.map(last_before).or(checkpoint);
-        let systems = durable.record.as_ref().zip(control).map(|(record, control)| (record.system, control.system));
-        let is_foreign = systems.is_some_and(|(theirs, ours)| theirs != ours);
-        let is_void = is_foreign || (ended == Ended::Before && self.directory.holds_nothing());
-        // It would replace the position on record.
-        let is_more = |fork: &Position| durable.left.iter().all(|(node, at, _)| node != own || at < fork);
-        let at_fork = durable.had_at_fork().map(|(_, at)| at).filter(|at| is_void && !is_foreign && is_more(at));
-        let told = told.max(at_fork);
+        let system = control.map(|control| control.system);
+        let data = data(system, &durable, || ended == Ended::Before && self.directory.holds_nothing());
+        let told = lower_bound((own, system), told, data, &durable);
         let primary_elsewhere = role == Role::Standby && !restarts && self.primaries.is_elsewhere(own);
-        let facts = Facts { role, checkpoint, told, primary_elsewhere, is_void };
+        let facts = Facts { role, checkpoint, told, primary_elsewhere, is_void: data != Data::Counts };
         let position = match final_position(&facts) {
             FinalPosition::Nothing => return None,
             FinalPosition::At(position) => position,
@@ -248,22 +242,14 @@ impl<'a> FinalPositions<'a> {
     /// The end of the WAL. If that cannot be found in time, the later of the last checkpoint and the last position
     /// seen.
     fn end_of_stopped(&self, control: &ControlData, seen: Option<Position>, durable: &Durable) -> Position {
-        let checkpoint = Position { timeline: control.timeline, end: control.checkpoint };
-        let known = seen.map_or(checkpoint, |seen| seen.max(checkpoint));
         let found = reach::reach_by_files(self.instance, self.deadline.at_most(self.time_for_wal()));
-        // WAL on a manually created timeline counts only up to the fork point.
-        if let Vote::Fork(until) = self.lineage.in_line(found.clone(), durable) {
-            return last_before(until);
-        }
+        let found = self.lineage.in_line(found, durable);
         if let Vote::Unknown { why, .. } | Vote::Incomplete { why, .. } = &found {
             log::warn!(
                 "the end of this instance's WAL is not known: {why}; recording a lower bound as the final position"
             );
         }
-        match found {
-            Vote::At(reach) => last_before(reach.position).max(checkpoint),
-            _ => found.at_least().map_or(known, |end| last_before(end).max(known)),
-        }
+        last_on_disk(&found, Position { timeline: control.timeline, end: control.checkpoint }, seen)
     }
 
     /// For a demotion: starts publishing the last position written by a primary that was stopped cleanly.

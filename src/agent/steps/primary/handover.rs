@@ -13,18 +13,14 @@ use crate::instance::server::{connect, observe, standbys};
 use crate::instance::{Instance, Session, SqlError};
 use crate::ocf::Request;
 use crate::policy::election::origin::Origin;
+use crate::policy::lifecycle::handover::{
+    Checkpoint, Demoted, Facts, REST, checkpoint, defends_score, repeats_checkpoint,
+};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::survey::node::Node;
 use crate::survey::timeline::QUESTIONS;
 use crate::sys::{Deadline, Pace};
 use crate::types::{NodeName, Role, State};
-
-/// The part of the notification's time that is not spent waiting for the checkpoint. The server continues the
-/// checkpoint afterwards.
-const REST: Duration = Duration::from_secs(10);
-
-/// A checkpoint that takes this long leaves many pages dirty again, so a second one follows.
-const LONG_CHECKPOINT: Duration = Duration::from_secs(10);
 
 /// The time limit for the quorum query.
 const LOOK: Duration = Duration::from_secs(1);
@@ -75,31 +71,35 @@ impl<'a> Handover<'a> {
         let serving = self.await_serving();
         // A server that refuses the agent's login still serves clients.
         let serves = serving.is_some() || matches!(self.node.state(), State::Restricted { role: Role::Primary, .. });
-        if serves
-            && in_service
-            && !stop_planned
-            && self.transition.is_the_only_primary(&own)
-            && self.scores.defend_own_score(&own)
-        {
+        let demoted = Demoted { serves, in_service, stop_planned };
+        if defends_score(demoted, || self.transition.is_the_only_primary(&own)) && self.scores.defend_own_score(&own) {
             return;
         }
-        // A checkpoint would remove WAL from before a manual promotion, which a rewind needs.
         let Some(session) = serving else { return };
-        if matches!(self.provenance.settle_origin(&session, self.deadline.at_most(QUESTIONS)), Ok(Origin::ByHand)) {
-            return;
-        }
-        // A checkpoint would wait for the disk as well.
-        if self.scores.hanging_wal().is_some() {
-            return;
-        }
+        let origin = self.provenance.settle_origin(&session, self.deadline.at_most(QUESTIONS));
         let successor = self.request.notification.promote.iter().find(|node| **node != own);
-        // Commits that this node acknowledges from now on may never reach another node.
-        if successor.is_none() && !members::has_quorum(self.deadline.at_most(LOOK)).unwrap_or(true) {
-            return log::warn!("the cluster has no quorum: stopping the primary without a prior checkpoint");
+        let facts = Facts {
+            by_hand: matches!(origin, Ok(Origin::ByHand)),
+            wal_hangs: self.scores.hanging_wal().is_some(),
+            has_successor: successor.is_some(),
+        };
+        match checkpoint(facts, || members::has_quorum(self.deadline.at_most(LOOK)).unwrap_or(true)) {
+            Checkpoint::Run => self.run_checkpoints(),
+            Checkpoint::Skip => return,
+            Checkpoint::NoQuorum => {
+                return log::warn!("the cluster has no quorum: stopping the primary without a prior checkpoint");
+            }
         }
+        if let Some(successor) = successor.filter(|_| in_service) {
+            self.await_connection_of(successor, &session);
+        }
+    }
+
+    /// Runs a checkpoint, and a second one after a long one. A failure is a warning.
+    fn run_checkpoints(&self) {
         let begin = Instant::now();
         match self.checkpoint_before_demotion() {
-            Ok(()) if begin.elapsed() >= LONG_CHECKPOINT && self.deadline.remaining() > REST + begin.elapsed() => {
+            Ok(()) if repeats_checkpoint(begin.elapsed(), self.deadline.remaining()) => {
                 let _ = self.checkpoint_before_demotion();
             }
             Ok(()) => {}
@@ -107,9 +107,6 @@ impl<'a> Handover<'a> {
                 "no checkpoint before the demotion: {error}; the shutdown may take longer; raise the timeout of the \
                  notify action if checkpoints take this long"
             ),
-        }
-        if let Some(successor) = successor.filter(|_| in_service) {
-            self.await_connection_of(successor, &session);
         }
     }
 

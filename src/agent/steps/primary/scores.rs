@@ -14,6 +14,9 @@ use crate::instance::server::standbys;
 use crate::instance::{Instance, Receiver, Sending, Session};
 use crate::ocf::Request;
 use crate::policy::condition::Condition;
+use crate::policy::election::followers::{
+    count_streaming, expected, is_starting, publishes_oldest_wal, switches_segment,
+};
 use crate::policy::election::scores::{Connected, Plan, View, plan};
 use crate::policy::election::strike;
 use crate::policy::lifecycle::elsewhere::{ALL, CLOSE};
@@ -100,36 +103,24 @@ impl<'a> Scoring<'a> {
         notes.promotion = None;
         notes.unseen = warn_if_hidden(&connected, before.unseen);
         // Record first, then the score: a disqualified node must not look like one that was merely absent.
-        let (own_name, away_for) = (&own, &away_for);
         let at = Some(position_of(&sending));
-        let look = Look { own: own_name, at, connected: &connected, scores: &scores, maxlag, away_for };
+        let look = Look { own: &own, at, connected: &connected, scores: &scores, maxlag, away_for: &away_for };
         self.strikes.write_strikes(&look, strikes, &mut notes, deadline);
         let others: Vec<_> = scores.keys().filter(|node| **node != own).collect();
-        let expected = expected(&others, &connected, &mut notes);
-        let wait_at_start: Vec<_> = connected.iter().filter(|standby| standby.state == "startup").collect();
-        notes.waits_at_start = !wait_at_start.is_empty();
+        let expected = note_followers(&others, &connected, &mut notes);
+        notes.waits_at_start = connected.iter().any(is_starting);
         self.notes.save(&notes, &before);
         let written = self.write_scores(plan, deadline);
         self.publisher.publish_timeline(sending.timeline, read, deadline);
-        let is_there = |node: &&NodeName, wanted: fn(&str) -> bool| {
-            connected.iter().any(|standby| standby.name == **node && wanted(&standby.state))
-        };
-        // A node that is not connected may need a rewind or a clone. A connection whose node was lost during its
-        // startup lingers for hours.
-        if !others.iter().all(|node| is_there(node, |state| state != "startup")) {
+        if publishes_oldest_wal(&others, &connected) {
             self.publisher.publish_oldest(session, &sending, deadline);
             self.publisher.archive_what_cannot_be_sent(session, sending.timeline, deadline);
         }
-        // Only for a running standby, not for the leftover connection of a lost node.
-        if before.waits_at_start && !wait_at_start.is_empty() {
-            let running = members::standbys(self.cluster, deadline).unwrap_or_default();
-            if wait_at_start.iter().any(|standby| running.contains(&standby.name)) {
-                self.publisher.leave_first_segment(session, sending.timeline, deadline);
-            }
+        let running = || members::standbys(self.cluster, deadline).unwrap_or_default();
+        if switches_segment(&connected, before.waits_at_start, running) {
+            self.publisher.leave_first_segment(session, sending.timeline, deadline);
         }
-        // A state that the role may not see counts as good.
-        let is_fed = |node: &&NodeName| is_there(node, |state| matches!(state, "streaming" | ""));
-        written.map(|()| Condition::of_primary(expected.iter().filter(is_fed).count(), expected.len()))
+        written.map(|()| Condition::of_primary(count_streaming(&expected, &connected), expected.len()))
     }
 
     fn unflushed(&self, sending: &Sending, before: Option<(Seen, u64)>) -> Option<(Seen, u64)> {
@@ -294,15 +285,10 @@ impl<'a> Scoring<'a> {
     }
 }
 
-/// The nodes that should stream from this primary: those with a score, and those whose score disappeared when the node
-/// was lost, until they are removed from the configuration.
-fn expected(scored: &[&NodeName], connected: &[Connected], notes: &mut Notes) -> BTreeSet<NodeName> {
-    let members = notes.roster.as_ref().map(|roster| roster.nodes.clone());
-    let is_member =
-        |node: &NodeName| members.as_ref().is_none_or(|nodes| nodes.iter().any(|name| name == node.as_str()));
-    let known = notes.followers.iter().filter_map(|name| name.parse().ok());
-    let known = known.chain(connected.iter().map(|standby| standby.name.clone())).filter(is_member);
-    let expected: BTreeSet<_> = known.chain(scored.iter().copied().cloned()).into_set();
+/// Notes and returns the nodes that should stream from this primary.
+fn note_followers(scored: &[&NodeName], connected: &[Connected], notes: &mut Notes) -> BTreeSet<NodeName> {
+    let members = notes.roster.as_ref().map(|roster| roster.nodes.as_slice());
+    let expected = expected(scored, connected, &notes.followers, members);
     notes.followers = expected.iter().map(ToString::to_string).collect();
     expected
 }
