@@ -244,7 +244,7 @@ impl<'a> Monitor<'a> {
 
     /// The upkeep of a recurring monitor. It fails the monitor only if WAL does not reach the disk.
     fn look_after(&self, role: Role, session: &Session) -> Result<Option<Condition>, Failure> {
-        let disowned = if role == Role::Primary { self.provenance.disown(session) } else { None };
+        let disowned = if role == Role::Primary { self.provenance.settle_origin_and_warn(session) } else { None };
         if disowned.is_some() {
             return Ok(disowned);
         }

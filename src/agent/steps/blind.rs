@@ -61,9 +61,9 @@ impl<'a> Blind<'a> {
             return None;
         }
         let streams = progress::streams_by_title(self.instance);
-        self.exclusion.note_fed(streams);
+        self.exclusion.track_stream_or_disqualify(streams);
         // No other node gives it a score: its primary, if there was one, may refuse the agent's login too.
-        let is_away = self.candidacy.note_stream(streams == Some(true) && self.candidacy.is_fed()) >= 2;
+        let is_away = self.candidacy.note_stream(streams == Some(true) && self.candidacy.check_and_note_primary()) >= 2;
         let why_not = if is_away { self.candidacy.stand_if_possible() } else { None };
         why_not.map(Condition::not_to_be_promoted)
     }
@@ -80,7 +80,7 @@ impl<'a> Blind<'a> {
             .map_err(Failure::of)?;
         self.keep_own_score(&own, deadline)?;
         let mut notes = before.clone();
-        let read = self.strikes.refresh_roster(&own, None, &mut notes, deadline);
+        let read = self.strikes.refresh_roster_and_update_ledger(&own, None, &mut notes, deadline);
         // Any member with a running instance may be connected.
         let mut present = members::present(deadline).map_err(Failure::of)?;
         let standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;

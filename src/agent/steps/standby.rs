@@ -80,19 +80,19 @@ impl<'a> Standby<'a> {
         };
         let condition = if self.overrides.runs_without_archive() { condition.without_archive() } else { condition };
         if streams {
-            self.exclusion.note_fed(Some(true));
+            self.exclusion.track_stream_or_disqualify(Some(true));
             self.candidacy.note_here(Role::Standby, following.timeline);
             self.lineage.promise_what_is_followed(following.timeline);
             self.forget_decided_election();
         } else {
-            self.exclusion.note_fed(if following.from_itself {
+            self.exclusion.track_stream_or_disqualify(if following.from_itself {
                 Some(false)
             } else {
                 progress::streams_by_title(self.instance)
             });
         }
         // A receiver retries every few seconds, and the address moves with the primary.
-        if self.candidacy.note_stream(streams && self.candidacy.is_fed()) < 2 {
+        if self.candidacy.note_stream(streams && self.candidacy.check_and_note_primary()) < 2 {
             return Some(condition);
         }
         match self.mending.mend_running(session) {

@@ -123,7 +123,7 @@ impl<'a> Candidacy<'a> {
     /// Whether this standby streams from a primary that the cluster still has; the answer is cached in the notes. A WAL
     /// receiver trusts a primary whose node has lost power for `wal_receiver_timeout`, or forever. A standby with a
     /// promotion score need not check, since it can be promoted as it is. In doubt, a primary is assumed to exist.
-    pub(crate) fn is_fed(&self) -> bool {
+    pub(crate) fn check_and_note_primary(&self) -> bool {
         let now = ms_since_boot();
         if now < self.notes.load().fed_until_ms {
             return true;
@@ -150,7 +150,7 @@ impl<'a> Candidacy<'a> {
     /// primary's transaction. It stands like any other standby once little is left to replay. Returns the objection, if
     /// any.
     pub(crate) fn stand_while_recovering(&self) -> Option<String> {
-        let is_fed = progress::streams_by_title(self.instance) == Some(true) && self.is_fed();
+        let is_fed = progress::streams_by_title(self.instance) == Some(true) && self.check_and_note_primary();
         let is_away = self.note_stream(is_fed) >= 2;
         if !is_away && !self.notes.load().candidate {
             return None;

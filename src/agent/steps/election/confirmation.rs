@@ -94,7 +94,7 @@ impl<'a> Confirmation<'a> {
     ) -> Result<(&'b [NodeName], Reserved), Failure> {
         let (elected, reserved) = std::thread::scope(|scope| {
             let reserved = scope.spawn(|| record::reserved(self.cluster, self.deadline));
-            (before.take().map_or_else(|| self.elected(session), Ok), reserved.join())
+            (before.take().map_or_else(|| self.catch_up_until_elected(session), Ok), reserved.join())
         });
         let Elected { timeline: own, voters, stand_ins, on_record } = before.insert(elected?);
         // This node's file survives the loss of all nodes, and of a new primary that was not on record yet.
@@ -114,7 +114,7 @@ impl<'a> Confirmation<'a> {
 
     /// The result of the election, if it allows the promotion. WAL is first fetched from a node that is ahead:
     /// Pacemaker promotes this node whatever the scores say, and refusing costs a failure and a restart.
-    fn elected(&self, session: Option<&Session>) -> Result<Elected, Failure> {
+    fn catch_up_until_elected(&self, session: Option<&Session>) -> Result<Elected, Failure> {
         let own = self.node.name()?;
         // WAL held only by nodes that were lost after voting is out of reach.
         let mut lost: Vec<NodeName> = Vec::new();
@@ -148,7 +148,7 @@ impl<'a> Confirmation<'a> {
                 durable: &durable,
                 insists: true,
             };
-            let verdict = self.election.judge(round)?;
+            let verdict = self.election.judge_and_note_voters(round)?;
             let words = verdict_in_words(&verdict, &own, self.cluster);
             match (&verdict, &vote) {
                 (Verdict::Promote(_), Vote::At(Reach { position, to_replay, .. })) => {
@@ -165,8 +165,8 @@ impl<'a> Confirmation<'a> {
                     has_fetched = true;
                     hidden = matches!(source, Vote::Unknown { .. }).then(|| from.clone());
                 }
-                (Verdict::Replays { other: None, .. }, _) if self.has_time_to_wait(&mut replaying, &words) => {}
-                (Verdict::Wait { others }, _) if self.goes_on_waiting(&mut waiting, others, &words) => {}
+                (Verdict::Replays { other: None, .. }, _) if self.wait_if_time_remains(&mut replaying, &words) => {}
+                (Verdict::Wait { others }, _) if self.wait_for_votes(&mut waiting, others, &words) => {}
                 _ => return Err(Failure::generic(words)),
             }
         }
@@ -181,7 +181,7 @@ impl<'a> Confirmation<'a> {
     }
 
     /// Waits briefly for nodes that have not voted, as long as enough time remains for the promotion.
-    fn goes_on_waiting(&self, waiting: &mut Option<Pace>, others: &[(NodeName, Vote)], words: &str) -> bool {
+    fn wait_for_votes(&self, waiting: &mut Option<Pace>, others: &[(NodeName, Vote)], words: &str) -> bool {
         if waiting.is_none() {
             let picked = self.notes.load().picked_times;
             let unmanaged = members::unmanaged(self.cluster, self.deadline).unwrap_or_default();
@@ -193,11 +193,11 @@ impl<'a> Confirmation<'a> {
             let why = if unmanaged.is_empty() { "" } else { "; unmanaged, or in maintenance: " };
             log::warn!("{words}{why}{}", unmanaged.join(", "));
         }
-        self.has_time_to_wait(waiting, words)
+        self.wait_if_time_remains(waiting, words)
     }
 
     /// Waits briefly. Returns false once only the time for the promotion is left.
-    fn has_time_to_wait(&self, waiting: &mut Option<Pace>, words: &str) -> bool {
+    fn wait_if_time_remains(&self, waiting: &mut Option<Pace>, words: &str) -> bool {
         if waiting.is_none() {
             log::info!("{words}");
         }

@@ -59,7 +59,7 @@ impl<'a> Exclusion<'a> {
 
     /// Tracks how long this standby has not been streaming, and disqualifies it if a primary that cannot see its
     /// standbys has carried on meanwhile. `streams` is `None` if unknown.
-    pub(crate) fn note_fed(&self, streams: Option<bool>) {
+    pub(crate) fn track_stream_or_disqualify(&self, streams: Option<bool>) {
         let before = self.notes.load().unfed;
         let now = ms_since_boot();
         // A time in the future was noted before a reboot.

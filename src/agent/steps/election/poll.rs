@@ -86,16 +86,16 @@ impl<'a> Election<'a> {
             Round { candidate, vote: &vote, among: &among, ballots: &ballots, durable: &nothing, insists: false };
         // No position on record is ahead of the primary that hands over; `promote` checks anyway.
         if durable.is_none() {
-            if let verdict @ Verdict::Promote(_) = self.judge(round)? {
+            if let verdict @ Verdict::Promote(_) = self.judge_and_note_voters(round)? {
                 return self.carry_out(&verdict, candidate, &scores);
             }
         }
         let durable = durable.unwrap_or_else(|| ledger::query(self.cluster, self.deadline).map_err(Failure::of))?;
         let round = Round { durable: &durable, ..round };
-        let mut verdict = self.judge(round)?;
+        let mut verdict = self.judge_and_note_voters(round)?;
         if let Verdict::Yield { theirs, ours, .. } = &verdict {
             if insists(picked, *theirs, ours) && are_corrected(&scores, candidate, &verdict) {
-                verdict = self.judge(Round { insists: true, ..round })?;
+                verdict = self.judge_and_note_voters(Round { insists: true, ..round })?;
             }
         }
         self.carry_out(&verdict, candidate, &scores)
@@ -130,7 +130,7 @@ impl<'a> Election<'a> {
     }
 
     /// The verdict of a round, with `election_timeout` counted over all attempts.
-    pub(crate) fn judge(&self, round: Round<'_>) -> Result<Verdict, Failure> {
+    pub(crate) fn judge_and_note_voters(&self, round: Round<'_>) -> Result<Verdict, Failure> {
         self.count.verdict(round, &|votes| self.track_timeout(votes))
     }
 

@@ -100,7 +100,7 @@ impl<'a> Voter<'a> {
             if !may_change || !pace.step(deadline) {
                 let look_again = || self.positions.own_vote(&mut None).0;
                 let vote = if session.is_none() { self.with_slow_start(vote) } else { vote };
-                return self.positions.with_room(self.with_replay(vote, session.as_ref(), look_again));
+                return self.positions.with_room(self.unblock_and_time_replay(vote, session.as_ref(), look_again));
             }
         }
     }
@@ -130,8 +130,14 @@ impl<'a> Voter<'a> {
         while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
     }
 
-    /// Marks the vote as still replaying if much WAL is left and replaying it will take long.
-    fn with_replay(&self, vote: Vote, session: Option<&Session>, look_again: impl FnOnce() -> Vote) -> Vote {
+    /// If much WAL is left: terminates clients that hold up replay on the candidate, watches replay for a while, and
+    /// marks the vote as still replaying if the rest will take long.
+    fn unblock_and_time_replay(
+        &self,
+        vote: Vote,
+        session: Option<&Session>,
+        look_again: impl FnOnce() -> Vote,
+    ) -> Vote {
         let Some(before) = vote.reach().map(|reach| reach.to_replay).filter(|bytes| *bytes > REPLAY_TOLERANCE) else {
             return vote;
         };
@@ -165,7 +171,7 @@ impl<'a> Voter<'a> {
         loop {
             let vote = look().map_err(Failure::of)?;
             if !vote.may_change() || !pace.step(self.deadline) {
-                return Ok(self.with_replay(vote, session, || look().unwrap_or(Vote::Silent)));
+                return Ok(self.unblock_and_time_replay(vote, session, || look().unwrap_or(Vote::Silent)));
             }
         }
     }

@@ -114,7 +114,7 @@ impl<'a> Provenance<'a> {
 
     /// For a primary's monitor: the condition to report if the cluster did not promote this instance, or if that is
     /// unknown. The monitor then publishes nothing else about this node or others.
-    pub(crate) fn disown(&self, session: &Session) -> Option<Condition> {
+    pub(crate) fn settle_origin_and_warn(&self, session: &Session) -> Option<Condition> {
         let (words, why) = match self.settle_origin(session, self.deadline.at_most(QUESTIONS)) {
             Ok(Origin::Ours) => return None,
             Ok(Origin::ByHand) => ("promoted by hand", self.by_hand_in_words()),

@@ -94,7 +94,7 @@ impl<'a> Scoring<'a> {
         let mut notes = before.clone();
         notes.unflushed = self.unflushed(&sending, before.unflushed);
         notes.forget_election();
-        let read = self.strikes.refresh_roster(&own, Some(sending.timeline), &mut notes, deadline);
+        let read = self.strikes.refresh_roster_and_update_ledger(&own, Some(sending.timeline), &mut notes, deadline);
         let Judgement { scores, connected, maxlag, away_for, strikes, plan } =
             self.look_at(&own, &sending, &mut notes, deadline)?;
         notes.scores = notes.scores.filter(|_| plan.changes.is_empty());

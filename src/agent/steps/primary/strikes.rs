@@ -96,7 +96,7 @@ impl<'a> Strikes<'a> {
     /// reinstate a node. The same query detects manual changes to the record, such as a restored old configuration,
     /// which [`Publisher::publish_timeline`](super::record::Publisher::publish_timeline) then undoes. Returns what was
     /// read, if anything.
-    pub(crate) fn refresh_roster(
+    pub(crate) fn refresh_roster_and_update_ledger(
         &self,
         own: &NodeName,
         timeline: Option<Timeline>,
