@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::context::{Context, Outcome, out_of_time};
-use super::notes::{Notebook, PromotionNote};
+use super::notes::Notebook;
 use super::steps::election::final_position::FinalPositions;
 use super::steps::elsewhere::Elsewhere;
 use super::steps::primary::record::Publisher;
@@ -19,7 +19,9 @@ use crate::instance::process::{progress, shutdown};
 use crate::instance::server::{observe, standbys};
 use crate::instance::{Ending, Instance, Session};
 use crate::ocf::Request;
-use crate::policy::lifecycle::demote::{Manner, Promotion, Step, gone_counts_as_demoted, next, recovering};
+use crate::policy::lifecycle::demote::{
+    Manner, Promotion, Step, gone_counts_as_demoted, is_the_clusters_primary, next, promotion, recovering,
+};
 use crate::policy::lifecycle::elsewhere::CLOSE;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::stop::budget;
@@ -98,7 +100,7 @@ impl<'a> Demote<'a> {
             match step {
                 Step::Done => return Ok(ExitCode::Success),
                 Step::Gone | Step::RefuseAbsent(_) if self.directory.is_on_its_way() => return Ok(ExitCode::Success),
-                Step::Gone => return self.gone(),
+                Step::Gone => return self.step_down_without_server(),
                 Step::Restart(Manner::Fast) => return self.restart_as_standby(found.session.as_ref()),
                 Step::Restart(Manner::Force) => return self.restart_what_is_stuck(),
                 Step::EndOrphans => {
@@ -125,18 +127,15 @@ impl<'a> Demote<'a> {
 
     /// Whether the running server was ordered to promote, by the agent or by an administrator.
     fn promotion(&self) -> Promotion {
-        let noted = self.notes.load().promotion;
-        let is_of_this_server =
-            |note: &PromotionNote| progress::postmaster_identity(self.instance) == Some(note.postmaster);
-        match noted.filter(is_of_this_server) {
-            Some(note) if note.hangs => Promotion::Hangs,
-            Some(_) => Promotion::Ordered,
-            None if signal_file::has_promote_signal(self.instance) => Promotion::Ordered,
-            None => Promotion::None,
-        }
+        promotion(
+            self.notes.load().promotion.map(|note| (note.postmaster, note.hangs)),
+            || progress::postmaster_identity(self.instance),
+            || signal_file::has_promote_signal(self.instance),
+        )
     }
 
-    fn gone(&self) -> Outcome {
+    /// Withdraws the hold of a server that is down, and answers for it.
+    fn step_down_without_server(&self) -> Outcome {
         self.slots.finish_withdrawing_hold(self.slots.begin_withdrawing_hold());
         if gone_counts_as_demoted(self.notes.load().stop_planned) {
             log::info!("there is no server to demote; it is stopped");
@@ -165,15 +164,14 @@ impl<'a> Demote<'a> {
         self.start_after(ending, launching, withdrawing)
     }
 
-    /// Whether the agent promoted this very server, the promotion is on record, and Pacemaker knows of no other
-    /// primary.
     fn is_the_clusters_primary(&self) -> bool {
         let notes = self.notes.load();
-        let is_ours =
-            notes.promoted_server.is_some() && notes.promoted_server == progress::postmaster_identity(self.instance);
-        is_ours
-            && notes.published_timeline.is_some()
-            && self.node.name().is_ok_and(|own| self.transition.is_the_only_primary(&own))
+        is_the_clusters_primary(
+            notes.promoted_server,
+            || progress::postmaster_identity(self.instance),
+            notes.published_timeline.is_some(),
+            || self.node.name().is_ok_and(|own| self.transition.is_the_only_primary(&own)),
+        )
     }
 
     /// Forces down a server whose promotion or recovery hangs, or whose recovery is not worth waiting for, and restarts
@@ -187,7 +185,7 @@ impl<'a> Demote<'a> {
         // The planned stop publishes this node's final position.
         if self.notes.load().stop_planned == Some(true) {
             self.slots.finish_withdrawing_hold(withdrawing.hold);
-            return self.gone();
+            return self.step_down_without_server();
         }
         self.start_after(ending, self.relaunch.as_noted(), withdrawing)
     }

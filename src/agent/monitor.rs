@@ -27,12 +27,24 @@ use crate::instance::server::observe;
 use crate::instance::{Instance, Session, Watch};
 use crate::ocf::Request;
 use crate::policy::condition::Condition;
-use crate::policy::lifecycle::monitor::{Answer, Recovery, SUSPENDED, answer, recovering};
+use crate::policy::lifecycle::monitor::{Answer, Recovery, answer, recovering, suspension};
 use crate::sys::{Deadline, Pace, ms_since_boot};
 use crate::types::{ExitCode, Failure, Role, State, Timeline};
 
 /// How long to wait for a transient state to pass. Notifications queue behind a monitor.
 const PATIENCE: Duration = Duration::from_secs(5);
+
+/// What a monitor finds, unless it is a failure.
+enum Found {
+    /// A rejoin is in progress, and has given this answer.
+    Rejoining(ExitCode),
+    /// No server process runs.
+    Stopped,
+    /// A recovery outlasts this monitor.
+    Recovering(Watch),
+    /// The server runs. There is no session if it has `refused` the agent's login.
+    Running { role: Role, session: Option<Session>, refused: Option<String> },
+}
 
 /// The action `monitor`.
 pub(super) struct Monitor<'a> {
@@ -89,64 +101,83 @@ impl<'a> Monitor<'a> {
     /// the primary, following and repair on a standby, slots and archiving on both. A probe republishes what a restart
     /// of Pacemaker may have wiped.
     pub(crate) fn run(&self) -> Outcome {
-        if self.request.meta.probe {
+        let probe = self.request.meta.probe;
+        if probe {
             // This node may have been out of the cluster while its instance kept running.
             self.notes.change(|notes| notes.here = false);
         }
-        let answer = self.look();
-        if self.request.meta.probe && answer.as_ref().is_ok_and(|code| *code == ExitCode::NotRunning) {
+        launch::cut_log(self.instance);
+        let found = match self.rejoin.advance() {
+            Some(outcome) => Found::Rejoining(outcome?),
+            None => self.observe_patiently()?,
+        };
+        let code = match found {
+            Found::Rejoining(code) => code,
+            Found::Stopped => ExitCode::NotRunning,
+            Found::Recovering(mut watch) => self.look_after_recovery(&mut watch)?,
+            Found::Running { role, session, refused } => {
+                if role == Role::Standby {
+                    self.fail_when_suspended()?;
+                }
+                let shut_out = self.report.note_shut_out(refused.as_deref().map(|why| (role, why)));
+                if refused.is_none() {
+                    self.warn_of_renamed();
+                }
+                if probe || !self.request.in_cluster() {
+                    self.show_again(role);
+                    healthy(role)
+                } else if self.report.note_deep_monitor() {
+                    healthy(role)
+                } else {
+                    self.recovery.recovered();
+                    processes::take_out_of_session(self.instance);
+                    if role == Role::Standby {
+                        self.candidacy.stand_again();
+                    }
+                    let condition = match (role, &session) {
+                        (Role::Primary, Some(session)) => self.look_after_primary(session)?,
+                        (Role::Standby, Some(session)) => self.look_after_standby(session),
+                        (_, None) => self.blind.look_after(role),
+                    };
+                    condition.or(shut_out).map_or(healthy(role), |condition| self.report.publish(&condition))
+                }
+            }
+        };
+        if probe && code == ExitCode::NotRunning {
             self.final_position.record_after_probe();
             self.unwatched.record_down_in_maintenance();
-        }
-        if !self.request.meta.probe && answer.as_ref().is_ok_and(|code| *code != ExitCode::NotRunning) {
+        } else if !probe && code != ExitCode::NotRunning {
             self.unwatched.note_watched();
         }
-        answer
+        Ok(code)
     }
 
-    fn look(&self) -> Outcome {
-        launch::cut_log(self.instance);
-        if let Some(answer) = self.rejoin.answer() {
-            return answer;
-        }
+    /// Observes the server, and gives a transient state a moment to pass. Changes nothing.
+    fn observe_patiently(&self) -> Result<Found, Failure> {
         let patience = self.deadline.at_most(PATIENCE);
         let mut pace = Pace::up_to(Duration::from_millis(100));
         let mut recovery = None;
         loop {
             let found = observe::observe(self.instance, self.deadline);
-            let answer = answer(&found.state, self.request.meta.probe);
-            if let Answer::Running(Role::Standby) | Answer::RunningWithWarning(Role::Standby, _) = answer {
-                self.fail_when_suspended()?;
-            }
-            let failure = match answer {
-                Answer::Running(role) => {
-                    self.report.note_shut_out(None);
-                    self.warn_of_renamed();
-                    return self.running(role, found.session.as_ref(), None);
-                }
+            let failure = match answer(&found.state, self.request.meta.probe) {
+                Answer::Running(role) => return Ok(Found::Running { role, session: found.session, refused: None }),
                 Answer::RunningWithWarning(role, why) => {
-                    let shown = self.report.note_shut_out(Some((role, &why)));
-                    return self.running(role, None, shown);
+                    return Ok(Found::Running { role, session: None, refused: Some(why) });
                 }
-                Answer::NotRunning => return Ok(ExitCode::NotRunning),
+                Answer::NotRunning => return Ok(Found::Stopped),
                 Answer::LookAgain(why) => Failure::generic(why),
                 // A broken connection may be a backend crash, from which the server recovers.
                 Answer::Failed(code, why) if matches!(found.state, State::Silent { .. }) => Failure::new(code, why),
                 Answer::Failed(code, why) => return Err(Failure::new(code, why)),
             };
             let is_recovering = found.state == State::Starting;
-            if is_recovering {
+            // There is no need to wait for a standby that makes progress: it serves no clients yet.
+            let is_on_its_way = is_recovering && {
                 let watch = recovery.get_or_insert_with(|| progress::watch_recovery(self.instance));
-                // There is no need to wait for a standby: it serves no clients yet.
-                if signal_file::has_standby_signal(self.instance) && self.recovery.gets_somewhere(watch) {
-                    return self.recovering(watch);
-                }
-            }
-            if !pace.step(patience) {
-                return match recovery.as_mut().filter(|_| is_recovering) {
-                    Some(watch) => self.recovering(watch),
-                    None => Err(failure),
-                };
+                signal_file::has_standby_signal(self.instance) && self.recovery.gets_somewhere(watch)
+            };
+            if is_on_its_way || !pace.step(patience) {
+                return recovery.filter(|_| is_recovering).map(Found::Recovering).ok_or(failure);
             }
         }
     }
@@ -168,26 +199,23 @@ impl<'a> Monitor<'a> {
         let found = progress::suspended_follower(self.instance);
         let now = ms_since_boot();
         let before = self.notes.load();
-        let noted = |pid| before.suspended.filter(|(noted, _)| *noted == pid).map_or(now, |(_, since)| since);
-        let suspended = found.as_ref().map(|(pid, _)| (*pid, noted(*pid)));
+        let judged = found.map(|(pid, title)| (pid, title, suspension(pid, before.suspended, now)));
+        let suspended = judged.as_ref().map(|(pid, _, (since, _))| (*pid, *since));
         self.notes.save(&Notes { suspended, ..before.clone() }, &before);
-        match found.zip(suspended) {
-            Some(((pid, title), (_, since))) if Duration::from_millis(now.saturating_sub(since)) >= SUSPENDED => {
-                Err(Failure::generic(format!(
-                    "process {pid} ({title}) is suspended by a signal or a debugger, so this standby makes no \
-                     progress; it must be restarted"
-                )))
-            }
-            _ => Ok(()),
-        }
+        let Some((pid, title, (_, true))) = judged else { return Ok(()) };
+        Err(Failure::generic(format!(
+            "process {pid} ({title}) is suspended by a signal or a debugger, so this standby makes no progress; it \
+             must be restarted"
+        )))
     }
 
-    /// The result for a server whose recovery outlasts this monitor. Progress is tracked from one monitor to the next.
-    fn recovering(&self, watch: &mut Watch) -> Outcome {
+    /// Tracks a recovery that outlasts this monitor, and fails it if it is stuck. Otherwise the server may be restarted
+    /// without its overrides, or stand for election.
+    fn look_after_recovery(&self, watch: &mut Watch) -> Outcome {
         let role = if signal_file::has_standby_signal(self.instance) { Role::Standby } else { Role::Primary };
         let recovery = Recovery {
             role,
-            idle: self.recovery.idle_recovery(watch),
+            idle: self.recovery.track_idle_time(watch),
             is_suspended: progress::recovery_is_suspended(self.instance),
             is_elsewhere: role == Role::Primary && self.elsewhere.successor(None).is_some(),
         };
@@ -196,35 +224,14 @@ impl<'a> Monitor<'a> {
             _ if self.request.meta.probe || !self.request.in_cluster() => Ok(healthy(role)),
             _ => {
                 if let Some(condition) = self.mending.end_makeshift_of_shut()? {
-                    return Ok(self.report.answer(&condition));
+                    return Ok(self.report.publish(&condition));
                 }
                 let why_not = if role == Role::Standby { self.candidacy.stand_while_recovering() } else { None };
                 Ok(self
                     .report
-                    .answer(&why_not.map_or_else(|| Condition::recovering(role), Condition::not_to_be_promoted)))
+                    .publish(&why_not.map_or_else(|| Condition::recovering(role), Condition::not_to_be_promoted)))
             }
         }
-    }
-
-    fn running(&self, role: Role, session: Option<&Session>, shut_out: Option<Condition>) -> Outcome {
-        if !self.request.in_cluster() || self.request.meta.probe {
-            self.show_again(role);
-            return Ok(healthy(role));
-        }
-        if self.report.note_deep_monitor() {
-            return Ok(healthy(role));
-        }
-        self.recovery.recovered();
-        processes::take_out_of_session(self.instance);
-        if role == Role::Standby {
-            self.candidacy.stand_again();
-        }
-        let condition = match session {
-            Some(session) => self.look_after(role, session)?,
-            None => self.blind.look_after(role),
-        };
-        let condition = condition.or(shut_out);
-        Ok(condition.map_or(healthy(role), |condition| self.report.answer(&condition)))
     }
 
     /// Republishes this node's attributes. A probe that finds the instance running follows a restart of Pacemaker or of
@@ -242,34 +249,31 @@ impl<'a> Monitor<'a> {
         }
     }
 
-    /// The upkeep of a recurring monitor. It fails the monitor only if WAL does not reach the disk.
-    fn look_after(&self, role: Role, session: &Session) -> Result<Option<Condition>, Failure> {
-        let disowned = if role == Role::Primary { self.provenance.settle_origin_and_warn(session) } else { None };
-        if disowned.is_some() {
-            return Ok(disowned);
+    /// The upkeep of a primary. It fails the monitor only if WAL does not reach the disk.
+    fn look_after_primary(&self, session: &Session) -> Result<Option<Condition>, Failure> {
+        if let Some(disowned) = self.provenance.settle_origin_and_warn(session) {
+            return Ok(Some(disowned));
         }
-        let condition = match role {
-            Role::Primary => {
-                let condition = self.scores.update(session);
-                // What follows may need the disk.
-                if condition.is_some() {
-                    self.scores.fail_when_unflushed(session)?;
-                }
-                let published = self.notes.load().published_timeline;
-                self.candidacy.note_here(role, published.map(Timeline));
-                condition
-            }
-            Role::Standby => {
-                self.follow.follow_unless_streaming(session);
-                self.standby.look_after(session)
-            }
-        };
-        self.slots.maintain(role, session);
+        let condition = self.scores.update(session);
+        // What follows may need the disk.
+        if condition.is_some() {
+            self.scores.fail_when_unflushed(session)?;
+        }
+        let published = self.notes.load().published_timeline;
+        self.candidacy.note_here(Role::Primary, published.map(Timeline));
+        self.slots.maintain(Role::Primary, session);
         self.archiving.archive_past_partial(session);
-        if role == Role::Primary {
-            self.archiving.archive_planted(session);
-            self.unarchived.look_after(session, role, false);
-        }
+        self.archiving.archive_planted(session);
+        self.unarchived.look_after(session, Role::Primary, false);
         Ok(condition)
+    }
+
+    /// The upkeep of a standby. It never fails the monitor.
+    fn look_after_standby(&self, session: &Session) -> Option<Condition> {
+        self.follow.follow_unless_streaming(session);
+        let condition = self.standby.look_after(session);
+        self.slots.maintain(Role::Standby, session);
+        self.archiving.archive_past_partial(session);
+        condition
     }
 }

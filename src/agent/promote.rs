@@ -78,7 +78,7 @@ impl<'a> Promote<'a> {
                 }
             }
             let waits_for = match step {
-                Step::Done => return self.is_primary_already(found.session.as_ref()),
+                Step::Done => return self.settle_existing_primary(found.session.as_ref()),
                 Step::Elect => {
                     if self.promotion.promote_standby(found.session.as_ref(), &mut launched, &mut elected)? {
                         return Ok(ExitCode::Success);
@@ -114,7 +114,7 @@ impl<'a> Promote<'a> {
     }
 
     /// Succeeds if an earlier action ordered the promotion. Fails for a manual one, which bypassed the election.
-    fn is_primary_already(&self, session: Option<&Session>) -> Outcome {
+    fn settle_existing_primary(&self, session: Option<&Session>) -> Outcome {
         match session
             .filter(|_| self.request.in_cluster())
             .map(|session| self.provenance.settle_origin(session, self.deadline))

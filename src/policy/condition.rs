@@ -16,6 +16,17 @@
 //! | primary, fewer do | `primary, 1 of 2 standbys` | yes |
 //! | primary, none does | `alone` | yes |
 //! | primary that an administrator has promoted | `promoted by hand` | yes |
+//!
+//! If several rows fit a standby, the first of these is shown: streams from itself, paused by its settings, at its
+//! recovery target, paused, not streaming, catching up.
+//!
+//! Every change of the attribute makes Pacemaker replan, so transient states are not published ([`showing`]):
+//!
+//! | the state | step |
+//! |---|---|
+//! | is not the one that the last monitor saw | remember it |
+//! | is the same, and is not published or has vanished | publish it |
+//! | is the same, and is published | none |
 
 use super::lifecycle::raised::{Lower, in_words};
 use crate::types::Role;
@@ -34,7 +45,35 @@ pub struct Condition {
     pub degraded: Option<String>,
 }
 
+/// What replay and the receiver of a standby are doing.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Replay<'a> {
+    /// Its receiver streams.
+    pub streams: bool,
+    /// Its upstream is its own server.
+    pub from_itself: bool,
+    /// Its replay is paused.
+    pub paused: bool,
+    /// The settings that pause its replay by being lower than the primary's.
+    pub lower: &'a [Lower],
+    /// The recovery target at which its replay has paused.
+    pub target: Option<&'a str>,
+    /// Bytes of WAL that it has yet to replay.
+    pub behind: u64,
+}
+
 impl Condition {
+    /// A standby that answers, by the most specific cause that applies.
+    #[must_use]
+    pub fn of_replay(replay: &Replay<'_>) -> Self {
+        match replay.target {
+            _ if replay.from_itself => Self::own_upstream(),
+            _ if !replay.lower.is_empty() => Self::paused_by(replay.lower),
+            Some(target) => Self::at_target(target),
+            None => Self::of_standby(replay.streams, replay.paused, replay.behind),
+        }
+    }
+
     /// A standby that follows a primary, or should.
     #[must_use]
     pub fn of_standby(streams: bool, paused: bool, behind: u64) -> Self {
@@ -144,6 +183,30 @@ impl Condition {
     }
 }
 
+/// What a monitor does with the state it has found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Showing {
+    /// Remember it for the next monitor.
+    Remember,
+    /// Write the node attribute.
+    Publish,
+    /// Nothing.
+    Keep,
+}
+
+/// Decides by whether the last monitor saw the same state and whether it was published. `has_vanished` may run a
+/// program, and is called only if needed.
+#[must_use]
+pub fn showing(was_seen: bool, was_published: bool, has_vanished: impl FnOnce() -> bool) -> Showing {
+    if !was_seen {
+        Showing::Remember
+    } else if !was_published || has_vanished() {
+        Showing::Publish
+    } else {
+        Showing::Keep
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -177,6 +240,36 @@ mod tests {
         ] {
             let condition = Condition::of_primary(streaming, others);
             assert_eq!((condition.words.as_str(), condition.degraded.is_some()), (words, degraded));
+        }
+    }
+
+    #[test]
+    fn the_most_specific_cause_is_shown() {
+        let connections = |value: &str| [("max_connections".to_owned(), value.to_owned())].into_iter().collect();
+        let lower = crate::policy::lifecycle::raised::lower(&connections("100"), &connections("200"));
+        let paused = Replay { paused: true, ..Replay::default() };
+        let at_target = Replay { target: Some("noon"), ..paused };
+        let too_low = Replay { lower: &lower, ..at_target };
+        for (replay, expected) in [
+            (Replay { from_itself: true, ..too_low }, Condition::own_upstream()),
+            (too_low, Condition::paused_by(&lower)),
+            (at_target, Condition::at_target("noon")),
+            (paused, Condition::of_standby(false, true, 0)),
+        ] {
+            assert_eq!(Condition::of_replay(&replay), expected);
+        }
+    }
+
+    #[test]
+    fn a_state_is_published_when_two_monitors_in_a_row_have_seen_it() {
+        for (was_seen, was_published, has_vanished, expected) in [
+            (false, false, None, Showing::Remember),
+            (false, true, None, Showing::Remember),
+            (true, false, None, Showing::Publish),
+            (true, true, Some(true), Showing::Publish),
+            (true, true, Some(false), Showing::Keep),
+        ] {
+            assert_eq!(showing(was_seen, was_published, || has_vanished.expect("not to be asked")), expected);
         }
     }
 }

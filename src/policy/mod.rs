@@ -10,3 +10,4 @@ pub mod login;
 pub mod rejoin;
 pub mod settings;
 pub mod slots;
+pub mod stream;

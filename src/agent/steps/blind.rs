@@ -63,7 +63,7 @@ impl<'a> Blind<'a> {
         let streams = progress::streams_by_title(self.instance);
         self.exclusion.track_stream_or_disqualify(streams);
         // No other node gives it a score: its primary, if there was one, may refuse the agent's login too.
-        let is_away = self.candidacy.note_stream(streams == Some(true) && self.candidacy.check_and_note_primary()) >= 2;
+        let is_away = self.candidacy.note_stream(streams == Some(true) && self.candidacy.check_and_note_primary());
         let why_not = if is_away { self.candidacy.stand_if_possible() } else { None };
         why_not.map(Condition::not_to_be_promoted)
     }

@@ -19,7 +19,7 @@ use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
 use crate::cluster::{Cluster, ballots, state};
 use crate::ocf::Request;
-use crate::policy::condition::Condition;
+use crate::policy::condition::{Condition, Showing, showing};
 use crate::policy::degraded::{Memory, Step, step};
 use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
@@ -88,7 +88,7 @@ impl<'a> Report<'a> {
     }
 
     /// Publishes what the instance is doing, and returns the monitor's exit code.
-    pub(crate) fn answer(&self, condition: &Condition) -> ExitCode {
+    pub(crate) fn publish(&self, condition: &Condition) -> ExitCode {
         if self.note_deep_monitor() {
             return healthy(condition.role);
         }
@@ -100,13 +100,14 @@ impl<'a> Report<'a> {
         reported.unwrap_or(healthy(condition.role))
     }
 
-    /// Publishes a state once two monitors in a row have seen it. Transient states are skipped, because every change
-    /// makes Pacemaker replan.
+    /// Publishes a state once two monitors in a row have seen it.
     fn show(&self, words: &str, notes: &mut Notes) {
-        if notes.state_seen.as_deref() != Some(words) {
-            notes.state_seen = Some(words.to_owned());
-        } else if notes.state_shown.as_deref() != Some(words) || self.notice_lost_state(notes) {
-            match state::show_state(self.cluster, Some(words), self.deadline.at_most(CALL)) {
+        let [was_seen, was_published] =
+            [&notes.state_seen, &notes.state_shown].map(|old| old.as_deref() == Some(words));
+        match showing(was_seen, was_published, || self.notice_lost_state(notes)) {
+            Showing::Remember => notes.state_seen = Some(words.to_owned()),
+            Showing::Keep => {}
+            Showing::Publish => match state::show_state(self.cluster, Some(words), self.deadline.at_most(CALL)) {
                 Ok(()) => {
                     (notes.state_shown, notes.state_untold) = (Some(words.to_owned()), false);
                     notes.state_checked_ms = ms_since_boot();
@@ -116,7 +117,7 @@ impl<'a> Report<'a> {
                     notes.state_untold = true;
                 }
                 Err(_) => {}
-            }
+            },
         }
     }
 

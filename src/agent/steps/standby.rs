@@ -15,7 +15,7 @@ use crate::cluster::{Cluster, members};
 use crate::instance::process::{options, progress};
 use crate::instance::server::{following, sizes};
 use crate::instance::{Following, Instance, Session};
-use crate::policy::condition::Condition;
+use crate::policy::condition::{Condition, Replay};
 use crate::survey::node::Node;
 use crate::sys::Deadline;
 use crate::types::Role;
@@ -69,16 +69,7 @@ impl<'a> Standby<'a> {
         self.archiving.archive_past_planted(session, following.fails_with_history);
         let streams = following.streams && !following.from_itself;
         self.unarchived.look_after(session, Role::Standby, streams);
-        let target =
-            following.paused.then(|| options::target_in_effect(self.instance, Some(session), deadline)).flatten();
-        let lower = if following.paused { sizes::pausing(self.instance, Some(session), deadline) } else { Vec::new() };
-        let condition = match target {
-            _ if following.from_itself => Condition::own_upstream(),
-            _ if !lower.is_empty() => Condition::paused_by(&lower),
-            Some(target) => Condition::at_target(&target),
-            None => condition_of(&following),
-        };
-        let condition = if self.overrides.runs_without_archive() { condition.without_archive() } else { condition };
+        let condition = self.condition_of(&following, session, deadline);
         if streams {
             self.exclusion.track_stream_or_disqualify(Some(true));
             self.candidacy.note_here(Role::Standby, following.timeline);
@@ -91,8 +82,7 @@ impl<'a> Standby<'a> {
                 progress::streams_by_title(self.instance)
             });
         }
-        // A receiver retries every few seconds, and the address moves with the primary.
-        if self.candidacy.note_stream(streams && self.candidacy.check_and_note_primary()) < 2 {
+        if !self.candidacy.note_stream(streams && self.candidacy.check_and_note_primary()) {
             return Some(condition);
         }
         match self.mending.mend_running(session) {
@@ -103,6 +93,18 @@ impl<'a> Standby<'a> {
                 Some(condition)
             }
         }
+    }
+
+    /// The condition to report. The cause of a pause is looked for only if replay is paused.
+    fn condition_of(&self, following: &Following, session: &Session, deadline: Deadline) -> Condition {
+        let Following { streams, from_itself, paused, .. } = *following;
+        let target = paused.then(|| options::target_in_effect(self.instance, Some(session), deadline)).flatten();
+        let lower = if paused { sizes::pausing(self.instance, Some(session), deadline) } else { Vec::new() };
+        let end = following.received.max(following.primary_end);
+        let behind = end.zip(following.replayed).map_or(0, |(end, replayed)| end.bytes_beyond(replayed));
+        let replay = Replay { streams, from_itself, paused, lower: &lower, target: target.as_deref(), behind };
+        let condition = Condition::of_replay(&replay);
+        if self.overrides.runs_without_archive() { condition.without_archive() } else { condition }
     }
 
     /// Forgets an election once there is a primary: the next one is a new election, however soon it comes. Streaming is
@@ -122,10 +124,4 @@ impl<'a> Standby<'a> {
     fn stand_or_report_why_not(&self, condition: Condition) -> Condition {
         self.candidacy.stand_if_possible().map_or(condition, Condition::not_to_be_promoted)
     }
-}
-
-fn condition_of(following: &Following) -> Condition {
-    let end = following.received.max(following.primary_end);
-    let behind = end.zip(following.replayed).map_or(0, |(end, replayed)| end.bytes_beyond(replayed));
-    Condition::of_standby(following.streams, following.paused, behind)
 }

@@ -14,6 +14,17 @@
 //! | alive and silent | stop it with escalation, then gone |
 //! | stopping | finish that, since a smart shutdown waits for its clients for ever; then gone |
 //! | missing | refuse, not on this node |
+//!
+//! Was the server told to promote ([`promotion`])?
+//!
+//! | a promotion is noted | `promote` signal file | it was |
+//! |---|---|---|
+//! | for this very server | | ordered, or hangs, as noted |
+//! | not, or for an earlier server | there | ordered, by an administrator |
+//! | not, or for an earlier server | not there | not ordered |
+//!
+//! A clean shutdown is a handover only for the cluster's primary ([`is_the_clusters_primary`]): the agent promoted this
+//! very server, the promotion is on record, and Pacemaker knows of no other primary.
 
 use std::time::Duration;
 
@@ -107,6 +118,35 @@ pub fn gone_counts_as_demoted(stop_planned: Option<bool>) -> bool {
     stop_planned.unwrap_or(true)
 }
 
+/// A run of a server: the postmaster's process id and start time.
+pub type Server = (i32, u64);
+
+/// Whether the `running` server was told to promote. `noted` is the server that the agent told, and whether it hangs.
+#[must_use]
+pub fn promotion(
+    noted: Option<(Server, bool)>,
+    running: impl FnOnce() -> Option<Server>,
+    has_signal: impl FnOnce() -> bool,
+) -> Promotion {
+    match noted.filter(|(server, _)| running() == Some(*server)) {
+        Some((_, true)) => Promotion::Hangs,
+        Some((_, false)) => Promotion::Ordered,
+        None if has_signal() => Promotion::Ordered,
+        None => Promotion::None,
+    }
+}
+
+/// Whether the `running` server is the cluster's primary. `promoted` is the server that the agent promoted.
+#[must_use]
+pub fn is_the_clusters_primary(
+    promoted: Option<Server>,
+    running: impl FnOnce() -> Option<Server>,
+    is_on_record: bool,
+    is_the_only_one: impl FnOnce() -> bool,
+) -> bool {
+    promoted.is_some() && promoted == running() && is_on_record && is_the_only_one()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -153,5 +193,36 @@ mod tests {
         assert_eq!(recovering(false, s(100), time), Step::Wait);
         assert_eq!(recovering(false, s(40), time), Step::Wait);
         assert_eq!(recovering(false, s(39), time), Step::Restart(Manner::Force));
+    }
+
+    const THIS: Server = (7, 100);
+    const EARLIER: Server = (7, 50);
+
+    #[test]
+    fn an_order_to_promote_ends_with_its_server() {
+        for (noted, has_signal, expected) in [
+            (Some((THIS, true)), true, Promotion::Hangs),
+            (Some((THIS, false)), false, Promotion::Ordered),
+            (Some((EARLIER, true)), false, Promotion::None),
+            (Some((EARLIER, true)), true, Promotion::Ordered),
+            (None, true, Promotion::Ordered),
+            (None, false, Promotion::None),
+        ] {
+            assert_eq!(promotion(noted, || Some(THIS), || has_signal), expected, "{noted:?} {has_signal}");
+        }
+    }
+
+    #[test]
+    fn the_clusters_primary_was_promoted_by_the_agent_is_on_record_and_has_no_rival() {
+        for (promoted, running, on_record, only, expected) in [
+            (Some(THIS), Some(THIS), true, true, true),
+            (Some(EARLIER), Some(THIS), true, true, false),
+            (None, None, true, true, false),
+            (Some(THIS), Some(THIS), false, true, false),
+            (Some(THIS), Some(THIS), true, false, false),
+        ] {
+            let found = is_the_clusters_primary(promoted, || running, on_record, || only);
+            assert_eq!(found, expected, "{promoted:?} {running:?} {on_record} {only}");
+        }
     }
 }

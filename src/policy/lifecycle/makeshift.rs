@@ -31,6 +31,7 @@
 //! | has been running for less than [`SLOW`] | is waited for |
 //! | for longer, and it and the startup process did something within [`STALLED`] | is waited for |
 //! | for longer, and they did nothing | hangs |
+//! | is not set, or `recovery_end_command` is set too | is never given up: what hangs may be another command |
 //!
 //! The node loses nothing: only the WAL in its `pg_wal` counts for it anyway. The next start restores the archive
 //! setting.
@@ -39,6 +40,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::progress::STALLED;
+use crate::policy::settings::Settings;
 use crate::types::Timeline;
 
 /// The overrides, passed in addition to the parameter `start_opts`.
@@ -204,6 +206,16 @@ pub fn misleading(words: &str) -> Option<Timeline> {
     number.parse().ok()
 }
 
+/// The settings that [`may_give_up_archive`] reads.
+pub const COMMANDS: [&str; 2] = ["restore_command", "recovery_end_command"];
+
+/// Whether a child of the startup process that hangs can only be `restore_command`.
+#[must_use]
+pub fn may_give_up_archive(settings: &Settings) -> bool {
+    let [restores, ends] = COMMANDS.map(|name| settings.get(name).is_some_and(|command| !command.is_empty()));
+    restores && !ends
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -316,5 +328,15 @@ mod tests {
         ] {
             assert_eq!(Makeshift::without_archive(before), expected);
         }
+    }
+
+    #[test]
+    fn the_archive_is_given_up_only_if_no_other_command_can_hang() {
+        for (restore, end, expected) in [("cp", "", true), ("cp", "rm", false), ("", "", false), ("", "rm", false)] {
+            let settings = [("restore_command", restore), ("recovery_end_command", end)];
+            let settings = settings.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            assert_eq!(may_give_up_archive(&settings), expected, "{restore} {end}");
+        }
+        assert!(!may_give_up_archive(&Settings::new()));
     }
 }

@@ -14,7 +14,13 @@
 //! A primary that answers but cannot flush its WAL fails with 9 if another node has that WAL: see [`super::flush`].
 //!
 //! A standby whose receiver or startup process is suspended by a signal or a debugger still answers, but makes no
-//! progress and does not show it. After [`SUSPENDED`] the answer is 1: a restart helps, and loses nothing.
+//! progress and does not show it:
+//!
+//! | the suspended process | answer |
+//! |---|---|
+//! | is not the one that the last monitor noted | as usual; it is noted with the time |
+//! | was noted less than [`SUSPENDED`] ago | as usual |
+//! | was noted earlier | 1: a restart helps, and loses nothing |
 //!
 //! A server that is still starting or recovering after that short wait, however long it takes:
 //!
@@ -115,6 +121,14 @@ fn failed(was: Role) -> ExitCode {
     }
 }
 
+/// The time to note for the suspended process `pid`, and whether the monitor fails. `noted` is the process and the time
+/// that the last monitor noted; times are milliseconds since boot.
+#[must_use]
+pub fn suspension(pid: i32, noted: Option<(i32, u64)>, now_ms: u64) -> (u64, bool) {
+    let since = noted.filter(|(noted, _)| *noted == pid).map_or(now_ms, |(_, since)| since);
+    (since, Duration::from_millis(now_ms.saturating_sub(since)) >= SUSPENDED)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -175,5 +189,18 @@ mod tests {
         }
         assert_eq!(code(&State::Absent(String::new()), true), Some(ExitCode::NotRunning));
         assert_eq!(code(&State::Absent(String::new()), false), Some(ExitCode::NotInstalled));
+    }
+
+    #[test]
+    fn a_standby_fails_when_the_same_process_stays_suspended() {
+        for (noted, expected) in [
+            (None, (9000, false)),
+            (Some((8, 1000)), (9000, false)),
+            (Some((7, 4001)), (4001, false)),
+            (Some((7, 4000)), (4000, true)),
+            (Some((7, 9500)), (9500, false)),
+        ] {
+            assert_eq!(suspension(7, noted, 9000), expected, "{noted:?}");
+        }
     }
 }

@@ -23,10 +23,19 @@
 //!
 //! For the same reason a start fails early if its server or disk does not answer and another node can take over
 //! ([`gives_way`]).
+//!
+//! A server that exits during startup is launched again only with other options ([`after_exit`]):
+//!
+//! | its settings | step |
+//! |---|---|
+//! | are lower than the primary's, and were not raised to these values yet | raise them: see [`super::raised`] |
+//! | otherwise, and there was no second try | one more, if [`super::makeshift::second_try`] has overrides for it |
+//! | otherwise | fail |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::raised::Lower;
 use crate::types::{NodeName, Role, Score, State};
 
 /// The next step of `start`.
@@ -99,6 +108,30 @@ pub fn gives_way(own: &NodeName, running: &[NodeName], scores: &BTreeMap<NodeNam
     scores.iter().any(|(node, score)| node != own && running.contains(node) && score.allows_promotion())
 }
 
+/// What follows when the server exits during startup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AfterExit {
+    /// Launch it with the primary's values for the settings that are lower.
+    Raise,
+    /// Launch it with other overrides, if any may help.
+    SecondTry,
+    /// Give up.
+    Fail,
+}
+
+/// Decides by the settings that are `lower` now and those `raised` for the last launch. They may differ: the server may
+/// have replayed another change made on the primary.
+#[must_use]
+pub fn after_exit(lower: &[Lower], raised: &[Lower], was_second_try: bool) -> AfterExit {
+    if !lower.is_empty() && lower != raised {
+        AfterExit::Raise
+    } else if was_second_try {
+        AfterExit::Fail
+    } else {
+        AfterExit::SecondTry
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -150,5 +183,21 @@ mod tests {
         assert_eq!(next(&State::Running(Role::Primary)), Step::RefusePrimary);
         assert_eq!(next(&restricted(Role::Standby)), Step::Done);
         assert_eq!(next(&restricted(Role::Primary)), Step::RefusePrimary);
+    }
+
+    #[test]
+    fn a_server_that_exited_is_launched_again_only_with_other_options() {
+        let connections = |value: &str| [("max_connections".to_owned(), value.to_owned())].into_iter().collect();
+        let below = |primary| super::super::raised::lower(&connections("100"), &connections(primary));
+        for (now, before, was_second_try, expected) in [
+            ("200", "100", true, AfterExit::Raise),
+            ("300", "200", false, AfterExit::Raise),
+            ("200", "200", false, AfterExit::SecondTry),
+            ("100", "200", false, AfterExit::SecondTry),
+            ("200", "200", true, AfterExit::Fail),
+            ("100", "100", true, AfterExit::Fail),
+        ] {
+            assert_eq!(after_exit(&below(now), &below(before), was_second_try), expected, "{now} {before}");
+        }
     }
 }

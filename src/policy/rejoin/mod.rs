@@ -5,6 +5,7 @@ pub mod aside;
 pub mod attempt;
 pub mod diagnosis;
 pub mod directory;
+pub mod next;
 pub mod placing;
 pub mod retry;
 pub mod standing;

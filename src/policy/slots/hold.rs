@@ -12,6 +12,9 @@
 //!
 //! A member that is not listed has no slot on the primary. If it asked for one it could not stream, so it does not
 //! ask; see [`super::primary_slot`].
+//!
+//! A standby recreates a slot that holds back VACUUM only if the hold lists its node and does not hold it
+//! ([`may_release_rows`]): an absent node would lose its WAL, and need a base backup.
 
 use super::view::{View, own_slots};
 use crate::types::{Gather, Hold, Lsn, SlotName};
@@ -50,6 +53,12 @@ fn held_at(view: &View<'_>, restart: Lsn, connected: Option<Lsn>, was_held: bool
 #[must_use]
 pub fn is_away(slot: &SlotName, hold: &Hold) -> bool {
     !hold.0.iter().any(|(node, at)| at.is_none() && SlotName::of(node) == *slot)
+}
+
+/// Whether a standby may recreate this slot because it holds back VACUUM. `hold` is `None` if it was not read.
+#[must_use]
+pub fn may_release_rows(slot: &str, hold: Option<&Hold>) -> bool {
+    SlotName::recognized(slot).zip(hold).is_some_and(|(slot, hold)| !is_away(&slot, hold))
 }
 
 #[cfg(test)]
@@ -157,5 +166,19 @@ mod tests {
         fn nonsense_never_panics(text in "(none|srv2|=|-| |[0-9A-F/])*") {
             let _ = text.parse::<Hold>();
         }
+    }
+
+    #[test]
+    fn rows_are_released_only_for_a_node_known_to_be_near() {
+        let hold: Hold = "srv2=- srv3=0/5".parse().unwrap();
+        for (of, hold, expected) in [
+            ("srv2", Some(&hold), true),
+            ("srv3", Some(&hold), false),
+            ("srv4", Some(&hold), false),
+            ("srv2", None, false),
+        ] {
+            assert_eq!(may_release_rows(SlotName::of(&node(of)).as_str(), hold), expected, "{of} {hold:?}");
+        }
+        assert!(!may_release_rows("srv2", Some(&hold)));
     }
 }

@@ -1,7 +1,9 @@
 //! Replication slots.
 
 pub mod hold;
+pub mod members;
 pub mod plan;
 pub mod primary_slot;
+pub mod rejoining;
 pub mod return_slot;
 pub mod view;

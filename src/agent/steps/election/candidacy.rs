@@ -16,6 +16,7 @@ use crate::policy::election::eligibility::{Facts, is_eligible};
 use crate::policy::election::patience::{Noted, may_stand_again};
 use crate::policy::election::words::objection_in_words;
 use crate::policy::lifecycle::promote::has_replayed;
+use crate::policy::stream;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Failure, NodeName, Role, Score, Timeline};
@@ -151,7 +152,7 @@ impl<'a> Candidacy<'a> {
     /// any.
     pub(crate) fn stand_while_recovering(&self) -> Option<String> {
         let is_fed = progress::streams_by_title(self.instance) == Some(true) && self.check_and_note_primary();
-        let is_away = self.note_stream(is_fed) >= 2;
+        let is_away = self.note_stream(is_fed);
         if !is_away && !self.notes.load().candidate {
             return None;
         }
@@ -212,10 +213,10 @@ impl<'a> Candidacy<'a> {
         Ok(Standing::Stands)
     }
 
-    /// Counts consecutive monitors that found the standby not streaming, and returns the count.
-    pub(crate) fn note_stream(&self, streams: bool) -> u32 {
+    /// Counts consecutive monitors that found the standby not streaming, and returns whether its stream is lost.
+    pub(crate) fn note_stream(&self, streams: bool) -> bool {
         let before = self.notes.load();
-        let looks = if streams { 0 } else { before.looks_without_stream.saturating_add(1).min(9) };
+        let looks = stream::monitors_without(before.looks_without_stream, streams);
         let refused = before.refused.clone().filter(|_| !streams);
         let cloned_behind = before.cloned_behind && !streams;
         let relaunch = before.relaunch.clone().filter(|_| !streams);
@@ -224,6 +225,6 @@ impl<'a> Candidacy<'a> {
             &Notes { looks_without_stream: looks, refused, cloned_behind, relaunch, fed_until_ms, ..before.clone() },
             &before,
         );
-        looks
+        stream::is_lost(looks)
     }
 }

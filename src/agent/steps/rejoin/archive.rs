@@ -26,33 +26,23 @@ impl<'a> ArchiveRecovery<'a> {
 
     /// The condition of a standby that is too far behind the primary, if its archive may supply the WAL. Notes its
     /// progress.
-    pub(crate) fn catching_up_from_archive(
-        &self,
-        trouble: &Trouble,
-        session: &Session,
-        deadline: Deadline,
-    ) -> Option<Condition> {
+    pub(crate) fn track_catch_up(&self, trouble: &Trouble, session: &Session, deadline: Deadline) -> Option<Condition> {
         if !matches!(trouble, Trouble::TooFarBehind { .. }) {
             return None;
         }
         let look = following::recovery_from_archive(session, deadline);
         let look = look.map_err(|e| log::warn!("cannot check whether this standby has an archive: {e}")).ok()?;
         let is_paused = look.is_paused || conflict::replay_waits_for_clients(self.instance);
-        self.left_to_archive(trouble, Look { is_paused, ..look })
+        self.track_progress(trouble, Look { is_paused, ..look })
     }
 
-    /// Like [`Self::catching_up_from_archive`], for a standby that accepts no connections yet.
-    pub(crate) fn recovering_from_archive(
-        &self,
-        trouble: &Trouble,
-        replayed: Lsn,
-        deadline: Deadline,
-    ) -> Option<Condition> {
+    /// Like [`Self::track_catch_up`], for a standby that accepts no connections yet.
+    pub(crate) fn track_recovery(&self, trouble: &Trouble, replayed: Lsn, deadline: Deadline) -> Option<Condition> {
         let has_command = settings::setting(self.instance, "restore_command", deadline).is_some();
-        self.left_to_archive(trouble, Look { has_command, is_paused: false, replayed })
+        self.track_progress(trouble, Look { has_command, is_paused: false, replayed })
     }
 
-    fn left_to_archive(&self, trouble: &Trouble, mut look: Look) -> Option<Condition> {
+    fn track_progress(&self, trouble: &Trouble, mut look: Look) -> Option<Condition> {
         let without = self.overrides.runs_without_archive();
         look.has_command |= without;
         let note = self.notes.load().archive;

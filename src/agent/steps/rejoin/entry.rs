@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::plan::{Planner, WayIn};
+use super::stage::{change_of, stage_of};
 use super::words::{WAITING, in_words};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
@@ -13,6 +14,7 @@ use crate::instance::rejoin::supervisor::{self, Rejoining};
 use crate::instance::rejoin::{Marker, Task};
 use crate::ocf::Request;
 use crate::policy::rejoin::attempt::{self, Attempt};
+use crate::policy::rejoin::next::{AtStart, at_start};
 use crate::policy::rejoin::standing::Trouble;
 use crate::survey::directory::Directory;
 use crate::survey::primary::Primaries;
@@ -78,40 +80,35 @@ impl<'a> Entry<'a> {
 
     /// Prepares a stopped instance for its start: begins or resumes a rewind or clone if one is needed.
     pub(crate) fn prepare(&self) -> Result<WayIn, Failure> {
-        match supervisor::rejoining(self.instance)? {
-            Rejoining::No => self.prepare_without_marker(),
-            // A start checks again: the directory may have been filled, or the parameter changed.
-            Rejoining::Waiting(_) => self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker()),
-            // Somebody has emptied the rewound or cloned directory.
-            Rejoining::Done(_) if self.instance.has_empty_directory() => {
-                self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
+        let rejoining = supervisor::rejoining(self.instance)?;
+        let is_empty = || self.instance.has_empty_directory();
+        match at_start(stage_of(&rejoining), is_empty, |marker| change_of(self.instance, marker)) {
+            AtStart::Check => self.prepare_without_marker(),
+            AtStart::End => self.end_and_prepare(),
+            AtStart::EndForReplacement => {
+                log::info!("the data directory that could not follow was replaced; checking the new one");
+                self.end_and_prepare()
             }
+            AtStart::RemoveCopy(marker) => self.remove_copy(marker).and_then(|()| self.end_and_prepare()),
+            AtStart::AwaitWorker(marker) => self.planner.await_worker(marker),
+            AtStart::Resume(marker) => self.resume(&self.planner.renew_marker(marker)?),
             // The marker stays until the server answers: its recovery may outlast this action.
-            Rejoining::Done(marker) => match self.planner.replan_if_in_vain(&marker)? {
+            AtStart::Launch(marker) => match self.planner.replan_if_in_vain(marker)? {
                 Some(again) => self.resume(&again),
                 None => Ok(WayIn::Launch(None)),
             },
-            Rejoining::UnderWay(marker) => self.planner.await_worker(&marker),
-            Rejoining::Interrupted(marker) if supervisor::was_put_back(self.instance, &marker) => {
-                log::warn!(
-                    "{} was filled while a clone was pending; checking that instance and removing the copy",
-                    self.instance.data_directory().display()
-                );
-                let removed = supervisor::remove_copies(self.instance, &marker, self.deadline);
-                removed.map_err(|e| {
-                    Failure::generic(format!(
-                        "cannot remove the copy from {}: {e}",
-                        self.instance.data_directory().display()
-                    ))
-                })?;
-                self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
-            }
-            Rejoining::Interrupted(marker) if supervisor::was_replaced(self.instance, &marker) => {
-                log::info!("the data directory that could not follow was replaced; checking the new one");
-                self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
-            }
-            Rejoining::Interrupted(marker) => self.resume(&self.planner.renew_marker(&marker)?),
         }
+    }
+
+    fn remove_copy(&self, marker: &Marker) -> Result<(), Failure> {
+        let data = self.instance.data_directory().display();
+        log::warn!("{data} was filled while a clone was pending; checking that instance and removing the copy");
+        let removed = supervisor::remove_copies(self.instance, marker, self.deadline);
+        removed.map_err(|e| Failure::generic(format!("cannot remove the copy from {data}: {e}")))
+    }
+
+    fn end_and_prepare(&self) -> Result<WayIn, Failure> {
+        self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
     }
 
     fn prepare_without_marker(&self) -> Result<WayIn, Failure> {
@@ -143,7 +140,7 @@ impl<'a> Entry<'a> {
         let makeshift = match self.compare_with_primary(old)? {
             Compared::Trouble(trouble, primary) => return self.planner.mend(&trouble, &primary, old),
             Compared::NoPrimary if old.is_some_and(|old| old.done_before().is_some()) => None,
-            Compared::NoPrimary => self.overrides.makeshift_without_primary(false),
+            Compared::NoPrimary => self.overrides.prepare_start_without_primary(false),
             Compared::CanFollow => None,
         };
         if old.is_some() {

@@ -158,7 +158,7 @@ impl<'a> Mending<'a> {
             let condition = self.head_for(&primary, session)?;
             return condition.map_or_else(|| self.leave_hanging_archive(&primary), |condition| Ok(Some(condition)));
         };
-        if let Some(condition) = self.archive.catching_up_from_archive(&trouble, session, deadline) {
+        if let Some(condition) = self.archive.track_catch_up(&trouble, session, deadline) {
             return Ok(Some(condition));
         }
         if self.primaries.is_promoted(&primary.primary)? {
@@ -171,7 +171,7 @@ impl<'a> Mending<'a> {
     /// Repairs a rewound or cloned instance whose server would wait forever for WAL that the primary removed before
     /// sending it, or never had.
     pub(crate) fn mend_recovering(&self, marker: &Marker) -> Result<Option<Condition>, Failure> {
-        if self.candidacy.note_stream(false) < 2 {
+        if !self.candidacy.note_stream(false) {
             return Ok(None);
         }
         if self.comparison.is_in_vain(marker).or_warn(None).is_some() {
@@ -186,7 +186,7 @@ impl<'a> Mending<'a> {
         let Ok((end, replayed)) = reach::recovery_by_files(self.instance, deadline) else { return Ok(None) };
         let trouble = self.comparison.too_far_behind(&primary.primary, end, deadline)?;
         let Some(trouble) = trouble else { return self.leave_hanging_archive(&primary) };
-        if let Some(condition) = self.archive.recovering_from_archive(&trouble, replayed, deadline) {
+        if let Some(condition) = self.archive.track_recovery(&trouble, replayed, deadline) {
             return Ok(Some(condition));
         }
         self.mend_or_refuse(&trouble, &primary, Some(marker)).map(Some)

@@ -5,5 +5,6 @@ pub(crate) mod entry;
 pub(crate) mod mending;
 pub(crate) mod monitor;
 pub(crate) mod plan;
+mod stage;
 pub(crate) mod waiting;
 pub(crate) mod words;

@@ -3,6 +3,7 @@
 
 use super::mending::Mending;
 use super::plan::Planner;
+use super::stage::{change_of, stage_of};
 use super::waiting::Waiting;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
@@ -11,11 +12,12 @@ use crate::agent::steps::report::Report;
 use crate::agent::steps::server::give_way::Check;
 use crate::agent::steps::server::launch::Launch;
 use crate::instance::Instance;
-use crate::instance::rejoin::supervisor::{self, Rejoining};
+use crate::instance::rejoin::supervisor;
 use crate::instance::rejoin::{Found, Marker, Task};
 use crate::ocf::Request;
 use crate::policy::condition::Condition;
 use crate::policy::rejoin::attempt::{self, Attempt};
+use crate::policy::rejoin::next::{AtMonitor, at_monitor, is_due, started_by_hand};
 use crate::survey::node::Node;
 use crate::survey::primary::Primaries;
 use crate::survey::rejoin::Comparison;
@@ -60,17 +62,15 @@ impl<'a> RejoinMonitor<'a> {
         }
     }
 
-    /// Begins another attempt when one is due. An untouched instance does not wait if there is no primary: it takes
-    /// part in the election.
+    /// Begins another attempt when one is due.
     fn monitor_interrupted(&self, marker: &Marker) -> Result<ExitCode, Failure> {
         let primary = self.primaries.promoted().or_warn(None);
-        let is_due = supervisor::rejoin_is_due(self.instance, marker) || (marker.is_untouched() && primary.is_none());
-        if !is_due {
+        if !is_due(supervisor::rejoin_is_due(self.instance, marker), marker.is_untouched(), primary.is_some()) {
             return Ok(self.waiting.report_progress(marker));
         }
         let next = match attempt::next(&self.comparison.attempt_facts(marker, primary.as_ref())?) {
             Attempt::Wait => {
-                return Ok(self.report.answer(&Condition::standby(NO_SOURCE, Some(NO_SOURCE_REASON.to_owned()))));
+                return Ok(self.report.publish(&Condition::standby(NO_SOURCE, Some(NO_SOURCE_REASON.to_owned()))));
             }
             Attempt::Refuse(why) => Err(Failure::generic(why)),
             going @ (Attempt::GoOn | Attempt::Clone) => self.planner.going_on(&going, marker, primary.as_ref()),
@@ -100,59 +100,40 @@ impl<'a> RejoinMonitor<'a> {
 
     /// Advances a rejoin and returns the monitor's result, or `None` if the instance itself is to be monitored. A
     /// rejoining instance counts as running, because the node takes part in the cluster and needs no recovery.
-    pub(crate) fn answer(&self) -> Option<Result<ExitCode, Failure>> {
-        let rejoining = supervisor::rejoining(self.instance);
-        if matches!(rejoining, Ok(Rejoining::No)) {
-            return None;
-        }
-        if self.instance.is_running() && !is_under_way(&rejoining) {
-            return match rejoining {
-                Ok(Rejoining::Done(marker)) => self.monitor_recovery(&marker).map(Ok),
-                Ok(Rejoining::Interrupted(marker)) => self.refuse_started_by_hand(&marker).map(Err),
-                _ => None,
-            };
-        }
-        let probe = self.request.meta.probe;
-        match rejoining {
-            Err(failure) => Some(Err(failure)).filter(|_| !probe),
-            Ok(Rejoining::UnderWay(marker)) => {
-                let ended = if probe { None } else { self.planner.end_work_for_lost(&marker) };
-                Some(
-                    ended.map_or_else(
-                        || Ok(self.waiting.report_progress(&marker)),
-                        |now| self.monitor_interrupted(&now),
-                    ),
-                )
+    pub(crate) fn advance(&self) -> Option<Result<ExitCode, Failure>> {
+        let (probe, runs) = (self.request.meta.probe, || self.instance.is_running());
+        let rejoining = match supervisor::rejoining(self.instance) {
+            Ok(rejoining) => rejoining,
+            // A damaged marker fails neither a running server nor a probe.
+            Err(failure) => return (!runs() && !probe).then_some(Err(failure)),
+        };
+        Some(match at_monitor(stage_of(&rejoining), probe, runs, |marker| change_of(self.instance, marker)) {
+            AtMonitor::Server => return None,
+            AtMonitor::ReportProgress(marker) => Ok(self.waiting.report_progress(marker)),
+            AtMonitor::WatchWorker(marker) => match self.planner.end_work_for_lost(marker) {
+                Some(ended) => self.monitor_interrupted(&ended),
+                None => Ok(self.waiting.report_progress(marker)),
+            },
+            AtMonitor::WatchRecovery(marker) => Ok(self.monitor_recovery(marker)?),
+            AtMonitor::StartedByHand(marker) => Err(self.refuse_started_by_hand(marker)?),
+            AtMonitor::CloneOrWait(marker) => self.waiting.clone_or_go_on_waiting(marker),
+            AtMonitor::ReportChange => Ok(self.waiting.report_filled()),
+            AtMonitor::Retry(marker) => {
+                self.planner.renew_marker(marker).and_then(|marker| self.monitor_interrupted(&marker))
             }
-            Ok(_) if probe => None,
-            Ok(Rejoining::Waiting(marker)) => Some(self.waiting.clone_or_go_on_waiting(&marker)),
-            Ok(Rejoining::Interrupted(marker))
-                if supervisor::was_put_back(self.instance, &marker)
-                    || supervisor::was_replaced(self.instance, &marker) =>
-            {
-                Some(Ok(self.waiting.report_filled()))
-            }
-            Ok(Rejoining::Interrupted(marker)) => {
-                Some(self.planner.renew_marker(&marker).and_then(|marker| self.monitor_interrupted(&marker)))
-            }
-            Ok(Rejoining::Done(marker)) => Some(match self.planner.replan_if_in_vain(&marker) {
+            AtMonitor::Launch(marker) => match self.planner.replan_if_in_vain(marker) {
                 Ok(Some(again)) => self.monitor_interrupted(&again),
                 Ok(None) => self.rejoin_done(),
                 Err(failure) => Err(failure),
-            }),
-            Ok(Rejoining::No) => None,
-        }
+            },
+        })
     }
 
-    /// The failure for a server started manually during a rejoin. A half rewound one mixes pages of two timelines. Any
-    /// other one's data would be disregarded once it is down, as long as the marker exists. The start that follows
-    /// deals with that, or says what to do.
+    /// The failure for a server started manually during a rejoin. The start that follows deals with its directory, or
+    /// says what to do.
     fn refuse_started_by_hand(&self, marker: &Marker) -> Option<Failure> {
-        let why = match (marker.task, marker.find(self.instance.data_directory())) {
-            _ if marker.is_untouched() => return None,
-            (Task::Rewind, Found::Same) => "is half rewound, unless a backup was restored there",
-            _ => "is being rewound or cloned, and contains another database",
-        };
+        let found = marker.find(self.instance.data_directory());
+        let why = started_by_hand(marker.is_untouched(), (marker.task, found) == (Task::Rewind, Found::Same))?;
         Some(Failure::generic(format!(
             "{} {why}, and its server was started manually; it must be stopped",
             self.instance.data_directory().display()
@@ -172,7 +153,7 @@ impl<'a> RejoinMonitor<'a> {
                     log::warn!("cannot check or repair this recovering instance: {failure}");
                     None
                 });
-                Some(self.report.answer(&mending.unwrap_or_else(recovering)))
+                Some(self.report.publish(&mending.unwrap_or_else(recovering)))
             }
             State::Running(_) | State::Restricted { .. } => {
                 self.planner.forget_rejoin();
@@ -187,8 +168,4 @@ impl<'a> RejoinMonitor<'a> {
 fn recovering() -> Condition {
     let reason = "the instance is recovering after a rewind or clone, and will stream afterwards";
     Condition::standby("recovering", Some(reason.to_owned()))
-}
-
-fn is_under_way(rejoining: &Result<Rejoining, Failure>) -> bool {
-    matches!(rejoining, Ok(Rejoining::UnderWay(_)))
 }

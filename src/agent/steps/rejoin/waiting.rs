@@ -45,7 +45,7 @@ impl<'a> Waiting<'a> {
 
     /// Publishes the state of the rejoin, and returns the monitor's exit code.
     pub(crate) fn report_progress(&self, marker: &Marker) -> ExitCode {
-        self.report.answer(&condition_of(marker))
+        self.report.publish(&condition_of(marker))
     }
 
     /// Begins the clone once there is a primary. The monitor reports "running" in any case: a recovery would change
@@ -68,14 +68,14 @@ impl<'a> Waiting<'a> {
             (Prospect::Filled, _) => return Ok(self.report_filled()),
         };
         self.notes.warn_once(&why);
-        Ok(self.report.answer(&Condition::standby(words, Some(why))))
+        Ok(self.report.publish(&Condition::standby(words, Some(why))))
     }
 
     /// Reports that somebody has put an instance where the clone was to go.
     pub(crate) fn report_filled(&self) -> ExitCode {
         let why = self.filled_in_words();
         self.notes.warn_once(&why);
-        self.report.answer(&Condition::standby(FILLED, Some(why)))
+        self.report.publish(&Condition::standby(FILLED, Some(why)))
     }
 
     fn nobody_in_words(&self) -> String {

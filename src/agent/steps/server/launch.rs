@@ -22,7 +22,7 @@ use crate::instance::{ControlData, Instance};
 use crate::ocf::Request;
 use crate::policy::lifecycle::makeshift::Archive;
 use crate::policy::lifecycle::progress::STALLED;
-use crate::policy::lifecycle::start::{self, Recovery, Step, is_left_to_itself};
+use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Deadline, Pace};
 use crate::types::{ExitCode, Failure, State};
@@ -204,15 +204,17 @@ impl<'a> Launch<'a> {
         self.unarchived.set_unarchived_aside(was_primary)
     }
 
-    /// Chooses other options for a server that exited, or fails if none would help. Its settings may be too low again
-    /// after it has replayed another change made on the primary.
+    /// Chooses other options for a server that exited, or fails if none would help.
     fn launch_otherwise(&self, launched: &mut Launching, status: ExitStatus, words: &str) -> Result<(), Failure> {
         let lower = sizes::configured_lower(self.instance, self.deadline.at_most(ONE_LOOK));
-        if !lower.is_empty() && lower != launched.raised {
-            launched.note_raised(lower);
-            return Ok(());
-        }
-        let again = if launched.again { None } else { self.overrides.makeshift_after_end(launched.makeshift, words) };
+        let again = match after_exit(&lower, &launched.raised, launched.again) {
+            AfterExit::Raise => {
+                launched.note_raised(lower);
+                return Ok(());
+            }
+            AfterExit::SecondTry => self.overrides.makeshift_after_end(launched.makeshift, words),
+            AfterExit::Fail => None,
+        };
         let log = self.instance.log_file().display();
         let ended = || Failure::generic(format!("the server exited during startup ({status}): {words}; see {log}"));
         (launched.makeshift, launched.again) = (again.ok_or_else(ended)?, true);

@@ -13,7 +13,7 @@ use crate::instance::wal::timelines;
 use crate::policy::election::candidacy::{Objection, objection};
 use crate::policy::election::durable::Durable;
 use crate::policy::lifecycle::makeshift::{
-    Archive, Makeshift, Stopped, archive, misleading, second_try, without_primary,
+    Archive, COMMANDS, Makeshift, Stopped, archive, may_give_up_archive, misleading, second_try, without_primary,
 };
 use crate::policy::lifecycle::progress::STALLED;
 use crate::survey::ledger::Ledger;
@@ -53,7 +53,7 @@ impl<'a> Overrides<'a> {
 
     /// The overrides for a stopped instance while there is no primary. One that `is_elected` is about to be promoted;
     /// any other may first disqualify itself for having been absent.
-    pub(crate) fn makeshift_without_primary(&self, is_elected: bool) -> Option<Makeshift> {
+    pub(crate) fn prepare_start_without_primary(&self, is_elected: bool) -> Option<Makeshift> {
         let deadline = self.deadline.at_most(QUESTIONS);
         let control = control::control_data(self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
         let own = timelines::youngest_timeline(self.instance, &control);
@@ -126,15 +126,8 @@ impl<'a> Overrides<'a> {
 
     /// Whether the server can be restarted without its archive. If so, logs that it will be.
     pub(crate) fn gives_up_archive(&self) -> bool {
-        // A recovery_end_command is a child of the startup process, too.
-        let settings = settings::settings(
-            self.instance,
-            &["restore_command", "recovery_end_command"],
-            self.deadline.at_most(QUESTIONS),
-        );
-        let settings = settings.map_err(|e| log::warn!("{e}")).unwrap_or_default();
-        let is_set = |name: &str| settings.get(name).is_some_and(|command| !command.is_empty());
-        if !is_set("restore_command") || is_set("recovery_end_command") {
+        let settings = settings::settings(self.instance, &COMMANDS, self.deadline.at_most(QUESTIONS));
+        if !may_give_up_archive(&settings.map_err(|e| log::warn!("{e}")).unwrap_or_default()) {
             return false;
         }
         let s = progress::fetches_for(self.instance).unwrap_or_default().as_secs();

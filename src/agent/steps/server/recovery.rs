@@ -32,7 +32,7 @@ impl<'a> CrashRecovery<'a> {
     }
 
     /// How long the recovery has made no progress, as far as the monitors have seen. Notes any progress.
-    pub(crate) fn idle_recovery(&self, watch: &mut Watch) -> Duration {
+    pub(crate) fn track_idle_time(&self, watch: &mut Watch) -> Duration {
         let noted = self.notes.load().recovery;
         let now = progress::postmaster_identity(self.instance);
         match noted.filter(|note| Some(note.postmaster) == now) {

@@ -97,7 +97,7 @@ impl<'a> Relaunch<'a> {
     /// Chooses the overrides for a start within a promotion, which has no primary to compare with.
     pub(crate) fn begin_without_primary(&self, launching: &mut Launching) {
         if launching.server.is_none() && self.request.in_cluster() {
-            launching.makeshift = launching.makeshift.or_else(|| self.overrides.makeshift_without_primary(true));
+            launching.makeshift = launching.makeshift.or_else(|| self.overrides.prepare_start_without_primary(true));
         }
     }
 

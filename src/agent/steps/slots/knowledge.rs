@@ -5,19 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::keeper::{Keeper, QUESTION, RETRY, Surroundings, tell_of_cluster, tell_once};
-use crate::agent::notes::{now, time_since};
+use crate::agent::notes::{SlotNotes, now, time_since};
 use crate::cluster::{ClusterError, hold, members, scores};
 use crate::instance::files::volume;
 use crate::instance::server::standbys;
-use crate::instance::{Receiver, SqlError};
+use crate::instance::{Instance, Receiver, SqlError};
+use crate::policy::slots::members::{Known, asks_again};
 use crate::policy::slots::plan::{left_behind, needs_look};
 use crate::policy::slots::primary_slot::{View, needs_the_primarys_word};
 use crate::policy::slots::view::Volume;
 use crate::sys::ms_since_boot;
 use crate::types::{Gather, Hold, Lsn, Members, NodeName, Role, SlotName};
-
-/// How often to ask whether an absent node still belongs to the cluster.
-const NODES: Duration = Duration::from_secs(300);
 
 /// How often a standby asks for the primary's published hold while it lacks what it needs.
 const BETWEEN_HOLD_READS: Duration = Duration::from_secs(60);
@@ -42,20 +40,20 @@ pub(super) fn flushed(keeper: &Keeper<'_>, members: Option<&Members>) -> Result<
 }
 
 /// Gathers the facts that do not come from the server.
-pub(super) fn surroundings(keeper: &mut Keeper<'_>, role: Role, somebody_is_away: bool) -> Surroundings {
-    let members = members(keeper, somebody_is_away);
-    let left_for = left_for(keeper, role, members.as_ref());
-    Surroundings { members, left_for, volume: volume(keeper) }
+pub(super) fn refresh_surroundings(keeper: &mut Keeper<'_>, role: Role, somebody_is_away: bool) -> Surroundings {
+    let members = refresh_members(keeper, somebody_is_away);
+    let left_for = track_departures(keeper, role, members.as_ref());
+    Surroundings { members, left_for, volume: check_volume(keeper.instance, &mut keeper.notes) }
 }
 
-/// The nodes of the cluster, or `None` if unknown. The cluster is asked when nothing is known, and after a notification
-/// of a change. It is also asked periodically while a slot's node is absent (it may have been removed) or a node has no
-/// instance (it may have been cut off at the last query).
-fn members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Members> {
-    let may_have_changed =
-        somebody_is_away || !keeper.notes.left.is_empty() || keeper.notes.instances.len() < keeper.notes.nodes.len();
-    let due = keeper.notes.nodes_asked_ms.is_none_or(|asked| may_have_changed && time_since(asked) >= NODES);
-    if due && !failed_lately(keeper, READ_NODES) {
+/// The nodes of the cluster, or `None` if unknown. Asks the cluster when that is due, and notes its answer.
+fn refresh_members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Members> {
+    let known = Known {
+        age: keeper.notes.nodes_asked_ms.map(time_since),
+        misses_node: somebody_is_away || !keeper.notes.left.is_empty(),
+        misses_instance: keeper.notes.instances.len() < keeper.notes.nodes.len(),
+    };
+    if asks_again(known) && !failed_lately(keeper, READ_NODES) {
         match ask_for_members(keeper) {
             Ok(members) => note(keeper, &members),
             Err(error) => tell_of_cluster(&mut keeper.notes, READ_NODES, &error),
@@ -85,7 +83,7 @@ fn note(keeper: &mut Keeper<'_>, members: &Members) {
 }
 
 /// For each slot whose node has left the cluster, how long ago that was. Updates the notes.
-fn left_for(keeper: &mut Keeper<'_>, role: Role, members: Option<&Members>) -> BTreeMap<SlotName, Duration> {
+fn track_departures(keeper: &mut Keeper<'_>, role: Role, members: Option<&Members>) -> BTreeMap<SlotName, Duration> {
     let Some(members) = members else { return BTreeMap::new() };
     let left = left_behind(&keeper.facts.slots, members, &keeper.own, role);
     let since = |name: &SlotName| keeper.notes.left.get(name.as_str()).copied().unwrap_or_else(now);
@@ -94,14 +92,14 @@ fn left_for(keeper: &mut Keeper<'_>, role: Role, members: Option<&Members>) -> B
     left.into_iter().map(|(name, since)| (name, time_since(since))).into_map()
 }
 
-/// The volume that holds the WAL.
-pub(super) fn volume(keeper: &mut Keeper<'_>) -> Option<Volume> {
-    let found = volume::wal_volume(keeper.instance);
-    found.map_err(|cause| tell_once(&mut keeper.notes, "check the volume of pg_wal", &cause.to_string())).ok()
+/// The volume that holds the WAL. A failure is logged once, and noted for that.
+pub(super) fn check_volume(instance: &Instance, notes: &mut SlotNotes) -> Option<Volume> {
+    let found = volume::wal_volume(instance);
+    found.map_err(|cause| tell_once(notes, "check the volume of pg_wal", &cause.to_string())).ok()
 }
 
 /// How long no WAL receiver has been streaming. Updates the notes.
-pub(super) fn unfed_for(keeper: &mut Keeper<'_>) -> Duration {
+pub(super) fn track_stream(keeper: &mut Keeper<'_>) -> Duration {
     if keeper.facts.streaming {
         keeper.notes.unfed_since_ms = None;
         return Duration::ZERO;
@@ -110,7 +108,8 @@ pub(super) fn unfed_for(keeper: &mut Keeper<'_>) -> Duration {
 }
 
 /// The replay position at the previous check, if the slots are due for a check against the primary's published hold.
-pub(super) fn due_look(keeper: &mut Keeper<'_>) -> Option<Lsn> {
+/// Notes the present position if there is no earlier one.
+pub(super) fn schedule_check(keeper: &mut Keeper<'_>) -> Option<Lsn> {
     let end = keeper.facts.end;
     let before = keeper.notes.looked_at.as_deref().and_then(|text| text.parse().ok()).filter(|at| *at <= end);
     let Some(before) = before else {
@@ -122,8 +121,8 @@ pub(super) fn due_look(keeper: &mut Keeper<'_>) -> Option<Lsn> {
 }
 
 /// The primary's published hold, if there is reason to read it. The outer `None` means that it was not read or the
-/// cluster did not answer, the inner one that there is none.
-pub(super) fn word(keeper: &mut Keeper<'_>, unfed_for: Duration, for_slots: bool) -> Option<Option<Hold>> {
+/// cluster did not answer, the inner one that there is none. Notes when it was read.
+pub(super) fn refresh_hold(keeper: &mut Keeper<'_>, unfed_for: Duration, for_slots: bool) -> Option<Option<Hold>> {
     let for_name = wants_hold_for_name(keeper, unfed_for);
     if !(for_slots || for_name) || failed_lately(keeper, READ_HOLD) {
         return None;

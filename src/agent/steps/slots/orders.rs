@@ -8,7 +8,8 @@ use crate::cluster::hold;
 use crate::instance::process::processes;
 use crate::instance::server::{connect, slots, standbys};
 use crate::instance::{Instance, Session, SqlError};
-use crate::policy::slots::plan::{BOUNDED_FROM, Step, held_for_returns, of_returns};
+use crate::policy::slots::plan::{BOUNDED_FROM, Step, of_returns};
+use crate::policy::slots::rejoining::to_give_up;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::SlotName;
 
@@ -108,26 +109,18 @@ pub(super) fn serve_returns(keeper: &mut Keeper<'_>) -> Connection {
     give_up_returns(keeper)
 }
 
-/// The only limit on the WAL that rejoining nodes hold. Their processes are terminated by a signal, since the agent's
-/// role may lack the privilege.
+/// Drops the slots of rejoining nodes if space runs out. Their processes are terminated by a signal, since the
+/// agent's role may lack the privilege.
 fn give_up_returns(keeper: &mut Keeper<'_>) -> Connection {
-    let (end, segment) = (keeper.facts.end, keeper.facts.segment);
-    let may_hold = !held_for_returns(&keeper.facts.slots, end, segment).is_empty();
-    let volume = if may_hold { knowledge::volume(keeper) } else { None };
-    let Some(volume) = volume.filter(|volume| volume.free < volume.limit(segment, keeper.facts.bound)) else {
+    let facts = &keeper.facts;
+    let volume = || knowledge::check_volume(keeper.instance, &mut keeper.notes);
+    let Some((held, free)) = to_give_up(&facts.slots, facts.end, facts.segment, facts.bound, volume) else {
         return Connection::Usable;
     };
-    let held = held_for_returns(&keeper.facts.slots, end, volume.worth_ending(segment));
-    let held: Vec<_> = held.into_iter().map(|(name, pid)| (name.to_owned(), pid)).collect();
-    if held.is_empty() {
-        return Connection::Usable;
-    }
     for (name, pid) in held {
         log::warn!(
-            "gave up the temporary replication slot {name}, which retained WAL for a rejoining node: {} bytes are \
-             free on the volume of \
-             pg_wal; the node may have to be cloned; enlarge that volume",
-            volume.free
+            "gave up the temporary replication slot {name}, which retained WAL for a rejoining node: {free} bytes are \
+             free on the volume of pg_wal; the node may have to be cloned; enlarge that volume"
         );
         processes::end_process(keeper.instance, pid);
     }

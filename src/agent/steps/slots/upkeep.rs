@@ -12,7 +12,7 @@ use crate::cluster::hold;
 use crate::instance::server::slots;
 use crate::instance::{Instance, Session, SqlError};
 use crate::ocf::Request;
-use crate::policy::slots::hold::{hold, is_away};
+use crate::policy::slots::hold::{hold, is_away, may_release_rows};
 use crate::policy::slots::plan::{Step, is_used, plan};
 use crate::policy::slots::primary_slot;
 use crate::policy::slots::view::{Look, View, own_slots};
@@ -121,7 +121,7 @@ fn keep(keeper: &mut Keeper<'_>, role: Role, used: bool) -> Result<(), SqlError>
 
 fn keep_on_primary(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     let somebody_is_away = somebody_is_away(keeper);
-    let around = knowledge::surroundings(keeper, Role::Primary, somebody_is_away);
+    let around = knowledge::refresh_surroundings(keeper, Role::Primary, somebody_is_away);
     let members = around.members.as_ref();
     let mut flushed = if somebody_is_away { knowledge::flushed(keeper, members)? } else { BTreeMap::new() };
     let steps = plan(&View { flushed: &flushed, ..view_in(keeper, &around, Role::Primary) });
@@ -155,19 +155,18 @@ fn publish_hold(keeper: &mut Keeper<'_>, around: &Surroundings, flushed: &BTreeM
 }
 
 fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
-    let unfed_for = knowledge::unfed_for(keeper);
-    let replayed_before = knowledge::due_look(keeper);
-    let word = knowledge::word(keeper, unfed_for, replayed_before.is_some());
+    let unfed_for = knowledge::track_stream(keeper);
+    let replayed_before = knowledge::schedule_check(keeper);
+    let word = knowledge::refresh_hold(keeper, unfed_for, replayed_before.is_some());
     let provided = word.as_ref().map(|word| word.as_ref().is_some_and(|word| word.lists(&keeper.own)));
     keep_name(keeper, true, unfed_for, provided)?;
     let word = word.flatten();
-    let is_away = |name: &SlotName| word.as_ref().map(|word| is_away(name, word));
-    let somebody_is_away = own_slots(&keeper.facts.slots).iter().any(|own| is_away(&own.name) == Some(true));
-    // Dropping the slot of an absent node for that reason would cost it a base backup.
+    let is_away = |name: &SlotName| word.as_ref().is_some_and(|word| is_away(name, word));
+    let somebody_is_away = own_slots(&keeper.facts.slots).iter().any(|own| is_away(&own.name));
     for slot in &mut keeper.facts.slots {
-        slot.holds_rows &= SlotName::recognized(&slot.name).is_some_and(|name| is_away(&name) == Some(false));
+        slot.holds_rows &= may_release_rows(&slot.name, word.as_ref());
     }
-    let around = knowledge::surroundings(keeper, Role::Standby, somebody_is_away);
+    let around = knowledge::refresh_surroundings(keeper, Role::Standby, somebody_is_away);
     let look = word.as_ref().zip(replayed_before);
     let look = look.map(|(hold, replayed_before)| Look { hold, replayed_before });
     let steps = plan(&View { look, ..view_in(keeper, &around, Role::Standby) });
