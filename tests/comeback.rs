@@ -597,7 +597,7 @@ fn a_server_that_a_person_starts_on_a_half_rewound_directory_is_no_standby() {
     old.run_as_standby();
     old.call("monitor").meta("interval", "0").run().expect_code(1).expect_reason("is half rewound");
     old.call("stop").run().expect_code(0);
-    old.call("start").run().expect_code(1).expect_reason("move it away before, and make it anew");
+    old.call("start").run().expect_code(1).expect_reason("move it away first and clone the node");
 }
 
 #[test]
@@ -1070,7 +1070,7 @@ fn a_person_ends_a_return_with_one_command_and_nothing_is_destroyed() {
     let refused = without(old.call("start")).run().expect_code(5);
     assert!(refused.reason().contains("pgbaton abandon"), "{refused:#?}");
     old.call("monitor").meta("interval", "0").run().expect_code(7);
-    assert!(abandon(&old).contains("no return"));
+    assert!(abandon(&old).contains("no rejoin"));
 }
 
 #[test]

@@ -181,7 +181,7 @@ fn a_primary_whose_checkpointer_hangs_is_demoted_in_time_where_a_standby_has_eve
     let (_cluster, primary, _standbys) = in_service("");
     suspend(&primary, "postgres: checkpointer");
     let answer = demoted_in_time(&primary);
-    assert_eq!(answer.logged("another node has what this one has"), 1, "{answer:#?}");
+    assert_eq!(answer.logged("another node has this node's WAL"), 1, "{answer:#?}");
     assert_eq!(answer.logged("(postgres: checkpointer"), 1, "{answer:#?}");
 }
 
@@ -224,7 +224,7 @@ fn an_archive_with_a_backlog_holds_up_no_demotion() {
     let answer = demoted_in_time(&primary);
     assert_eq!(answer.logged("the control file says 'shut down'"), 1, "{answer:#?}");
     // No command was ended in the middle of its file.
-    assert_eq!(answer.logged("going on with an immediate shutdown"), 0, "{answer:#?}");
+    assert_eq!(answer.logged("escalating to an immediate shutdown"), 0, "{answer:#?}");
 }
 
 /// Such as Debezium, which confirms what it has received once a minute. PostgreSQL writes no shutdown checkpoint before that.
@@ -244,7 +244,7 @@ fn who_decodes_wal_and_does_not_confirm_it_holds_up_no_demotion() {
     let answer = demoted_in_time(&primary);
     within(&answer, Duration::from_secs(6));
     assert_eq!(answer.logged("the control file says 'shut down'"), 1, "{answer:#?}");
-    assert_eq!(answer.logged("who decodes WAL and has not confirmed it"), 1, "{answer:#?}");
+    assert_eq!(answer.logged("the logical replication client will get unconfirmed WAL"), 1, "{answer:#?}");
     consumer.kill().unwrap();
     consumer.wait().unwrap();
 }

@@ -184,7 +184,7 @@ fn wal_that_the_owner_may_not_rename_is_refused_before_anything_is_touched() {
     let volume = scene.wal.parent().unwrap();
     run(Command::new("chown").arg("root").arg(volume));
     run(Command::new("chmod").arg("755").arg(volume));
-    expect_untouched(&scene, &["the owner may not write in", "pg_wal"]);
+    expect_untouched(&scene, &["the system user may not write in", "pg_wal"]);
     own(volume);
     scene.start().run_to_the_end().expect_code(0);
     scene.expect_cloned();
@@ -197,7 +197,7 @@ fn an_instance_that_could_not_be_moved_aside_is_what_it_was_and_votes_when_the_p
     let (old, volume) = (&scene.old, scene.wal.parent().unwrap());
     run(Command::new("chown").arg("root").arg(volume));
     run(Command::new("chmod").arg("755").arg(volume));
-    expect_untouched(&scene, &["the owner may not write in"]);
+    expect_untouched(&scene, &["the system user may not write in"]);
     scene.new.crash();
     scene.cluster.attributes.set_promoted(&[]);
     Promotion::new(&scene.new, &["srv1", "srv2"]).announce(&[old]);
@@ -205,7 +205,7 @@ fn an_instance_that_could_not_be_moved_aside_is_what_it_was_and_votes_when_the_p
     assert!(paper.starts_with("vote srv1,srv2 1 0/"), "{paper}");
     let abandon = Command::new(env!("CARGO_BIN_EXE_pgbaton")).arg("abandon").arg(&old.data).output().unwrap();
     let told = String::from_utf8_lossy(&abandon.stdout);
-    assert!(told.contains("is as it was"), "{told}");
+    assert!(told.contains("is unchanged"), "{told}");
     scene.start().run_to_the_end().expect_code(0);
     assert_eq!((old.seen(), old.sql("select count(*) from rows")), (Seen::Standby, "1000".to_owned()));
 }

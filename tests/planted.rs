@@ -412,7 +412,7 @@ fn what_pg_rewind_would_take_for_common_is_not_rewound() {
     assert!(cluster.attributes.record().contains(" 1@0/0 3@0/3"), "{}", cluster.attributes.record());
 
     let refused = old.call("start").parameter("rejoin", "rewind").timeout(60_000).run_to_the_end().expect_code(0);
-    assert_eq!(refused.logged("has its forks in no order"), 1, "{refused:#?}");
+    assert_eq!(refused.logged("has its forks out of order"), 1, "{refused:#?}");
     old.call("start").parameter("rejoin", "clone").timeout(60_000).run_to_the_end().expect_code(0);
     new.await_streaming("srv1");
     assert_eq!(old.sql("select to_regclass('row')"), "");

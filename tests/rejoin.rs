@@ -307,7 +307,7 @@ fn a_standby_that_was_recovered_for_a_rewind_in_vain_is_still_a_standby() {
     old.call("stop").run().expect_code(0);
     fs::remove_file(old.data.join("standby.signal")).unwrap();
     let abandon = Command::new(env!("CARGO_BIN_EXE_pgbaton")).arg("abandon").arg(&old.data).output().unwrap();
-    assert!(String::from_utf8_lossy(&abandon.stdout).contains("ended"), "{abandon:?}");
+    assert!(String::from_utf8_lossy(&abandon.stdout).contains("abandoned;"), "{abandon:?}");
     assert!(old.data.join("standby.signal").exists());
 }
 

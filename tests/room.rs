@@ -24,7 +24,7 @@ fn without_room_the_reason_comes_in_time_and_the_server_lives() {
     let (node, _volume) = standby_with_room("8");
     let server = node.postmaster();
     let refused = node.call("promote").outside_of_a_cluster().timeout(8_000).run().expect_code(1);
-    let refused = refused.expect_reason("and a promotion needs 17825792; make room there");
+    let refused = refused.expect_reason("and a promotion needs 17825792; free some space");
     assert_eq!(refused.logged("waiting for free space"), 1, "{refused:#?}");
     assert_eq!((node.seen(), node.postmaster()), (Seen::Standby, server));
 }

@@ -548,7 +548,7 @@ fn a_server_whose_every_answer_is_an_error_of_its_files_has_failed() {
     let whole = fs::read(&map).unwrap();
     fs::write(&map, vec![0; whole.len()]).unwrap();
     let answer = node.call("monitor").run().expect_code(9);
-    assert!(answer.reason().contains("all it answers is an error: relation mapping file"), "{answer:#?}");
+    assert!(answer.reason().contains("it answers only with an error: relation mapping file"), "{answer:#?}");
     fs::write(&map, whole).unwrap();
     node.call("monitor").run().expect_code(8);
 }
@@ -577,7 +577,7 @@ fn no_action_waits_to_its_end_for_such_a_server_where_another_node_can_go_on() {
             damage();
             call.run_to_the_end()
         };
-        answer.expect_code(*code).expect_reason("the server is unresponsive: all it answers is an error");
+        answer.expect_code(*code).expect_reason("the server is unresponsive: it answers only with an error");
     });
 }
 
@@ -591,7 +591,7 @@ fn an_authentication_that_hangs_is_no_hung_server() {
     let port = silent.local_addr().unwrap().port();
     let_in(&primary, &format!("ldap ldapserver=127.0.0.1 ldapport={port} ldapprefix=\"cn=\" ldapsuffix=\"\""));
     let answer = call(&primary, "monitor").timeout(5_000).run().expect_code(8);
-    assert_eq!(answer.logged("asks for an authentication that does not come to an end"), 1, "{answer:#?}");
+    assert_eq!(answer.logged("requests an authentication that never completes"), 1, "{answer:#?}");
     drop(silent);
 }
 

@@ -209,7 +209,7 @@ fn a_dead_postmaster_that_left_server_processes() {
     check(
         |cluster| orphaned(primary(cluster)),
         &[
-            cell("start", 0, Seen::Standby).log("ending server processes"),
+            cell("start", 0, Seen::Standby).log("terminating server processes"),
             cell("stop", 0, Seen::Down).log("not cleanly"),
             cell("monitor", 9, Seen::Silent).reason("postmaster is dead").at_once(),
             cell("monitor", 9, Seen::Silent).probe().reason("postmaster is dead").at_once(),

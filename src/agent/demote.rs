@@ -105,14 +105,14 @@ impl<'a> Demote<'a> {
                 Step::Restart(Manner::Force) => return self.restart_what_is_stuck(),
                 Step::EndOrphans => {
                     // They may be blocked on a disk. The stop that follows decides how long to tolerate that.
-                    let ended = shutdown::end_orphans(self.instance, self.deadline.at_most(STALLED));
+                    let ended = shutdown::terminate_orphans(self.instance, self.deadline.at_most(STALLED));
                     ended.map_err(Failure::of)?;
                 }
                 Step::StopSilent => {
                     log::warn!("the server does not answer; stopping it");
                     let time = self.deadline.remaining().min(Duration::from_secs(10));
                     let ended =
-                        shutdown::end(self.instance, budget(time), &[], &|| self.elsewhere.successor(None).is_some());
+                        shutdown::stop(self.instance, budget(time), &[], &|| self.elsewhere.successor(None).is_some());
                     ended.map_err(Failure::of)?;
                 }
                 Step::EndShutdown => self.shutdown.end_shutdown()?,
@@ -180,7 +180,7 @@ impl<'a> Demote<'a> {
         let withdrawing = self.begin_stepping_down();
         self.notes.change(|notes| notes.handed_to.clear());
         log::warn!("stopping the server immediately: {}", progress::startup_in_words(self.instance));
-        let ending = shutdown::end_by_force(self.instance, budget(self.deadline.remaining() * 6 / 10));
+        let ending = shutdown::stop_by_force(self.instance, budget(self.deadline.remaining() * 6 / 10));
         let ending = ending.map_err(Failure::of)?;
         // The planned stop publishes this node's final position.
         if self.notes.load().stop_planned == Some(true) {

@@ -15,7 +15,7 @@ mod validate;
 use std::time::Duration;
 
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
-use crate::types::{ExitCode, Failure};
+use crate::types::{ExitCode, Failure, excerpt};
 use context::{Context, Outcome, print, reserve};
 use demote::Demote;
 use monitor::Monitor;
@@ -77,7 +77,7 @@ pub fn rejoin(environment: &Environment, ticket: u64) -> Result<(), Failure> {
 }
 
 fn unknown_action(word: &str) -> Failure {
-    let word: String = word.chars().take(40).flat_map(char::escape_default).collect();
+    let word = excerpt(word);
     let known = Action::ALL.map(|(name, _)| name).join(", ");
     Failure::new(ExitCode::Unimplemented, format!("action '{word}' is not known; the actions are {known}"))
 }

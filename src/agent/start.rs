@@ -12,6 +12,7 @@ use super::steps::follow::Follower;
 use super::steps::server::give_way::Check;
 use super::steps::server::launch::Launch;
 use crate::instance::Instance;
+use crate::instance::process::processes;
 use crate::ocf::Request;
 use crate::survey::directory::Directory;
 use crate::survey::ledger::Ledger;
@@ -91,6 +92,6 @@ impl<'a> Start<'a> {
     fn await_launch(&self) {
         let mut pace = Pace::up_to(Duration::from_millis(10));
         let moment = self.deadline.at_most(Duration::from_secs(1));
-        while !self.instance.is_running() && pace.step(moment) {}
+        while !processes::is_running(self.instance) && pace.step(moment) {}
     }
 }

@@ -13,6 +13,7 @@ use super::steps::server::shutdown::Shutdown;
 use super::steps::slots::upkeep::Slots;
 use crate::cluster::members;
 use crate::instance::Instance;
+use crate::instance::process::processes;
 use crate::instance::rejoin::supervisor;
 use crate::ocf::Request;
 use crate::policy::lifecycle::stop::for_shutdown;
@@ -64,7 +65,7 @@ impl<'a> Stop<'a> {
             self.unwatched.strike_off_if_unwatched();
         }
         let restarts = self.begin_stop();
-        let ended = match self.instance.is_running() {
+        let ended = match processes::is_running(self.instance) {
             true => {
                 let ended = self
                     .shutdown

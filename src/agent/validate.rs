@@ -5,7 +5,8 @@ use std::path::Path;
 use super::context::{Context, Outcome, print};
 use super::steps::checks::{Checks, all_in_one};
 use crate::cluster::members;
-use crate::instance::files::{promise, settings};
+use crate::instance::files::{data_directory, promise, settings};
+use crate::instance::process::processes;
 use crate::instance::server::connect;
 use crate::instance::{Instance, SqlError};
 use crate::ocf::Request;
@@ -37,7 +38,7 @@ impl<'a> Validate<'a> {
 
     /// What keeps the agent from logging in to the running server.
     fn advice_on_login(&self) -> Option<String> {
-        if !self.instance.is_running() {
+        if !processes::is_running(self.instance) {
             return None;
         }
         match connect::connect(self.instance, self.deadline) {
@@ -77,10 +78,11 @@ impl<'a> Validate<'a> {
     }
 
     fn advise_on_slots(&self) {
-        let (Ok(wish), Ok(version)) = (self.request.parameters.slots(), self.instance.version().parse()) else {
+        let (Ok(wish), Ok(version)) = (self.request.parameters.slots(), data_directory::version(self.instance).parse())
+        else {
             return;
         };
-        let bound = || settings::settings(self.instance, &["max_slot_wal_keep_size"], self.deadline).ok();
+        let bound = || settings::read(self.instance, &["max_slot_wal_keep_size"], self.deadline).ok();
         let unbounded = |settings: Settings| settings.values().any(|size| size == "-1");
         let bounded = version >= BOUNDED_FROM && bound().is_some_and(|settings| !unbounded(settings));
         if let Some(text) = advice(wish, version, bounded) {
@@ -115,7 +117,7 @@ impl<'a> Validate<'a> {
         if self.request.parameters.follow().ok()? != Follow::Conninfo {
             return None;
         }
-        let settings = settings::settings(self.instance, &["primary_conninfo"], self.deadline).ok()?;
+        let settings = settings::read(self.instance, &["primary_conninfo"], self.deadline).ok()?;
         let conninfo: Conninfo = settings.get("primary_conninfo")?.parse().ok()?;
         let host = conninfo.get("host")?;
         let nodes = members::nodes(self.deadline.at_most(ONE_LOOK)).ok()?;
@@ -130,7 +132,7 @@ impl<'a> Validate<'a> {
 
     /// Warns of local-only listening, which goes unnoticed on a standby because it only connects to others.
     fn advice_on_listening(&self) -> Option<String> {
-        let settings = settings::settings(self.instance, &["listen_addresses"], self.deadline).ok()?;
+        let settings = settings::read(self.instance, &["listen_addresses"], self.deadline).ok()?;
         let addresses = settings.get("listen_addresses").filter(|addresses| is_local(addresses))?;
         Some(format!(
             "listen_addresses is '{addresses}': as the primary this node would be unreachable for standbys and remote \
@@ -161,7 +163,8 @@ impl<'a> Validate<'a> {
     }
 
     fn complaint_of_follow(&self, follow: Follow) -> Option<Failure> {
-        let too_old = self.instance.major_version().is_some_and(|major| major < FIRST_RELOADABLE_VERSION);
+        let too_old =
+            data_directory::major_version(self.instance).is_some_and(|major| major < FIRST_RELOADABLE_VERSION);
         (follow == Follow::Promoted && too_old).then(|| {
             let text = format!(
                 "parameter follow is 'promoted', and this instance reads primary_conninfo only when it starts; \

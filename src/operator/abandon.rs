@@ -41,7 +41,7 @@ pub fn abandon(data: &Path) -> Result<String, Failure> {
 
 /// The user that owns the directory or its marker. Creating a marker must not give access to another user's directory.
 fn owner_of_rejoin(data: &Path) -> Result<Option<Owner>, Failure> {
-    let marker = crate::instance::rejoin::marker_path(data);
+    let marker = crate::instance::files::layout::marker_path(data);
     match (Owner::of_path(data), Owner::of_path(&marker)) {
         (Some(owner), Some(other)) if owner.uid() != other.uid() => Err(Failure::generic(format!(
             "{} belongs to {}, but {} to {}; remove the one that is not yours",

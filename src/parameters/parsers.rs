@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use crate::types::{ExitCode, Failure};
+use crate::types::{ExitCode, Failure, excerpt};
 
 /// A number above zero.
 pub(super) fn positive<N: FromStr + Default + PartialOrd>(text: &str) -> Option<N> {
@@ -27,6 +27,6 @@ pub(super) fn one_of<T: Copy>(words: &[(&str, T)]) -> impl Fn(&str) -> Option<T>
 
 /// The failure for a malformed value. It shows only the start of the value, escaped.
 pub(super) fn malformed(name: &str, value: &str, expected: &str) -> Failure {
-    let value: String = value.chars().take(40).flat_map(char::escape_default).collect();
+    let value = excerpt(value);
     Failure::new(ExitCode::Arguments, format!("parameter {name} is '{value}'; it must be {expected}"))
 }

@@ -11,3 +11,4 @@ pub mod rejoin;
 pub mod settings;
 pub mod slots;
 pub mod stream;
+pub mod wal_end;

@@ -2,6 +2,8 @@
 
 use super::node::Node;
 use crate::instance::Instance;
+use crate::instance::files::data_directory;
+use crate::instance::process::processes;
 use crate::instance::rejoin::supervisor::{self, Rejoining};
 use crate::instance::wal::reach;
 use crate::policy::rejoin::directory::{Stage, has_instance, holds_nothing};
@@ -26,7 +28,11 @@ impl<'a> Directory<'a> {
     /// waiting for that. Data that an administrator has put there meanwhile does count.
     pub fn holds_nothing(&self) -> bool {
         let stage = stage_of(supervisor::rejoining(self.instance).ok().as_ref());
-        holds_nothing(stage, || self.instance.missing().is_some(), || reach::has_begun_to_recover(self.instance))
+        holds_nothing(
+            stage,
+            || data_directory::missing(self.instance).is_some(),
+            || reach::has_begun_to_recover(self.instance),
+        )
     }
 
     /// Whether a rewind or clone is pending, running or interrupted. `monitor` reports such an instance as a standby.
@@ -40,7 +46,7 @@ impl<'a> Directory<'a> {
     /// # Errors
     /// When the directory is empty and the parameter `rejoin` is invalid.
     pub fn may_wait_for_primary(&self) -> Result<bool, Failure> {
-        let is_empty = self.instance.has_empty_directory();
+        let is_empty = data_directory::is_empty(self.instance);
         Ok(is_empty && waits_for_primary(is_empty, self.node.parameters.rejoin()?))
     }
 
@@ -52,8 +58,8 @@ impl<'a> Directory<'a> {
             let Some(Rejoining::Interrupted(marker)) = &rejoining else { return false };
             supervisor::was_put_back(self.instance, marker)
         };
-        let is_empty = || self.instance.has_empty_directory();
-        has_instance(stage_of(rejoining.as_ref()), self.instance.is_running(), is_empty, was_put_back)
+        let is_empty = || data_directory::is_empty(self.instance);
+        has_instance(stage_of(rejoining.as_ref()), processes::is_running(self.instance), is_empty, was_put_back)
     }
 }
 

@@ -5,6 +5,7 @@ use super::node::Node;
 use crate::cluster::{Cluster, record};
 use crate::instance::Instance;
 use crate::instance::files::control;
+use crate::instance::files::data_directory;
 use crate::instance::process::progress;
 use crate::policy::election::ballots::{Ballots, final_positions, others_among, unheard_primary};
 use crate::policy::election::durable::Durable;
@@ -60,14 +61,15 @@ impl<'a> Count<'a> {
             return Ok(verdict);
         }
         let votes = others_among(candidate, among, ballots);
-        let system = || Some(control::control_data(self.instance, self.deadline).ok()?.system);
+        let system = || Some(control::read(self.instance, self.deadline).ok()?.system);
         let mut left = final_positions(ballots, durable, system);
         left.extend(durable.had_at_fork().filter(|_| fork_binds(&votes)));
         let left = binding(&left, candidate, &votes);
         let absent: Vec<_> =
             durable.nodes.iter().filter(|node| *node != candidate && !among.contains(node)).cloned().collect();
         let timed_out = timed_out(&votes);
-        let is_reloadable = self.instance.major_version().is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
+        let is_reloadable =
+            data_directory::major_version(self.instance).is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
         let record = durable.record.as_ref().map(|record| &record.history);
         let can_fetch = is_reloadable && !has_diverged(own, &votes, record);
         let poll = Poll { own, votes: &votes, left: &left, absent: &absent, timed_out, insists, can_fetch };

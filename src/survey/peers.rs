@@ -67,5 +67,5 @@ pub(crate) fn names_of_close(connected: &[Connected], end: Lsn, but_for: u64) ->
 
 /// The WAL receiver as the connected standby of node `name`.
 pub(crate) fn connected_as(name: NodeName, receiver: &Receiver) -> Connected {
-    Connected { name, state: receiver.state.clone(), flushed: receiver.flushed, replayed: receiver.replayed }
+    Connected { name, state: receiver.state, flushed: receiver.flushed, replayed: receiver.replayed }
 }

@@ -5,8 +5,10 @@ use std::time::Duration;
 use super::directory::Directory;
 use super::node::{Node, ONE_LOOK};
 use crate::instance::files::{control, volume};
+use crate::instance::position::{by_files, by_replication, by_server};
+use crate::instance::process::processes;
 use crate::instance::rejoin::supervisor::{self, Rejoining};
-use crate::instance::server::{observe, position, replication};
+use crate::instance::server::observe;
 use crate::instance::wal::reach;
 use crate::instance::{Instance, Session};
 use crate::policy::election::vote::{Source, source};
@@ -40,7 +42,7 @@ impl<'a> Positions<'a> {
     pub fn with_room(&self, vote: Vote) -> Vote {
         match vote {
             Vote::At(reach) if reach.unfit.is_none() => {
-                let unfit = volume::lack_of_room_to_promote(self.instance, self.deadline.at_most(ONE_ATTEMPT));
+                let unfit = volume::lack_of_space_to_promote(self.instance, self.deadline.at_most(ONE_ATTEMPT));
                 let unfit = unfit.or_else(|| volume::stuck_volume(self.instance, self.deadline.at_most(FROZEN)));
                 Vote::At(Reach { unfit, ..reach })
             }
@@ -50,21 +52,21 @@ impl<'a> Positions<'a> {
 
     /// Whether this server has replayed its WAL although it accepts no connections.
     pub fn is_done_but_shut(&self) -> bool {
-        let control = control::control_data(self.instance, self.deadline);
+        let control = control::read(self.instance, self.deadline);
         let follows =
             reach::recovers_as_standby(self.instance) && control.is_ok_and(|control| control.is_in_archive_recovery());
-        follows && is_done(&reach::reach_by_files(self.instance, self.deadline.at_most(ONE_ATTEMPT)))
+        follows && is_done(&by_files::vote(self.instance, self.deadline.at_most(ONE_ATTEMPT)))
     }
 
     /// This node's current vote, and whether another attempt may yield more. The connection is kept in `session`.
     pub fn own_vote(&self, session: &mut Option<Session>) -> (Vote, bool) {
         let look = self.deadline.at_most(Duration::from_secs(2));
         if session.is_none() {
-            if !self.instance.is_running() && self.directory.holds_nothing() {
+            if !processes::is_running(self.instance) && self.directory.holds_nothing() {
                 return (Vote::Void, false);
             }
             if matches!(supervisor::rejoining(self.instance), Ok(Rejoining::UnderWay(_))) {
-                let at_least = reach::reach_by_files(self.instance, self.deadline.at_most(ONE_ATTEMPT)).at_least();
+                let at_least = by_files::vote(self.instance, self.deadline.at_most(ONE_ATTEMPT)).at_least();
                 let why = "it is about to be rewound or cloned, and the worker for that has not exited".to_owned();
                 return (Vote::Unknown { why, at_least }, true);
             }
@@ -74,7 +76,7 @@ impl<'a> Positions<'a> {
         }
         // A disk may be slow.
         let disk = self.deadline.at_most(ONE_ATTEMPT);
-        match session.as_ref().map(|session| position::position(self.instance, session, disk)) {
+        match session.as_ref().map(|session| by_server::vote(self.instance, session, disk)) {
             Some(Ok(vote)) => {
                 let may_change = vote.may_change();
                 (vote, may_change)
@@ -94,9 +96,9 @@ impl<'a> Positions<'a> {
         let found = match source(state, reach::recovers_as_standby(self.instance)) {
             Source::Primary => return (Vote::Primary, false),
             Source::Nothing(why) => unknown(why, None),
-            Source::Replication => replication::position_by_replication(self.instance, disk),
-            Source::Files => reach::reach_by_files(self.instance, disk),
-            Source::AtLeastFiles(why) => unknown(why, reach::reach_by_files(self.instance, disk).at_least()),
+            Source::Replication => by_replication::vote(self.instance, disk),
+            Source::Files => by_files::vote(self.instance, disk),
+            Source::AtLeastFiles(why) => unknown(why, by_files::vote(self.instance, disk).at_least()),
         };
         let may_change = matches!(found, Vote::Unknown { .. }) && !matches!(state, State::Stopped | State::Absent(_));
         (found, may_change)
@@ -104,11 +106,11 @@ impl<'a> Positions<'a> {
 
     /// Whether the server has no WAL left to replay, either locally or in its archive; false if unknown.
     pub fn has_no_wal_left(&self, session: &Session) -> bool {
-        position::waits_for_wal(session, self.deadline.at_most(ONE_LOOK)).unwrap_or(false)
+        by_server::waits_for_wal(session, self.deadline.at_most(ONE_LOOK)).unwrap_or(false)
     }
 
     /// The timeline and WAL position of this running standby, if they can be determined.
     pub fn whereabouts(&self, session: &Session) -> Option<Position> {
-        position::whereabouts(self.instance, session, self.deadline.at_most(ONE_LOOK))
+        by_server::end_of_wal(self.instance, session, self.deadline.at_most(ONE_LOOK))
     }
 }

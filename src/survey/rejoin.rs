@@ -6,9 +6,9 @@ use super::fact::{Fact, Unknown};
 use super::node::Node;
 use super::primary::Primaries;
 use crate::cluster::{Cluster, record};
-use crate::instance::files::{control, promise, settings};
+use crate::instance::files::{control, data_directory, promise, settings};
+use crate::instance::position::by_server;
 use crate::instance::rejoin::{Found, Marker, Task};
-use crate::instance::server::position;
 use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Instance, Session};
 use crate::policy::rejoin::attempt::{Facts, Progress, Source, is_in_vain};
@@ -48,7 +48,7 @@ impl<'a> Comparison<'a> {
         let primary = if done.task == Task::Rewind { self.primaries.promoted()? } else { None };
         let Some(primary) = primary else { return Ok(None) };
         let judged = || {
-            let control = control::control_data(self.instance, self.deadline).map_err(|e| e.to_string())?;
+            let control = control::read(self.instance, self.deadline).map_err(|e| e.to_string())?;
             let Some(needed) = control.min_recovery else { return Ok(None) };
             let end = reach::end_by_files(self.instance, &control, self.deadline)?.map(|found| found.end);
             let history = timelines::history_of(self.instance, needed.timeline, control.segment_size, self.deadline);
@@ -80,7 +80,7 @@ impl<'a> Comparison<'a> {
         });
         let first =
             marker.first_fork().map(|(history, fork)| FirstRewind { history, fork, replayed: marker.replayed() });
-        let system = || control::control_data(self.instance, self.deadline).ok().map(|control| control.system);
+        let system = || control::read(self.instance, self.deadline).ok().map(|control| control.system);
         let source = primary.map_or(Source::Nobody, |primary| source(progress, primary, same, first, system));
         let hopeless = marker.hopeless.clone().filter(|_| same);
         Ok(Facts { progress, source, rejoin: self.node.parameters.rejoin()?, hopeless })
@@ -105,7 +105,7 @@ impl<'a> Comparison<'a> {
             was_done,
             rejoin: self.node.parameters.rejoin().ok(),
         };
-        let has_archive = || settings::setting(self.instance, "restore_command", deadline).is_some();
+        let has_archive = || settings::read_one(self.instance, "restore_command", deadline).is_some();
         may_be_behind(facts, has_archive).then(behind).flatten().map_or(trouble, |behind| Ok(Some(behind)))
     }
 
@@ -113,7 +113,7 @@ impl<'a> Comparison<'a> {
     /// that has merely diverged may be all that is left of the data, so the election compares it with the others.
     pub fn complaint_of_foreign(&self, last: &Record) -> Option<Failure> {
         let shortly = self.deadline.at_most(Duration::from_secs(5));
-        let control = control::control_data(self.instance, shortly).ok()?;
+        let control = control::read(self.instance, shortly).ok()?;
         if control.system == last.system {
             return None;
         }
@@ -135,10 +135,10 @@ impl<'a> Comparison<'a> {
     /// What keeps a stopped instance from following `primary`. If that is unknown it can be started, and the server
     /// itself will either follow or not.
     pub fn of_stopped(&self, primary: &Record) -> Fact<Option<Trouble>> {
-        if self.instance.has_empty_directory() {
+        if data_directory::is_empty(self.instance) {
             return Ok(Some(Trouble::Empty));
         }
-        if self.instance.missing().is_some() {
+        if data_directory::missing(self.instance).is_some() {
             return Ok(None);
         }
         let unknown = |why| Unknown(format!("cannot compare this instance with {}: {why}", primary.primary));
@@ -150,7 +150,7 @@ impl<'a> Comparison<'a> {
     }
 
     fn compare_stopped(&self, primary: &Record) -> Result<Option<Trouble>, String> {
-        let control = control::control_data(self.instance, self.deadline).map_err(|e| e.to_string())?;
+        let control = control::read(self.instance, self.deadline).map_err(|e| e.to_string())?;
         let own = timelines::own_wal(self.instance, &control, self.deadline).map_err(|e| e.to_string())?;
         let mut found = self.standing_to(&own, primary);
         if found == Standing::NeedsEnd {
@@ -183,8 +183,8 @@ impl<'a> Comparison<'a> {
     ) -> Result<Option<Trouble>, Failure> {
         let failed =
             |why: String| Failure::generic(format!("cannot compare this instance with {}: {why}", primary.primary));
-        let Some(position) = position::whereabouts(self.instance, session, deadline) else { return Ok(None) };
-        let control = control::control_data(self.instance, deadline).map_err(|e| failed(e.to_string()))?;
+        let Some(position) = by_server::end_of_wal(self.instance, session, deadline) else { return Ok(None) };
+        let control = control::read(self.instance, deadline).map_err(|e| failed(e.to_string()))?;
         let history = timelines::history_of(self.instance, position.timeline, control.segment_size, deadline);
         let history = history.map_err(|e| failed(e.to_string()))?;
         let own = OwnWal { system: control.system, history, end: Some(position.end) };

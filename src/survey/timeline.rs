@@ -34,7 +34,7 @@ impl<'a> Timelines<'a> {
 
     /// The latest timeline of this instance, according to its files.
     pub fn own_timeline(&self, deadline: Deadline) -> Fact<Timeline> {
-        let control = control::control_data(self.instance, deadline).map_err(|e| Unknown(e.to_string()))?;
+        let control = control::read(self.instance, deadline).map_err(|e| Unknown(e.to_string()))?;
         Ok(timelines::youngest_timeline(self.instance, &control))
     }
 
@@ -58,7 +58,7 @@ impl<'a> Timelines<'a> {
 
     /// The history of one of this instance's timelines, with the identity of the promotion that created it, if known.
     pub fn identified(&self, timeline: Timeline, deadline: Deadline) -> Fact<History> {
-        let control = control::control_data(self.instance, deadline).map_err(|e| e.to_string());
+        let control = control::read(self.instance, deadline).map_err(|e| e.to_string());
         let history = control.and_then(|control| {
             timelines::history_of(self.instance, timeline, control.segment_size, deadline).map_err(|e| e.to_string())
         });

@@ -1,8 +1,9 @@
-//! The agent's work in a process of its own, so that nothing in there keeps the process from ending that Pacemaker waits for.
+//! Runs the action in a child process, so that nothing can keep the process that Pacemaker waits for from exiting.
 //!
-//! A thread that waits for a disk, or for a file system that is frozen, obeys no signal, and the parent learns of a process's end
-//! when its last thread has ended (`delay_group_leader` in Linux' exit.c). Pacemaker would wait in vain, also after SIGKILL: for
-//! the action's timeout and 60 s. For the end of the output it does not wait (`finish_op_output` in its services_linux.c).
+//! A thread that waits for a disk or a frozen file system ignores all signals, and a parent learns of a process's exit
+//! only when its last thread has exited (`delay_group_leader` in Linux's exit.c). Pacemaker would wait in vain, even
+//! after SIGKILL, for the action's timeout plus 60 s. It does not wait for the output to be closed (`finish_op_output`
+//! in its services_linux.c).
 
 use std::fs::File;
 use std::io::{ErrorKind, Read, Write};
@@ -16,13 +17,14 @@ use nix::unistd::{ForkResult, Pid, fork, getpid, getppid, setsid};
 
 use super::deadline::{Deadline, Pace};
 
-/// How long a process may take to end that has answered. One that hangs is left to init.
+/// How long a child that has answered may take to exit. One that hangs is left to init.
 const ENDS: Duration = Duration::from_millis(100);
 
-/// Does the work in a child, and returns the exit code that it tells. Where there can be no child it is done here.
+/// Runs `work` in a child and returns the exit code that it reports. If forking is not possible, the work is done in
+/// this process.
 ///
 /// # Errors
-/// When no code was told in time, or the child was killed: what to tell of that.
+/// The message to report when no code arrived in time, or the child was killed.
 pub fn apart(patience: Duration, work: impl FnOnce() -> i32) -> Result<i32, String> {
     let (agent, Ok((here, there))) = (getpid(), UnixStream::pair()) else { return Ok(work()) };
     if !is_single_threaded() {
@@ -46,7 +48,7 @@ fn is_single_threaded() -> bool {
     std::fs::read_dir("/proc/self/task").is_ok_and(|tasks| tasks.count() == 1)
 }
 
-/// Whoever ends the agent ends its work.
+/// The child dies with the agent.
 fn work_as_child(agent: Pid, mut there: UnixStream, work: impl FnOnce() -> i32) -> ! {
     if set_pdeathsig(Signal::SIGKILL).is_err() || getppid() != agent {
         std::process::exit(1);
@@ -58,8 +60,9 @@ fn work_as_child(agent: Pid, mut there: UnixStream, work: impl FnOnce() -> i32) 
     std::process::exit(code)
 }
 
-/// PostgreSQL's programs run as the owner of its files, who could type into the terminal of root (`TIOCSTI`). Pacemaker has none, and ends the
-/// group that it has made.
+/// Detaches from the terminal. PostgreSQL's programs run as the instance's system user, who could otherwise type into
+/// root's terminal (`TIOCSTI`). Under Pacemaker there is no terminal, and the child stays in the process group that
+/// Pacemaker kills.
 fn leave_terminal() {
     if File::open("/dev/tty").is_ok() {
         let _ = setsid();
@@ -76,15 +79,17 @@ fn answer_of(child: Pid, mut here: UnixStream, patience: Duration) -> Result<i32
         }
         Err(error) if error.kind() == ErrorKind::UnexpectedEof => match reap(child, patience) {
             Some(WaitStatus::Exited(_, code)) => Ok(code),
-            Some(WaitStatus::Signaled(_, signal, _)) => Err(format!("the agent was ended by {signal} while it worked")),
-            _ => Err("the agent has ended without an answer".to_owned()),
+            Some(WaitStatus::Signaled(_, signal, _)) => {
+                Err(format!("the agent was terminated by {signal} during the action"))
+            }
+            _ => Err("the agent exited without a result".to_owned()),
         },
         Err(_) => {
-            // It is not reaped yet, so its number is nobody else's.
+            // It is not reaped yet, so its id cannot have been reused.
             let _ = kill(child, Signal::SIGKILL);
             let s = patience.as_secs();
             Err(format!(
-                "the agent hangs and was given up after {s} s; see whether the disk of the data directory answers"
+                "the agent hangs and was killed after {s} s; check that the disk of the data directory responds"
             ))
         }
     }

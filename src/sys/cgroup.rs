@@ -1,18 +1,17 @@
-//! The control group that systemd ends a process with.
+//! Control groups, which decide when systemd terminates a process.
 //!
-//! Whoever starts the server in a shell starts it in the scope of that login. At a shutdown systemd ends scopes and services at
-//! the same time: the server would get its signal before Pacemaker has handed its role over.
+//! A server started from a shell is in the scope of that login. At shutdown systemd stops scopes and services at the
+//! same time, so the server would be signalled before Pacemaker has handed its role over.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::small_file::read_text;
 
-/// Below this are the logins.
+/// The slice that holds the login sessions.
 const SESSIONS: &str = "/user.slice/";
 
-/// Moves these processes from the scope of a login into the service that this program belongs to. Whether there was something
-/// to move.
+/// Moves these processes from a login's scope into this program's service. Returns whether any was moved.
 ///
 /// # Errors
 /// When the system refuses.
@@ -20,7 +19,7 @@ pub fn take_out_of_sessions(pids: &[i32]) -> io::Result<bool> {
     let own = read_text("/proc/self/cgroup")?;
     let mut moved = false;
     for pid in pids {
-        // One that has ended is in no group.
+        // A process that has exited is in no group.
         let theirs = read_text(format!("/proc/{pid}/cgroup")).unwrap_or_default();
         for group in moves(&own, &theirs) {
             enter(&group, *pid)?;
@@ -38,7 +37,7 @@ fn enter(group: &Path, pid: i32) -> io::Result<()> {
     }
 }
 
-/// The groups to enter, in the hierarchies that systemd goes by: the only one, or that with its name beside those of version 1
+/// The groups to enter, in the hierarchies that systemd uses: the unified one, and the one named `systemd` in version 1
 /// (cgroups(7)).
 fn moves(own: &str, theirs: &str) -> Vec<PathBuf> {
     let is_in_session = |hierarchy: &str| {

@@ -61,14 +61,14 @@ impl Pace {
     }
 }
 
-/// The time since this node booted. It is what a note for the next action may hold: unlike the wall
-/// clock nobody sets it, and unlike [`Instant`] it means the same in another process.
+/// The time since this node booted, suitable for notes to the next action: unlike the wall clock nobody sets it, and
+/// unlike [`Instant`] it means the same in another process.
 #[must_use]
 pub fn since_boot() -> Duration {
     clock_gettime(ClockId::CLOCK_BOOTTIME).map_or(Duration::ZERO, Duration::from)
 }
 
-/// The same in milliseconds, as the notes hold it.
+/// [`since_boot`] in milliseconds, as the notes store it.
 #[must_use]
 pub fn ms_since_boot() -> u64 {
     u64::try_from(since_boot().as_millis()).unwrap_or(u64::MAX)

@@ -11,10 +11,10 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::stat::{Mode, umask};
 use nix::unistd::{chdir, setsid};
 
-/// Gives the command a session of its own, because Pacemaker kills the action's whole process group, and a mask for files
-/// that nobody else can read, which is what PostgreSQL wants (`pg_ctl` sets the same). It works in `home` from its first
-/// instruction on, where that can be entered. It leaves no core file unless it asks for one: Pacemaker allows them to all that it
-/// starts (`pacemakerd` raises the limit), and one of a server's process has all of `shared_buffers`, beside the data.
+/// Gives the command its own session, because Pacemaker kills the action's whole process group, and a private umask, as
+/// `pg_ctl` does. It starts in `home` if that can be entered. Core files are off unless it enables them: `pacemakerd`
+/// raises the limit for everything it starts, and a server's core file would put all of `shared_buffers` beside the
+/// data.
 pub fn detach<'a>(command: &'a mut Command, home: Option<&Path>) -> &'a mut Command {
     let home = home.and_then(|home| CString::new(home.as_os_str().as_bytes()).ok());
     let prepare = move || -> io::Result<()> {

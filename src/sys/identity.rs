@@ -1,4 +1,4 @@
-//! The instance's owner, and how the agent becomes it.
+//! The instance's system user, and how the agent assumes its identity.
 
 use std::ffi::CString;
 use std::os::unix::process::CommandExt;
@@ -25,7 +25,7 @@ pub struct Owner {
     home: PathBuf,
 }
 
-/// Why the owner is not known.
+/// Why the instance's system user is not known.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// There is no such user on this node.
@@ -36,7 +36,7 @@ pub enum IdentityError {
     Lookup {
         /// The user that was looked up.
         name: String,
-        /// What the system said.
+        /// The error from the system.
         cause: nix::Error,
     },
     /// PostgreSQL refuses to run as root.
@@ -46,7 +46,7 @@ pub enum IdentityError {
     Root(String),
 }
 
-/// As systemd has it for services: an `archive_command` may be a program in `/usr/local`.
+/// systemd's path for services: an `archive_command` may be a program in `/usr/local`.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// The groups of the last user that was looked up: an action needs them many times.
@@ -55,7 +55,7 @@ static GROUPS: Mutex<Option<(CString, Vec<Gid>)>> = Mutex::new(None);
 /// How long a directory service may take. It is asked for the groups of local users, too.
 const DIRECTORY: Duration = Duration::from_secs(1);
 
-/// All groups of a user; where a directory service does not answer in time, those that `/etc/group` has.
+/// All groups of a user. Falls back to `/etc/group` if a directory service does not answer in time.
 fn groups_of(name: &CString, gid: Gid) -> Vec<Gid> {
     let mut known = GROUPS.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some((_, groups)) = known.as_ref().filter(|(of, _)| of == name) {
@@ -66,7 +66,7 @@ fn groups_of(name: &CString, gid: Gid) -> Vec<Gid> {
     let begun = std::thread::Builder::new().spawn(move || sender.send(getgrouplist(&asked, gid)));
     let found = begun.ok().and_then(|_| found.recv_timeout(DIRECTORY).ok()?.ok());
     let groups = found.unwrap_or_else(|| {
-        log::warn!("the groups of {} cannot be looked up in time; going by /etc/group", name.to_string_lossy());
+        log::warn!("the groups of {} cannot be looked up in time; using /etc/group", name.to_string_lossy());
         local_groups(&fs::read_to_string("/etc/group").unwrap_or_default(), &name.to_string_lossy(), gid)
     });
     *known = Some((name.clone(), groups.clone()));
@@ -100,7 +100,8 @@ impl Owner {
         Ok(Owner { name: user.name, uid: user.uid, gid: user.gid, groups, home: user.dir })
     }
 
-    /// The user that owns a file or directory, if it has a name and is not root. Nobody does that another user's link leads to.
+    /// The user that owns a file or directory, if it has a name and is not root. `None` if the path goes through
+    /// another user's link.
     #[must_use]
     pub fn of_path(path: &Path) -> Option<Owner> {
         let Ownership::Of(uid) = Ownership::of(path) else { return None };
@@ -138,7 +139,7 @@ impl Owner {
         command.env("PATH", PATH).env("LC_ALL", "C");
         command.env("HOME", &self.home).env("USER", &self.name).env("LOGNAME", &self.name);
         command.current_dir("/");
-        // In a thread that is the owner by its effective id only this fails, and nothing is started.
+        // This fails in a thread that has changed only its effective id, and nothing is started then.
         if !Uid::current().is_root() {
             return command;
         }
@@ -170,9 +171,9 @@ impl Owner {
     /// glibc's `setuid` changes every thread of the process. The bare system calls change the calling
     /// thread alone, which is what is wanted here: the rest of the agent stays root.
     ///
-    /// The effective id alone: whoever has the real or the saved id of one thread may end the whole process (kill(2)), and
-    /// with the real id change its limits (prlimit(2)) or trace it (ptrace(2)). Files and `peer` go by the effective one, and the
-    /// capabilities of root go with it (capabilities(7)).
+    /// Only the effective id changes. A user with the real or saved id of one thread could kill the whole process
+    /// (kill(2)), and with the real id also change its limits (prlimit(2)) or trace it (ptrace(2)). File access and
+    /// `peer` use the effective id, and root's capabilities are dropped with it (capabilities(7)).
     fn become_in_this_thread(&self) -> io::Result<()> {
         if !Uid::effective().is_root() {
             return Ok(());
@@ -188,7 +189,7 @@ impl Owner {
     }
 }
 
-/// Whether a process is a user's: by its real or its saved id.
+/// Whether a process runs as this user, by its real or saved id.
 #[must_use]
 pub fn runs_as(pid: i32, uid: u32) -> bool {
     let status = read_text(format!("/proc/{pid}/status")).unwrap_or_default();

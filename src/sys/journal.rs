@@ -10,8 +10,8 @@ use nix::libc;
 use nix::unistd::getpgrp;
 use syslog::{Facility, Severity};
 
-/// Logging must not delay an action: a syslog daemon that hangs blocks its clients, so a thread of its
-/// own talks to it. That begins with the first line: most monitors have none.
+/// Logging must not delay an action. A hung syslog daemon blocks its clients, so a separate thread talks to it. The
+/// thread starts with the first line, since most monitors log nothing.
 struct Journal {
     tag: String,
     writer: OnceLock<Sender<Entry>>,
@@ -29,7 +29,7 @@ pub fn start_log(tag: &str, level: LevelFilter) {
     }
 }
 
-/// Where no thread can be made, nothing is logged.
+/// If no thread can be created, nothing is logged.
 fn start_writer(tag: String) -> Sender<Entry> {
     let (sender, receiver) = mpsc::channel();
     let _ = std::thread::Builder::new().name("log".to_owned()).spawn(move || write_all(&tag, &receiver));
@@ -89,7 +89,7 @@ fn priority(level: Level) -> i32 {
     Facility::LOG_DAEMON as i32 | severity as i32
 }
 
-/// As logging daemons read it: `Dec  8 15:04:05`. The formatters of `syslog` know UTC only.
+/// The local time in syslog's format: `Dec  8 15:04:05`. The formatters of the `syslog` crate know only UTC.
 fn local_time(time: SystemTime) -> String {
     let seconds = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let seconds = libc::time_t::try_from(seconds).unwrap_or_default();

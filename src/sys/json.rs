@@ -7,7 +7,8 @@ use serde::Deserialize;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{DeserializeOwned, Deserializer, MapAccess, Visitor};
 
-/// Reads an object. `serde_json::from_str` understands a list of the values as well, which costs much code for each type.
+/// Reads a JSON object. `serde_json::from_str` also accepts an array of the values, which costs much code for each
+/// type.
 ///
 /// # Errors
 /// When the text is no such object.

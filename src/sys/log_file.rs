@@ -12,14 +12,15 @@ use nix::unistd::geteuid;
 
 use super::ownership::{Ownership, follow};
 
-/// A file that is larger is cut.
+/// A larger file is truncated.
 const LARGEST: u64 = 10 << 20;
 
-/// So much of its end is kept: all of it, unless the owner has made it longer than it is.
+/// How much of its end is kept: all of it, unless a writer has inflated its length.
 const END: u64 = LARGEST + (1 << 20);
 
-/// Opens the file for reading and appending. One that has become large is cut before. It may be no link, and its directory only one
-/// that root or that directory's owner has made: whoever writes the file could else have it made where root obeys it.
+/// Opens the file for reading and appending, and truncates it first if it is large. The file must not be a link, and
+/// its directory only one made by root or the directory's owner. Otherwise a writer could have the file created in a
+/// place that root trusts.
 ///
 /// # Errors
 /// When it cannot be opened.
@@ -29,18 +30,17 @@ pub fn open_log_file(path: &Path) -> io::Result<File> {
     let (directory, Ownership::Of(_)) = follow(place)? else {
         return Err(io::Error::other(format!("{} is behind another user's link; remove that", place.display())));
     };
-    // That it cannot be cut starts no server later.
+    // A failure to truncate must not delay the start of a server.
     let _ = cut_log_file(path);
     let flags = OFlag::O_RDWR | OFlag::O_APPEND | OFlag::O_CREAT | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
     Ok(openat(&directory, name, flags, Mode::from_bits_truncate(0o640))?.into())
 }
 
-/// Empties a file that has become large; its end is in `<file>.1` then. Those who have it open append to it, and go on. They may
-/// make it as long as they like: what is done here takes the same time for any length. Nothing is done in a directory where others
-/// may write.
+/// Empties a large file and keeps its end in `<file>.1`. Writers that have it open keep appending. They can give it any
+/// length, so the time taken here does not depend on the length. Does nothing in a directory that others can write to.
 ///
 /// # Errors
-/// When it is large and cannot be cut.
+/// When it is large and cannot be truncated.
 pub fn cut_log_file(path: &Path) -> io::Result<()> {
     let is_large = fs::symlink_metadata(path).is_ok_and(|file| file.is_file() && file.len() > LARGEST);
     if !is_large || !is_ours_alone(&fs::symlink_metadata(path.parent().unwrap_or(path))?) {

@@ -1,13 +1,13 @@
-//! Where file systems are mounted, by the text of `mountinfo` (proc(5)), which asks none of them: one may be on a server that is
-//! away.
+//! Mount points, from the text of `mountinfo` (proc(5)). No file system is accessed, since its server may be
+//! unreachable.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// How the types of file systems begin that are on another machine, or in another process.
+/// Prefixes of the file system types that another machine or process serves.
 const SERVED: [&str; 8] = ["nfs", "cifs", "smb", "ceph", "fuse", "9p", "afs", "gluster"];
 
-/// Others that several machines may have mounted, and one that is mounted only when somebody looks.
+/// Other types that several machines may have mounted, and the automounter.
 const SHARED: [&str; 4] = ["gfs2", "ocfs2", "lustre", "autofs"];
 
 /// Whether something is mounted there.
@@ -17,14 +17,14 @@ pub fn is_mount_point(path: &Path) -> bool {
     places(&own_mounts()).any(|place| place == path)
 }
 
-/// Whether something is mounted there or below: whoever renames the directory takes the mount with it, until the next boot.
+/// Whether something is mounted there or below. Renaming the directory would move the mount along, until the next boot.
 #[must_use]
 pub fn has_mount_point(path: &Path) -> bool {
     let path = escaped(path);
     places(&own_mounts()).any(|place| Path::new(place).starts_with(&path))
 }
 
-/// The places below this directory where a file server's volume is mounted, which other machines may use, too.
+/// The mount points below this directory of volumes that other machines may share.
 #[must_use]
 pub fn served_below(directory: &Path) -> Vec<PathBuf> {
     served_in(&own_mounts(), directory)
@@ -48,8 +48,8 @@ fn places(mounts: &str) -> impl Iterator<Item = &str> {
     mounts.lines().filter_map(|line| line.split(' ').nth(4))
 }
 
-/// Whether a process with these mounts has the first path on a file server, and the second path not on the same one: whoever looks there
-/// may have to wait for a server that has nothing to do with the second path.
+/// Whether, with these mounts, the first path is on a file server and the second is not on the same one. Accessing the
+/// first could then block on a server that is unrelated to the second.
 #[must_use]
 pub fn is_on_another_server(mounts: &str, one: &Path, other: &Path) -> bool {
     let found = mount_of(mounts, one);
@@ -57,8 +57,8 @@ pub fn is_on_another_server(mounts: &str, one: &Path, other: &Path) -> bool {
         && found != mount_of(mounts, other)
 }
 
-/// The device and the type of its file system: the third field of a line, and the one after the dash. The fifth is the mount point. Of
-/// several mounts on one another the last one counts.
+/// The device and type of a path's file system: the third field of a line, and the one after the dash. The fifth is the
+/// mount point. Of stacked mounts the last one counts.
 fn mount_of<'a>(mounts: &'a str, path: &Path) -> Option<(&'a str, &'a str)> {
     let path = escaped(path);
     let mounts = mounts.lines().filter_map(|line| {
@@ -70,7 +70,7 @@ fn mount_of<'a>(mounts: &'a str, path: &Path) -> Option<(&'a str, &'a str)> {
     mounts.max_by_key(|(length, _)| *length).map(|(_, found)| found)
 }
 
-/// White space and backslashes are octal numbers there.
+/// `mountinfo` writes white space and backslashes as octal escapes.
 fn escaped(path: &Path) -> String {
     path.to_string_lossy().replace('\\', "\\134").replace(' ', "\\040").replace('\t', "\\011")
 }

@@ -1,4 +1,4 @@
-//! Whose file a path leads to, where a user may have put links on the way.
+//! Who owns the file that a path leads to, when a user may have placed links along it.
 
 use std::fs::File;
 use std::io;
@@ -8,30 +8,29 @@ use std::path::Path;
 use nix::fcntl::{AT_FDCWD, OFlag, openat, readlinkat};
 use nix::sys::stat::Mode;
 
-/// The kernel follows as many (path_resolution(7)).
+/// The kernel's own limit (path_resolution(7)).
 const MOST_LINKS: usize = 40;
 
-/// Whose file a path leads to.
+/// Who owns the file that a path leads to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ownership {
-    /// This user's: every link on the way is root's or the user's own.
+    /// This user does, and every link on the way belongs to root or to this user.
     Of(u32),
-    /// Somebody's, by a link of somebody else.
+    /// The path goes through a link that belongs to neither root nor the file's owner.
     Misled,
     /// There is no such file, or it cannot be reached.
     Unknown,
 }
 
 impl Ownership {
-    /// Looks at the path. Each step is held by a descriptor, so that what is looked at is what is gone through, whatever becomes
-    /// of its name meanwhile.
+    /// Walks the path. Each step is held by a descriptor, so a concurrent rename cannot change what was checked.
     #[must_use]
     pub fn of(path: &Path) -> Ownership {
         follow(path).map_or(Ownership::Unknown, |(_, ownership)| ownership)
     }
 }
 
-/// Where the path leads, held for `openat`, and whose that is.
+/// The target of the path, as a descriptor for `openat`, and its ownership.
 pub(super) fn follow(path: &Path) -> io::Result<(File, Ownership)> {
     let reversed = |path: &Path| path.iter().rev().map(ToOwned::to_owned).collect::<Vec<_>>();
     let held = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;

@@ -1,4 +1,4 @@
-//! A process that is held by a file descriptor: its number may be given to another process, the descriptor never is.
+//! A process pinned by a file descriptor. Its id may be reused, but the descriptor never refers to another process.
 
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
@@ -7,8 +7,8 @@ use nix::libc;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-/// One process, alive or not. What is found out about its number while this exists is true of the process that gets the
-/// signals, if it was still alive then.
+/// One process, alive or not. Whatever is learned about its id while this handle exists applies to the process that
+/// gets the signals, if it was still alive then.
 #[derive(Debug)]
 pub struct ProcessHandle {
     pid: i32,
@@ -18,13 +18,13 @@ pub struct ProcessHandle {
 }
 
 impl ProcessHandle {
-    /// Takes hold of a process.
+    /// Pins a process.
     ///
     /// # Errors
-    /// When there is none of that number.
+    /// When no process has that id.
     pub fn of(pid: i32) -> io::Result<ProcessHandle> {
         if pid < 2 {
-            // 0 and negative numbers are groups for kill(2); nobody ends init.
+            // kill(2) takes 0 and negative ids for groups, and init is never signalled.
             return Err(io::ErrorKind::InvalidInput.into());
         }
         // SAFETY: pidfd_open(2) takes two integers and no pointer.

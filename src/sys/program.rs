@@ -18,7 +18,7 @@ pub struct Program {
     variables: Vec<(String, String)>,
 }
 
-/// What a program said and how it ended.
+/// A program's output and exit status.
 #[derive(Clone, Debug)]
 pub struct Output {
     /// How it ended.
@@ -37,11 +37,11 @@ pub enum ProgramError {
     Start {
         /// The program.
         program: String,
-        /// What the system said.
+        /// The error from the system.
         cause: io::Error,
     },
     /// It did not end in time and was killed.
-    #[error("{0} did not answer in time and was ended")]
+    #[error("{0} did not answer in time and was killed")]
     Timeout(String),
     /// It ended with a failure.
     #[error("{program} failed ({status}): {message}")]
@@ -114,7 +114,7 @@ impl Program {
         Ok(Running::watch(self.to_string(), child, Box::new(collect)))
     }
 
-    /// Runs the program to its end, whatever the end is.
+    /// Runs the program to its end, whatever its exit status.
     ///
     /// # Errors
     /// When it cannot be started, or has not ended at the deadline.
@@ -122,8 +122,8 @@ impl Program {
         self.spawn()?.wait(deadline)
     }
 
-    /// Runs the program to its end, or until a line of its standard error has these words: it is killed then. Its
-    /// standard output is thrown away.
+    /// Runs the program to its end, or kills it as soon as its standard error contains these words. Its standard output
+    /// is discarded.
     ///
     /// # Errors
     /// As [`Program::output`].
@@ -143,8 +143,8 @@ impl Program {
         self.spawn()?.finish(deadline)
     }
 
-    /// Runs the program to its end, whatever the end is, and returns the last line that it printed: for
-    /// output of any length.
+    /// Runs the program to its end, whatever its exit status, and returns the last line it printed. Suits output of any
+    /// length.
     ///
     /// # Errors
     /// When it cannot be started, or has not ended at the deadline.
@@ -175,7 +175,7 @@ pub struct Running {
     end: Receiver<io::Result<Output>>,
 }
 
-/// Reads what a program says, then reaps it.
+/// Reads a program's output, then reaps it.
 type Collect = Box<dyn FnOnce(Child) -> io::Result<Output> + Send>;
 
 impl Running {
@@ -183,7 +183,7 @@ impl Running {
         let pid = child.id();
         let (sender, end) = mpsc::channel();
         let failed = sender.clone();
-        // A thread needs memory, of which there may be too little for a moment.
+        // Creating a thread can fail when memory is short.
         if let Err(cause) = std::thread::Builder::new().spawn(move || sender.send(collect(child))) {
             kill(pid);
             let _ = failed.send(Err(cause));
@@ -221,8 +221,8 @@ impl Running {
     }
 }
 
-/// The cluster's tools take `OCF_RESKEY_CRM_meta_on_node` for the node that is meant, even where all
-/// nodes are asked for (tried: `attrd_updater -Q -A` of 2.1.5 then prints one), so they are not told.
+/// Removes the resource's variables. The cluster's tools take `OCF_RESKEY_CRM_meta_on_node` as the target node even
+/// when asked for all nodes (`attrd_updater -Q -A` of 2.1.5 then prints only one).
 fn forget_request(command: &mut Command) {
     let names = std::env::vars_os().map(|(name, _)| name);
     for name in names.filter(|name| name.to_string_lossy().starts_with("OCF_RESKEY_")) {
@@ -240,7 +240,7 @@ fn collect(mut child: Child) -> io::Result<Output> {
     Ok(Output { status: child.wait()?, stdout, stderr })
 }
 
-/// Reads standard error to its end or to these words, which end the child, then reaps it.
+/// Reads standard error to its end, or kills the child when these words appear, then reaps it.
 fn collect_until(mut child: Child, words: &str) -> io::Result<Output> {
     let mut stderr = String::new();
     let lines = child.stderr.take().into_iter().flat_map(|pipe| BufReader::new(pipe).split(b'\n'));
@@ -262,7 +262,7 @@ fn collect_last_line(mut child: Child) -> io::Result<Output> {
     Ok(Output { status: child.wait()?, stdout: last.unwrap_or_default(), stderr: String::new() })
 }
 
-/// What can be read; a program's output is text for people and parsers that refuse nonsense.
+/// Reads as much as possible, and ignores errors: the output goes to messages, or to parsers that reject nonsense.
 fn read_all(pipe: Option<impl Read>) -> String {
     let mut bytes = Vec::new();
     if let Some(mut pipe) = pipe {

@@ -7,8 +7,8 @@ use std::path::Path;
 /// What most of them fit in.
 const PAGE: usize = 4096;
 
-/// Reads it with a third of the system calls of `fs::read`, which asks for a length that `/proc` does not tell, and then begins with
-/// 32 bytes. What is no UTF-8 is replaced.
+/// Reads a file with a third of the system calls of `fs::read`, which asks for a length that `/proc` does not report
+/// and then starts with 32 bytes. Invalid UTF-8 is replaced.
 ///
 /// # Errors
 /// When it cannot be read.

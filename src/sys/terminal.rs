@@ -1,6 +1,7 @@
 //! Text for a terminal.
 
-/// Much of what is told comes from the owner's files, and root's terminal obeys what it is sent.
+/// Strips control characters. Much of the text comes from files of the instance's system user, and root's terminal
+/// obeys escape sequences.
 #[must_use]
 pub fn for_terminal(text: &str) -> String {
     text.chars().filter(|c| *c == '\n' || !c.is_control()).collect()

@@ -1,4 +1,4 @@
-//! The time of day, for people: nothing is decided by it, and clocks of two nodes are never compared.
+//! The time of day, for display only: no decision depends on it, and the clocks of two nodes are never compared.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,4 +1,4 @@
-//! Bringing whole filesystems to disk.
+//! Syncing whole file systems.
 
 use std::fs::{self, File};
 use std::io;
@@ -6,17 +6,16 @@ use std::path::Path;
 
 use nix::unistd::syncfs;
 
-/// Brings all that was written to the filesystem of this path to disk: one wait, where one for each file takes long in a
-/// directory of thousands.
+/// Syncs the file system of this path. One wait is much faster than syncing thousands of files one by one.
 ///
 /// # Errors
-/// When the path cannot be opened, or something cannot be written. Of the latter only a kernel tells of which
-/// [`sync_tells_errors`] says so.
+/// When the path cannot be opened, or a write fails. Only kernels for which [`sync_tells_errors`] holds report the
+/// latter.
 pub fn sync_filesystem_of(path: &Path) -> io::Result<()> {
     syncfs(File::open(path)?).map_err(io::Error::from)
 }
 
-/// Whether the kernel tells of what a sync of a filesystem could not write: since Linux 5.8 (syncfs(2)).
+/// Whether the kernel reports write errors from syncing a file system: since Linux 5.8 (syncfs(2)).
 #[must_use]
 pub fn sync_tells_errors() -> bool {
     fs::read_to_string("/proc/sys/kernel/osrelease").is_ok_and(|release| is_since_5_8(&release))

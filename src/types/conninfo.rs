@@ -104,6 +104,12 @@ impl Conninfo {
         &self.text
     }
 
+    /// The line that sets `primary_conninfo` to it in a configuration file. It includes any password.
+    #[must_use]
+    pub fn as_setting(&self) -> String {
+        format!("primary_conninfo = {}", super::text::quoted(self.expose()))
+    }
+
     fn last(&self, key: &str) -> Option<&Opt> {
         self.options.iter().rev().find(|option| option.key == key)
     }

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::text::excerpt;
+
 /// A byte position in the WAL, printed as PostgreSQL prints `pg_lsn`: `0/5328398`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lsn(pub u64);
@@ -46,6 +48,12 @@ impl Lsn {
     pub fn segment(self, segment_size: u64) -> u64 {
         self.0.saturating_sub(1) / segment_size.max(1)
     }
+
+    /// The number of the WAL segment that holds the byte at this position.
+    #[must_use]
+    pub fn segment_at(self, segment_size: u64) -> u64 {
+        self.0 / segment_size.max(1)
+    }
 }
 
 impl fmt::Display for Lsn {
@@ -63,6 +71,14 @@ impl FromStr for Lsn {
         let high = hex_u32(high).ok_or_else(invalid)?;
         let low = hex_u32(low).ok_or_else(invalid)?;
         Ok(Lsn(u64::from(high) << 32 | u64::from(low)))
+    }
+}
+
+impl Timeline {
+    /// The name of its history file.
+    #[must_use]
+    pub fn history_file(self) -> String {
+        format!("{:08X}.history", self.0)
     }
 }
 
@@ -94,11 +110,6 @@ impl fmt::Display for Position {
 fn hex_u32(text: &str) -> Option<u32> {
     let hex = !text.is_empty() && text.bytes().all(|b| b.is_ascii_hexdigit());
     hex.then(|| u32::from_str_radix(text, 16).ok()).flatten()
-}
-
-/// Foreign text may be of any length: an error message shows its beginning.
-fn excerpt(text: &str) -> String {
-    text.chars().take(40).flat_map(char::escape_default).collect()
 }
 
 #[cfg(test)]

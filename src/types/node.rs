@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::text::excerpt;
+
 /// The name of a cluster node. Two names are the same only when every byte is.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeName(String);
@@ -55,8 +57,7 @@ impl FromStr for NodeName {
         if printable && (1..=255).contains(&text.len()) && !text.starts_with('-') {
             return Ok(NodeName(text.to_owned()));
         }
-        let start = text.chars().take(40).flat_map(char::escape_default).collect();
-        Err(ParseNodeNameError(start))
+        Err(ParseNodeNameError(excerpt(text)))
     }
 }
 

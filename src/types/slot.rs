@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::lsn::Lsn;
 use super::node::NodeName;
+use super::text::stable_hash;
 
 /// The prefix of every slot that the agent manages.
 const PREFIX: &str = "pgbaton_";
@@ -34,7 +35,7 @@ impl SlotName {
         let allowed = |c: char| if is_plain_char(c) { c } else { '_' };
         let room = LONGEST - PREFIX.len() - BEFORE_HASH.len() - HASH;
         let readable: String = name.to_ascii_lowercase().chars().map(allowed).take(room).collect();
-        SlotName(format!("{PREFIX}{readable}{BEFORE_HASH}{:016x}", hash(name)))
+        SlotName(format!("{PREFIX}{readable}{BEFORE_HASH}{:016x}", stable_hash(name)))
     }
 
     /// The name, if it can be one of the agent's.
@@ -70,12 +71,6 @@ fn is_plain_char(c: char) -> bool {
 fn looks_hashed(name: &str) -> bool {
     name.rsplit_once(BEFORE_HASH)
         .is_some_and(|(_, end)| end.len() == HASH && end.bytes().all(|b| b.is_ascii_hexdigit()))
-}
-
-/// FNV-1a: the same on every node and in every version of the agent.
-fn hash(text: &str) -> u64 {
-    let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
-    text.bytes().fold(0xcbf2_9ce4_8422_2325, step)
 }
 
 /// A replication slot of the server.
@@ -114,9 +109,12 @@ mod tests {
     fn a_plain_name_stays_as_it_is_and_others_get_a_hash() {
         assert_eq!(slot("srv1"), "pgbaton_srv1");
         assert_eq!(slot("db_2"), "pgbaton_db_2");
-        assert_eq!(slot("DB-2.example.org"), format!("pgbaton_db_2_example_org__{:016x}", hash("DB-2.example.org")));
-        assert_eq!(hash(""), 0xcbf2_9ce4_8422_2325);
-        assert_eq!(hash("a"), 0xaf63_dc4c_8601_ec8c);
+        assert_eq!(
+            slot("DB-2.example.org"),
+            format!("pgbaton_db_2_example_org__{:016x}", stable_hash("DB-2.example.org"))
+        );
+        assert_eq!(stable_hash(""), 0xcbf2_9ce4_8422_2325);
+        assert_eq!(stable_hash("a"), 0xaf63_dc4c_8601_ec8c);
     }
 
     #[test]

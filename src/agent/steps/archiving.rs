@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
-use crate::instance::wal::{partial, planted};
+use crate::instance::server::archiver;
+use crate::instance::wal::{partial, placeholder};
 use crate::instance::{Instance, Session};
 use crate::policy::election::planted::{Facts, Step, in_doubt, next};
 use crate::sys::{Deadline, ms_since_boot};
@@ -42,9 +43,10 @@ impl<'a> Archiving<'a> {
     /// to archive too.
     pub(crate) fn doubt_planted(&self) {
         let deadline = self.deadline.at_most(LOOK);
-        let files = planted::history_files(self.instance).unwrap_or_default();
-        let doubted =
-            in_doubt(&files).into_iter().try_for_each(|number| planted::doubt_history(self.instance, number, deadline));
+        let files = placeholder::history_files(self.instance).unwrap_or_default();
+        let doubted = in_doubt(&files)
+            .into_iter()
+            .try_for_each(|number| placeholder::doubt_history(self.instance, number, deadline));
         doubted
             .unwrap_or_else(|error| log::warn!("the history files of skipped timelines may not be archived: {error}"));
     }
@@ -59,8 +61,11 @@ impl<'a> Archiving<'a> {
     /// Keeps a `.partial` segment that the archive refuses from blocking other files.
     pub(crate) fn archive_past_partial(&self, session: &Session) {
         let (ready, deadline) = (partial::ready_partials(self.instance), self.deadline.at_most(LOOK));
-        let refused =
-            if ready.is_empty() { None } else { partial::refused_by_archive(session, deadline).ok().flatten() };
+        let refused = if ready.is_empty() {
+            None
+        } else {
+            archiver::status(session, deadline).ok().and_then(|archiver| archiver.last_failed_file)
+        };
         let Some(name) = refused.filter(|name| ready.contains(name)) else { return };
         match partial::leave_partial_to_archive(self.instance, &name, deadline) {
             Ok(()) => log::warn!(
@@ -89,12 +94,12 @@ impl<'a> Archiving<'a> {
     }
 
     fn next_planted(&self, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
-        let files = planted::history_files(self.instance).map_err(|e| format!("cannot read pg_wal: {e}"))?;
+        let files = placeholder::history_files(self.instance).map_err(|e| format!("cannot read pg_wal: {e}"))?;
         if !files.iter().any(|file| file.is_planted) {
             return Ok(Step::Nothing);
         }
         let deadline = self.deadline.at_most(LOOK);
-        let archiving = planted::archiving(session, deadline).map_err(|e| e.to_string())?;
+        let archiving = archiver::status(session, deadline).map_err(|e| e.to_string())?;
         if !archiving.is_on {
             return Ok(Step::Nothing);
         }
@@ -106,16 +111,16 @@ impl<'a> Archiving<'a> {
             Step::Archive(number) | Step::ArchiveOnceMore(number) => {
                 notes.planted_since_ms = Some(ms_since_boot());
                 notes.planted_once_more = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
-                planted::archive_history(self.instance, number, deadline).map_err(|e| e.to_string())?;
+                placeholder::archive_history(self.instance, number, deadline).map_err(|e| e.to_string())?;
                 log::info!(
                     "timeline {number} was skipped: archiving its history file, so that a restore finds later timelines"
                 );
             }
             Step::SetAside(number) => {
-                planted::set_history_aside(self.instance, number, deadline).map_err(|e| e.to_string())?;
+                placeholder::set_history_aside(self.instance, number, deadline).map_err(|e| e.to_string())?;
             }
             Step::GiveUp(number) => {
-                planted::leave_history_to_archive(self.instance, number, deadline).map_err(|e| e.to_string())?;
+                placeholder::leave_history_to_archive(self.instance, number, deadline).map_err(|e| e.to_string())?;
                 log::warn!(
                     "the archive refuses {number:08X}.history, probably because it has another file of that name from \
                      a lost primary; skipping it so that it does not block other files"

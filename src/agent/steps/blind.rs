@@ -20,7 +20,7 @@ use crate::policy::election::scores::Connected;
 use crate::survey::node::Node;
 use crate::survey::timeline::Timelines;
 use crate::sys::{Deadline, ms_since_boot};
-use crate::types::{Failure, NodeName, Role, Score};
+use crate::types::{Failure, NodeName, Role, Score, SenderState};
 
 /// Looks after a server that refuses the agent's login.
 pub(crate) struct Blind<'a> {
@@ -129,5 +129,5 @@ impl<'a> Blind<'a> {
 }
 
 fn unseen(name: NodeName) -> Connected {
-    Connected { name, state: String::new(), flushed: None, replayed: None }
+    Connected { name, state: SenderState::Hidden, flushed: None, replayed: None }
 }

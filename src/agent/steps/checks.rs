@@ -3,7 +3,7 @@
 use super::follow::Follower;
 use crate::agent::context::Context;
 use crate::cluster::{Cluster, members, record};
-use crate::instance::files::settings;
+use crate::instance::files::{data_directory, settings};
 use crate::instance::process::shutdown;
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
@@ -91,7 +91,7 @@ impl<'a> Checks<'a> {
     pub(crate) fn stop_for(&self, complaints: &[Failure]) -> Result<(), Failure> {
         if !complaints.is_empty() {
             log::warn!("stopping the server that was just started: it cannot work in this cluster");
-            let ended = shutdown::end(self.instance, budget(self.deadline.remaining()), &[], &|| false);
+            let ended = shutdown::stop(self.instance, budget(self.deadline.remaining()), &[], &|| false);
             ended.map_err(Failure::of)?;
         }
         all_in_one(complaints)
@@ -103,10 +103,12 @@ impl<'a> Checks<'a> {
         let arguments = |text: &str| Failure::new(ExitCode::Arguments, text);
         let mut failures: Vec<Failure> =
             self.instance.configured_owner().err().map(|e| installed(e.to_string())).into_iter().collect();
-        failures.extend(self.instance.missing().map(installed));
+        failures.extend(data_directory::missing(self.instance).map(installed));
         if failures.is_empty() {
-            failures
-                .extend(complaint_of_version(self.instance.data_directory(), &self.instance.version()).map(installed));
+            failures.extend(
+                complaint_of_version(self.instance.data_directory(), &data_directory::version(self.instance))
+                    .map(installed),
+            );
         }
         if self.request.parameters.recovery_template.is_some() {
             failures.push(arguments(
@@ -149,7 +151,7 @@ impl<'a> Checks<'a> {
 
     /// The problems with these settings, read from the configuration files.
     pub(crate) fn complaints_of_settings(&self, names: &[&'static str]) -> Vec<Failure> {
-        match settings::settings(self.instance, names, self.deadline) {
+        match settings::read(self.instance, names, self.deadline) {
             Ok(settings) => self.complaints_of(&settings),
             Err(error) => vec![Failure::new(ExitCode::NotInstalled, error.to_string())],
         }

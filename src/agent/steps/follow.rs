@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
 use crate::cluster::{Cluster, members};
+use crate::instance::files::data_directory;
 use crate::instance::server::{observe, upstream};
 use crate::instance::{Instance, Session, Upstream};
 use crate::ocf::Request;
@@ -141,7 +142,7 @@ impl<'a> Follower<'a> {
     }
 
     fn refuse_old_version(&self) -> Result<(), Problem> {
-        let new = self.instance.major_version().is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
+        let new = data_directory::major_version(self.instance).is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
         let needed = || format!("follow=promoted needs PostgreSQL {FIRST_RELOADABLE_VERSION}; set follow=conninfo");
         new.then_some(()).ok_or_else(needed)
     }
@@ -175,7 +176,7 @@ pub(super) fn problem(error: impl ToString) -> Problem {
 
 /// The standby's current `primary_conninfo`.
 pub(crate) fn upstream(session: &Session, deadline: Deadline) -> Result<Upstream, Problem> {
-    let upstream = upstream::upstream(session, deadline).map_err(problem)?;
+    let upstream = upstream::read(session, deadline).map_err(problem)?;
     upstream.ok_or_else(|| "the agent's role may not see primary_conninfo; grant it pg_monitor".to_owned())
 }
 

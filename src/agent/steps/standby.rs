@@ -12,8 +12,8 @@ use super::server::unarchived::Unarchived;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
 use crate::cluster::{Cluster, members};
-use crate::instance::process::{options, progress};
-use crate::instance::server::{following, sizes};
+use crate::instance::process::progress;
+use crate::instance::server::{following, replay, sizes};
 use crate::instance::{Following, Instance, Session};
 use crate::policy::condition::{Condition, Replay};
 use crate::survey::node::Node;
@@ -59,7 +59,7 @@ impl<'a> Standby<'a> {
     /// Checks what a standby is doing, and repairs it if needed. `None` if its state cannot be read.
     pub(crate) fn look_after(&self, session: &Session) -> Option<Condition> {
         let deadline = self.deadline.at_most(CALL);
-        let following = match following::following(session, self.node.name().ok().as_ref(), deadline) {
+        let following = match following::status(session, self.node.name().ok().as_ref(), deadline) {
             Ok(following) => following,
             Err(error) => {
                 log::warn!("cannot read the replication state of this standby: {error}");
@@ -98,7 +98,7 @@ impl<'a> Standby<'a> {
     /// The condition to report. The cause of a pause is looked for only if replay is paused.
     fn condition_of(&self, following: &Following, session: &Session, deadline: Deadline) -> Condition {
         let Following { streams, from_itself, paused, .. } = *following;
-        let target = paused.then(|| options::target_in_effect(self.instance, Some(session), deadline)).flatten();
+        let target = paused.then(|| replay::target_in_effect(self.instance, Some(session), deadline)).flatten();
         let lower = if paused { sizes::pausing(self.instance, Some(session), deadline) } else { Vec::new() };
         let end = following.received.max(following.primary_end);
         let behind = end.zip(following.replayed).map_or(0, |(end, replayed)| end.bytes_beyond(replayed));

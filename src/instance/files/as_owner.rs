@@ -1,5 +1,4 @@
-//! Work on files with the owner's rights: root must not be led anywhere by a link in a directory that is
-//! not root's.
+//! File access as the instance's system user: root must never follow a link in a directory that root does not own.
 
 use std::any::Any;
 use std::io;
@@ -11,23 +10,23 @@ use crate::sys::{Deadline, IdentityError};
 /// Why the work was not done.
 #[derive(Debug, thiserror::Error)]
 pub enum AsOwnerError {
-    /// The owner is unknown.
+    /// The instance's system user is unknown.
     #[error(transparent)]
     Owner(#[from] IdentityError),
     /// It failed.
     #[error("{0}")]
     Failed(io::Error),
     /// The file system did not answer.
-    #[error("it took too long; is the file system stuck?")]
+    #[error("timed out; check whether the file system is stuck")]
     Timeout,
 }
 
-/// What some work has made.
+/// The result of some work, with its type erased.
 type Made = Box<dyn Any + Send>;
 
-/// Does the work in a thread that is the owner. A file system that hangs keeps the thread, not the caller, and its
-/// process, for which nobody waits ([`crate::sys::apart`]).
-pub(crate) fn as_owner<T: Send + 'static>(
+/// Runs `work` in a thread with the rights of the instance's system user. A file system that hangs blocks that thread
+/// and its process, which nobody waits for ([`crate::sys::apart`]), but not the caller.
+pub(crate) fn run<T: Send + 'static>(
     instance: &Instance,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
     deadline: Deadline,
@@ -37,7 +36,7 @@ pub(crate) fn as_owner<T: Send + 'static>(
     made.map(|made| *made).map_err(|_| AsOwnerError::Failed(io::ErrorKind::InvalidData.into()))
 }
 
-/// Of one type, whatever is made: the thread and its channel are in the program once.
+/// Not generic, so that the code for the thread and its channel is in the binary only once.
 fn made_by_owner(
     instance: &Instance,
     work: Box<dyn FnOnce() -> io::Result<Made> + Send>,

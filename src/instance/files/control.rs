@@ -1,16 +1,16 @@
-//! `pg_controldata`: what an instance that is down knows of itself.
+//! The control file, read with `pg_controldata`. It is available even when the instance is down.
 
 use crate::instance::Instance;
 use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::settings::Settings;
 use crate::sys::{Deadline, IdentityError, Program, ProgramError};
-use crate::types::{Gather, Lsn, Position, Role, SystemId, Timeline};
+use crate::types::{ControlState, Gather, Lsn, Position, Role, SystemId, Timeline};
 
 /// The part of the control file that matters here.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControlData {
-    /// "Database cluster state", for instance `in production`.
-    pub state: String,
+    /// "Database cluster state".
+    pub state: ControlState,
     /// "Latest checkpoint location": where the record of the last checkpoint begins.
     pub checkpoint: Lsn,
     /// The timeline of the last checkpoint.
@@ -19,8 +19,8 @@ pub struct ControlData {
     pub system: SystemId,
     /// "Latest checkpoint's REDO location": where a recovery begins.
     pub redo: Lsn,
-    /// "Minimum recovery ending location" and its timeline: a standby's files hold changes up to there, so that it is not
-    /// consistent before. None for a primary.
+    /// "Minimum recovery ending location" and its timeline. A standby's files hold changes up to there, so it is not
+    /// consistent earlier. `None` for a primary.
     pub min_recovery: Option<Position>,
     /// "Bytes per WAL segment".
     pub segment_size: u64,
@@ -35,7 +35,7 @@ pub struct ControlData {
 /// Why there is no control data.
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
-    /// The owner is unknown.
+    /// The instance's system user is unknown.
     #[error(transparent)]
     Owner(#[from] IdentityError),
     /// `pg_controldata` failed.
@@ -50,7 +50,7 @@ impl ControlData {
     /// Reads what `pg_controldata` prints with `LC_ALL=C`.
     ///
     /// # Errors
-    /// When a line is missing or its value is none.
+    /// When a line is missing or its value is invalid.
     pub fn parse(text: &str) -> Result<Self, ControlError> {
         let value = |name: &'static str| {
             let lines = text.lines().filter_map(|line| line.split_once(':'));
@@ -66,7 +66,7 @@ impl ControlData {
         let timeline = value("Min recovery ending loc's timeline").ok().and_then(|timeline| timeline.parse().ok());
         Ok(ControlData {
             min_recovery: timeline.zip(min_recovery).map(|(timeline, end)| Position { timeline, end }),
-            state: value("Database cluster state")?.to_owned(),
+            state: ControlState::of(value("Database cluster state")?),
             checkpoint: value(CHECKPOINT)?.parse().map_err(|_| ControlError::Missing(CHECKPOINT))?,
             timeline: value(TIMELINE)?.parse().map_err(|_| ControlError::Missing(TIMELINE))?,
             system: value(SYSTEM)?.parse().map_err(|_| ControlError::Missing(SYSTEM))?,
@@ -78,46 +78,53 @@ impl ControlData {
         })
     }
 
-    /// Whether `pg_rewind` can work on the instance: it must know every changed page.
+    /// Whether `pg_rewind` can work on the instance: it must be able to find every changed page.
     ///
     /// # Errors
     /// The reason why not, with the cure.
     pub fn rewindable(&self) -> Result<(), String> {
         match self.checksums || self.wal_log_hints {
             true => Ok(()),
-            false => Err("data checksums and wal_log_hints are off; turn one of them on for the next time".to_owned()),
+            false => {
+                Err("data checksums and wal_log_hints are off; enable one of them to allow future rewinds".to_owned())
+            }
         }
     }
 
-    /// Whether the instance was stopped cleanly, as a primary or as a standby. One that was stopped while it recovered from a crash
-    /// as a primary is "shut down in recovery", too, but has no minimum recovery point (`UpdateMinRecoveryPoint` in xlog.c): its files
-    /// may hold changes up to the end of its WAL.
+    /// Whether the instance was stopped cleanly, as a primary or as a standby. A primary that was stopped during crash
+    /// recovery is also "shut down in recovery", but has no minimum recovery point (`UpdateMinRecoveryPoint` in
+    /// xlog.c): its files may hold changes up to the end of its WAL.
     #[must_use]
     pub fn was_stopped_cleanly(&self) -> bool {
-        self.state == "shut down" || (self.state == "shut down in recovery" && self.min_recovery.is_some())
+        self.state == ControlState::ShutDown
+            || (self.state == ControlState::ShutDownInRecovery && self.min_recovery.is_some())
     }
 
-    /// Whether its last checkpoint is on an older timeline than what it has replayed. `pg_rewind` goes by that before version 16, and takes
-    /// the younger one for none of the instance's.
+    /// Whether the last checkpoint is on an older timeline than the replayed WAL. Before version 16, `pg_rewind` goes
+    /// by the checkpoint and does not count the newer timeline as the instance's.
     #[must_use]
     pub fn lags_behind_timeline(&self) -> bool {
         self.min_recovery.is_some_and(|replayed| replayed.timeline > self.timeline)
     }
 
-    /// Whether the server follows, and is not at what it had to recover from a crash first: pg_ctl promotes no other
-    /// (`do_promote` in pg_ctl.c).
+    /// Whether the server is past crash recovery and in archive recovery. `pg_ctl` promotes it only then (`do_promote`
+    /// in pg_ctl.c).
     #[must_use]
     pub fn is_in_archive_recovery(&self) -> bool {
-        self.state == "in archive recovery"
+        self.state == ControlState::InArchiveRecovery
     }
 
-    /// The role that the instance has, or had when it ended.
+    /// The role that the instance has, or had when it stopped.
     #[must_use]
     pub fn role(&self) -> Role {
-        match self.state.as_str() {
-            "in archive recovery" | "shut down in recovery" => Role::Standby,
-            // "in production", "shutting down", "shut down", "in crash recovery", "starting up"
-            _ => Role::Primary,
+        match self.state {
+            ControlState::InArchiveRecovery | ControlState::ShutDownInRecovery => Role::Standby,
+            ControlState::InProduction
+            | ControlState::ShuttingDown
+            | ControlState::ShutDown
+            | ControlState::InCrashRecovery
+            | ControlState::StartingUp
+            | ControlState::Unknown(_) => Role::Primary,
         }
     }
 
@@ -126,11 +133,11 @@ impl ControlData {
     #[must_use]
     pub fn left_by_primary(&self) -> Option<Position> {
         let position = Position { timeline: self.timeline, end: self.checkpoint };
-        (self.state == "shut down").then_some(position)
+        (self.state == ControlState::ShutDown).then_some(position)
     }
 }
 
-/// `max_prepared_xacts setting:  0`, for instance: a transaction is called so there.
+/// Reads lines such as `max_prepared_xacts setting:  0`, where "transaction" is abbreviated to "xact".
 fn sizes(text: &str) -> Settings {
     let value = |name: &str| {
         let key = format!("{} setting:", name.replace("transaction", "xact"));
@@ -143,17 +150,17 @@ fn sizes(text: &str) -> Settings {
 ///
 /// # Errors
 /// When `pg_controldata` cannot be run or its output is not understood.
-pub fn control_data(instance: &Instance, deadline: Deadline) -> Result<ControlData, ControlError> {
+pub fn read(instance: &Instance, deadline: Deadline) -> Result<ControlData, ControlError> {
     let owner = instance.owner()?;
     let program = Program::new(instance.program("pg_controldata")).owned_by(&owner);
     ControlData::parse(&program.arg("-D").arg(instance.data_directory()).run(deadline)?)
 }
 
-/// What the instance is by its files, when it cannot be asked. The control file changes with the
-/// promotion itself; `standby.signal` is the second best, since a promotion removes it.
+/// The role of an instance that cannot be asked. The control file changes with the promotion itself; `standby.signal`,
+/// which a promotion removes, is the fallback.
 #[must_use]
 pub fn role_by_files(instance: &Instance, deadline: Deadline) -> Role {
-    match control_data(instance, deadline) {
+    match read(instance, deadline) {
         Ok(control) => control.role(),
         Err(error) => {
             log::warn!("{error}; judging the role by standby.signal");

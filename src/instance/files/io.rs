@@ -1,5 +1,5 @@
-//! The server's small files, read as root in a directory that is not root's, and the agent's own, written as the owner so that
-//! a loss of power leaves the one that was there or the new one.
+//! Safe file access. The server's small files are read as root in a directory that root does not own. The agent's own
+//! files are written as the instance's system user, so that a power loss leaves either the old or the new version.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Write};
@@ -11,30 +11,30 @@ use nix::libc;
 /// The longest of these files, `postmaster.pid`, has 8 lines.
 const LIMIT: u64 = 8192;
 
-/// Reads a regular file up to a limit. A link, a pipe or a device in its place is an error and not a
-/// wait: neither may hold up a monitor.
+/// Reads a regular file up to a limit. A link, pipe or device in its place is an error, because it could block a
+/// monitor.
 pub(crate) fn read_small(path: &Path) -> io::Result<String> {
     read_up_to(path, LIMIT)
 }
 
-/// The same with another limit, in bytes.
+/// Like [`read_small`], with a limit in bytes.
 pub(crate) fn read_up_to(path: &Path, limit: u64) -> io::Result<String> {
     read_bytes(path, limit).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// The same of a file that is no text.
+/// Like [`read_up_to`], for binary files.
 pub(crate) fn read_bytes(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     let file = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)?;
     if !file.metadata()?.is_file() {
         return Err(ErrorKind::InvalidInput.into());
     }
-    // Into no room at all it would be read 32 bytes first.
+    // With no capacity, the first read would fetch only 32 bytes.
     let mut bytes = Vec::with_capacity(LIMIT as usize);
     file.take(limit).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
-/// A path beside another one, with its name and a suffix.
+/// The sibling of a path whose name has this suffix appended.
 pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(suffix);
@@ -51,7 +51,7 @@ pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
     sync_directory(path.parent().unwrap_or(Path::new("/")))
 }
 
-/// A new file that is on disk but for its name. What somebody who was killed has left there goes.
+/// Writes and syncs a new file, but not its directory entry. A leftover from a killed process is replaced.
 pub(crate) fn write_temporary(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<File> {
     let _ = fs::remove_file(path);
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
@@ -60,20 +60,20 @@ pub(crate) fn write_temporary(path: &Path, mode: u32, bytes: &[u8]) -> io::Resul
     Ok(file)
 }
 
-/// Puts a file in its place as a whole, by way of a temporary name.
+/// Replaces a file atomically, through a temporary name.
 pub(crate) fn replace(path: &Path, temporary: &Path, mode: u32, bytes: &[u8]) -> io::Result<()> {
     write_temporary(temporary, mode, bytes)?;
     fs::rename(temporary, path)?;
     sync_parent(path)
 }
 
-/// Makes something under a temporary name and gives it the name `to` then.
+/// Creates something under a temporary name, then renames it to `to`.
 pub(crate) fn in_place_of(to: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     let temporary = beside(to, ".pgbaton-new");
     remove_file(&temporary)?;
     make(&temporary)?;
     fs::rename(&temporary, to)?;
-    // Of two names of one file rename(2) leaves both.
+    // If both names are links to one file, rename(2) keeps both.
     remove_file(&temporary)
 }
 

@@ -2,7 +2,9 @@
 
 pub mod as_owner;
 pub mod control;
+pub mod data_directory;
 pub mod io;
+pub mod layout;
 pub mod pidfile;
 pub mod promise;
 pub mod settings;

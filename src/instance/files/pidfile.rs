@@ -2,20 +2,9 @@
 
 use std::path::PathBuf;
 
-/// What the postmaster says of itself in line 8.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PostmasterStatus {
-    /// Not taking connections yet.
-    Starting,
-    /// Shutting down.
-    Stopping,
-    /// Taking connections, as a primary or a hot standby.
-    Ready,
-    /// In recovery and not taking connections: not yet consistent, or `hot_standby` is off.
-    Standby,
-    /// The line is missing or says something else.
-    Unknown,
-}
+use super::io::read_small;
+use crate::instance::Instance;
+use crate::types::PostmasterStatus;
 
 /// The contents of `postmaster.pid`. The file may be seen half-written: every line may be missing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,12 +15,12 @@ pub struct PidFile {
     pub port: Option<u16>,
     /// The directory of the first Unix socket.
     pub socket_directory: Option<PathBuf>,
-    /// What the postmaster says of itself.
+    /// The status that the postmaster reports.
     pub status: PostmasterStatus,
 }
 
 impl PidFile {
-    /// Reads the text, whatever it is.
+    /// Parses any text; lines that are missing or invalid stay unknown.
     #[must_use]
     pub fn parse(text: &str) -> Self {
         let line = |number: usize| text.lines().nth(number - 1).map(str::trim).filter(|l| !l.is_empty());
@@ -48,6 +37,12 @@ impl PidFile {
             },
         }
     }
+}
+
+/// Reads the instance's `postmaster.pid`, if it exists.
+#[must_use]
+pub fn read(instance: &Instance) -> Option<PidFile> {
+    Some(PidFile::parse(&read_small(&instance.data_directory().join("postmaster.pid")).ok()?))
 }
 
 #[cfg(test)]

@@ -1,11 +1,12 @@
-//! The youngest timeline that a promotion by the agent is known to have made, or was about to make, and one that a person was
-//! seen to have made.
+//! The newest timeline that the agent created or was about to create by a promotion, and the last one that an
+//! administrator was seen to create.
 //!
-//! The record in the cluster configuration is written by the new primary's first monitor, and what is reserved goes with the nodes.
-//! Should all of them lose their power before that, this file tells the timeline from one that a person made. It lies beside
-//! the data directory: `<data directory>.timeline`, with the text `1 <timeline or -> [own=<timeline>]
-//! [byhand=<timeline>@<lsn>[#<id>]] [wrote=<timeline>,<lsn>,<directory>]`, in which 1 is the version of the text, `own` what a promotion
-//! of this very node was to make, and `wrote` from where on another node's timeline that directory was seen to take writes. A version before one of these words passes it over, and drops it when it writes the file.
+//! The record in the cluster configuration is written by the new primary's first monitor, and reservations are lost
+//! with the nodes. If all nodes lose power before that, this file distinguishes the agent's timeline from one created
+//! manually. It is `<data directory>.timeline`, with the text `1 <timeline or -> [own=<timeline>]
+//! [byhand=<timeline>@<lsn>[#<id>]] [wrote=<timeline>,<lsn>,<directory>]`. The 1 is the format's version, `own` is the
+//! timeline of this node's own promotion, and `wrote` is where that directory was seen to start taking writes on
+//! another node's timeline. An older agent ignores words it does not know, and drops them when it rewrites the file.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,12 +16,12 @@ use nix::unistd::{AccessFlags, faccessat};
 
 use super::as_owner::{self, AsOwnerError};
 use super::io::{beside, read_small, replace};
+use super::layout::identity;
 use crate::instance::Instance;
-use crate::instance::rejoin::identity;
 use crate::sys::Deadline;
 use crate::types::{History, Position, Stretch, Timeline};
 
-/// What the file says. What is not there, or not understood, says nothing.
+/// The contents of the file. Anything missing or unreadable is `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Promise {
     timeline: Option<Timeline>,
@@ -29,61 +30,62 @@ struct Promise {
     wrote: Option<(Position, String)>,
 }
 
-/// The youngest timeline that the cluster made, or was about to make.
+/// The newest timeline that the cluster created, or was about to create.
 #[must_use]
 pub fn promised_timeline(instance: &Instance) -> Option<Timeline> {
     read(instance.data_directory()).timeline
 }
 
-/// The last timeline that a promotion of this node by the agent made, or was about to make.
+/// The last timeline that the agent created, or was about to create, by promoting this node.
 #[must_use]
 pub fn own_timeline(instance: &Instance) -> Option<Timeline> {
     read(instance.data_directory()).own
 }
 
-/// The last timeline that a person was seen to have made of this instance.
+/// The last timeline that an administrator was seen to create on this instance.
 #[must_use]
 pub fn timeline_by_hand(instance: &Instance) -> Option<Stretch> {
     read(instance.data_directory()).by_hand.map(|history| history.last())
 }
 
-/// From where on a timeline of another node's this instance was seen to take writes. A copy that is made in its place has not.
+/// Where this instance was seen to start taking writes on another node's timeline. It does not apply to a later copy at
+/// the same path.
 #[must_use]
 pub fn wrote_on(instance: &Instance) -> Option<Position> {
     let (from, of) = read(instance.data_directory()).wrote?;
     (of == directory(instance.data_directory())?).then_some(from)
 }
 
-/// Notes that, or forgets it.
+/// Records or clears the position that [`wrote_on`] returns.
 ///
 /// # Errors
-/// As [`Self::promise_timeline`].
+/// As [`promise_timeline`].
 pub fn note_wrote_on(instance: &Instance, from: Option<Position>, deadline: Deadline) -> Result<(), AsOwnerError> {
     let data = instance.data_directory().to_owned();
     change_promise(instance, move |promise| promise.wrote = from.zip(directory(&data)), deadline)
 }
 
-/// Notes a timeline of the cluster's, durably and never half.
+/// Records a timeline of the cluster, durably and atomically.
 ///
 /// # Errors
-/// When the owner may not write beside the data directory.
+/// When the instance's system user may not write beside the data directory.
 pub fn promise_timeline(instance: &Instance, timeline: Timeline, deadline: Deadline) -> Result<(), AsOwnerError> {
     change_promise(instance, move |promise| promise.timeline = Some(timeline), deadline)
 }
 
-/// The same of one that this node is to make.
+/// Like [`promise_timeline`], for a timeline that this node is about to create.
 ///
 /// # Errors
-/// As [`Self::promise_timeline`].
+/// As [`promise_timeline`].
 pub fn promise_own_timeline(instance: &Instance, timeline: Timeline, deadline: Deadline) -> Result<(), AsOwnerError> {
     let (timeline, own) = (Some(timeline), Some(timeline));
     change_promise(instance, move |promise| (promise.timeline, promise.own) = (timeline, own), deadline)
 }
 
-/// Notes a timeline that a person made, or forgets it, in the same way.
+/// Records or clears a timeline that an administrator created.
 ///
 /// # Errors
-/// As [`Self::promise_timeline`].
+/// As [`promise_timeline`].
 pub fn note_timeline_by_hand(
     instance: &Instance,
     made: Option<Stretch>,
@@ -92,7 +94,7 @@ pub fn note_timeline_by_hand(
     change_promise(instance, move |promise| promise.by_hand = made.map(History::of_stretch), deadline)
 }
 
-/// Whether the owner may write beside the data directory.
+/// Whether the instance's system user may write beside the data directory.
 ///
 /// # Errors
 /// When that cannot be found out.
@@ -100,12 +102,8 @@ pub fn may_write_beside(instance: &Instance, deadline: Deadline) -> Result<bool,
     let path = promise_path(instance.data_directory());
     let parent = path.parent().unwrap_or(Path::new("/")).to_owned();
     let wanted = AccessFlags::W_OK | AccessFlags::X_OK;
-    // By the effective user, which the owner is in that thread.
-    as_owner::as_owner(
-        instance,
-        move || Ok(faccessat(AT_FDCWD, &parent, wanted, AtFlags::AT_EACCESS).is_ok()),
-        deadline,
-    )
+    // Checked for the effective user, because the thread changes only that.
+    as_owner::run(instance, move || Ok(faccessat(AT_FDCWD, &parent, wanted, AtFlags::AT_EACCESS).is_ok()), deadline)
 }
 
 fn change_promise(
@@ -119,14 +117,14 @@ fn change_promise(
         change(&mut promise);
         write(&data, &promise)
     };
-    as_owner::as_owner(instance, work, deadline)
+    as_owner::run(instance, work, deadline)
 }
 
 fn promise_path(data: &Path) -> PathBuf {
     beside(data, ".timeline")
 }
 
-/// What tells the directory from another one in its place, in one word.
+/// The identity of the directory, as one word.
 fn directory(data: &Path) -> Option<String> {
     Some(identity(data)?.replace(' ', "-"))
 }
@@ -145,7 +143,7 @@ fn write(data: &Path, promise: &Promise) -> io::Result<()> {
     replace(&promise_path(data), &beside(data, ".timeline.new"), 0o600, text.as_bytes())
 }
 
-/// A later version may put more behind what is there.
+/// A later version may append more words.
 fn parse(text: &str) -> Promise {
     let mut words = text.split_whitespace();
     if words.next().is_none_or(|version| version.parse::<u32>().is_err()) {

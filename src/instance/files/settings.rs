@@ -9,17 +9,17 @@ use crate::policy::settings::Settings;
 use crate::sys::{Deadline, IdentityError, Program, ProgramError, Running};
 use crate::types::Gather;
 
-/// The longest file of rules that is looked at.
+/// The size limit for reading `pg_hba.conf`.
 const LONGEST_HBA: u64 = 1 << 20;
 
 /// Why a setting is not known.
 #[derive(Debug, thiserror::Error)]
 pub enum SettingsError {
-    /// The owner is unknown.
+    /// The instance's system user is unknown.
     #[error(transparent)]
     Owner(#[from] IdentityError),
     /// `start_opts` cannot be split into words.
-    #[error("parameter start_opts has a quote that is not closed; close it")]
+    #[error("parameter start_opts has an unclosed quote; close it")]
     Options,
     /// The server's configuration cannot be read.
     #[error("cannot read setting {name}: {cause}")]
@@ -36,30 +36,31 @@ pub enum SettingsError {
 ///
 /// # Errors
 /// When one of the settings cannot be read.
-pub fn settings(instance: &Instance, names: &[&'static str], deadline: Deadline) -> Result<Settings, SettingsError> {
-    settings_in(instance, &instance.parameters.pgdata, &[], names, deadline)
+pub fn read(instance: &Instance, names: &[&'static str], deadline: Deadline) -> Result<Settings, SettingsError> {
+    read_in(instance, &instance.parameters.pgdata, &[], names, deadline)
 }
 
-/// What one setting is; `None` when it is empty or cannot be read.
+/// The value of one setting; `None` when it is empty or cannot be read.
 #[must_use]
-pub fn setting(instance: &Instance, name: &'static str, deadline: Deadline) -> Option<String> {
-    settings(instance, &[name], deadline).ok()?.remove(name).filter(|value| !value.is_empty())
+pub fn read_one(instance: &Instance, name: &'static str, deadline: Deadline) -> Option<String> {
+    read(instance, &[name], deadline).ok()?.remove(name).filter(|value| !value.is_empty())
 }
 
-/// The file that says who is let in, and what it says, as far as its owner may read it.
+/// The path and text of `pg_hba.conf`, if the instance's system user can read it.
 #[must_use]
 pub fn hba_file(instance: &Instance, deadline: Deadline) -> Option<(PathBuf, String)> {
-    let path = PathBuf::from(setting(instance, "hba_file", deadline)?);
+    let path = PathBuf::from(read_one(instance, "hba_file", deadline)?);
     let read = path.clone();
-    let text = as_owner::as_owner(instance, move || read_up_to(&read, LONGEST_HBA), deadline).ok()?;
+    let text = as_owner::run(instance, move || read_up_to(&read, LONGEST_HBA), deadline).ok()?;
     Some((path, text))
 }
 
-/// The same with another data directory, whatever the configuration says of it, as Debian's does.
+/// Like [`read`], for another data directory. That overrides a `data_directory` in the configuration, which Debian
+/// sets.
 ///
 /// # Errors
 /// When one of the settings cannot be read.
-pub(crate) fn settings_with(
+pub(crate) fn read_for(
     instance: &Instance,
     data: &Path,
     names: &[&'static str],
@@ -68,10 +69,10 @@ pub(crate) fn settings_with(
     let is_apart = instance.parameters.pgdata != instance.data_directory();
     let pgdata = if is_apart { &instance.parameters.pgdata } else { data };
     let place = format!("data_directory={}", data.display());
-    settings_in(instance, pgdata, &["-c", &place], names, deadline)
+    read_in(instance, pgdata, &["-c", &place], names, deadline)
 }
 
-fn settings_in(
+fn read_in(
     instance: &Instance,
     pgdata: &Path,
     besides: &[&str],

@@ -1,8 +1,7 @@
-//! The two files that the agent touches in the data directory, both with the owner's rights only: root
-//! must not be led anywhere by a link in a directory that is not root's.
+//! The signal files in the data directory. They are changed only as the instance's system user: root must never follow
+//! a link in a directory that root does not own.
 //!
-//! `standby.signal`: its presence is what makes a starting server a standby. `postmaster.pid`: left over
-//! from a crash, it keeps the server from starting when its process id now belongs to somebody else.
+//! The presence of `standby.signal` is what makes a starting server a standby.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -12,93 +11,63 @@ use std::path::{Path, PathBuf};
 use nix::libc;
 
 use super::as_owner::{self, AsOwnerError};
-use super::io::{read_small, sync_directory};
+use super::io::sync_directory;
 use crate::instance::Instance;
-use crate::instance::server::observe;
 use crate::sys::{Deadline, IdentityError};
 
-/// What makes an archive recovery of the next start.
+/// The file that turns the next start into an archive recovery.
 pub(crate) const RECOVERY_SIGNAL: &str = "recovery.signal";
 
-/// Why a file is not as it has to be before a start.
+/// Why a file could not be prepared for a start.
 #[derive(Debug, thiserror::Error)]
 pub enum SignalFileError {
-    /// The owner is unknown.
+    /// The instance's system user is unknown.
     #[error(transparent)]
     Owner(#[from] IdentityError),
-    /// Something else has the name.
-    #[error("{0} is not a regular file, somebody else made it; remove it")]
+    /// Something other than a regular file has that name.
+    #[error("{0} is not a regular file; remove it")]
     Foreign(PathBuf),
     /// The file cannot be made or removed.
     #[error("cannot create or remove {path}: {cause}")]
     Access {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The error from the system.
         cause: io::Error,
     },
     /// The file system did not answer.
-    #[error("creating or removing {0} took too long; is the file system stuck?")]
+    #[error("creating or removing {0} timed out; check whether the file system is stuck")]
     Timeout(PathBuf),
 }
 
-/// Whether a backup was restored here that no server has brought to its end yet: `recovery.signal` is there.
+/// Whether `recovery.signal` exists: a backup was restored here and its recovery has not finished.
 #[must_use]
 pub fn has_recovery_signal(instance: &Instance) -> bool {
     fs::symlink_metadata(instance.data_directory().join(RECOVERY_SIGNAL)).is_ok()
 }
 
-/// Whether the server is, or was, started as a standby: a promotion removes the file when it ends.
+/// Whether the server is, or was, started as a standby. A promotion removes the file when it completes.
 #[must_use]
 pub fn has_standby_signal(instance: &Instance) -> bool {
     instance.data_directory().join("standby.signal").exists()
 }
 
-/// Whether the server was told to promote, and its startup process has not taken that up yet: it removes the file then
-/// (`CheckForStandbyTrigger` in xlogrecovery.c), as a postmaster does at its start.
+/// Whether a promotion was requested that the startup process has not picked up yet. It removes the file when it does
+/// (`CheckForStandbyTrigger` in xlogrecovery.c), and so does a starting postmaster.
 #[must_use]
 pub fn has_promote_signal(instance: &Instance) -> bool {
     instance.data_directory().join("promote").exists()
 }
 
-/// Makes `standby.signal` and sees to it that it is on disk.
+/// Creates `standby.signal` and syncs it to disk.
 ///
 /// # Errors
-/// When the file is not there in the end.
+/// When the file cannot be created.
 pub fn write_standby_signal(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
     in_data_directory(instance, "standby.signal", make_standby, deadline)
 }
 
-/// Removes the `postmaster.pid` of a server that is gone. The caller has found no server process. PostgreSQL itself overwrites
-/// a file whose process is gone, and refuses to start when the id is in use by the same user (`CreateLockFile`): by
-/// another program since a reboot, a thread of this one included, or by a postmaster that was killed and not yet reaped.
-///
-/// # Errors
-/// When the file is in the way and cannot be removed.
-pub fn remove_stale_pid_file(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
-    let Some(pid) = observe::pid_file(instance).and_then(|file| file.pid) else { return Ok(()) };
-    if instance.is_running() {
-        return Ok(());
-    }
-    log::info!("removing postmaster.pid: process {pid} is no server of {}", instance.data_directory().display());
-    let socket_lock = stale_socket_lock(instance);
-    let remove = |directory: &Path| {
-        socket_lock.map_or(Ok(()), fs::remove_file)?;
-        fs::remove_file(directory.join("postmaster.pid"))
-    };
-    in_data_directory(instance, "postmaster.pid", remove, deadline)
-}
-
-/// The lock file of the socket that the dead server had: it names this data directory in line 2.
-fn stale_socket_lock(instance: &Instance) -> Option<PathBuf> {
-    let file = observe::pid_file(instance)?;
-    let lock = file.socket_directory?.join(format!(".s.PGSQL.{}.lock", file.port?));
-    let text = read_small(&lock).ok()?;
-    let ours = text.lines().nth(1).is_some_and(|line| Path::new(line) == instance.data_directory());
-    ours.then_some(lock)
-}
-
-fn in_data_directory(
+pub(crate) fn in_data_directory(
     instance: &Instance,
     name: &str,
     work: impl FnOnce(&Path) -> io::Result<()> + Send + 'static,
@@ -106,7 +75,7 @@ fn in_data_directory(
 ) -> Result<(), SignalFileError> {
     let directory = instance.data_directory().to_owned();
     let path = directory.join(name);
-    as_owner::as_owner(instance, move || work(&directory), deadline).map_err(|error| match error {
+    as_owner::run(instance, move || work(&directory), deadline).map_err(|error| match error {
         AsOwnerError::Owner(error) => SignalFileError::Owner(error),
         AsOwnerError::Failed(cause) if cause.kind() == ErrorKind::InvalidInput => SignalFileError::Foreign(path),
         AsOwnerError::Failed(cause) => SignalFileError::Access { path, cause },
@@ -114,9 +83,9 @@ fn in_data_directory(
     })
 }
 
-/// Makes `standby.signal`, and removes a `recovery.signal` beside it. PostgreSQL does not look at that as long as there is a
-/// `standby.signal`, and a promotion removes only the one that it has looked at (`readRecoverySignalFile` in xlog.c and
-/// xlogrecovery.c): what is left makes an archive recovery of the next start without `standby.signal`.
+/// Creates `standby.signal` and removes any `recovery.signal`. PostgreSQL ignores the latter while the former exists,
+/// and a promotion removes only the file it used (`readRecoverySignalFile` in xlog.c and xlogrecovery.c). A leftover
+/// would turn the next start without `standby.signal` into an archive recovery.
 pub(crate) fn make_standby(directory: &Path) -> io::Result<()> {
     create(directory)?;
     match fs::remove_file(directory.join(RECOVERY_SIGNAL)) {

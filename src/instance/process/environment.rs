@@ -1,5 +1,5 @@
-//! The server's environment. What Pacemaker's services have in theirs is not passed on; what Debian's file `environment` says
-//! is, as by `pg_ctlcluster`: an `archive_command` may need it.
+//! The server's environment. Pacemaker's variables are not passed on. Those in Debian's `environment` file are, as
+//! `pg_ctlcluster` does it, because an `archive_command` may need them.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -10,13 +10,13 @@ use crate::instance::files::io::read_small;
 use crate::instance::files::{as_owner, words};
 use crate::sys::{Deadline, Program};
 
-/// Where a server of Debian's has no file of its own.
+/// Debian's fallback for a server without its own file.
 const COMMON: &str = "/etc/postgresql-common/environment";
 
 /// How long the file may take to be read.
 const READING: Duration = Duration::from_secs(1);
 
-/// The program with the variables that the server has. The file is read as the owner, whose it may be.
+/// Adds the server's variables to a program. The file is read as the instance's system user, who may own it.
 pub(crate) fn as_server(instance: &Instance, program: Program) -> Program {
     let options = words::split(&instance.parameters.start_opts).unwrap_or_default();
     let Some(own) = config_file(&options).map(|config| config.with_file_name("environment")) else {
@@ -28,16 +28,16 @@ pub(crate) fn as_server(instance: &Instance, program: Program) -> Program {
         let is_there = |text: &io::Result<String>| !matches!(text, Err(error) if error.kind() == ErrorKind::NotFound);
         files.into_iter().map(read_small).find(is_there).unwrap_or_else(|| Ok(String::new()))
     };
-    let text = as_owner::as_owner(instance, read, Deadline::after(READING)).unwrap_or_else(|error| {
+    let text = as_owner::run(instance, read, Deadline::after(READING)).unwrap_or_else(|error| {
         log::warn!("the server starts without the variables of {shown}: {error}");
         String::new()
     });
-    // The agent reads what programs print.
+    // The agent parses program output, so the locale stays.
     let variables = text.lines().filter_map(variable).filter(|(name, _)| name != "LC_ALL");
     variables.fold(program, |program, (name, value)| program.variable(name, value))
 }
 
-/// The last of several counts.
+/// The `config_file` option; the last one wins.
 fn config_file(options: &[String]) -> Option<PathBuf> {
     let value = |option: &String| option.trim_start_matches("--").strip_prefix("config_file=").map(PathBuf::from);
     options.iter().rev().find_map(value)
@@ -57,7 +57,7 @@ fn variable(line: &str) -> Option<(String, String)> {
     (!name.is_empty() && !value.contains('\0')).then(|| (name.to_owned(), value))
 }
 
-/// Up to the closing quote; two stand for one, and a backslash for the next character.
+/// Reads up to the closing quote. A doubled quote stands for one, and a backslash escapes the next character.
 fn unquoted(text: &str) -> Option<String> {
     let (mut value, mut chars) = (String::new(), text.chars().peekable());
     loop {

@@ -10,32 +10,33 @@ use std::time::Duration;
 use super::environment;
 use crate::instance::Instance;
 use crate::instance::files::io::read_small;
-use crate::instance::files::{as_owner, settings, words};
+use crate::instance::files::{as_owner, data_directory, settings, words};
 use crate::policy::settings::without_targets;
 use crate::sys::{Deadline, IdentityError, Program, ProgramError, cut_log_file, detach, open_log_file};
 
-/// What `pg_rewind` needs where there are no data checksums, which take as much WAL. `start_opts` come later, and count more.
+/// `pg_rewind` needs this unless data checksums are on, which cost as much WAL. `start_opts` come later and override
+/// it.
 pub(crate) const REWINDABLE: [&str; 2] = ["-c", "wal_log_hints=on"];
 
-/// How long the logging collector's file may take to be read, and how much of its end is.
+/// The time and size limits for reading the end of the logging collector's file.
 const READING: Duration = Duration::from_secs(1);
 const LAST_BYTES: u64 = 64 << 10;
 
 /// Why the server was not started.
 #[derive(Debug, thiserror::Error)]
 pub enum LaunchError {
-    /// The owner is unknown.
+    /// The instance's system user is unknown.
     #[error(transparent)]
     Owner(#[from] IdentityError),
     /// `start_opts` cannot be split into words.
-    #[error("parameter start_opts has a quote that is not closed; close it")]
+    #[error("parameter start_opts has an unclosed quote; close it")]
     Options,
     /// The log file cannot be opened.
     #[error("cannot open {file}: {cause}")]
     Log {
         /// The file.
         file: String,
-        /// What the system said.
+        /// The error from the system.
         cause: io::Error,
     },
     /// The program cannot be executed.
@@ -49,12 +50,12 @@ pub struct Launched {
     child: Child,
     log: File,
     log_begin: u64,
-    /// The file of the logging collector of the server before, and its length.
+    /// The previous server's logging collector file, and its length.
     collected: Option<(String, u64)>,
 }
 
 impl Launched {
-    /// How the postmaster ended, if it has.
+    /// The exit status of the postmaster, if it has exited.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
@@ -68,21 +69,21 @@ impl Launched {
     }
 }
 
-/// The last one, but for what clients are told meanwhile.
+/// The last error in a log, ignoring the rejections of clients during start-up.
 fn complaint(text: &str) -> Option<&str> {
     let is_one = |line: &&str| ["FATAL", "PANIC", "ERROR"].iter().any(|word| line.contains(word));
     text.lines().rev().filter(is_one).find(|line| !line.contains("the database system is"))
 }
 
-/// How a process ended that did not say why.
+/// The last line about a process that died, for when no error was logged.
 fn last_end(text: &str) -> Option<&str> {
     let is_one =
         |line: &&str| ["was terminated by signal", "exited with exit code"].iter().any(|end| line.contains(end));
     text.lines().rev().find(is_one)
 }
 
-/// The file that the logging collector writes to, and its length (`current_logfiles`: a line has the destination and the path;
-/// a server removes it when it starts).
+/// The logging collector's current file and its length. Each line of `current_logfiles` has a destination and a path; a
+/// starting server removes the file.
 fn collector_file(data: &Path) -> io::Result<(String, u64)> {
     let files = read_small(&data.join("current_logfiles"))?;
     let of = |format: &str| files.lines().find_map(|line| line.strip_prefix(format)?.strip_prefix(' '));
@@ -90,7 +91,7 @@ fn collector_file(data: &Path) -> io::Result<(String, u64)> {
     Ok((name.to_owned(), fs::metadata(data.join(name))?.len()))
 }
 
-/// The end of what the logging collector has written since `before`: it may go on with the file of the server before.
+/// The end of what the logging collector has written since `before`. It may be appending to the previous server's file.
 fn collected(data: &Path, before: Option<(String, u64)>) -> io::Result<String> {
     let (name, length) = collector_file(data)?;
     let begin = before.filter(|(old, _)| *old == name).map_or(0, |(_, begin)| begin);
@@ -101,27 +102,26 @@ fn collected(data: &Path, before: Option<(String, u64)>) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// Before version 15 a recovery ends without the directory of the statistics (`pgstat_reset_all`), which with Debian's layout is below
-/// `/run` and gone after a boot.
+/// Before version 15, recovery fails without the statistics directory (`pgstat_reset_all`). In Debian's layout that is
+/// below `/run` and gone after a reboot.
 pub(crate) fn make_statistics_directory(instance: &Instance) {
-    if instance.major_version().is_none_or(|major| major >= 15) {
+    if data_directory::major_version(instance).is_none_or(|major| major >= 15) {
         return;
     }
-    let name = settings::setting(instance, "stats_temp_directory", Deadline::after(READING));
+    let name = settings::read_one(instance, "stats_temp_directory", Deadline::after(READING));
     let path = instance.data_directory().join(name.as_deref().unwrap_or("pg_stat_tmp"));
     let shown = path.display().to_string();
     let make = move || DirBuilder::new().recursive(true).mode(0o700).create(&path);
-    let made = as_owner::as_owner(instance, make, Deadline::after(READING));
-    made.unwrap_or_else(|error| log::warn!("cannot make the directory of the statistics, {shown}: {error}"));
+    let made = as_owner::run(instance, make, Deadline::after(READING));
+    made.unwrap_or_else(|error| log::warn!("cannot create the statistics directory {shown}: {error}"));
 }
 
-/// Starts the postmaster in a session of its own, so that it survives the end of the agent's process
-/// group, and returns at once. These options count more than the configured ones. Its output goes to
-/// [`Instance::log_file`], which is root's.
+/// Starts the postmaster in its own session, so that it outlives the agent's process group, and returns at once.
+/// `options` override the configured ones. Its output goes to [`Instance::log_file`], which root owns.
 ///
 /// # Errors
 /// When the program or the log file cannot be used.
-pub fn launch(instance: &Instance, options: &[String]) -> Result<Launched, LaunchError> {
+pub fn spawn(instance: &Instance, options: &[String]) -> Result<Launched, LaunchError> {
     let owner = instance.owner()?;
     make_statistics_directory(instance);
     let configured = words::split(&instance.parameters.start_opts).ok_or(LaunchError::Options)?;
@@ -129,7 +129,7 @@ pub fn launch(instance: &Instance, options: &[String]) -> Result<Launched, Launc
     let log = open_log(instance).map_err(io)?;
     let log_begin = log.metadata().map_err(io)?.len();
     let data = instance.data_directory().to_owned();
-    let collected = as_owner::as_owner(instance, move || collector_file(&data), Deadline::after(READING)).ok();
+    let collected = as_owner::run(instance, move || collector_file(&data), Deadline::after(READING)).ok();
     let program = Program::new(instance.program("postgres")).owned_by(&owner);
     let program =
         program.arg("-D").arg(&instance.parameters.pgdata).args(REWINDABLE).args(configured).args(without_targets());
@@ -137,20 +137,20 @@ pub fn launch(instance: &Instance, options: &[String]) -> Result<Launched, Launc
     let mut command = program.command();
     command.stdin(Stdio::null());
     command.stdout(log.try_clone().map_err(io)?).stderr(log.try_clone().map_err(io)?);
-    // A server is known by its working directory. It goes there by itself some milliseconds later; a `stop` that
-    // follows a killed `start` at once would not see it before.
+    // A server is recognized by its working directory. It changes there itself only some milliseconds later; a `stop`
+    // right after a killed `start` would miss it until then.
     detach(&mut command, Some(instance.data_directory()));
     let child = command.spawn().map_err(|cause| program.not_started(cause))?;
     Ok(Launched { child, log, log_begin, collected })
 }
 
-/// The last complaint of a server that has ended, wherever it wrote it.
+/// The last error of a server that has exited, from whichever log has it.
 #[must_use]
 pub fn last_words(instance: &Instance, server: &Launched) -> String {
     let own = server.words();
     let (data, before) = (instance.data_directory().to_owned(), server.collected.clone());
     let collected =
-        || as_owner::as_owner(instance, move || collected(&data, before), Deadline::after(READING)).unwrap_or_default();
+        || as_owner::run(instance, move || collected(&data, before), Deadline::after(READING)).unwrap_or_default();
     let later = if complaint(&own).is_none() { collected() } else { String::new() };
     let line = complaint(&own).or_else(|| complaint(&later)).or_else(|| last_end(&later));
     let line = line.or_else(|| own.lines().next_back()).unwrap_or("it wrote nothing");
@@ -161,7 +161,8 @@ pub(crate) fn log_error(instance: &Instance, cause: io::Error) -> LaunchError {
     LaunchError::Log { file: instance.log_file.display().to_string(), cause }
 }
 
-/// Keeps the server's output short, by whoever it is written: the owner has the file open.
+/// Truncates the server's output file when it is large. The instance's system user has it open and may write any
+/// amount.
 pub fn cut_log(instance: &Instance) {
     let _ = cut_log_file(&instance.log_file);
 }

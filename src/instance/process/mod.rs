@@ -1,8 +1,12 @@
-//! The server's processes: starting, watching and ending them.
+//! The server's processes: starting, watching and stopping them.
 
 pub mod environment;
 pub mod launch;
 pub mod options;
+pub mod pg_ctl;
 pub mod processes;
+pub mod procfs;
 pub mod progress;
+pub mod scanner;
 pub mod shutdown;
+pub mod stale_pid;

@@ -1,19 +1,18 @@
-//! Watching whether server processes get anywhere, by what `/proc` counts of their work.
+//! Whether server processes make progress, judged by their counters in `/proc`.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::processes::{self, begin_of_live, is_alive, is_client, is_suspended, postmaster_among, title};
+use super::processes;
+use super::procfs::{begin_of_live, is_alive, is_client, is_suspended, postmaster_among, title};
 use crate::instance::Instance;
-use crate::instance::files::pidfile::PostmasterStatus;
-use crate::instance::server::observe;
-use crate::instance::server::session::Session;
+use crate::instance::files::pidfile;
 use crate::policy::lifecycle::progress::{Work, Works, has_worked, note_waits};
-use crate::sys::{Deadline, Pace, ms_since_boot, read_text};
-use crate::types::Gather;
+use crate::sys::{ms_since_boot, read_text};
+use crate::types::{Gather, PostmasterStatus};
 
-/// Between one look and the next.
-const STEP: Duration = Duration::from_millis(200);
+/// The interval between two samples.
+pub(crate) const STEP: Duration = Duration::from_millis(200);
 
 /// A clock tick, as `/proc` counts.
 const MS_PER_TICK: u64 = 10;
@@ -23,7 +22,7 @@ const MS_PER_TICK: u64 = 10;
 enum Whom {
     /// These, as long as they live.
     These(Vec<i32>),
-    /// The processes of this data directory that have one of these titles, whichever they are at the moment.
+    /// The processes of this data directory that currently have one of these titles.
     Titled(Box<Instance>, &'static [&'static str]),
 }
 
@@ -43,7 +42,7 @@ impl Watch {
         Watch { whom, mark, begun: now, worked: now, looked: now }
     }
 
-    /// How long nothing was done.
+    /// How long there has been no progress.
     pub fn idle_for(&mut self) -> Duration {
         if self.looked.elapsed() >= STEP {
             self.looked = Instant::now();
@@ -57,13 +56,13 @@ impl Watch {
         self.worked.elapsed()
     }
 
-    /// Whether anything was done since the watch began.
+    /// Whether there was any progress since the watch began.
     pub fn has_worked(&mut self) -> bool {
         self.idle_for();
         self.worked > self.begun
     }
 
-    /// Begins anew, as if something had been done just now.
+    /// Resets the idle time, as if there had just been progress.
     pub fn restart(&mut self) {
         self.worked = Instant::now();
     }
@@ -80,34 +79,14 @@ impl Whom {
     }
 }
 
-/// Watches the startup process, which replays and ends a recovery. What the checkpointer does beside it is no help to
-/// a promotion.
+/// Watches the startup process, which replays WAL and ends recovery. The checkpointer's work does not advance a
+/// promotion.
 #[must_use]
 pub fn watch_startup(instance: &Instance) -> Watch {
     Watch::over(Whom::Titled(Box::new(instance.clone()), &["startup"]))
 }
 
-/// Whether the startup process is seen to replay, until the deadline. What is delayed on purpose is not: that a promotion ends.
-#[must_use]
-pub fn is_replaying(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> bool {
-    const DELAY: &str = "recovery_min_apply_delay";
-    let delay = session.map(|session| session.settings(&[DELAY], deadline));
-    let is_delayed =
-        delay.is_some_and(|settings| !settings.is_ok_and(|found| found.get(DELAY).is_some_and(|delay| delay == "0")));
-    let is_there = !titled(instance, &["startup"]).is_empty();
-    if !is_there || is_delayed || recovery_is_suspended(instance) {
-        return false;
-    }
-    let (mut watch, mut pace) = (watch_startup(instance), Pace::up_to(STEP));
-    while !watch.has_worked() {
-        if !pace.step(deadline) {
-            return false;
-        }
-    }
-    true
-}
-
-/// Watches a recovery that nothing can be asked of: its last checkpoint counts, too.
+/// Watches the recovery of a server that cannot be queried, including its final checkpoint.
 #[must_use]
 pub fn watch_recovery(instance: &Instance) -> Watch {
     Watch::over(Whom::Titled(Box::new(instance.clone()), &["startup", "checkpointer"]))
@@ -119,50 +98,50 @@ pub fn watch_checkpointer(instance: &Instance) -> Watch {
     Watch::over(Whom::Titled(Box::new(instance.clone()), &["checkpointer"]))
 }
 
-/// Whether somebody has stopped the startup process by a signal or with a debugger.
+/// Whether the startup process was stopped by a signal or a debugger.
 #[must_use]
 pub fn recovery_is_suspended(instance: &Instance) -> bool {
     titled(instance, &["startup"]).into_iter().any(is_suspended)
 }
 
-/// The process that receives WAL or replays it, with its title, if somebody has stopped it by a signal or with a debugger.
+/// The WAL receiver or startup process, with its title, if it was stopped by a signal or a debugger.
 #[must_use]
 pub fn suspended_follower(instance: &Instance) -> Option<(i32, String)> {
-    let of_server = observe::postmaster(instance).map(children).unwrap_or_default();
+    let of_server = processes::postmaster(instance).map(children).unwrap_or_default();
     let follows = |pid| ["startup", "walreceiver"].iter().any(|name| is_titled(pid, name));
     let pid = of_server.into_iter().find(|pid| is_suspended(*pid) && follows(*pid))?;
     Some((pid, title(pid)))
 }
 
-/// Ends the worker that copies the primary's slots (17 and newer). A promotion waits for it, and it for an answer of the primary that is lost
-/// (`ShutDownSlotSync` in slotsync.c).
-pub fn end_slot_sync(instance: &Instance) {
-    titled(instance, &["slotsync"]).into_iter().for_each(|pid| processes::end_process(instance, pid));
+/// Terminates the slot synchronization worker (17 and newer). A promotion waits for it, while it waits for the lost
+/// primary (`ShutDownSlotSync` in slotsync.c).
+pub fn terminate_slot_sync(instance: &Instance) {
+    titled(instance, &["slotsync"]).into_iter().for_each(|pid| processes::terminate(instance, pid));
 }
 
-/// For how long the startup process has been running a program, as it does to ask its archive.
+/// How long the startup process has been running a program, such as `restore_command`.
 #[must_use]
 pub fn fetches_for(instance: &Instance) -> Option<Duration> {
     let waiting = titled(instance, &["startup"]).into_iter().filter(|pid| !is_suspended(*pid));
     waiting.flat_map(children).filter_map(age_of).max()
 }
 
-/// For how long the startup process of a server that lets nobody in yet has been alive, unless it waits for its archive.
+/// The age of the startup process of a server that accepts no connections yet, unless it waits for its archive.
 #[must_use]
 pub fn starts_for(instance: &Instance) -> Option<Duration> {
-    observe::pid_file(instance).filter(|file| file.status == PostmasterStatus::Starting)?;
+    pidfile::read(instance).filter(|file| file.status == PostmasterStatus::Starting)?;
     titled(instance, &["startup"]).into_iter().filter(|pid| children(*pid).is_empty()).find_map(age_of)
 }
 
-/// For how long the postmaster has been alive.
+/// The age of the postmaster.
 #[must_use]
 pub fn age(instance: &Instance) -> Option<Duration> {
-    age_of(observe::postmaster(instance)?)
+    age_of(processes::postmaster(instance)?)
 }
 
-/// Watches what a shutdown has to wait for: the processes of now but the postmaster, which waits, the logging collector, which
-/// writes what clients are told meanwhile, the archiver, which may have hours of work, and clients: what one computes, in PL/Python for
-/// instance, may hear no signal.
+/// Watches the current processes that a shutdown has to wait for. Left out are the postmaster, which only waits; the
+/// logging collector, which logs rejected clients; the archiver, which may have hours of work; and clients, whose
+/// computations (in PL/Python, for instance) may ignore signals.
 #[must_use]
 pub fn watch_shutdown(instance: &Instance) -> Watch {
     let is_waited_for = |pid: &i32| !is_titled(*pid, "archiver") && !is_client(&title(*pid));
@@ -175,16 +154,16 @@ pub fn watch_archiver(instance: &Instance) -> Watch {
     Watch::over(Whom::Titled(Box::new(instance.clone()), &["archiver"]))
 }
 
-/// Whether the archiver has a file at hand (`archiver archiving 0000..`).
+/// Whether the archiver is working on a file (`archiver archiving 0000..`).
 #[must_use]
 pub fn is_archiving(instance: &Instance) -> bool {
     titled(instance, &["archiver"]).into_iter().any(|pid| title(pid).contains("archiver archiving"))
 }
 
-/// Has the archiver finish the file at hand and begin no other (`pgarch_ArchiverCopyLoop` in pgarch.c): a command that is killed may leave half
-/// a file, and refuse it later.
-pub fn end_archiver(instance: &Instance) {
-    titled(instance, &["archiver"]).into_iter().for_each(|pid| processes::end_process(instance, pid));
+/// Makes the archiver finish its current file and start no other (`pgarch_ArchiverCopyLoop` in pgarch.c). A killed
+/// command may leave half a file in the archive and refuse that name later.
+pub fn terminate_archiver(instance: &Instance) {
+    titled(instance, &["archiver"]).into_iter().for_each(|pid| processes::terminate(instance, pid));
 }
 
 /// The titles of the processes that a shutdown waits for.
@@ -194,7 +173,7 @@ pub fn workers_in_words(instance: &Instance) -> String {
     titles.collect::<Vec<_>>().join(", ")
 }
 
-/// The process that replays, as it shows itself.
+/// The id and title of the startup process, for messages.
 #[must_use]
 pub fn startup_in_words(instance: &Instance) -> String {
     let pid = titled(instance, &["startup"]).first().copied();
@@ -204,8 +183,8 @@ pub fn startup_in_words(instance: &Instance) -> String {
     })
 }
 
-/// Whether a WAL receiver streams, by what its process shows of itself: `walreceiver streaming 0/3000060` (PostgreSQL's
-/// `walreceiver.c`). Unknown while one is just trying, and where `update_process_title` is off.
+/// Whether a WAL receiver streams, judged by its title: `walreceiver streaming 0/3000060` (`walreceiver.c`). Unknown
+/// while it is connecting, and when `update_process_title` is off.
 #[must_use]
 pub fn streams_by_title(instance: &Instance) -> Option<bool> {
     let receivers = titled(instance, &["walreceiver"]);
@@ -214,34 +193,34 @@ pub fn streams_by_title(instance: &Instance) -> Option<bool> {
 }
 
 fn workers(instance: &Instance) -> Vec<i32> {
-    let all = processes::processes(instance).all();
-    let postmaster = observe::postmaster(instance).or_else(|| postmaster_among(&all));
+    let all = processes::of(instance).all();
+    let postmaster = processes::postmaster(instance).or_else(|| postmaster_among(&all));
     all.into_iter().filter(|pid| Some(*pid) != postmaster && !is_titled(*pid, "logger")).collect()
 }
 
 pub(crate) fn titled(instance: &Instance, titles: &[&str]) -> Vec<i32> {
     let is_meant = |pid: &i32| titles.iter().any(|title| is_titled(*pid, title));
-    processes::processes(instance).all().into_iter().filter(is_meant).collect()
+    processes::of(instance).all().into_iter().filter(is_meant).collect()
 }
 
-/// When the live postmaster began, by the kernel's count, with its id: no other process has both.
+/// The id and start time of the live postmaster, which together are unique.
 #[must_use]
 pub fn postmaster_identity(instance: &Instance) -> Option<(i32, u64)> {
-    let pid = observe::postmaster(instance)?;
+    let pid = processes::postmaster(instance)?;
     Some((pid, begin_of_live(pid)?))
 }
 
 /// `postgres: startup recovering 00..`, with `cluster_name` `postgres: NAME: startup ..` (ps_status.c).
 fn is_titled(pid: i32, name: &str) -> bool {
     let title = title(pid);
-    // A client's has the name of its role there.
+    // A client's title has the name of its role in that place.
     let Some(rest) = title.strip_prefix("postgres: ").filter(|_| !is_client(&title)) else { return false };
     let begins = |rest: &str| rest.split_whitespace().next() == Some(name);
     begins(rest) || rest.split_once(": ").is_some_and(|(_, rest)| begins(rest))
 }
 
-/// The process and those that it has begun, `restore_command` and `archive_command` among them. What they do is of no use to
-/// one that is suspended.
+/// The process and its descendants, such as `restore_command` and `archive_command`. The children of a suspended
+/// process do not count.
 fn family(pid: i32) -> Vec<i32> {
     if is_suspended(pid) {
         return vec![pid];
@@ -254,14 +233,14 @@ fn children(pid: i32) -> Vec<i32> {
     text.split_whitespace().filter_map(|pid| pid.parse().ok()).collect()
 }
 
-/// The kernel counts the beginning of a process in ticks since boot.
+/// The kernel records the start of a process in ticks since boot.
 fn age_of(pid: i32) -> Option<Duration> {
     let begin = begin_of_live(pid)?;
     Some(Duration::from_millis(ms_since_boot().saturating_sub(begin * MS_PER_TICK)))
 }
 
-/// None when the process is gone. One that waits for its disk reads and writes nothing, for minutes at the end of a large checkpoint, and is woken for
-/// each page that is done.
+/// The counters of a process; `None` when it is gone. At the end of a large checkpoint a process may wait for the disk
+/// for minutes without reading or writing, but it is woken for each finished page.
 fn work(pid: i32) -> Option<Work> {
     if !is_alive(Path::new(&format!("/proc/{pid}"))) {
         return None;
@@ -285,7 +264,8 @@ fn stat(pid: i32) -> Option<Vec<String>> {
     Some(rest.split_whitespace().map(str::to_owned).collect())
 }
 
-/// All that went through read and write calls, pages in memory included. A kernel without the count has no such file.
+/// The bytes that went through read and write calls, cached pages included. A kernel without I/O accounting has no such
+/// file.
 fn bytes(pid: i32) -> Option<u64> {
     let text = read_text(format!("/proc/{pid}/io")).ok()?;
     let value = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());

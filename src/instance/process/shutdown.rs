@@ -1,29 +1,30 @@
-//! Ending the server, by the mildest way that the time allows.
+//! Stopping the server in the gentlest way that the time allows.
 
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-use super::processes::{self, Processes, is_gone, is_suspended, title};
-use super::progress;
+use super::procfs::{is_gone, is_suspended, title};
+use super::scanner::Processes;
+use super::{processes, progress};
 use crate::instance::Instance;
 use crate::instance::files::{control, signal_file};
-use crate::instance::server::observe;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::stop::{Budget, Stall, after_giving_up, gives_up};
 use crate::sys::{Deadline, Pace};
 
-/// A process that decodes WAL for somebody.
+/// A WAL sender that decodes WAL for a logical replication client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Decoding {
     /// Its id.
     pub pid: i32,
-    /// It has sent nearly all of it.
+    /// It has sent nearly all WAL.
     pub is_near: bool,
 }
 
 impl Decoding {
-    /// How long it may hold up a shutdown: who has received all and applies it at once confirms it in a moment.
+    /// How long it may delay a shutdown. A client that has received everything and applies it at once confirms within
+    /// moments.
     fn patience(&self) -> Duration {
         if self.is_near { Duration::from_secs(3) } else { STALLED }
     }
@@ -34,7 +35,8 @@ impl Decoding {
 pub enum Ending {
     /// By a fast shutdown.
     Fast,
-    /// By one that was cut short when its checkpoint was on disk: not everybody has received that.
+    /// By a fast shutdown that was cut short after its checkpoint was on disk. Some standbys may not have received the
+    /// checkpoint.
     CutShort,
     /// By an immediate shutdown or by SIGKILL: its next start recovers from the WAL.
     Forced,
@@ -44,33 +46,33 @@ pub enum Ending {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fast {
     Ended,
-    /// It got nowhere, and nothing depends on it.
+    /// It made no progress, and nothing depends on it.
     GivenUp,
     NotInTime,
 }
 
-/// The processes do not end.
+/// Server processes survived SIGKILL.
 #[derive(Debug, thiserror::Error)]
-#[error("server processes {0:?} of {1} do not end, not even by SIGKILL; they probably wait for the disk")]
+#[error("server processes {0:?} of {1} survive SIGKILL; they are probably waiting for the disk")]
 pub struct EndError(Vec<i32>, String);
 
-/// Stops the server within the budget: fast, then immediate, then SIGKILL. Needs no SQL. A fast shutdown that gets nowhere
-/// is given up early where nothing depends on it; whether another node has what this one has is asked only then. The processes
-/// `decoding` WAL for somebody are ended when they hold it up: their slots stay where they are.
+/// Stops the server within the budget: fast, then immediate, then SIGKILL. Needs no SQL. A fast shutdown that makes no
+/// progress is abandoned early if nothing depends on it; only then is `is_elsewhere` asked whether another node has
+/// this node's WAL. The `decoding` senders are terminated if they delay it; their slots keep their position.
 ///
 /// # Errors
 /// When a process survives SIGKILL, which means that it hangs in the kernel.
-pub fn end(
+pub fn stop(
     instance: &Instance,
     budget: Budget,
     decoding: &[Decoding],
     is_elsewhere: &dyn Fn() -> bool,
 ) -> Result<Ending, EndError> {
     let begin = Instant::now();
-    if observe::postmaster(instance).is_some_and(is_suspended) {
+    if processes::postmaster(instance).is_some_and(is_suspended) {
         return kill_all(instance, Deadline::after(budget.kill)).map(|()| Ending::Forced);
     }
-    let fast = end_fast(instance, budget, decoding, is_elsewhere);
+    let fast = stop_fast(instance, budget, decoding, is_elsewhere);
     let budget = match fast {
         Fast::Ended => return Ok(Ending::Fast),
         Fast::GivenUp => after_giving_up(budget, begin.elapsed(), signal_file::has_standby_signal(instance)),
@@ -80,11 +82,11 @@ pub fn end(
     Ok(how_it_ended(instance))
 }
 
-/// Stops a server that is known to hang: at once by force.
+/// Stops a server that is known to hang, without trying a fast shutdown.
 ///
 /// # Errors
-/// As [`Instance::end`].
-pub fn end_by_force(instance: &Instance, budget: Budget) -> Result<Ending, EndError> {
+/// As [`stop`].
+pub fn stop_by_force(instance: &Instance, budget: Budget) -> Result<Ending, EndError> {
     force(instance, Instant::now(), after_giving_up(budget, Duration::ZERO, false)).map(|()| Ending::Forced)
 }
 
@@ -92,45 +94,45 @@ pub fn end_by_force(instance: &Instance, budget: Budget) -> Result<Ending, EndEr
 fn force(instance: &Instance, begin: Instant, budget: Budget) -> Result<(), EndError> {
     let until = |end: Duration| Deadline::after(end.saturating_sub(begin.elapsed()));
     if signal_postmaster(instance, Signal::SIGQUIT) {
-        log::warn!("going on with an immediate shutdown after {} ms", begin.elapsed().as_millis());
+        log::warn!("escalating to an immediate shutdown after {} ms", begin.elapsed().as_millis());
         await_postmaster(instance, until(budget.immediate));
     }
     kill_all(instance, until(budget.kill))
 }
 
-/// A shutdown that was cut short after its checkpoint was on disk is a clean one: what was left were senders and the
-/// archiver.
+/// A shutdown that was cut short after its checkpoint was on disk is still clean: only senders and the archiver were
+/// left.
 fn how_it_ended(instance: &Instance) -> Ending {
     if has_shutdown_checkpoint(instance) { Ending::CutShort } else { Ending::Forced }
 }
 
-fn end_fast(instance: &Instance, budget: Budget, decoding: &[Decoding], is_elsewhere: &dyn Fn() -> bool) -> Fast {
-    let processes = processes::processes(instance);
+fn stop_fast(instance: &Instance, budget: Budget, decoding: &[Decoding], is_elsewhere: &dyn Fn() -> bool) -> Fast {
+    let processes = processes::of(instance);
     let (deadline, mut watch) = (Deadline::after(budget.fast), progress::watch_shutdown(instance));
     let mut decoding = decoding.to_vec();
     if !signal_postmaster(instance, Signal::SIGINT) {
-        // What is left of it may wait for a disk, and the others for the fencing of this node.
+        // Its remaining processes may be waiting for a disk, and the other nodes for this one to be fenced.
         return if is_elsewhere() { Fast::GivenUp } else { Fast::NotInTime };
     }
     let begin = Instant::now();
     let (mut archiving, mut is_last_file) = (progress::watch_archiver(instance), false);
     let mut pace = Pace::up_to(Duration::from_millis(10));
-    while observe::postmaster(instance).is_some() {
+    while processes::postmaster(instance).is_some() {
         let held_up_for = begin.elapsed();
-        decoding.retain(|sender| held_up_for < sender.patience() || end_decoding(instance, sender.pid));
+        decoding.retain(|sender| held_up_for < sender.patience() || terminate_decoding(instance, sender.pid));
         let (idle, archives) = (watch.idle_for(), archiving.idle_for() < STALLED);
         if is_last_file && !archives {
             return Fast::GivenUp;
         }
         if is_last_file && !progress::is_archiving(instance) {
-            // The server ends in a moment, if nothing else holds it up.
+            // The server is about to exit, unless something else delays it.
             is_last_file = false;
             watch.restart();
         }
         if idle >= STALLED && !is_last_file {
             is_last_file = match has_stalled(instance, idle, is_elsewhere) {
                 true if archives && progress::is_archiving(instance) && has_shutdown_checkpoint(instance) => {
-                    progress::end_archiver(instance);
+                    progress::terminate_archiver(instance);
                     true
                 }
                 true => return Fast::GivenUp,
@@ -145,20 +147,21 @@ fn end_fast(instance: &Instance, budget: Budget, decoding: &[Decoding], is_elsew
     if await_end(&processes, deadline) { Fast::Ended } else { Fast::NotInTime }
 }
 
-/// PostgreSQL writes no shutdown checkpoint before it has confirmed everything (`WalSndWaitStopping` in walsender.c). Never to be asked again.
-fn end_decoding(instance: &Instance, pid: i32) -> bool {
-    if processes::processes(instance).all().contains(&pid) {
+/// Terminates a logical WAL sender: PostgreSQL writes no shutdown checkpoint until its client has confirmed everything
+/// (`WalSndWaitStopping` in walsender.c). Returns false, so that the caller drops it from its list.
+fn terminate_decoding(instance: &Instance, pid: i32) -> bool {
+    if processes::of(instance).all().contains(&pid) {
         log::warn!(
-            "the shutdown does not wait for {pid} ({}): who decodes WAL and has not confirmed it by now gets it again from its slot, which \
+            "the shutdown does not wait for {pid} ({}): the logical replication client will get unconfirmed WAL again from its slot, which \
              is on this node",
             title(pid)
         );
-        processes::end_process(instance, pid);
+        processes::terminate(instance, pid);
     }
     false
 }
 
-/// Asked only when nothing has been done for a while, because the answers cost programs.
+/// Whether to abandon the fast shutdown. Called only after a period without progress, because it runs programs.
 fn has_stalled(instance: &Instance, idle: Duration, is_elsewhere: &dyn Fn() -> bool) -> bool {
     let is_standby = signal_file::has_standby_signal(instance);
     let checkpoint_is_written = has_shutdown_checkpoint(instance);
@@ -167,34 +170,34 @@ fn has_stalled(instance: &Instance, idle: Duration, is_elsewhere: &dyn Fn() -> b
     let (ms, who) = (idle.as_millis(), progress::workers_in_words(instance));
     let why = match (is_standby, checkpoint_is_written, is_elsewhere) {
         (true, ..) => "it is a standby, nothing is lost",
-        (_, true, _) => "its checkpoint is on disk; what was not archived yet is kept, and archived later",
-        (_, _, true) => "another node has what this one has",
-        _ => "it has its time, since no other node is known to have what this one has",
+        (_, true, _) => "its checkpoint is on disk; unarchived WAL is kept and archived later",
+        (_, _, true) => "another node has this node's WAL",
+        _ => "still waiting, since no other node is known to have this node's WAL",
     };
-    log::warn!("the fast shutdown has done nothing for {ms} ms and waits for {who}: {why}");
+    log::warn!("the fast shutdown has made no progress for {ms} ms and waits for {who}: {why}");
     gives_up
 }
 
 fn has_shutdown_checkpoint(instance: &Instance) -> bool {
-    let control = control::control_data(instance, Deadline::after(Duration::from_secs(1)));
+    let control = control::read(instance, Deadline::after(Duration::from_secs(1)));
     control.is_ok_and(|control| control.was_stopped_cleanly())
 }
 
-/// Ends server processes that have no postmaster. Where there is one, nothing is ended.
+/// Terminates server processes that have no postmaster. Does nothing if there is one.
 ///
 /// # Errors
 /// When a process survives SIGKILL until the deadline.
-pub fn end_orphans(instance: &Instance, deadline: Deadline) -> Result<(), EndError> {
-    if observe::postmaster(instance).is_some() { Ok(()) } else { kill_all(instance, deadline) }
+pub fn terminate_orphans(instance: &Instance, deadline: Deadline) -> Result<(), EndError> {
+    if processes::postmaster(instance).is_some() { Ok(()) } else { kill_all(instance, deadline) }
 }
 
 fn kill_all(instance: &Instance, deadline: Deadline) -> Result<(), EndError> {
-    let processes = processes::processes(instance);
+    let processes = processes::of(instance);
     let left = processes.all();
     if left.is_empty() {
         return Ok(());
     }
-    log::warn!("ending server processes {left:?} of {}", instance.data_directory().display());
+    log::warn!("terminating server processes {left:?} of {}", instance.data_directory().display());
     left.iter().for_each(|pid| processes.send(*pid, Signal::SIGQUIT));
     let mut pace = Pace::up_to(Duration::from_millis(20));
     let mild = deadline.at_most(Duration::from_millis(300).min(deadline.remaining() / 2));
@@ -215,16 +218,16 @@ fn kill_all(instance: &Instance, deadline: Deadline) -> Result<(), EndError> {
 }
 
 fn signal_postmaster(instance: &Instance, signal: Signal) -> bool {
-    let postmaster = observe::postmaster(instance);
+    let postmaster = processes::postmaster(instance);
     if let Some(pid) = postmaster {
-        processes::processes(instance).send(pid, signal);
+        processes::of(instance).send(pid, signal);
     }
     postmaster.is_some()
 }
 
 fn await_postmaster(instance: &Instance, deadline: Deadline) -> bool {
     let mut pace = Pace::up_to(Duration::from_millis(20));
-    while observe::postmaster(instance).is_some() {
+    while processes::postmaster(instance).is_some() {
         if !pace.step(deadline) {
             return false;
         }

@@ -1,82 +1,76 @@
-//! The end of a return by a person: the marker goes, nothing is destroyed, and what is half made cannot be started.
+//! Abandoning a rejoin at an administrator's request: the marker is removed, nothing is destroyed, and an incomplete
+//! directory cannot be started.
 //!
-//! A directory without `PG_VERSION` is no data directory, for PostgreSQL and for the agent. So that file gets another name
-//! before the marker of a directory that is half rewound or half cloned gets one.
+//! Neither PostgreSQL nor the agent accepts a data directory without `PG_VERSION`. So in a half rewound or half cloned
+//! directory that file is renamed first, and the marker second.
 
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::lock::take_lock;
-use super::marker::{Found, Marker, Phase, Task, identity, marker_path};
+use super::marker::{Found, Marker, Phase, Task};
 use crate::instance::Instance;
 use crate::instance::files::as_owner;
 use crate::instance::files::io::{beside, sync_directory, sync_parent};
+use crate::instance::files::layout::{ABANDONED, VERSION, identity, marker_path};
 use crate::instance::files::signal_file::make_standby;
 use crate::sys::Deadline;
 use crate::types::Failure;
 
-const VERSION: &str = "PG_VERSION";
-pub(super) const ABANDONED: &str = "PG_VERSION.abandoned";
-
-/// Whether a person has ended the return of a directory that is no instance now.
-#[must_use]
-pub fn was_abandoned(data: &Path) -> bool {
-    !data.join(VERSION).exists() && fs::symlink_metadata(data.join(ABANDONED)).is_ok()
-}
-
-/// Ends the return of this instance, if one was begun and nobody is at work, and tells what there is now.
+/// Abandons this instance's rejoin, if there is one and no worker is running, and describes the resulting state.
 ///
 /// # Errors
-/// When somebody is at work, or a file cannot be renamed.
+/// When a worker is running, or a file cannot be renamed.
 pub fn abandon_rejoin(instance: &Instance, deadline: Deadline) -> Result<String, Failure> {
     let data = instance.data_directory().to_owned();
     let shown = data.display().to_string();
-    let ended = as_owner::as_owner(instance, move || abandon(&data), deadline);
-    ended.map_err(|error| Failure::generic(format!("the return of {shown} is not ended: {error}")))
+    let ended = as_owner::run(instance, move || abandon(&data), deadline);
+    ended.map_err(|error| Failure::generic(format!("cannot abandon the rejoin of {shown}: {error}")))
 }
 
 fn abandon(data: &Path) -> io::Result<String> {
     if fs::symlink_metadata(marker_path(data)).is_err() {
-        return Ok(format!("no return of {} was begun", data.display()));
+        return Ok(format!("no rejoin of {} was started", data.display()));
     }
     let Some(_lock) = take_lock(data)? else {
-        return Err(io::Error::other("it is under way; stop the resource on this node first"));
+        return Err(io::Error::other("it is in progress; stop the resource on this node first"));
     };
     match Marker::read(data) {
-        // The others' election and the agent's next attempt go by the marker: what the server needs may be lost.
+        // The election and the next attempt depend on the marker: the WAL that the server needs may be lost.
         Ok(Some(marker)) if marker.phase == Phase::Done => Err(io::Error::other(format!(
-            "it is done, and the server has not answered since; start the resource on this node: then {} goes, or, when the server \
-             needs WAL that was lost with {}, the return begins again",
+            "it is complete, but the server has not answered since; start the resource on this node: then {} is \
+             removed, or the rejoin starts again if the server needs WAL that was lost with {}",
             marker_path(data).display(),
             marker.primary
         ))),
         Ok(Some(marker)) if marker.phase == Phase::Waiting || marker.is_untouched() => {
-            // A recovery that was ended in between has removed it. Without, a server that is started by hand would be a second primary.
+            // An interrupted crash recovery has removed standby.signal. Without it, a manual start would create a
+            // second primary.
             if marker.phase == Phase::Saved && marker.planned_for == identity(data) {
                 make_standby(data)?;
             }
             Marker::end(data)?;
             Ok(format!(
-                "ended; {} is as it was. With rejoin=none the agent does not begin again: {}",
+                "abandoned; {} is unchanged; with rejoin=none the agent does not try again: {}",
                 data.display(),
                 marker.why
             ))
         }
-        Ok(None) => Ok(format!("no return of {} was begun", data.display())),
-        // Without the marker it would be started when it is there again.
+        Ok(None) => Ok(format!("no rejoin of {} was started", data.display())),
+        // Without the marker, the directory would be started once it is back.
         Ok(Some(marker)) if marker.find(data) == Found::Nothing => Err(io::Error::other(format!(
-            "the directory that is half rewound is not there; mount its volume, or, if it is gone for good, remove {}",
+            "the half rewound directory is missing; mount its volume, or, if it is gone for good, remove {}",
             marker_path(data).display()
         ))),
         Ok(Some(marker)) if marker.find(data) == Found::Another => {
             set_marker_aside(data)?;
-            Ok(format!("ended; {} is not the directory that was half rewound, and is as it is", data.display()))
+            Ok(format!("abandoned; {} is not the half rewound directory, and is left as it is", data.display()))
         }
-        // Of a copy that file comes up last, so it is a person's database, or whole.
+        // A clone moves that file into place last, so this is either an administrator's database or a complete copy.
         Ok(Some(marker)) if marker.is_clone_that_made_way() && data.join(VERSION).exists() => {
             set_marker_aside(data)?;
-            Ok(format!("ended; {} has a whole data directory, and is as it is", data.display()))
+            Ok(format!("abandoned; {} holds a complete data directory, and is left as it is", data.display()))
         }
         Ok(Some(marker)) => {
             disable(data)?;
@@ -85,21 +79,21 @@ fn abandon(data: &Path) -> io::Result<String> {
         Err(error) => {
             disable(data)?;
             Ok(format!(
-                "ended; the marker could not be read ({error}), so {0} may be half made and cannot be started: its \
-                 {VERSION} is called {ABANDONED} now. What was kept aside is in {0}.kept-*",
+                "abandoned; the marker could not be read ({error}), so {0} may be incomplete and cannot be \
+                 started: its {VERSION} was renamed to {ABANDONED}; what was kept aside is in {0}.kept-*",
                 data.display()
             ))
         }
     }
 }
 
-/// Killed between the two steps it leaves the marker, and is done again.
+/// If this is killed between its two steps, the marker remains and the command can be repeated.
 fn disable(data: &Path) -> io::Result<()> {
     keep_from_start(data)?;
     set_marker_aside(data)
 }
 
-/// Makes a half made directory one that nothing starts.
+/// Makes an incomplete directory impossible to start.
 pub(super) fn keep_from_start(data: &Path) -> io::Result<()> {
     match fs::rename(data.join(VERSION), data.join(ABANDONED)) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
@@ -118,25 +112,27 @@ fn in_words(data: &Path, marker: &Marker) -> String {
     let data = data.display();
     let shown = |kept: Option<&PathBuf>| kept.map_or("nowhere".to_owned(), |kept| kept.display().to_string());
     let kept = shown(marker.kept.as_ref().or(marker.kept_before.as_ref()));
-    // A clone in the place of a rewind has moved nothing yet.
+    // A clone that replaces a rewind has moved nothing yet.
     let is_rewound = marker.touched && marker.phase == Phase::Planned && marker.kept.is_none();
     match if is_rewound { Task::Rewind } else { marker.task } {
         Task::Clone if marker.touched => format!(
-            "ended; {data} is half cloned and cannot be started, and neither can {kept}, which is half rewound. The WAL that only \
-             this node has is kept in {}. Put a copy of the database there, or empty it and set rejoin=clone",
+            "abandoned; {data} is half cloned and cannot be started, and neither can {kept}, which is half \
+             rewound; the WAL that only this node has is kept in {}; put a copy of the database there, or empty \
+             it and set rejoin=clone",
             shown(marker.first_kept())
         ),
         Task::Rewind => format!(
-            "ended; {data} is half rewound and cannot be started: its {VERSION} is called {ABANDONED} now. The WAL that only \
-             this node has is kept in {kept}. Put a copy of the database there, or empty it and set rejoin=clone"
+            "abandoned; {data} is half rewound and cannot be started: its {VERSION} was renamed to {ABANDONED}; \
+             the WAL that only this node has is kept in {kept}; put a copy of the database there, or empty it and \
+             set rejoin=clone"
         ),
         Task::Clone if marker.was_empty => format!(
-            "ended; {data} is half cloned and cannot be started. It was empty before: put a copy of the database there, or empty it and set \
-             rejoin=clone"
+            "abandoned; {data} is half cloned and cannot be started; it was empty before: put a copy of the \
+             database there, or empty it and set rejoin=clone"
         ),
         Task::Clone => format!(
-            "ended; {data} is half cloned and cannot be started. The old data directory is kept as {kept}: move {data} away \
-             and that back, with rejoin=none, to have it again"
+            "abandoned; {data} is half cloned and cannot be started; the old data directory is kept as {kept}: to \
+             restore it, set rejoin=none, move {data} away and rename it back"
         ),
     }
 }
@@ -144,6 +140,7 @@ fn in_words(data: &Path, marker: &Marker) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::instance::files::layout::was_abandoned;
 
     fn scene(marker: &str) -> (tempfile::TempDir, std::path::PathBuf) {
         let home = tempfile::tempdir().unwrap();
@@ -164,12 +161,12 @@ mod tests {
     #[test]
     fn only_what_is_an_instance_can_be_started_afterwards() {
         for (marker, startable, words) in [
-            (marker("Rewind", "Planned"), true, "is as it was"),
-            (marker("Rewind", "Saved"), true, "is as it was"),
-            (marker("Clone", "Waiting"), true, "is as it was"),
+            (marker("Rewind", "Planned"), true, "is unchanged"),
+            (marker("Rewind", "Saved"), true, "is unchanged"),
+            (marker("Clone", "Waiting"), true, "is unchanged"),
             (marker("Rewind", "Kept"), false, "kept in /k"),
-            (marker("Clone", "Kept"), true, "has a whole data directory"),
-            (marker("Clone", "Planned"), true, "is as it was"),
+            (marker("Clone", "Kept"), true, "holds a complete data directory"),
+            (marker("Clone", "Planned"), true, "is unchanged"),
             (marker("Rewind", "Later"), false, "kept-*"),
             ("nonsense".to_owned(), false, "kept-*"),
         ] {
@@ -181,7 +178,7 @@ mod tests {
             // Nothing is gone.
             let (version, left) = (data.join(ABANDONED), beside(&data, ".rejoin.abandoned"));
             assert!(startable || (version.exists() && fs::read_to_string(left).unwrap() == marker));
-            assert!(abandon(&data).unwrap().contains("no return"));
+            assert!(abandon(&data).unwrap().contains("no rejoin"));
         }
     }
 
@@ -208,10 +205,10 @@ mod tests {
         let (_home, data) = scene(&empty);
         fs::remove_file(data.join(VERSION)).unwrap();
         let told = abandon(&data).unwrap();
-        assert!(told.contains("It was empty before"), "{told}");
+        assert!(told.contains("it was empty before"), "{told}");
     }
 
-    /// What it has moved aside is no instance to have again.
+    /// The directory that it moved aside is not an instance that could be restored.
     #[test]
     fn the_half_rewound_directory_that_a_clone_has_moved_aside_is_told_to_be_one() {
         let moved =
@@ -222,7 +219,7 @@ mod tests {
         assert!(told.contains("neither can /k, which is half rewound") && told.contains("kept in /b"), "{told}");
     }
 
-    /// It may need WAL that exists nowhere any more, and the marker is how the agent knows.
+    /// It may need WAL that no longer exists, and only the marker tells the agent so.
     #[test]
     fn what_is_done_is_not_told_to_be_as_it_was() {
         for task in ["Rewind", "Clone"] {

@@ -1,10 +1,11 @@
-//! Holding the source's WAL for an instance that is rewound to it, or cloned from it, until it streams.
+//! Retaining the source's WAL for a rewound or cloned instance, until that instance streams.
 //!
-//! A checkpoint of the source may remove WAL that the copy needs, or the instance next, whose recovery may outlast many of them. A
-//! temporary replication slot keeps it, from the source's last checkpoint on, and goes with its connection. The source ends that when
-//! this node is lost: it is told to look for it, which by itself it does after two hours (`tcp_keepalive_time` in tcp(7)). The agent on
-//! the source ends it when the volume there is nearly full ([`crate::policy::slots::plan::held_for_returns`]). Where the role may not make
-//! a slot, or there is none left, it is done without: what a rewind needs is looked for afterwards, and a copy that lacks WAL fails.
+//! A checkpoint on the source may remove WAL that the copy needs, or that the instance needs for a recovery which can
+//! outlast many checkpoints. A temporary replication slot retains the WAL from the source's last checkpoint on, and is
+//! dropped with its connection. TCP keepalives make the source close that connection soon after this node is lost; the
+//! default is two hours (`tcp_keepalive_time` in tcp(7)). The agent on the source closes it when the volume there is
+//! nearly full ([`crate::policy::slots::plan::held_for_returns`]). If the role may not create a slot, or none is free,
+//! the rejoin runs without: a rewind checks its WAL afterwards, and a copy that lacks WAL fails.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -17,39 +18,39 @@ use super::lock::Lock;
 use super::marker::Marker;
 use super::source::Source;
 use crate::instance::Instance;
-use crate::instance::process::progress;
-use crate::instance::server::session::SqlError;
+use crate::instance::process::{processes, progress};
+use crate::instance::server::error::SqlError;
 use crate::instance::server::{connect, following};
-use crate::instance::wal::timelines::parse_segment_name;
+use crate::instance::wal::segments::parse_segment_name;
 use crate::policy::slots::plan::OF_RETURNS;
 use crate::sys::{Deadline, Owner, Pace};
 use crate::types::Lsn;
 
-/// How long the source may take to make the slot.
+/// How long the source may take to create the slot.
 const MAKING: Duration = Duration::from_secs(10);
 
-/// The source's own settings of TCP, for this session: 25 seconds after a loss of this node the slot is gone. Any role may set
-/// them, and over a Unix socket they are without effect.
+/// The source's TCP settings for this session: the slot is dropped 25 seconds after this node is lost. Any role may set
+/// them, and they have no effect on a Unix socket.
 const ENDS_SOON: &str = "set tcp_keepalives_idle = 10; set tcp_keepalives_interval = 5; set tcp_keepalives_count = 3; \
                          set tcp_user_timeout = 25000;";
 
-/// What `psql` prints when it has done all that it was told, with or without success.
+/// What `psql` prints after the last command, whether or not the commands succeeded.
 const END: &str = "end of orders";
 
-/// How long the server of an instance that is ready may be down.
+/// How long the server may stay down after the rejoin is done.
 const DOWN: Duration = Duration::from_secs(300);
 
 /// How long an instance may take until it streams.
 const LONGEST: Duration = Duration::from_secs(24 * 3600);
 
-/// One that lacks less than this has what it needs before a checkpoint removes it.
+/// A standby that lags by less than this receives what it needs before a checkpoint removes it.
 const NEAR: u64 = 16 << 20;
 
-/// A connection that has the slot until this is dropped.
+/// A connection that holds the slot until this value is dropped.
 pub(super) struct Hold {
     psql: Child,
     slot: String,
-    /// What comes before this position is not held.
+    /// WAL before this position is no longer held.
     from: Lsn,
 }
 
@@ -61,7 +62,7 @@ impl Drop for Hold {
 }
 
 impl Hold {
-    /// Makes the slot.
+    /// Creates the slot; `None` if that is not possible.
     pub(super) fn begin(source: &Source, instance: &Instance, owner: &Owner, ticket: u64, lock: &Lock) -> Option<Hold> {
         let program = source.program(instance, owner, "psql").args(["-X", "-A", "-t", "-q", "-w"]);
         let program = program.args(["-d", &source.conninfo_to_stay(instance, owner)]);
@@ -70,7 +71,7 @@ impl Hold {
         let psql = lock.without(|| command.spawn());
         let psql = psql.map_err(|e| log::info!("no slot holds the source's WAL: {e}")).ok()?;
         let mut hold = Hold { psql, slot: format!("{OF_RETURNS}{ticket}"), from: Lsn(0) };
-        // The first order fails before version 14, which ends nothing: psql goes on with the next one.
+        // The first command fails before version 14, which is harmless: psql continues with the next.
         hold.order(&format!(
             "set idle_session_timeout = 0;\n{ENDS_SOON}\n\
              select 'held from ' || lsn from pg_create_physical_replication_slot('{}', true, true);\n\\echo {END}\n",
@@ -78,7 +79,7 @@ impl Hold {
         ));
         let answer = BufReader::new(hold.psql.stdout.take()?).lines().map_while(Result::ok);
         let (sender, answered) = mpsc::channel();
-        // Ends with the program.
+        // The thread ends when psql exits.
         std::thread::spawn(move || answer.for_each(|line| drop(sender.send(line))));
         match answered.recv_timeout(MAKING) {
             Ok(line) if line.starts_with("held from ") => {
@@ -86,18 +87,21 @@ impl Hold {
                 Some(hold)
             }
             _ => {
-                log::info!("the role may not make a temporary slot on the source, or none is free; going on without");
+                log::info!(
+                    "the role may not create a temporary slot on the source, or none is free; continuing without one"
+                );
                 None
             }
         }
     }
 
-    /// That `psql` has ended is seen elsewhere.
+    /// Sends SQL to `psql`. Its exit is detected elsewhere.
     fn order(&mut self, sql: &str) {
         let _ = self.psql.stdin.as_mut().map(|psql| psql.write_all(sql.as_bytes()));
     }
 
-    /// Lets the source remove what a copy in the making has of its WAL, in this directory: a long one would fill the volume there.
+    /// Advances the slot past the WAL that a running copy has in this directory: a long copy would otherwise fill the
+    /// source's volume.
     pub(super) fn leave_what_is_in(&mut self, wal: &Path) {
         let files = fs::read_dir(wal).into_iter().flatten().flatten();
         let Some(newest) = files.filter_map(|file| begin_of(&file)).max().filter(|newest| *newest > self.from) else {
@@ -112,14 +116,13 @@ impl Hold {
         ));
     }
 
-    /// Holds on until the instance streams and has nearly all of the source's WAL, is no longer to be started, or begins
-    /// another return.
+    /// Keeps the slot until the instance streams and has nearly caught up, stays down, or starts another rejoin.
     pub(super) fn outlast_recovery(mut self, instance: &Instance, ticket: u64) {
         let (all, mut down) = (Deadline::after(LONGEST), Deadline::after(DOWN));
         let mut pace = Pace::up_to(Duration::from_secs(1));
         let is_another = |marker: Marker| marker.ticket != ticket;
-        while matches!(self.psql.try_wait(), Ok(None)) && !is_fed(instance) && pace.step(all) {
-            if instance.is_running() {
+        while matches!(self.psql.try_wait(), Ok(None)) && !is_caught_up(instance) && pace.step(all) {
+            if processes::is_running(instance) {
                 down = Deadline::after(DOWN);
             }
             let begins_another = Marker::read(instance.data_directory()).is_ok_and(|now| now.is_some_and(is_another));
@@ -130,26 +133,27 @@ impl Hold {
     }
 }
 
-/// Where a segment begins. One that is just being made is shorter than it will be, and the position earlier, which does no harm.
+/// The LSN at which a segment begins. A segment that is still being created is shorter, which gives an earlier LSN and
+/// does no harm.
 fn begin_of(file: &fs::DirEntry) -> Option<Lsn> {
     let size = file.metadata().ok()?.len();
     let (_, number) = parse_segment_name(file.file_name().to_str()?, size)?;
     number.checked_mul(size).map(Lsn)
 }
 
-fn is_fed(instance: &Instance) -> bool {
+fn is_caught_up(instance: &Instance) -> bool {
     let by_title = progress::streams_by_title(instance);
     if by_title == Some(false) {
         return false;
     }
     let deadline = Deadline::after(Duration::from_secs(5));
     let following =
-        connect::connect(instance, deadline).and_then(|session| following::following(&session, None, deadline));
+        connect::connect(instance, deadline).and_then(|session| following::status(&session, None, deadline));
     match following {
         Ok(now) if now.streams => {
             now.primary_end.zip(now.received).is_some_and(|(end, at)| end.bytes_beyond(at) < NEAR)
         }
-        // A role that may see no more than the title tells.
+        // The role may see no more than the process title shows.
         Ok(_) | Err(SqlError::Refused(_)) => by_title == Some(true),
         Err(_) => false,
     }

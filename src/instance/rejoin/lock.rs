@@ -1,8 +1,9 @@
-//! The lock of a rejoin, beside the data directory. It is held by the worker and by the programs that the worker runs, so
-//! it is free when nobody of them writes in the directory any more.
+//! The lock file of a rejoin, beside the data directory. The worker and the programs that it runs hold it, so it is
+//! free once none of them can write to the directory.
 //!
-//! The file is the owner's, because the worker is, and so whoever has the owner's rights can hold it, too. Who holds it is
-//! therefore looked up in `/proc`, and a holder that is no worker of ours keeps nobody from stopping the resource.
+//! The file belongs to the instance's system user, as the worker does, so any process of that user can hold it too. The
+//! holders are therefore looked up in `/proc`, and a holder that is not a worker does not prevent the resource from
+//! stopping.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -20,7 +21,8 @@ fn lock_path(data: &Path) -> PathBuf {
     beside(data, ".rejoin.lock")
 }
 
-/// Whoever asks whether a worker is there has the lock for a moment, and is not taken for a worker.
+/// How long to wait for the lock: a process that only checks for a worker holds it briefly, and must not be taken for
+/// one.
 const ASKING: Duration = Duration::from_secs(1);
 
 fn lock_unless_at_work(mut file: File) -> io::Result<Option<Flock<File>>> {
@@ -40,7 +42,7 @@ fn lock_unless_at_work(mut file: File) -> io::Result<Option<Flock<File>>> {
 pub(super) struct Lock(Flock<File>);
 
 impl Lock {
-    /// Starts a program that has no part in it: one that writes nothing here, and may be there for longer.
+    /// Starts a program that does not inherit the lock: one that writes nothing here and may outlive the work.
     pub(super) fn without<T>(&self, start: impl FnOnce() -> T) -> T {
         let _ = fcntl(&*self.0, FcntlArg::F_SETFD(FdFlag::FD_CLOEXEC));
         let started = start();
@@ -60,7 +62,7 @@ pub(super) fn take_lock(data: &Path) -> io::Result<Option<Lock>> {
     Ok(Some(Lock(lock)))
 }
 
-/// The leader of the worker's process group, while anybody of the group is at work.
+/// The leader of the worker's process group, while any process of the group holds the lock.
 pub(super) fn worker(data: &Path) -> Option<i32> {
     let mut options = OpenOptions::new();
     options.read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK);
@@ -69,7 +71,7 @@ pub(super) fn worker(data: &Path) -> Option<i32> {
         Err((file, nix::Error::EWOULDBLOCK)) => {
             let mut text = String::new();
             file.take(20).read_to_string(&mut text).ok()?;
-            // A worker that has not written its id yet is there all the same.
+            // A worker that has not written its PID yet still counts.
             Some(text.trim().parse().unwrap_or(0))
         }
         _ => None,
@@ -83,13 +85,13 @@ pub(super) fn holders(data: &Path) -> Vec<i32> {
     pids.filter(|pid| is_held_by(data, *pid)).collect()
 }
 
-/// Whether this process is one of them.
+/// Whether this process holds the lock.
 pub(super) fn is_held_by(data: &Path, pid: i32) -> bool {
     fs::symlink_metadata(lock_path(data)).is_ok_and(|file| holds(pid, (file.dev(), file.ino())))
 }
 
-/// An open file whose description has the lock shows it in `fdinfo` (proc(5)), in each process that shares it. Only such a file is
-/// looked at: another one may be on a file server that does not answer.
+/// Whether a process holds the lock on this device and inode. The lock shows in `fdinfo` (proc(5)) of every process
+/// that shares the open file. Only locked files are examined: others may be on an unresponsive file server.
 fn holds(pid: i32, lock: (u64, u64)) -> bool {
     let process = PathBuf::from(format!("/proc/{pid}"));
     let open = fs::read_dir(process.join("fdinfo")).into_iter().flatten().flatten();
@@ -166,7 +168,7 @@ mod tests {
         drop(lock);
         program.kill().unwrap();
         program.wait().unwrap();
-        // Who has it open and does not hold it is none of them.
+        // A process that has the file open without the lock is not a holder.
         let _open = File::open(lock_path(&data)).unwrap();
         assert!(holders(&data).is_empty());
     }

@@ -1,21 +1,22 @@
-//! Moving an old data directory aside, with the directories outside of it that it leads to: `pg_wal` and tablespaces
-//! that are symbolic links. All of them get the same suffix, each beside itself, and the old directory's links are made
-//! to lead to the new names, so that it is whole. The order is decided in [`crate::policy::rejoin::aside`].
+//! Moving an old data directory aside, with its external directories: a `pg_wal` and tablespaces that are symbolic
+//! links. Each is renamed in place with the same suffix, and the old directory's links are pointed at the new names, so
+//! that it stays complete. [`crate::policy::rejoin::aside`] decides the order.
 
-use std::os::unix::fs::{MetadataExt, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use nix::unistd::{AccessFlags, User, access};
+use nix::unistd::{AccessFlags, access};
 use serde::{Deserialize, Serialize};
 
-use super::keep_aside::{LIST, restore_own_list, spare_own_list, write_list};
-use super::nursery;
-use crate::instance::files::io::{beside, read_bytes, sync_parent};
-use crate::instance::wal::unarchived::ASIDE;
+use super::kept::{suffix, write_list};
+use super::paths::{is_there, links};
+use super::readme::{LIST, restore_own_list, spare_own_list};
+use super::tablespaces::stranger;
+use crate::instance::files::io::{beside, sync_parent};
+use crate::instance::files::layout;
 use crate::policy::rejoin::aside::{self, Back, Old, Site, Step, next, next_back, refusal};
 use crate::sys::has_mount_point;
-use crate::types::Gather;
 
 /// A directory outside of the data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +27,7 @@ pub struct Outside {
     pub place: PathBuf,
 }
 
-/// All of them. In the marker each is a line `<link> <place>`: no link has a blank in its name.
+/// All external directories. In the marker each is a line `<link> <place>`: no link has a space in its name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct Places(pub Vec<Outside>);
@@ -49,131 +50,16 @@ impl From<Places> for String {
 }
 
 impl Outside {
-    /// The number of the tablespace, if it is one.
+    /// The OID of the tablespace, if it is one.
     pub(super) fn tablespace(&self) -> Option<&str> {
         self.link.strip_prefix("pg_tblspc").ok()?.to_str()
     }
 }
 
-/// The entries of a directory, in their order; none when it cannot be read.
-fn entries(directory: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
-    paths.into_set().into_iter().collect()
-}
-
-pub(super) fn names(directory: &Path) -> Vec<String> {
-    let name = |path: PathBuf| path.file_name().map(|name| name.to_string_lossy().into_owned());
-    entries(directory).into_iter().filter_map(name).collect()
-}
-
-/// With what the name of the instance's own directory in a tablespace begins.
-fn version_prefix(data: &Path) -> String {
-    let version = crate::instance::files::io::read_small(&data.join("PG_VERSION")).unwrap_or_default();
-    format!("PG_{}_", version.trim())
-}
-
-/// Refuses a directory with a tablespace that is not there: its files would look as if the instance had none. The instance's
-/// own directory in it is made before the link and goes after all that was in it.
+/// The external directories that the data directory links to.
 ///
 /// # Errors
-/// With the cure.
-pub(super) fn refuse_missing_tablespace(data: &Path) -> Result<(), String> {
-    let own = version_prefix(data);
-    let is_missing = |space: &PathBuf| !names(space).iter().any(|name| name.starts_with(&own));
-    let spaces = entries(&data.join("pg_tblspc"));
-    spaces.iter().find(|space| is_missing(space)).map_or(Ok(()), |space| Err(missing(data, space)))
-}
-
-/// A rewind would bring pages that the source has encrypted with keys of its own (Percona's `pg_tde`).
-///
-/// # Errors
-/// With the cure.
-pub(super) fn refuse_encrypted(data: &Path) -> Result<(), String> {
-    let keys = data.join("pg_tde");
-    if !names(&keys).iter().any(|name| name.ends_with("_keys")) {
-        return Ok(());
-    }
-    Err(format!(
-        "{} has keys of encrypted tables, which pg_rewind would mix up with the source's; set rejoin=clone",
-        keys.display()
-    ))
-}
-
-/// What is in the way of a rewind in `pg_wal`: `pg_rewind` would remove a directory that neither PostgreSQL nor the agent has made, or bring what
-/// the source's link leads to. A cache is removed.
-pub(super) fn stranger_in_wal(data: &Path) -> Option<PathBuf> {
-    const OF_WAL: [&str; 3] = ["archive_status", "summaries", ASIDE];
-    let wal = data.join("pg_wal");
-    let others = names(&wal).into_iter().filter(|name| !OF_WAL.contains(&name.as_str())).map(|name| wal.join(name));
-    let is_removed = |path: &PathBuf| is_cache(path) && fs::remove_dir_all(path).is_ok();
-    others.filter(|path| path.is_dir()).find(|path| !is_removed(path))
-}
-
-/// What WAL-G and pg_probackup keep there of what they have archived, or fetched in advance, and make anew.
-fn is_cache(path: &Path) -> bool {
-    ["walg_data", ".wal-g", "pbk_prefetch"].iter().any(|name| path.ends_with(name))
-}
-
-/// What others have in the directories of its tablespaces, if anything.
-pub(super) fn stranger_in_tablespaces(data: &Path) -> Option<PathBuf> {
-    let spaces = entries(&data.join("pg_tblspc"));
-    spaces.iter().find_map(|space| stranger(data, space).map(|name| space.join(name)))
-}
-
-/// A tablespace has one directory, whose name begins so and has the version. What other instances have there must
-/// be neither moved nor removed.
-fn stranger(data: &Path, place: &Path) -> Option<String> {
-    let own = version_prefix(data);
-    names(place).into_iter().find(|name| !name.starts_with(&own))
-}
-
-/// Of a tablespace, by its entry in `pg_tblspc`.
-pub(super) fn missing(data: &Path, space: &Path) -> String {
-    let place = fs::read_link(space).unwrap_or_else(|_| space.to_owned());
-    format!(
-        "the tablespace {} is not at {}: mount its volume, or correct the link; if it was dropped, remove the link{}",
-        space.display(),
-        place.display(),
-        way_to_make(data, &place).unwrap_or_default()
-    )
-}
-
-/// A volume that holds temporary files only may be made anew whenever the node starts. Of anything else a recovery would make files
-/// with holes there, which a rewind does not fill.
-fn way_to_make(data: &Path, place: &Path) -> Option<String> {
-    let found = fs::metadata(data).ok()?;
-    let owner = User::from_uid(found.uid().into()).ok()??.name;
-    let directory = place.join(format!("{}{}", version_prefix(data), catalog_version(data)?));
-    Some(format!(
-        "; if it has only had temporary files, make its directory: runuser -u {owner} -- mkdir -m {:o} {}",
-        found.mode() & 0o777,
-        for_shell(&directory)
-    ))
-}
-
-/// The owner of the data directory has made this path, and root is asked to type it.
-fn for_shell(path: &Path) -> String {
-    format!("'{}'", path.display().to_string().replace('\'', "'\\''"))
-}
-
-/// From the control file (`ControlFileData` in `pg_control.h`, the same from 12 to 18).
-fn catalog_version(data: &Path) -> Option<u32> {
-    let control = read_bytes(&data.join("global/pg_control"), 16).ok()?;
-    control.get(12..16)?.try_into().ok().map(u32::from_ne_bytes)
-}
-
-/// The links of a data directory that may lead elsewhere: tablespaces, WAL.
-pub(super) fn links(data: &Path) -> Vec<PathBuf> {
-    let mut links = entries(&data.join("pg_tblspc"));
-    links.push(data.join("pg_wal"));
-    links.retain(|link| link.is_symlink());
-    links
-}
-
-/// What the data directory leads to.
-///
-/// # Errors
-/// When a link leads nowhere, or the path cannot be on record.
+/// When a link dangles, or its target cannot be recorded in the marker.
 pub(super) fn find(data: &Path) -> Result<Places, String> {
     let mut found = Vec::new();
     for path in links(data) {
@@ -182,11 +68,11 @@ pub(super) fn find(data: &Path) -> Result<Places, String> {
             Ok(place) if place.to_str().is_some_and(|text| !text.contains('\n')) => found.push(Outside { link, place }),
             Ok(place) => {
                 return Err(format!(
-                    "{} leads to {place:?}, a name with a line's end in it; rename it",
+                    "{} points to {place:?}, whose name contains a newline; rename it",
                     path.display()
                 ));
             }
-            Err(error) => return Err(format!("{} leads nowhere: {error}; correct the link", path.display())),
+            Err(error) => return Err(format!("{} is a dangling link: {error}; correct the link", path.display())),
         }
     }
     Ok(Places(found))
@@ -198,9 +84,9 @@ pub(super) struct Move<'a> {
     pub(super) data: &'a Path,
     /// Its new name; `None` when it is empty.
     pub(super) kept: Option<&'a Path>,
-    /// What it leads to.
+    /// Its external directories.
     pub(super) outside: &'a [Outside],
-    /// What is written into it, for people.
+    /// The text for its `README.txt`.
     pub(super) list: &'a str,
 }
 
@@ -211,7 +97,7 @@ impl Move<'_> {
         self.kept.is_some_and(is_there) || self.outside.iter().any(moved)
     }
 
-    /// Whether the old directory is the instance that it was, with all that it leads to. On a volume that is not mounted it is not.
+    /// Whether the old directory and all its external directories are still in place. False if a volume is not mounted.
     pub(super) fn is_whole(&self) -> bool {
         self.data.join("PG_VERSION").exists() && aside::is_in_place(self.old(), &self.facts())
     }
@@ -249,7 +135,7 @@ impl Move<'_> {
     /// Goes through the steps until everything has its new name.
     ///
     /// # Errors
-    /// When a step fails; what was moved is where it was then, unless the old directory itself was moved.
+    /// When a step fails. Earlier steps are undone then, unless the data directory itself was already renamed.
     pub(super) fn run(&self) -> Result<(), String> {
         loop {
             let step = next(self.old(), &self.facts());
@@ -271,7 +157,7 @@ impl Move<'_> {
             move |e: io::Error| format!("cannot move {what} aside: {e}")
         };
         let blocked = |place: &Path| {
-            Err(format!("{} was moved aside, and there is something in its place; move that away", place.display()))
+            Err(format!("{} was moved aside, and something else is in its place; move that away", place.display()))
         };
         match step {
             Step::Done => Ok(()),
@@ -291,7 +177,7 @@ impl Move<'_> {
             };
             if let Err(error) = done {
                 return log::warn!(
-                    "{} is left half moved aside, and the next attempt goes on: {error}",
+                    "{} remains partly moved aside; the next attempt continues from there: {error}",
                     self.data.display()
                 );
             }
@@ -302,7 +188,7 @@ impl Move<'_> {
         match self.kept {
             None => Old::Nothing,
             Some(kept) if !is_there(kept) => Old::InPlace,
-            Some(_) if nursery::is_in_use(self.data) => Old::Replaced,
+            Some(_) if layout::is_in_use(self.data) => Old::Replaced,
             Some(_) => Old::Aside,
         }
     }
@@ -354,8 +240,8 @@ impl Move<'_> {
     }
 }
 
-/// Has a link of the directory lead somewhere else. It is made at the top and renamed, so that it leads to one place or to the
-/// other.
+/// Points a symbolic link of the directory elsewhere, atomically: the new link is created at the top of the directory
+/// and renamed.
 pub(super) fn lead(directory: &Path, link: &Path, to: &Path) -> io::Result<()> {
     let link = directory.join(link);
     let temporary = beside(&directory.join(link.file_name().unwrap_or_default()), ".pgbaton-new");
@@ -365,77 +251,18 @@ pub(super) fn lead(directory: &Path, link: &Path, to: &Path) -> io::Result<()> {
     sync_parent(&link)
 }
 
-/// What the name of a kept directory has after the data directory's.
-fn suffix(data: &Path, kept: &Path) -> Option<String> {
-    let name = |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned());
-    name(kept)?.strip_prefix(&name(data)?).map(str::to_owned)
-}
-
-/// Where the outside directories of a kept directory are, if the agent has moved them: they have its suffix.
-pub(super) fn moved_with(data: &Path, kept: &Path) -> Vec<PathBuf> {
-    let Some(suffix) = suffix(data, kept).filter(|suffix| suffix.starts_with(".kept-")) else { return Vec::new() };
-    let mut moved = Vec::new();
-    for place in links(kept).iter().filter_map(|link| fs::read_link(link).ok()) {
-        let is_directory = fs::symlink_metadata(&place).is_ok_and(|found| found.is_dir());
-        if is_directory && place.to_string_lossy().ends_with(&suffix) {
-            moved.push(place);
-        }
-    }
-    moved
-}
-
-/// Where a path leads, also when there is nothing.
-pub(super) fn resolve(path: &Path) -> PathBuf {
-    const LONGEST: usize = 16;
-    let mut at = path.to_owned();
-    for _ in 0..LONGEST {
-        let Ok(to) = fs::read_link(&at) else { break };
-        at = at.parent().unwrap_or(Path::new("/")).join(to);
-    }
-    let parent = at.parent().and_then(|parent| fs::canonicalize(parent).ok());
-    match (parent, at.file_name()) {
-        (Some(parent), Some(name)) => parent.join(name),
-        _ => at,
-    }
-}
-
-pub(super) fn is_there(path: &Path) -> bool {
-    fs::symlink_metadata(path).is_ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::instance::rejoin::keep_aside::remove_oldest;
+    use crate::instance::rejoin::kept::{moved_with, remove_oldest};
+    use crate::instance::rejoin::paths::resolve;
+    use crate::instance::rejoin::tablespaces::{for_shell, refuse_missing_tablespace};
 
     struct Scene {
         home: tempfile::TempDir,
         data: PathBuf,
         kept: PathBuf,
         outside: Vec<Outside>,
-    }
-
-    #[test]
-    fn a_cache_in_wal_is_removed_and_all_else_in_the_way() {
-        let data = tempfile::tempdir().unwrap();
-        let wal = data.path().join("pg_wal");
-        for name in ["archive_status", ".wal-g/prefetch/running", "walg_data"] {
-            fs::create_dir_all(wal.join(name)).unwrap();
-        }
-        fs::write(wal.join("000000010000000000000001"), "").unwrap();
-        assert_eq!(stranger_in_wal(data.path()), None);
-        assert_eq!(names(&wal).len(), 2);
-        fs::create_dir(wal.join("archive")).unwrap();
-        assert_eq!(stranger_in_wal(data.path()), Some(wal.join("archive")));
-    }
-
-    #[test]
-    fn an_instance_with_keys_of_its_own_is_not_rewound() {
-        let data = tempfile::tempdir().unwrap();
-        for (make, refused) in [("", false), ("pg_tde/keys_version", false), ("pg_tde/5_keys", true)] {
-            fs::create_dir_all(data.path().join(make)).unwrap();
-            assert_eq!(refuse_encrypted(data.path()).is_err(), refused, "{make}");
-        }
     }
 
     /// A data directory with its WAL and a tablespace elsewhere, each of them with one file.
@@ -499,7 +326,7 @@ mod tests {
         for step in [Step::Move(0), Step::Move(1), Step::Link(0), Step::Link(1)] {
             scene.moving().take(step).unwrap();
         }
-        // A directory cannot take the name of a file that is there: here the text for people.
+        // The README.txt cannot be written where a directory has its name.
         fs::create_dir(scene.data.join(LIST)).unwrap();
         let why = scene.moving().run().unwrap_err();
         assert!(why.contains("cannot move") && why.contains("main"), "{why}");
@@ -513,13 +340,13 @@ mod tests {
         scene.moving().take(Step::Move(0)).unwrap();
         fs::create_dir(&scene.outside[0].place).unwrap();
         let why = scene.moving().run().unwrap_err();
-        assert!(why.contains("something in its place"), "{why}");
+        assert!(why.contains("something else is in its place"), "{why}");
         fs::remove_dir(&scene.outside[0].place).unwrap();
         scene.moving().run().unwrap();
         scene.expect_all_aside();
         fs::create_dir(&scene.data).unwrap();
         fs::write(scene.data.join("PG_VERSION"), "15").unwrap();
-        assert!(scene.moving().run().unwrap_err().contains("something in its place"));
+        assert!(scene.moving().run().unwrap_err().contains("something else is in its place"));
     }
 
     #[test]

@@ -1,8 +1,9 @@
-//! The files in a data directory that are the node's and not the cluster's: configuration, keys, keytabs, certificates,
-//! password files, logs, whatever a person has put there. `pg_rewind` and `pg_basebackup` know of no such difference: the
-//! one removes what the primary has not and overwrites the rest, the other brings the primary's.
+//! The files in a data directory that belong to the node rather than to the cluster: configuration, keys, keytabs,
+//! certificates, password files, logs, and whatever an administrator has put there. `pg_rewind` and `pg_basebackup`
+//! make no such distinction: the first removes what the primary lacks and overwrites the rest, the second copies the
+//! primary's files.
 //!
-//! So everything that PostgreSQL has not made itself is kept, with permissions, times and links, and put back by a list.
+//! So everything that PostgreSQL did not create is kept, with permissions, times and links, and restored afterwards.
 
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, FileTimes, Metadata, OpenOptions, Permissions};
@@ -12,12 +13,11 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::geteuid;
 
-use super::abandon::ABANDONED;
-use super::keep_aside::is_list;
-use super::nursery;
-use super::outside::links;
+use super::paths::links;
+use super::readme::is_list;
 use crate::instance::LOST_AND_FOUND;
 use crate::instance::files::io::{beside, in_place_of, read_small, remove_file, sync_directory};
+use crate::instance::files::layout::{self, ABANDONED};
 use crate::types::Gather;
 
 /// What PostgreSQL makes at the top of a data directory (storage.sgml, "Database File Layout"; the files of backups are
@@ -40,7 +40,7 @@ const OF_POSTGRESQL: [&str; 15] = [
     "backup_manifest",
 ];
 
-/// The directories besides (`subdirs` in initdb.c). One of them that is a link is the node's own, but for the WAL.
+/// The other directories (`subdirs` in initdb.c). One that is a symbolic link is the node's own, except `pg_wal`.
 const DIRECTORIES: [&str; 16] = [
     "pg_commit_ts",
     "pg_dynshmem",
@@ -61,16 +61,17 @@ const DIRECTORIES: [&str; 16] = [
     "pg_xact",
 ];
 
-/// A later version may have more of them, whose names begin with `pg_`, too: data must not be taken for the node's own.
+/// The last known version. A later one may have more directories named `pg_*`, and data must not be taken for the
+/// node's own files.
 const LAST: u32 = 19;
 
-/// What has it in its name is half written, by this agent or by PostgreSQL's `ALTER SYSTEM`.
+/// The suffixes of half written files, of this agent and of PostgreSQL's `ALTER SYSTEM`.
 const UNFINISHED: [&str; 2] = [".pgbaton-new", "postgresql.auto.conf.tmp"];
 
-/// Without these no server starts: when the node has had none, those of the primary stay.
+/// A server does not start without these: if the node had none, the primary's stay.
 const NEEDED: [&str; 4] = ["postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf"];
 
-/// Larger files get a second name instead of a copy: logs and dumps may be of any size.
+/// Larger files are hard-linked instead of copied: logs and dumps may be of any size.
 const LARGE: u64 = 1 << 20;
 
 /// The node's own files and directories, relative to the data directory, each directory before what is in it.
@@ -114,7 +115,7 @@ fn is_of_postgresql(name: &Path, is_directory: bool, data: &Path) -> bool {
         || (is_directory && (DIRECTORIES.contains(&&*text) || (text.starts_with("pg_") && is_of_later_version(data))))
         || text == "pg_wal"
         || text == LOST_AND_FOUND
-        || nursery::is_name(&text)
+        || layout::is_name(&text)
         || is_list(&data.join(name))
 }
 
@@ -128,19 +129,19 @@ fn is_unfinished(name: &Path) -> bool {
     UNFINISHED.iter().any(|end| text.ends_with(end))
 }
 
-/// Bytes that a copy of these beside the data directory takes. On another volume nothing has a second name.
+/// The bytes that a copy of these files beside the data directory takes. Hard links do not work across volumes.
 pub(super) fn size(data: &Path, list: &[PathBuf]) -> u64 {
     let beside = data.parent().and_then(|parent| fs::metadata(parent).ok());
     let is_here = |found: &Metadata| beside.as_ref().is_some_and(|beside| beside.dev() == found.dev());
     let found = list.iter().filter_map(|name| fs::symlink_metadata(data.join(name)).ok());
-    let copied = found.filter(|found| found.is_file() && !(gets_second_name(found) && is_here(found)));
+    let copied = found.filter(|found| found.is_file() && !(gets_hard_link(found) && is_here(found)));
     copied.map(|found| found.len()).sum()
 }
 
-/// Brings these files from one directory to another, durably, in place of those that are there.
+/// Copies or hard-links these files from one directory to another, durably, replacing those that are there.
 ///
 /// # Errors
-/// When one cannot be brought, with its path.
+/// When one cannot be copied, with its path.
 pub(super) fn bring(list: &[PathBuf], from: &Path, to: &Path) -> Result<(), String> {
     make_directory(to, 0o700).map_err(|e| format!("{}: {e}", to.display()))?;
     let mut touched = BTreeSet::from([to.to_owned()]);
@@ -155,7 +156,7 @@ pub(super) fn bring(list: &[PathBuf], from: &Path, to: &Path) -> Result<(), Stri
     Ok(())
 }
 
-/// Of a directory only itself is brought. The target's parent is not synced.
+/// Copies or hard-links one entry; a directory is created without its contents. The target's parent is not synced.
 ///
 /// # Errors
 /// When it cannot be written.
@@ -169,35 +170,36 @@ pub(super) fn bring_one(from: &Path, to: &Path) -> io::Result<()> {
     } else if found.is_symlink() {
         let leads_to = fs::read_link(from)?;
         in_place_of(to, |temporary| symlink(&leads_to, temporary))
-    } else if gets_second_name(&found) {
+    } else if gets_hard_link(&found) {
         let named = in_place_of(to, |temporary| fs::hard_link(from, temporary));
-        // Another volume, or a file system without second names.
+        // Another volume, or a file system without hard links.
         named.or_else(|_| copy_durably(from, to))
     } else {
         copy_durably(from, to)
     }
 }
 
-/// A second name keeps what a copy by the owner would not: a file's other owner, root.
-fn gets_second_name(found: &Metadata) -> bool {
+/// Whether a file is hard-linked rather than copied. Unlike a copy, a hard link preserves another owner, such as root.
+fn gets_hard_link(found: &Metadata) -> bool {
     found.is_file() && (found.len() > LARGE || found.uid() != geteuid().as_raw())
 }
 
-/// What was another's, root's for instance, is the owner's now. Of a key that is its own a server takes none that a group may read,
-/// and of root's it does (`check_ssl_key_file_permissions` in be-secure-common.c). What everybody may read is no secret.
+/// The mode of a copy, which belongs to the system user even if the original was root's. A server rejects a
+/// group-readable key of its own, but accepts root's (`check_ssl_key_file_permissions` in be-secure-common.c). A
+/// world-readable file is no secret.
 fn mode_of_copy(found: &Metadata) -> u32 {
     let is_anothers_secret = found.uid() != geteuid().as_raw() && found.mode() & 0o004 == 0;
     found.mode() & if is_anothers_secret { 0o700 } else { 0o7777 }
 }
 
-/// Whether a file can neither be read nor get a second name: it is another user's, who keeps it from the owner, and so from the
-/// server, too.
-pub(super) fn is_closed(path: &Path) -> bool {
+/// Whether a file can be neither read nor hard-linked: another user keeps it from the system user, and thus from the
+/// server.
+pub(super) fn is_unreadable(path: &Path) -> bool {
     let is_file = fs::symlink_metadata(path).is_ok_and(|found| found.is_file());
-    is_file && File::open(path).is_err_and(|e| e.kind() == ErrorKind::PermissionDenied) && !gets_named(path)
+    is_file && File::open(path).is_err_and(|e| e.kind() == ErrorKind::PermissionDenied) && !can_be_linked(path)
 }
 
-fn gets_named(path: &Path) -> bool {
+fn can_be_linked(path: &Path) -> bool {
     let trial = beside(path, ".pgbaton-new");
     let named = remove_file(&trial).and_then(|()| fs::hard_link(path, &trial));
     let _ = remove_file(&trial);
@@ -217,7 +219,7 @@ pub(super) fn copy_durably(from: &Path, to: &Path) -> io::Result<()> {
         let found = source.metadata()?;
         let mut target = OpenOptions::new().write(true).create_new(true).mode(0o600).open(temporary)?;
         io::copy(&mut source, &mut target)?;
-        // A group that the owner is not in cannot be given.
+        // This fails for a group that the system user is not in.
         let _ = fchown(&target, None, Some(found.gid()));
         target.set_permissions(Permissions::from_mode(mode_of_copy(&found)))?;
         target.set_times(FileTimes::new().set_modified(found.modified()?))?;
@@ -225,7 +227,8 @@ pub(super) fn copy_durably(from: &Path, to: &Path) -> io::Result<()> {
     })
 }
 
-/// The source has a directory where this node has a link; its files were taken away.
+/// Removes a tree of empty directories: the source has a directory where this node has a link, and its files were moved
+/// away.
 fn remove_empty(directory: &Path) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
@@ -246,8 +249,8 @@ fn make_directory(path: &Path, mode: u32) -> io::Result<()> {
     fs::set_permissions(path, Permissions::from_mode(mode))
 }
 
-/// Takes away what `pg_rewind` stumbles over or writes through, where it is kept: links, of which it says "different type
-/// in source and target", and files that share what they hold with a second name.
+/// Removes the kept files that `pg_rewind` would fail on or write through: symbolic links ("different type in source
+/// and target") and hard-linked files.
 ///
 /// # Errors
 /// When one cannot be removed.
@@ -255,7 +258,7 @@ pub(super) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path) -> io::Resul
     for name in list {
         let (here, there) = (data.join(name), kept.join(name));
         let Ok(found) = fs::symlink_metadata(&here) else { continue };
-        let is_in_the_way = found.is_symlink() || gets_second_name(&found);
+        let is_in_the_way = found.is_symlink() || gets_hard_link(&found);
         if is_in_the_way && fs::symlink_metadata(&there).is_ok() {
             remove_file(&here)?;
         }
@@ -263,7 +266,7 @@ pub(super) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path) -> io::Resul
     Ok(())
 }
 
-/// The files that came from the primary: the node has had none of that name. What a server needs to start stays.
+/// The files that came from the primary and that the node did not have, except those that a server needs to start.
 ///
 /// # Errors
 /// When a directory cannot be read.
@@ -275,7 +278,7 @@ pub(super) fn that_came_along(own: &[PathBuf], data: &Path) -> Result<Vec<PathBu
     Ok(came.filter(|name| !data.join(name).is_dir() || data.join(name).is_symlink()).collect())
 }
 
-/// Writes the names, one a line, for people and for [`read_names`].
+/// Writes the names, one per line, for an administrator to read.
 ///
 /// # Errors
 /// When the file cannot be written.
@@ -373,13 +376,13 @@ mod tests {
         let inode = |directory: &Path, name: &str| fs::metadata(directory.join(name)).unwrap().ino();
         assert_eq!(inode(&kept, "dump"), inode(&data, "dump"));
         assert_ne!(inode(&kept, "pg_hba.conf"), inode(&data, "pg_hba.conf"));
-        // Once more, and back: what has two names has them still, and nothing half-made is left.
+        // And back again: hard links are still hard links, and no temporary file is left.
         bring(&own, &kept, &data).unwrap();
         assert_eq!(names(&list(&data).unwrap()), names(&own));
         assert!(!data.join("dump.pgbaton-new").exists());
     }
 
-    /// A file that is replaced is whole under its name at any moment: it is another file then.
+    /// A file is replaced by renaming, so it is complete at every moment.
     #[test]
     fn nothing_is_truncated_in_its_place() {
         let (home, data) = scene();

@@ -1,7 +1,8 @@
-//! Keeping the instance's own WAL aside: before its crash recovery, which may recycle it, and completely before the rewind.
+//! Keeping the instance's own WAL aside: before its crash recovery, which may recycle it, and completely before the
+//! rewind.
 //!
-//! A copy has the time of what it was made of, so that what a recovery has written since is seen. Copies and no hard
-//! links: a recovery writes into a segment that is there, and `pg_rewind` into all that the source has, too.
+//! A copy keeps the original's modification time, which shows what a recovery has written since. Hard links would not
+//! do: a recovery writes into existing segments, and `pg_rewind` into all those that the source also has.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
@@ -10,28 +11,29 @@ use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use super::keep_aside::{add_own_files, refuse_without_room_beside, remove_own_files};
+use super::keep_aside::{add_own_files, remove_own_files};
+use super::space::require_space_beside;
 use super::{own_files, shape};
 use crate::instance::files::io::{beside, in_place_of, sync_directory, sync_parent};
-use crate::instance::wal::timelines::{is_written, parse_segment_name};
+use crate::instance::wal::segments::{is_written, parse_segment_name};
 use crate::instance::wal::unarchived;
 use crate::types::{Gather, History, Lsn, Timeline};
 
 /// What the recovery has overwritten is kept below this name.
 const BEFORE_RECOVERY: &str = "before-recovery";
 
-/// WAL that was common with the first source, and is not with a later one.
+/// The directory for WAL that was in common with the first source, but not with a later one.
 pub(super) const EARLIER: &str = "earlier";
 
-/// The common WAL that is in no archive yet, until the rewind is done.
+/// The directory for common WAL that is not archived yet, until the rewind is done.
 const UNARCHIVED: &str = "unarchived";
 
-/// What is kept has its real name only when it is complete.
+/// The temporary name of the kept directory; it gets its final name only when it is complete.
 pub(super) fn unfinished(data: &Path) -> PathBuf {
     beside(data, ".kept.unfinished")
 }
 
-/// Begins with nothing. An attempt that was killed may have left something.
+/// Removes the unfinished kept directory that a killed attempt may have left.
 ///
 /// # Errors
 /// When that cannot be removed.
@@ -44,35 +46,35 @@ pub(super) fn begin(data: &Path) -> Result<(), String> {
     }
 }
 
-/// Copies the written segments from this number on, unless they are kept already as they are. All of it is on disk when this
-/// returns.
+/// Copies the written segments from this number on, unless they are kept already as they are. All of it is on disk when
+/// this returns.
 ///
 /// # Errors
-/// When there is not enough room, with the sizes, or a file cannot be copied.
+/// When there is not enough free space, with the sizes, or a file cannot be copied.
 pub(super) fn save(data: &Path, first: u64, segment_size: u64) -> Result<(), String> {
     let kept = unfinished(data);
     let wanted = wanted(data, first, segment_size).map_err(|e| format!("cannot list the WAL: {e}"))?;
     let new: Vec<_> = wanted.into_iter().filter(|name| !is_same(data, &kept, name)).collect();
     let size = new.iter().filter_map(|name| fs::metadata(data.join("pg_wal").join(name)).ok()).map(|file| file.len());
-    refuse_without_room_beside(data, size.sum())?;
+    require_space_beside(data, size.sum())?;
     let copied = new.iter().try_for_each(|name| save_one(data, &kept, name)).and_then(|()| sync_all(&kept));
     copied.map_err(|e| format!("cannot keep the WAL aside in {}: {e}", kept.display()))
 }
 
-/// Adds the segments of these numbers to what was kept, where it has them not. All of it is on disk when this returns.
+/// Adds the segments with these numbers to a kept directory that lacks them. All of it is on disk when this returns.
 ///
 /// # Errors
-/// When there is not enough room, with the sizes, or a file cannot be copied.
+/// When there is not enough free space, with the sizes, or a file cannot be copied.
 pub(super) fn save_earlier(data: &Path, kept: &Path, numbers: Range<u64>, segment_size: u64) -> Result<(), String> {
     let mut new = wanted(data, numbers.start, segment_size).map_err(|e| format!("cannot list the WAL: {e}"))?;
     new.retain(|name| parse_segment_name(name, segment_size).is_some_and(|(_, number)| numbers.contains(&number)));
     new.retain(|name| !["pg_wal", EARLIER].iter().any(|place| kept.join(place).join(name).exists()));
-    refuse_without_room_beside(data, new.iter().map(|_| segment_size).sum())?;
+    require_space_beside(data, new.iter().map(|_| segment_size).sum())?;
     let copied = new.iter().try_for_each(|name| copy(&data.join("pg_wal").join(name), &kept.join(EARLIER).join(name)));
     copied.and_then(|()| sync_all(kept)).map_err(|e| format!("cannot keep the WAL aside in {}: {e}", kept.display()))
 }
 
-/// Adds the rest, and gives all of it its real name.
+/// Adds the remaining files to the kept directory, and gives it its final name.
 ///
 /// # Errors
 /// When a file cannot be copied.
@@ -89,7 +91,8 @@ pub(super) fn finish(data: &Path, name: &Path, list: &str) -> Result<(), String>
     add().map_err(|e| format!("cannot keep the WAL aside in {}: {e}", name.display()))
 }
 
-/// Undoes [`finish`]: the next attempt needs the same WAL, and each would push an older kept directory out.
+/// Undoes [`finish`]: the next attempt needs the same WAL, and each attempt would otherwise displace an older kept
+/// directory.
 ///
 /// # Errors
 /// When it cannot be renamed, or what was added cannot be removed.
@@ -100,7 +103,7 @@ pub(super) fn reopen(data: &Path, name: &Path) -> io::Result<()> {
     remove_own_files(&kept)
 }
 
-/// Puts kept segments back that lie before the fork, so that they are common, and that the source had no longer.
+/// Restores the kept segments from before the fork, which are common WAL, that the source no longer had.
 ///
 /// # Errors
 /// When one cannot be copied.
@@ -110,7 +113,7 @@ pub(super) fn fill_in(kept: &Path, data: &Path, before: u64, segment_size: u64) 
         let number = parse_segment_name(&name, segment_size).map(|(_, number)| number);
         if number.is_some_and(|number| number < before && !there.contains(&number)) {
             copy(&kept.join("pg_wal").join(&name), &data.join("pg_wal").join(&name))?;
-            // Without a status a primary has it archived once more, and not every command takes that.
+            // Without a status file a primary would archive it again, which not every archive command accepts.
             if !kept.join(UNARCHIVED).join(&name).exists() {
                 unarchived::mark_done(&data.join("pg_wal"), &name)?;
             }
@@ -119,8 +122,8 @@ pub(super) fn fill_in(kept: &Path, data: &Path, before: u64, segment_size: u64) 
     sync_directory(&data.join("pg_wal"))
 }
 
-/// Removes what the instance alone has written, of which newer versions of `pg_rewind` leave the segments that they have read. A recovery
-/// would take it for the source's where it does not find that.
+/// Removes the segments that only this instance wrote; newer versions of `pg_rewind` leave those that they have read. A
+/// recovery that does not find the source's segment would use them instead.
 pub(super) fn remove_diverged(data: &Path, own: &History, fork: Lsn, segment_size: u64) -> io::Result<()> {
     let (wal, size) = (data.join("pg_wal"), segment_size.max(1));
     for name in names(&wal)? {
@@ -132,11 +135,11 @@ pub(super) fn remove_diverged(data: &Path, own: &History, fork: Lsn, segment_siz
     sync_directory(&wal)
 }
 
-/// Keeps the common WAL that is in no archive yet, all of it or nothing. What is kept for the rewind has a second name there; what is older
-/// has one, too, where that is possible.
+/// Keeps the common WAL that is not archived yet, all or nothing. Segments that are already kept for the rewind are
+/// hard-linked from there, and older ones from `pg_wal` where possible.
 ///
 /// # Errors
-/// When there is not enough room for copies, with the sizes, or a file cannot be copied.
+/// When there is not enough free space for copies, with the sizes, or a file cannot be copied.
 pub(super) fn keep_unarchived(
     data: &Path,
     kept: &Path,
@@ -147,7 +150,7 @@ pub(super) fn keep_unarchived(
     if place.exists() {
         return Ok(());
     }
-    let failed = |e: String| format!("cannot keep the WAL that is in no archive yet in {}: {e}", kept.display());
+    let failed = |e: String| format!("cannot keep the unarchived WAL in {}: {e}", kept.display());
     let wal = data.join("pg_wal");
     let is_common = |name: &String| match name.strip_suffix(".history") {
         Some(number) => u32::from_str_radix(number, 16).is_ok_and(|number| number <= common.0),
@@ -155,18 +158,19 @@ pub(super) fn keep_unarchived(
     };
     unarchived::mark(&wal, segment_size).map_err(|e| failed(e.to_string()))?;
     let names = unarchived::ready(&wal).map_err(|e| failed(e.to_string()))?.into_iter().filter(is_common);
-    // A status may outlive its file.
+    // A status file may outlive its segment.
     let names = names.filter(|name| wal.join(name).exists());
     let (young, old): (Vec<_>, Vec<_>) =
         names.map(PathBuf::from).partition(|name| kept.join("pg_wal").join(name).exists());
     let in_data: Vec<_> = old.iter().map(|name| Path::new("pg_wal").join(name)).collect();
-    refuse_without_room_beside(data, own_files::size(data, &in_data))?;
+    require_space_beside(data, own_files::size(data, &in_data))?;
     own_files::bring(&young, &kept.join("pg_wal"), &unfinished).map_err(failed)?;
     own_files::bring(&old, &wal, &unfinished).map_err(failed)?;
     fs::rename(unfinished, place).map_err(|e| failed(e.to_string()))
 }
 
-/// Takes out of the way of a rewind, which would write into it, what has a second name there. It needs none of that.
+/// Removes the hard-linked unarchived segments from `pg_wal`: a rewind would write through the link, and needs none of
+/// them.
 pub(super) fn clear_unarchived(kept: &Path, data: &Path) -> io::Result<()> {
     for name in names(&kept.join(UNARCHIVED)).unwrap_or_default() {
         let here = data.join("pg_wal").join(name);
@@ -177,7 +181,7 @@ pub(super) fn clear_unarchived(kept: &Path, data: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Has it archived by the rewound instance.
+/// Gives the unarchived WAL back to the rewound instance, to be archived.
 ///
 /// # Errors
 /// When a file cannot be put back.
@@ -190,7 +194,8 @@ pub(super) fn return_unarchived(kept: &Path, data: &Path) -> Result<(), String> 
     made.and_then(|()| if place.exists() { fs::remove_dir_all(place) } else { Ok(()) }).map_err(|e| e.to_string())
 }
 
-/// Removes segments after the last one that have no WAL yet: a busy primary has made as many as it writes between two checkpoints.
+/// Removes the preallocated segments after the last one: a busy primary has as many as it writes between two
+/// checkpoints.
 ///
 /// # Errors
 /// When one cannot be removed.
@@ -205,7 +210,8 @@ pub(super) fn remove_made_in_advance(data: &Path, last: u64, segment_size: u64) 
     Ok(())
 }
 
-/// Gives another name to what a `restore_command` has left that failed or was ended: `pg_rewind` asks for no file that is there.
+/// Renames the truncated segments that a failed or killed `restore_command` has left: `pg_rewind` does not fetch a file
+/// that exists.
 ///
 /// # Errors
 /// When one cannot be renamed.
@@ -254,7 +260,8 @@ fn is_same(data: &Path, kept: &Path, name: &str) -> bool {
     seen(data).is_some() && seen(data) == seen(kept)
 }
 
-/// What was kept under this name before the recovery stays: of a damaged segment the recovery has used only the beginning.
+/// Copies one segment. A copy from before the recovery is retained: the recovery used only the beginning of a damaged
+/// segment.
 fn save_one(data: &Path, kept: &Path, name: &str) -> io::Result<()> {
     let (present, before) = (kept.join("pg_wal").join(name), kept.join(BEFORE_RECOVERY));
     if present.exists() && !before.join(name).exists() {
@@ -264,7 +271,7 @@ fn save_one(data: &Path, kept: &Path, name: &str) -> io::Result<()> {
     copy(&data.join("pg_wal").join(name), &present)
 }
 
-/// A copy is written beside its name, synced and renamed.
+/// Copies a file under a temporary name, syncs it and renames it.
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     if let Some(parent) = to.parent() {
         make_directory(parent)?;
@@ -320,7 +327,7 @@ mod tests {
         for number in 1..=5 {
             fs::write(data.join("pg_wal").join(name(number)), segment(number, "old")).unwrap();
         }
-        // Recycled, and made in advance.
+        // Recycled, and preallocated.
         fs::write(data.join("pg_wal").join(name(6)), segment(1, "recycled")).unwrap();
         fs::write(data.join("pg_wal").join(name(7)), [0; 100]).unwrap();
         for (file, text) in [("pg_wal/00000002.history", "h"), ("global/pg_control", "c"), ("pg_hba.conf", "own")] {

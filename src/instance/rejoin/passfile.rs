@@ -1,7 +1,8 @@
 //! The password that only the WAL receiver finds.
 //!
-//! It looks for a line with the database `replication` in the password file (`libpqrcv_connect`), as `pg_basebackup` does. Whoever asks the
-//! same server by SQL looks for another database, and finds none, though it is the same role's password.
+//! The WAL receiver looks for a line with the database `replication` in the password file (`libpqrcv_connect`), as
+//! `pg_basebackup` does. An SQL connection to the same server looks for another database and finds nothing, although
+//! the role's password is the same.
 
 use std::path::Path;
 
@@ -9,10 +10,11 @@ use crate::instance::server::login::read_private;
 use crate::policy::login::passfile::{Wanted, password};
 use crate::types::Conninfo;
 
-/// The database that the lines for replication have.
+/// The database name in the password file's lines for replication.
 pub(super) const REPLICATION: &str = "replication";
 
-/// For a connection with this `database`, as this user where it names none. `None` as well when libpq finds one by itself.
+/// The replication password for a connection to `database`; `user` applies if `conninfo` names none. `None` also if
+/// libpq finds a password by itself.
 pub(super) fn for_replication_only(conninfo: &Conninfo, database: &str, user: &str, home: &Path) -> Option<String> {
     let file = conninfo.get("passfile").map_or_else(|| home.join(".pgpass"), Into::into);
     let text = read_private(&file).ok()?;

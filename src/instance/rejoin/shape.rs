@@ -1,9 +1,9 @@
 //! Which relation files a directory has, and how long they are.
 //!
-//! `pg_rewind` fetches the blocks that the instance's own WAL has changed, whole files that the instance has not, and the
-//! ends of files that are longer on the source. An interrupted rewind has made the last two kinds look like the
-//! instance's own, so that another one would leave them as they are: right for the same source, whose WAL has all that
-//! was done to them, and wrong for any other. So they are cut off again.
+//! `pg_rewind` fetches the blocks that the instance's own WAL has changed, whole files that the instance lacks, and the
+//! tails of files that are longer on the source. After an interrupted rewind the last two kinds look like the
+//! instance's own, so another rewind would leave them alone. That is right for the same source, whose WAL has all
+//! changes to them, and wrong for any other. So they are removed or truncated first.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -11,7 +11,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use super::outside::{is_there, missing, names, refuse_missing_tablespace};
+use super::paths::{is_there, names};
+use super::tablespaces::{missing, refuse_missing_tablespace};
 use crate::instance::files::io::sync_directory;
 use crate::types::Gather;
 
@@ -20,7 +21,7 @@ const NAME: &str = "shape";
 /// Files by their path below the data directory, with their length.
 type Shape = BTreeMap<PathBuf, u64>;
 
-/// Writes down the shape of a data directory. What is not in it will be taken for the source's.
+/// Records the shape of a data directory. Anything that is not in it will be taken for the source's.
 pub(super) fn write(data: &Path, kept: &Path) -> io::Result<()> {
     refuse_missing_tablespace(data).map_err(io::Error::other)?;
     let mut text = String::new();
@@ -32,7 +33,7 @@ pub(super) fn write(data: &Path, kept: &Path) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Removes files that were not there, and what was added to those that were. What an older agent has kept has no shape.
+/// Removes the files that are new, and truncates those that have grown. An older agent recorded no shape.
 pub(super) fn put_back(kept: &Path, data: &Path) -> io::Result<()> {
     let before = match fs::read_to_string(kept.join(NAME)) {
         Ok(text) => parse(&text)?,
@@ -54,8 +55,8 @@ pub(super) fn put_back(kept: &Path, data: &Path) -> io::Result<()> {
     directories(data)?.iter().try_for_each(|directory| sync_directory(&data.join(directory)))
 }
 
-/// A rewind would fetch to another volume what is on one that is not mounted. A tablespace that the source has not is gone with its
-/// link, and the directory that an older version has left there goes by itself.
+/// Refuses an unmounted tablespace: a rewind would fetch its files onto another volume. It is no error if a rewind has
+/// removed a tablespace that the source lacks, with its link, or the directory of an older major version.
 fn refuse_missing(before: &Shape, data: &Path) -> io::Result<()> {
     let paths = before.keys().filter(|path| path.starts_with("pg_tblspc"));
     let mut spaces = paths.map(|path| data.join(path.iter().take(2).collect::<PathBuf>()));
@@ -85,7 +86,8 @@ fn of(data: &Path) -> io::Result<Shape> {
     Ok(shape)
 }
 
-/// `global`, `base/<oid>`, `pg_tblspc/<oid>/PG_<version>/<oid>`: where `pg_rewind` looks for relations (`isRelDataFile`).
+/// `global`, `base/<oid>`, `pg_tblspc/<oid>/PG_<version>/<oid>`: where `pg_rewind` looks for relations
+/// (`isRelDataFile`).
 fn directories(data: &Path) -> io::Result<Vec<PathBuf>> {
     let mut found = vec![PathBuf::from("global")];
     found.extend(below(data, Path::new("base"))?);
@@ -97,7 +99,7 @@ fn directories(data: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// The directories in one, links to directories included.
+/// The subdirectories of a directory, including links to directories.
 fn below(data: &Path, directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     let entries = match fs::read_dir(data.join(directory)) {
@@ -186,7 +188,7 @@ mod tests {
                 assert!(refused.unwrap_err().to_string().contains("pg_tblspc/16"));
             }
         }
-        // The source has it not, and the rewind has removed it.
+        // The source lacks it, and the rewind has removed it.
         fs::remove_file(data.join("pg_tblspc/16")).unwrap();
         put_back(&kept, &data).unwrap();
     }

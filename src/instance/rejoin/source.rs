@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use super::keep_aside::own_files_in;
 use super::marker::{Marker, Task};
-use super::outside::resolve;
 use super::passfile::{REPLICATION, for_replication_only};
+use super::paths::resolve;
 use crate::instance::Instance;
+use crate::instance::files::data_directory;
 use crate::instance::files::io::beside;
 use crate::instance::files::settings::{self, SettingsError};
 use crate::instance::process::environment;
@@ -19,26 +20,26 @@ use crate::policy::follow::wanted;
 use crate::sys::{Deadline, Owner, Program};
 use crate::types::Conninfo;
 
-/// The options that name files. A server looks for them from its working directory, which is the data directory.
+/// The options that name files. A server resolves them against its working directory, which is the data directory.
 const FILES: [&str; 6] = ["passfile", "sslcert", "sslkey", "sslrootcert", "sslcrl", "sslcrldir"];
 
 /// How long the source may take for one answer.
 const SHORT: Duration = Duration::from_secs(60);
 
-/// The section of the file that has the secrets which no variable of libpq's can have.
+/// The section of the service file for the secrets that libpq has no environment variable for.
 const SERVICE: &str = "pgbaton";
 
-/// A source that vanished is given up after 25 s, not after TCP's many minutes: another one may be there. libpq knows all of them
-/// from version 12 on.
+/// Gives up on a vanished source after 25 s instead of TCP's many minutes: there may be a new primary. libpq has all of
+/// these options from version 12 on.
 const WATCHED: [(&str, &str); 4] =
     [("keepalives_idle", "10"), ("keepalives_interval", "5"), ("keepalives_count", "3"), ("tcp_user_timeout", "25000")];
 
-/// Settings of every session, behind those that `primary_conninfo` has: the last one counts. Without the first, whoever may create
-/// functions and operators in the database would have them run with the rights of this role. A role may have a timeout of its
-/// own, which would end a long copy.
+/// Settings for every session, appended to those of `primary_conninfo` so that they win. Without the first, anyone who
+/// may create functions and operators in the database could have them run with this role's privileges. The second
+/// overrides a timeout of the role, which would cancel a long copy.
 const SETTINGS: &str = "-c search_path=pg_catalog -c statement_timeout=0";
 
-/// How the source is reached. Secrets are apart from the rest: they must not be in an argument list.
+/// How to connect to the source. Secrets are held separately: they must not appear in an argument list.
 pub(super) struct Source {
     conninfo: Conninfo,
     password: Option<String>,
@@ -46,8 +47,8 @@ pub(super) struct Source {
     database: String,
     /// For the instance's own configuration, secrets included.
     own: Conninfo,
-    /// The instance had none, and that one leads to the node which is the primary now.
-    is_makeshift: bool,
+    /// The instance had no `primary_conninfo`, so `own` was made up and points to the current primary's node.
+    is_made_up: bool,
     /// The data directory, as configured and without links.
     homes: [PathBuf; 2],
     /// Where the files of the data directory are to be looked for first.
@@ -57,19 +58,19 @@ pub(super) struct Source {
 }
 
 impl Source {
-    /// By the instance's own `primary_conninfo`, passfile included. Where there is none, as in an empty data
-    /// directory that holds the configuration, too: as the owner, by name, to the primary's node.
+    /// Uses the instance's own `primary_conninfo`, including its passfile. If there is none, as when the empty data
+    /// directory also holds the configuration, connects to the primary's node by name, as the system user.
     ///
-    /// Once the old directory was renamed, it has the configuration: the new one has none, or the primary's.
+    /// Once the old directory is renamed, the configuration is read from there: the new one has none, or the primary's.
     pub(super) fn of(instance: &Instance, marker: &Marker, deadline: Deadline) -> Result<Source, String> {
         const NAMES: [&str; 1] = ["primary_conninfo"];
         let settings = match marker.kept.as_deref().filter(|kept| kept.is_dir()) {
             Some(kept) if marker.task == Task::Clone => {
-                settings::settings_with(instance, kept, &NAMES, deadline).map_err(|e| unreadable(e, kept))?
+                settings::read_for(instance, kept, &NAMES, deadline).map_err(|e| unreadable(e, kept))?
             }
-            _ => match settings::settings(instance, &NAMES, deadline) {
-                // There is an instance, which would not start with it either.
-                Err(error) if instance.missing().is_none() => {
+            _ => match settings::read(instance, &NAMES, deadline) {
+                // An instance exists, and would not start with this configuration either.
+                Err(error) if data_directory::missing(instance).is_none() => {
                     return Err(unreadable(error, &instance.parameters.pgdata));
                 }
                 settings => settings.unwrap_or_default(),
@@ -78,7 +79,7 @@ impl Source {
         let text = settings.get("primary_conninfo").map(String::as_str).unwrap_or_default();
         let present: Conninfo = text.parse().map_err(|e| format!("primary_conninfo cannot be used: {e}"))?;
         let own = own_conninfo(&present, instance, marker);
-        // Not under the node's name: a copy in the making must not count as a synchronous standby, nor get a score.
+        // Not under the node's name: an unfinished copy must neither count as a synchronous standby nor get a score.
         let conninfo = own.without_secrets().without(&["replication", "dbname", "application_name"]);
         let mut conninfo = watched(with_settings(&conninfo));
         let data = instance.data_directory();
@@ -91,8 +92,8 @@ impl Source {
         let database = instance.parameters.pgdatabase.clone();
         let homes = [data.to_owned(), resolve(data)];
         let kept = marker.kept.as_deref().filter(|kept| kept.is_dir()).map(own_files_in);
-        let (is_makeshift, kept_since) = (present.expose().is_empty() && marker.host.is_none(), OnceCell::new());
-        let mut source = Source { conninfo, password, secrets, database, own, is_makeshift, homes, kept, kept_since };
+        let (is_made_up, kept_since) = (present.expose().is_empty() && marker.host.is_none(), OnceCell::new());
+        let mut source = Source { conninfo, password, secrets, database, own, is_made_up, homes, kept, kept_since };
         if source.password.is_none() {
             let owner = instance.owner().map_err(|e| e.to_string())?;
             source.password = for_replication_only(
@@ -105,25 +106,26 @@ impl Source {
         Ok(source)
     }
 
-    /// Writes to the instance's configuration whom it follows, where nothing else does.
+    /// Writes `primary_conninfo` to the instance's configuration.
     pub(super) fn name_primary(&self, data: &Path) -> io::Result<()> {
         append_conninfo(&self.own, data)
     }
 
-    /// The same for a copy that has brought the primary's `primary_conninfo`: that leads to the next primary, too.
+    /// The same for a copy that contains the primary's `primary_conninfo`, which is preferred because it also reaches
+    /// the next primary.
     pub(super) fn name_primary_as(&self, theirs: Option<&Conninfo>, node: &str, copy: &Path) -> io::Result<()> {
-        match theirs.filter(|theirs| self.is_makeshift && !theirs.expose().is_empty()) {
+        match theirs.filter(|theirs| self.is_made_up && !theirs.expose().is_empty()) {
             Some(theirs) => append_conninfo(&theirs.with("application_name", node), copy),
             None => self.name_primary(copy),
         }
     }
 
-    /// The files that were in the data directory are in this one from now on.
+    /// Looks for the data directory's files in this kept directory from now on.
     pub(super) fn look_in(&self, kept: &Path) {
         let _ = self.kept_since.set(own_files_in(kept));
     }
 
-    /// For an argument list.
+    /// The connection string without secrets, for an argument list.
     pub(super) fn conninfo(&self) -> String {
         self.located().expose().to_owned()
     }
@@ -133,14 +135,14 @@ impl Source {
         self.located().with("dbname", &self.database).expose().to_owned()
     }
 
-    /// The same over a connection for replication, of which clients take none: they are counted apart (`InitPostgres` in
-    /// postinit.c, 12 and newer). It takes SQL in simple queries only, and `pg_rewind` makes others.
+    /// The same as a replication connection, which does not compete with clients (`InitPostgres` in postinit.c, 12 and
+    /// newer). It accepts only simple queries, so `pg_rewind` cannot use it.
     fn conninfo_apart(&self) -> String {
         self.located().with("dbname", &self.database).with("replication", "database").expose().to_owned()
     }
 
-    /// With files named by where they are now. The programs work elsewhere than a server does, and the directory may have
-    /// been moved aside.
+    /// The connection string with the current paths of the files that it names. The programs have another working
+    /// directory than a server, and the data directory may have been moved aside.
     fn located(&self) -> Conninfo {
         let mut located = self.conninfo.clone();
         for key in FILES {
@@ -168,8 +170,8 @@ impl Source {
         Some(paths.find(|path| path.exists()).unwrap_or_else(|| data.join(inside)))
     }
 
-    /// Asks the source, as `pg_basebackup` will, whether it lets this node in, is what it should be, and has two WAL
-    /// senders free: one for the files, one for the WAL. Nothing is changed before.
+    /// Checks, before anything is changed, that the source accepts this node as it will `pg_basebackup`, is the right
+    /// cluster, and has two WAL senders free: one for the files, one for the WAL.
     pub(super) fn refuse_unless_it_serves(
         &self,
         instance: &Instance,
@@ -184,14 +186,15 @@ impl Source {
         let system = identified.split('|').next().unwrap_or_default();
         if !marker.system.is_empty() && system != marker.system {
             return Err(failed(format!(
-                "what answers there has the system identifier {system} and not {}; correct primary_conninfo, or the address",
+                "the server that answers has system identifier {system}, not {}; correct primary_conninfo, or the \
+                 address",
                 marker.system
             )));
         }
-        // A role that may not ask that is told by `pg_basebackup`.
+        // If the role may not query that, `pg_basebackup` reports the shortage.
         match self.free_senders(instance, owner) {
             Some(free) if free < 2 => Err(failed(format!(
-                "it has {free} of its WAL senders free, and a copy needs two; raise max_wal_senders there"
+                "it has {free} of its WAL senders free, and a base backup needs two; raise max_wal_senders there"
             ))),
             _ => Ok(()),
         }
@@ -202,8 +205,8 @@ impl Source {
         self.ask(instance, owner, sql, Deadline::after(SHORT)).ok()?.parse().ok()
     }
 
-    /// For a connection that is there as long as the work takes. It takes neither a client's place nor one of the two that a
-    /// copy needs, and the standby one of.
+    /// The connection string for a session that lasts as long as the work. It uses a WAL sender rather than a client
+    /// connection, unless that would leave fewer than the two that a copy needs (a standby needs one).
     pub(super) fn conninfo_to_stay(&self, instance: &Instance, owner: &Owner) -> String {
         match self.free_senders(instance, owner) {
             Some(3..) => self.conninfo_apart(),
@@ -231,7 +234,7 @@ impl Source {
         }
     }
 
-    /// Runs one statement and returns its only value, also where clients have taken all connections.
+    /// Runs one statement and returns its only value, even if clients have taken all connections.
     pub(super) fn ask(
         &self,
         instance: &Instance,
@@ -258,11 +261,11 @@ impl Source {
 }
 
 fn unreadable(error: SettingsError, place: &Path) -> String {
-    format!("{error}; correct the configuration in {}, the next attempt goes by it", place.display())
+    format!("{error}; correct the configuration in {}, which the next attempt uses", place.display())
 }
 
-/// A service file for the secrets that are no password, for instance that of a key. What the connection string says itself
-/// comes before what is in it, and it is gone with this.
+/// A service file for secrets other than the password, such as a key's passphrase. The connection string takes
+/// precedence over it. The file is removed on drop.
 #[derive(Debug)]
 struct SecretsFile(PathBuf);
 
@@ -287,30 +290,29 @@ impl Drop for SecretsFile {
     }
 }
 
-/// Not by PGOPTIONS, which counts for nothing where the connection string has options.
+/// Adds [`SETTINGS`]. PGOPTIONS would not do: it is ignored if the connection string has options.
 fn with_settings(conninfo: &Conninfo) -> Conninfo {
     let own = conninfo.get("options").unwrap_or_default();
     conninfo.with("options", format!("{own} {SETTINGS}").trim_start())
 }
 
-/// What the instance's own setting says counts more.
+/// Adds those of [`WATCHED`] that the connection string does not set itself.
 fn watched(conninfo: Conninfo) -> Conninfo {
     let missing = WATCHED.iter().filter(|(key, _)| conninfo.get(key).is_none());
     missing.fold(conninfo.clone(), |watched, (key, value)| watched.with(key, value))
 }
 
-/// Empty when there is nothing to be kept secret in it.
+/// The text of the service file; empty if there is no secret for it.
 fn service_of(conninfo: &Conninfo) -> String {
     let secrets = conninfo.secrets().into_iter().filter(|(key, value)| *key != "password" && !value.contains('\n'));
     let lines: String = secrets.map(|(key, value)| format!("{key}={value}\n")).collect();
     if lines.is_empty() { lines } else { format!("[{SERVICE}]\n{lines}") }
 }
 
-/// The last setting in this file is the one that counts.
+/// Appends `primary_conninfo` to `postgresql.auto.conf`, where the last setting wins.
 fn append_conninfo(conninfo: &Conninfo, data: &Path) -> io::Result<()> {
-    let value = conninfo.expose().replace('\\', "\\\\").replace('\'', "''");
     let mut file = OpenOptions::new().append(true).create(true).open(data.join("postgresql.auto.conf"))?;
-    writeln!(file, "primary_conninfo = '{value}'")?;
+    writeln!(file, "{}", conninfo.as_setting())?;
     file.sync_all()
 }
 
@@ -338,7 +340,7 @@ mod tests {
     fn source(text: &str, data: &Path, kept: Option<&Path>) -> Source {
         let conninfo: Conninfo = text.parse().unwrap();
         Source {
-            is_makeshift: false,
+            is_made_up: false,
             conninfo: conninfo.clone(),
             password: None,
             secrets: None,

@@ -1,4 +1,4 @@
-//! The agent's side of a rejoin: it plans it, starts and ends the worker, and sees how far that is.
+//! The agent's side of a rejoin: planning it, starting and terminating the worker, and reading its progress.
 
 use std::io;
 use std::path::PathBuf;
@@ -7,30 +7,30 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use super::marker::{self, Marker, Phase, identity};
-use super::{basebackup, keep_aside, lock, worker};
+use super::marker::{Marker, Phase};
+use super::{basebackup, kept, lock, worker};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
+use crate::instance::files::data_directory;
+use crate::instance::files::layout::{self, identity};
 use crate::instance::process::launch::{self, LaunchError};
+use crate::policy::rejoin::attempt::pause_after;
 use crate::sys::{Deadline, Pace, ProcessHandle, Program, detach, since_boot};
 use crate::types::Failure;
 
-/// The longest time between two attempts.
-const LONGEST_PAUSE: Duration = Duration::from_secs(120);
-
-/// How long a holder of the lock is waited for that is no worker of ours.
-const STRANGERS_HAVE: Duration = Duration::from_secs(2);
+/// How long to wait for a holder of the lock that is not one of our workers.
+const FOREIGN_HOLDER_WAIT: Duration = Duration::from_secs(2);
 
 /// What is known of a rejoin of this data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rejoining {
-    /// None was begun, or it is over.
+    /// None was started, or it is over.
     No,
-    /// The directory is to be made from a primary, when one is there. Nobody is at work.
+    /// The directory is to be cloned once there is a primary. No worker is running.
     Waiting(Marker),
-    /// A worker is at work.
+    /// A worker is running.
     UnderWay(Marker),
-    /// It was begun and nobody is at work: the worker failed, or was killed.
+    /// It was started and no worker is running: the worker failed or was killed.
     Interrupted(Marker),
     /// The directory is an instance again.
     Done(Marker),
@@ -54,16 +54,16 @@ impl Rejoining {
 /// When the marker is damaged: the directory must not be started then.
 pub fn rejoining(instance: &Instance) -> Result<Rejoining, Failure> {
     let data = instance.data_directory();
-    let path = marker::marker_path(data);
+    let path = layout::marker_path(data);
     let damaged = |error: io::Error| {
         Failure::generic(format!(
-            "{} cannot be read: {error}; {data} may be half rewound: 'pgbaton abandon {data}' takes the file away, then put a \
-             copy of the database there",
+            "{} cannot be read: {error}; {data} may be half rewound: 'pgbaton abandon {data}' moves the file \
+             away; then put a copy of the database there",
             path.display(),
             data = data.display()
         ))
     };
-    // In this order: a worker writes its last word before it gives up the lock.
+    // In this order: a worker writes the marker for the last time before it releases the lock.
     let is_at_work = lock::worker(data).is_some();
     Ok(match Marker::read(data).map_err(damaged)? {
         None => Rejoining::No,
@@ -74,12 +74,12 @@ pub fn rejoining(instance: &Instance) -> Result<Rejoining, Failure> {
     })
 }
 
-/// Whether it is time to try again what has failed: the first time at once, then the later the more often it has.
+/// Whether the pause after the last failure has passed.
 #[must_use]
 pub fn rejoin_is_due(instance: &Instance, marker: &Marker) -> bool {
-    let pause = Duration::from_secs(u64::from(marker.failures.saturating_sub(1)) * 10).min(LONGEST_PAUSE);
+    let pause = pause_after(marker.failures);
     let written =
-        std::fs::symlink_metadata(marker::marker_path(instance.data_directory())).and_then(|file| file.modified());
+        std::fs::symlink_metadata(layout::marker_path(instance.data_directory())).and_then(|file| file.modified());
     // A clock that was set back makes it due.
     written.ok().and_then(|written| written.elapsed().ok()).is_none_or(|age| age >= pause)
 }
@@ -95,11 +95,11 @@ pub fn plan_rejoin(instance: &Instance, marker: Marker, deadline: Deadline) -> R
         let planned_for = marker.planned_for.clone().or_else(|| identity(&data));
         Marker { planned_for, ..marker }.write(&data)
     };
-    let written = as_owner::as_owner(instance, plan, deadline);
+    let written = as_owner::run(instance, plan, deadline);
     written.map_err(|error| {
         Failure::generic(format!(
-            "cannot write beside the data directory: {error}; what is kept aside goes there, and the owner may not \
-             write in {parent}: move the data directory into a directory of the owner's"
+            "cannot write beside the data directory: {error}; files are kept aside there, and the system user may \
+             not write in {parent}: move the data directory into a directory that this user owns"
         ))
     })
 }
@@ -110,10 +110,10 @@ pub fn plan_rejoin(instance: &Instance, marker: Marker, deadline: Deadline) -> R
 /// When the marker cannot be removed.
 pub fn finish_rejoin(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
     let data = instance.data_directory().to_owned();
-    as_owner::as_owner(instance, move || Marker::end(&data), deadline)
+    as_owner::run(instance, move || Marker::end(&data), deadline)
 }
 
-/// Whether a worker is at work, of whatever kind.
+/// Whether a worker of any kind is running.
 #[must_use]
 pub fn is_at_work(instance: &Instance) -> bool {
     lock::worker(instance.data_directory()).is_some()
@@ -127,27 +127,27 @@ pub fn start_archiving(instance: &Instance, resource: &str) -> Result<(), Launch
     start_worker(instance, resource, worker::ARCHIVE)
 }
 
-/// Whether somebody has put an instance where one was to be cloned to, before anything of the copy was there.
+/// Whether somebody has put an instance in the target of a clone before any part of the copy was in place.
 #[must_use]
 pub fn was_put_back(instance: &Instance, marker: &Marker) -> bool {
     marker.apart && instance.data_directory().join("PG_VERSION").exists()
 }
 
-/// Whether somebody has put another directory in the place of one that was to be rewound or cloned, and was not changed yet. It may
-/// not be complete.
+/// Whether somebody has replaced a directory that was to be rewound or cloned and was still unchanged. The replacement
+/// may be incomplete.
 #[must_use]
 pub fn was_replaced(instance: &Instance, marker: &Marker) -> bool {
     let is_another = || identity(instance.data_directory()) != marker.planned_for;
-    marker.is_untouched() && marker.planned_for.is_some() && !instance.has_empty_directory() && is_another()
+    marker.is_untouched() && marker.planned_for.is_some() && !data_directory::is_empty(instance) && is_another()
 }
 
-/// Removes what was copied so far, and is in no place yet. Nobody must be at work.
+/// Removes the staging directories. No worker may be running.
 ///
 /// # Errors
-/// When it cannot be removed in time; what is gone is gone.
+/// When they cannot be removed in time; they may be partly removed then.
 pub fn remove_copies(instance: &Instance, marker: &Marker, deadline: Deadline) -> Result<(), AsOwnerError> {
-    let nursery = basebackup::nursery_of(instance.data_directory(), marker);
-    as_owner::as_owner(instance, move || nursery.remove(), deadline)
+    let staging = basebackup::staging_of(instance.data_directory(), marker);
+    as_owner::run(instance, move || staging.remove(), deadline)
 }
 
 /// Starts the worker, which outlives this action. Of two workers the second ends at once.
@@ -172,13 +172,13 @@ pub fn start_worker(instance: &Instance, resource: &str, ticket: u64) -> Result<
     Ok(())
 }
 
-/// The kept directories that some process works in, whosever it is, for the marker of a worker that is to be started.
+/// The kept directories that any user's process is using, for the marker of a worker that is about to start.
 #[must_use]
 pub fn kept_and_worked_in(instance: &Instance) -> Vec<PathBuf> {
-    keep_aside::worked_in(instance.data_directory())
+    kept::worked_in(instance.data_directory())
 }
 
-/// Gives out a new ticket: workers that have an older one and have not begun yet never will.
+/// Issues a new ticket: workers with an older one that have not begun yet never will.
 ///
 /// # Errors
 /// When the marker cannot be written.
@@ -188,11 +188,11 @@ pub fn new_ticket(instance: &Instance, marker: &Marker, deadline: Deadline) -> R
     plan_rejoin(instance, Marker { ticket, ..marker.clone() }, deadline).map(|()| ticket)
 }
 
-/// Ends the worker and the programs that it runs. What they were doing is done again later. A node that only waits
-/// does so no longer.
+/// Terminates the worker and the programs that it runs; their work is repeated later. A node that was only waiting for
+/// a primary stops waiting.
 ///
 /// # Errors
-/// When they do not end in time.
+/// When they do not exit in time.
 pub fn end_worker(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
     end_working(instance, deadline)?;
     let ended = match rejoining(instance) {
@@ -201,17 +201,17 @@ pub fn end_worker(instance: &Instance, deadline: Deadline) -> Result<(), Failure
         _ => Ok(()),
     };
     if let Err(failure) = ended {
-        log::warn!("a rejoin that was just begun cannot be told to end: {failure}");
+        log::warn!("cannot cancel a rejoin that was just started: {failure}");
     }
     end_working(instance, deadline)
 }
 
 fn end_working(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
     let data = instance.data_directory();
-    let strangers_have = deadline.at_most(STRANGERS_HAVE.min(deadline.remaining() / 4));
+    let foreign_holder_wait = deadline.at_most(FOREIGN_HOLDER_WAIT.min(deadline.remaining() / 4));
     let mut pace = Pace::up_to(Duration::from_millis(50));
     let mut told = false;
-    // Another user may run these programs, too, and is not ended.
+    // Another user may run these programs too; those processes are not terminated.
     let owner = instance.owner().ok();
     let is_worker = |pid: &i32| {
         let is_owners = owner.as_ref().is_none_or(|owner| owner.may_signal(*pid));
@@ -219,7 +219,7 @@ fn end_working(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
     };
     while lock::worker(data).is_some() {
         if !told {
-            log::warn!("ending the worker of {}; what it does is gone on with later", data.display());
+            log::warn!("terminating the worker of {}; its work resumes later", data.display());
             told = true;
         }
         let holders = lock::holders(data);
@@ -227,12 +227,14 @@ fn end_working(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
         if holders.iter().any(is_worker) {
             if !pace.step(deadline) {
                 return Err(Failure::generic(format!(
-                    "the worker, processes {holders:?}, does not end, not even by SIGKILL; they probably wait for the disk"
+                    "the worker's processes {holders:?} do not exit, even after SIGKILL; they are probably \
+                     waiting for the disk"
                 )));
             }
-        } else if !pace.step(strangers_have) {
+        } else if !pace.step(foreign_holder_wait) {
             log::warn!(
-                "the lock of the rejoin of {} is held by processes {holders:?}, which are no rejoin; not waiting for them",
+                "the rejoin lock of {} is held by processes {holders:?}, which are not workers; not waiting for \
+                 them",
                 data.display()
             );
             return Ok(());
@@ -241,21 +243,21 @@ fn end_working(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
     Ok(())
 }
 
-/// As the owner: whoever holds the owner's lock is ended only if the owner could do that, too. The thread would be let by its
-/// real id, which is root's.
+/// Kills the holders of the lock, but only those that the system user could kill. That is checked explicitly, because
+/// the thread's real user ID is root's.
 fn kill_holders(instance: &Instance, holders: &[i32], deadline: Deadline) {
     let Ok(owner) = instance.owner() else { return };
     let (data, holders) = (instance.data_directory().to_owned(), holders.to_owned());
     let kill = move || {
         for pid in holders {
-            // Held first, then looked at: the number may be another process's by now.
+            // Get a handle first, then check: the PID may belong to another process by now.
             let is_theirs = |_: &ProcessHandle| owner.may_signal(pid) && lock::is_held_by(&data, pid);
             let process = ProcessHandle::of(pid).ok().filter(is_theirs);
             let _ = process.map(|process| process.send(Signal::SIGKILL));
         }
         Ok(())
     };
-    if let Err(error) = as_owner::as_owner(instance, kill, deadline) {
-        log::warn!("cannot end a rejoin: {error}");
+    if let Err(error) = as_owner::run(instance, kill, deadline) {
+        log::warn!("cannot terminate the worker: {error}");
     }
 }

@@ -1,4 +1,4 @@
-//! The process that rewinds or clones, as the instance's owner, for as long as it takes.
+//! The worker: the process that rewinds or clones, as the instance's system user, for as long as it takes.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,32 +8,34 @@ use super::hold::Hold;
 use super::keep_aside::{keep_own_files_again, restore_own_files};
 use super::lock::{Lock, take_lock};
 use super::marker::{Marker, Phase, Task};
-use super::outside::resolve;
-use super::rewind::{Rewind, RewindError};
+use super::paths::resolve;
+use super::rewind::{self, Rewind};
 use super::source::Source;
 use super::target_archive;
 use crate::instance::Instance;
+use crate::instance::process::processes;
 use crate::instance::wal::unarchived;
+use crate::policy::rejoin::failure::RewindError;
 use crate::sys::{Deadline, Pace, flush_log, served_below};
 use crate::types::Failure;
 
-/// The server that is being stopped, and its WAL senders, have this long to end.
+/// How long the stopping server and its WAL senders may take to exit.
 const SERVER_ENDS: Duration = Duration::from_secs(120);
 
 /// The ticket of a worker that archives what is set aside. A rejoin has a higher one.
 pub(super) const ARCHIVE: u64 = 0;
 
-/// Does what the marker says, once, if the ticket is the marker's. The agent decides about another attempt.
+/// Makes one attempt at the rejoin in the marker, if the ticket matches. The agent decides whether there is another.
 ///
 /// # Errors
-/// When it is not done; the marker has the reason, too.
+/// When the attempt fails; the marker has the reason too.
 pub fn work(parameters: &crate::parameters::Parameters, resource: &str, ticket: u64) -> Result<(), Failure> {
     let instance = Instance::new(parameters, resource);
     let data = instance.data_directory();
     let failed = |error: std::io::Error| Failure::generic(format!("rejoin of {}: {error}", data.display()));
     let Some(lock) = take_lock(data).map_err(failed)? else { return Ok(()) };
     if ticket == ARCHIVE {
-        // A command that hangs with its archive must not look like a worker that does not end.
+        // An archive command that hangs must not look like a worker that does not exit.
         return lock.without(|| unarchived::archive_unarchived(&instance)).map_err(failed);
     }
     let has_work = |phase| matches!(phase, Phase::Planned | Phase::Saved | Phase::Kept);
@@ -61,64 +63,63 @@ pub fn work(parameters: &crate::parameters::Parameters, resource: &str, ticket: 
 fn await_end_of_server(instance: &Instance) -> Result<(), String> {
     let deadline = Deadline::after(SERVER_ENDS);
     let mut pace = Pace::up_to(Duration::from_millis(100));
-    while instance.is_running() {
+    while processes::is_running(instance) {
         if !pace.step(deadline) {
-            return Err("the server does not end".to_owned());
+            return Err("the server does not shut down".to_owned());
         }
     }
     Ok(())
 }
 
-/// What holds the source's WAL is returned: the instance needs more of it.
+/// Rewinds, or clones if that is planned or replaces the rewind. Returns the hold on the source's WAL, which the
+/// instance still needs.
 fn attempt(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Option<Hold>, String> {
     marker.refuse_another(instance.data_directory())?;
     refuse_shared_volume(instance.data_directory())?;
-    target_archive::take_back(instance.data_directory());
+    target_archive::remove_config(instance.data_directory());
     if marker.task == Task::Rewind {
-        let rewound = rewind(instance, marker, lock);
-        if let Err(RewindError::Never(reason)) = &rewound {
+        let error = match try_rewind(instance, marker, lock) {
+            Ok(hold) => return Ok(hold),
+            Err(error) => error,
+        };
+        if let RewindError::Permanent(reason) = &error {
             marker.hopeless = Some(reason.clone());
         }
-        match rewound {
-            Ok(hold) => return Ok(hold),
-            Err(RewindError::Never(reason) | RewindError::ByHand(reason)) if marker.may_clone => {
-                log::warn!("{reason}; cloning instead");
-                *marker = marker.clone().clone_instead();
-                let data = instance.data_directory();
-                marker.write(data).map_err(|e| format!("cannot write the marker: {e}"))?;
-            }
-            Err(RewindError::Now(reason) | RewindError::Never(reason) | RewindError::ByHand(reason)) => {
-                return Err(reason);
-            }
+        if !error.leads_to_clone(marker.may_clone) {
+            return Err(error.reason().to_owned());
         }
+        log::warn!("{}; cloning instead", error.reason());
+        *marker = marker.clone().clone_instead();
+        marker.save(instance.data_directory())?;
     }
     put_configuration_back(instance, marker)?;
     let (owner, source) = tools(instance, marker)?;
     Clone { instance, owner, source, lock }.run(marker)
 }
 
-/// An archive that all nodes have mounted there would pass for this node's own files, or for what a rewind has brought. It may have been
-/// mounted since the last attempt. `pg_wal` may be a volume.
+/// Refuses a network file system below the data directory: an archive that all nodes mount there would pass for this
+/// node's own files, or for files that a rewind copied. It may have been mounted since the last attempt. `pg_wal` is
+/// exempt.
 fn refuse_shared_volume(data: &Path) -> Result<(), String> {
     let home = resolve(data);
     let shared = served_below(&home).into_iter().find(|place| *place != home.join("pg_wal"));
     shared.map_or(Ok(()), |place| {
         Err(format!(
-            "{} is a file server's volume, whose files a rewind or clone would remove; mount it elsewhere",
+            "{} is a network file system, whose files a rewind or clone would remove; mount it elsewhere",
             place.display()
         ))
     })
 }
 
-fn rewind(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Option<Hold>, RewindError> {
+fn try_rewind(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Option<Hold>, RewindError> {
     put_configuration_back(instance, marker)?;
     let (owner, source) = tools(instance, marker)?;
-    Rewind { instance, owner, source, lock }.run(marker)
+    rewind::run(&Rewind { instance, owner, source, lock }, marker)
 }
 
-/// A rewind that was interrupted may have left the source's configuration files, which say nothing of this node. A clone
-/// in its place would take them for the node's. They are put back once: what a person corrects then, counts, and is what
-/// the next rewind puts back.
+/// Restores the node's configuration: an interrupted rewind may have left the source's, and a clone that replaces it
+/// would take that for the node's. This happens once; an administrator's later corrections are kept, and the next
+/// rewind restores those.
 fn put_configuration_back(instance: &Instance, marker: &mut Marker) -> Result<(), String> {
     let data = instance.data_directory();
     let kept = match (marker.task, marker.phase) {
@@ -136,9 +137,9 @@ fn put_configuration_back(instance: &Instance, marker: &mut Marker) -> Result<()
         return again.map_err(|e| format!("cannot keep the configuration aside again in {}: {e}", kept.display()));
     }
     let restored = restore_own_files(kept, data);
-    restored.map_err(|e| format!("cannot put the configuration back from {}: {e}", kept.display()))?;
+    restored.map_err(|e| format!("cannot restore the configuration from {}: {e}", kept.display()))?;
     marker.restored = true;
-    marker.write(data).map_err(|e| format!("cannot write the marker: {e}"))
+    marker.save(data)
 }
 
 fn tools(instance: &Instance, marker: &Marker) -> Result<(crate::sys::Owner, Source), String> {

@@ -1,28 +1,30 @@
 //! Queries that hold up the replay of a standby.
 //!
-//! What would take rows, or a lock, from a query is not replayed for `max_standby_streaming_delay`: 30 s, or as long as the query
-//! takes. An order to promote changes nothing of that (`GetStandbyLimitTime` in PostgreSQL's standby.c).
+//! WAL that would take rows or a lock away from a query is held back for `max_standby_streaming_delay`: 30 s, or as
+//! long as the query runs. A promotion request does not change that (`GetStandbyLimitTime` in standby.c).
 
 use nix::sys::signal::Signal;
 
-use super::session::{Session, SqlError};
+use super::error::SqlError;
+use super::session::Session;
 use crate::instance::Instance;
-use crate::instance::process::processes::{self, is_client, title};
-use crate::instance::process::progress;
+use crate::instance::process::procfs::{is_client, title};
+use crate::instance::process::{processes, progress};
 use crate::sys::Deadline;
 
-/// Whether the replay waits for a query. `startup recovering 000000010000000000000005 waiting`; for WAL it is `startup waiting for 0000..`.
+/// Whether replay waits for a query. The title is then `startup recovering 000000010000000000000005 waiting`; a wait
+/// for WAL shows as `startup waiting for 0000..`.
 #[must_use]
 pub fn replay_waits_for_clients(instance: &Instance) -> bool {
     progress::titled(instance, &["startup"]).into_iter().any(|pid| title(pid).ends_with(" waiting"))
 }
 
-/// Ends all clients of this standby but this session, if its replay waits for one of them. For which one, PostgreSQL tells of
-/// some conflicts only. Returns how many there were.
+/// If replay waits for a client, terminates all clients but this session and returns their number. PostgreSQL names the
+/// blocking client only for some conflicts.
 ///
 /// # Errors
 /// When the session does not answer.
-pub fn end_clients_in_the_way(
+pub fn terminate_blocking_clients(
     instance: &Instance,
     session: Option<&Session>,
     deadline: Deadline,
@@ -31,7 +33,7 @@ pub fn end_clients_in_the_way(
         return Ok(0);
     }
     let own = session.map(|session| session.backend(deadline)).transpose()?;
-    let processes = processes::processes(instance);
+    let processes = processes::of(instance);
     let is_in_the_way = |pid: &i32| Some(*pid) != own && is_client(&title(*pid));
     let clients: Vec<_> = processes.all().into_iter().filter(is_in_the_way).collect();
     clients.iter().for_each(|pid| processes.send(*pid, Signal::SIGTERM));

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-use super::observe;
-use super::session::{self, Session, SqlError};
+use super::error::SqlError;
+use super::session::{self, Session};
 use crate::instance::Instance;
 use crate::instance::files::io::read_small;
-use crate::instance::files::pidfile::PidFile;
+use crate::instance::files::pidfile::{self, PidFile};
 use crate::instance::process::processes;
 use crate::policy::login::address::{Place, places};
 use crate::sys::Deadline;
@@ -17,10 +17,10 @@ use crate::sys::Deadline;
 /// # Errors
 /// When there is no connection at the deadline.
 pub fn connect(instance: &Instance, deadline: Deadline) -> Result<Session, SqlError> {
-    connect_by(instance, observe::pid_file(instance).as_ref(), &instance.parameters.pgdatabase, deadline)
+    connect_by(instance, pidfile::read(instance).as_ref(), &instance.parameters.pgdatabase, deadline)
 }
 
-/// The same, with what `postmaster.pid` says, and to this database.
+/// Like [`connect`], with a `postmaster.pid` that was already read, and to the given database.
 pub(super) fn connect_by(
     instance: &Instance,
     file: Option<&PidFile>,
@@ -30,7 +30,7 @@ pub(super) fn connect_by(
     let places = where_to_ask(instance, file);
     let mut problem = None;
     for (number, place) in places.iter().enumerate() {
-        // A host that swallows packets must leave time for the next place.
+        // A host that drops packets must leave time for the next address.
         let others = u32::try_from(places.len() - number).unwrap_or(1);
         let part = deadline.at_most(deadline.remaining() / others);
         let found =
@@ -48,36 +48,37 @@ pub(super) fn connect_by(
     Err(problem.unwrap_or_else(|| SqlError::NoListener(configured_place(instance))))
 }
 
-/// Where the server is asked, in order. Links in directories are resolved: Debian's `/var/run` is one.
+/// The addresses to try, in order. Links in directories are resolved: Debian's `/var/run` is one.
 fn where_to_ask(instance: &Instance, file: Option<&PidFile>) -> Vec<Place> {
     let host = resolved(&instance.parameters.pghost);
     let directory =
         file.and_then(|file| file.socket_directory.as_deref()).map(|path| resolved(&path.to_string_lossy()));
     let port = file.and_then(|file| file.port);
-    let is_named = |pid| processes::processes(instance).is_postmaster(pid);
+    let is_named = |pid| processes::of(instance).is_postmaster(pid);
     let is_alive = file.and_then(|file| file.pid).is_some_and(is_named);
     let mut places = places((&host, instance.parameters.pgport().ok()), (directory.as_deref(), port));
-    // The path of a socket has to be short, and a password file knows it by the parameter's name.
+    // A socket path must be short, and the password file uses the parameter's spelling.
     for place in places.iter_mut().filter(|place| place.host == host) {
         place.host.clone_from(&instance.parameters.pghost);
     }
-    // A file that does not name the live postmaster is what another one has left, or damaged.
+    // A file that does not name the live postmaster is stale or damaged.
     for place in &mut places {
         place.is_certain &= is_alive;
     }
     places
 }
 
-/// Where an answer does not come from this instance by the place alone, its process has to be one of this data
-/// directory's.
+/// Checks that a session leads to this instance. Unless the address is certain, the backend must be a process of this
+/// data directory.
 fn proven(instance: &Instance, place: &Place, session: Session, deadline: Deadline) -> Result<Session, SqlError> {
     let backend = session.backend(deadline)?;
-    let processes = processes::processes(instance);
+    let processes = processes::of(instance);
     let is_ours = if place.is_certain { !processes.is_strangers(backend) } else { processes.is_server(backend) };
     if is_ours { Ok(session) } else { Err(SqlError::Stranger(format!("{}:{}", place.host, place.port))) }
 }
 
-/// A server may listen in several directories, and `postmaster.pid` names the first: no reason for a warning.
+/// Warns if the server listens elsewhere than configured. It may listen in several directories, of which
+/// `postmaster.pid` names only the first; that is no reason to warn.
 fn warn_of_other_place(instance: &Instance, place: &Place, file: Option<&PidFile>) {
     let configured = configured_place(instance);
     let actual = format!("{}:{}", place.host, place.port);
@@ -94,7 +95,7 @@ fn configured_place(instance: &Instance) -> String {
     format!("{}:{port}", instance.parameters.pghost)
 }
 
-/// Whether a place that is certain has given an answer of the server: asking elsewhere would tell no more.
+/// Whether the error comes from the server itself, so that trying another address would not help.
 fn is_final(error: &SqlError) -> bool {
     match error {
         SqlError::NotNow(_) | SqlError::Refused(_) | SqlError::Failing(_) | SqlError::Timeout(..) => true,

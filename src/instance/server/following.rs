@@ -1,36 +1,38 @@
-//! What a standby says of its following.
+//! The replication state of a standby.
 
-use super::session::{Session, SqlError};
+use super::error::SqlError;
+use super::session::Session;
 use super::upstream::{STREAMS, sends_to};
 use crate::policy::rejoin::archive::Look;
 use crate::sys::Deadline;
 use crate::types::{Lsn, NodeName, Timeline};
 
-const QUERY: &str = "pg_is_wal_replay_paused(), \
-     pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), (select latest_end_lsn from pg_stat_wal_receiver), \
-     (select received_tli from pg_stat_wal_receiver), \
+const COLUMNS: &str = "pg_is_wal_replay_paused() as paused, \
+     pg_last_wal_receive_lsn() as received, pg_last_wal_replay_lsn() as replayed, \
+     (select latest_end_lsn from pg_stat_wal_receiver) as primary_end, \
+     (select received_tli from pg_stat_wal_receiver) as timeline, \
      (select last_failed_wal like '%.history' and last_failed_time > coalesce(last_archived_time, '-infinity') \
-     from pg_stat_archiver), ";
+     from pg_stat_archiver) as fails_with_history";
 
-/// A setting since version 12.
-const ARCHIVE_QUERY: &str = "select coalesce(current_setting('restore_command', true), '') <> '', \
-     pg_is_wal_replay_paused(), pg_last_wal_replay_lsn()";
+/// `restore_command` is a setting since version 12.
+const ARCHIVE_QUERY: &str = "select coalesce(current_setting('restore_command', true), '') <> '' as has_command, \
+     pg_is_wal_replay_paused() as paused, pg_last_wal_replay_lsn() as replayed";
 
-/// How a standby follows.
+/// What a standby reports about receiving and replaying WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Following {
     /// Its WAL receiver streams.
     pub streams: bool,
-    /// It streams from its own server, which it does when pg_hba.conf lets it and the address that it follows is still here:
-    /// it looks well fed and gets nothing.
+    /// It streams from its own server. That happens when pg_hba.conf allows it and the upstream address is still on
+    /// this node; it appears to stream and receives nothing.
     pub from_itself: bool,
-    /// Somebody has paused its replay.
+    /// Its replay is paused.
     pub paused: bool,
     /// What it has received, and flushed to disk.
     pub received: Option<Lsn>,
     /// What it has replayed.
     pub replayed: Option<Lsn>,
-    /// The end of the primary's WAL when the primary was heard of last.
+    /// The end of the primary's WAL, as of the primary's last message.
     pub primary_end: Option<Lsn>,
     /// The timeline that it receives.
     pub timeline: Option<Timeline>,
@@ -38,43 +40,41 @@ pub struct Following {
     pub fails_with_history: bool,
 }
 
-/// What this standby has of an archive, and how far it is. One that has replayed nothing yet is at the beginning.
+/// Whether this standby has an archive, and how far it has replayed: 0/0 if it has replayed nothing yet.
 ///
 /// # Errors
 /// When the server does not answer.
 pub fn recovery_from_archive(session: &Session, deadline: Deadline) -> Result<Look, SqlError> {
-    let rows = session.query(ARCHIVE_QUERY, deadline)?;
-    let row = rows.first().ok_or_else(|| SqlError::Broken("the standby did not tell of its archive".to_owned()))?;
-    let text = |column: usize| row.get(column).and_then(Option::as_deref);
+    let row = session.row(ARCHIVE_QUERY, deadline)?;
+    let row = row.ok_or_else(|| SqlError::Broken("the standby did not report its archive recovery".to_owned()))?;
     Ok(Look {
-        has_command: text(0) == Some("t"),
-        is_paused: text(1) == Some("t"),
-        replayed: text(2).and_then(|lsn| lsn.parse().ok()).unwrap_or(Lsn(0)),
+        has_command: row.is_true("has_command"),
+        is_paused: row.is_true("paused"),
+        replayed: row.get("replayed").unwrap_or(Lsn(0)),
     })
 }
 
-/// How this standby follows. Without this node's name it is not seen whether it follows itself.
+/// Queries the standby's replication state. Without this node's name, streaming from itself is not detected.
 ///
 /// # Errors
 /// When the server does not answer.
-pub fn following(session: &Session, own: Option<&NodeName>, deadline: Deadline) -> Result<Following, SqlError> {
+pub fn status(session: &Session, own: Option<&NodeName>, deadline: Deadline) -> Result<Following, SqlError> {
     let sends_to_itself = own.map_or_else(|| "false".to_owned(), sends_to);
-    let rows = session.query(
-        &format!("select exists (select from pg_stat_wal_receiver where {STREAMS}), {QUERY}{sends_to_itself}"),
-        deadline,
-    )?;
-    let row = rows.first().ok_or_else(|| SqlError::Broken("the standby did not tell how it follows".to_owned()))?;
-    let text = |column: usize| row.get(column).and_then(Option::as_deref);
-    let lsn = |column| text(column).and_then(|lsn| lsn.parse().ok());
-    let streams = text(0) == Some("t");
+    let sql = format!(
+        "select exists (select from pg_stat_wal_receiver where {STREAMS}) as streams, {COLUMNS}, \
+         {sends_to_itself} as sends_to_itself"
+    );
+    let row = session.row(&sql, deadline)?;
+    let row = row.ok_or_else(|| SqlError::Broken("the standby did not report its replication state".to_owned()))?;
+    let streams = row.is_true("streams");
     Ok(Following {
         streams,
-        from_itself: streams && text(7) == Some("t"),
-        paused: text(1) == Some("t"),
-        received: lsn(2),
-        replayed: lsn(3),
-        primary_end: lsn(4),
-        timeline: text(5).and_then(|number| number.parse().ok()),
-        fails_with_history: text(6) == Some("t"),
+        from_itself: streams && row.is_true("sends_to_itself"),
+        paused: row.is_true("paused"),
+        received: row.get("received"),
+        replayed: row.get("replayed"),
+        primary_end: row.get("primary_end"),
+        timeline: row.get("timeline"),
+        fails_with_history: row.is_true("fails_with_history"),
     })
 }

@@ -1,7 +1,7 @@
-//! Logging in: what the agent's own connection is like, and what it means when there is none.
+//! The agent's own login: its settings, and what a failure means.
 //!
-//! All of it runs in a thread that is the instance's owner: that is what `peer` authentication asks for, and the owner's
-//! password file is read with the owner's rights.
+//! All of it runs in a thread with the rights of the instance's system user. `peer` authentication requires that, and
+//! so does reading that user's password file.
 
 use std::error::Error;
 use std::io::ErrorKind;
@@ -11,19 +11,19 @@ use std::time::Duration;
 
 use postgres::{Client, Config, NoTls};
 
-use super::first_words::first_words;
-use super::session::SqlError;
+use super::error::SqlError;
+use super::first_reply::ask;
 use crate::policy::login::passfile::{Wanted, password};
 use crate::policy::login::refusal::{Meaning, meaning};
 
 /// The name of the password file in the owner's home, where `psql` looks for it, too. Pacemaker sets no PGPASSFILE.
 const PASSWORD_FILE: &str = ".pgpass";
 
-/// A password file of any sensible length.
+/// The size limit for the password file.
 const LIMIT: u64 = 1 << 20;
 
-/// Settings of the session that come before those that its role or database has: each of these would keep a question
-/// from being answered, or change the answer. Every role may set them.
+/// Session settings that override those of the role or database, which could block a query or change its result. Every
+/// role may set them.
 const SETTINGS: [&str; 14] = [
     "search_path=pg_catalog",
     "role=none",
@@ -33,19 +33,19 @@ const SETTINGS: [&str; 14] = [
     "default_transaction_deferrable=off",
     "idle_in_transaction_session_timeout=0",
     "synchronous_commit=local",
-    // A library of the role that is missing ends its sessions.
+    // A missing library in the role's settings would end its sessions.
     "local_preload_libraries=",
-    // A question that the role may not ask is not the end of the session.
+    // A denied query must not end the session.
     "exit_on_error=off",
     "row_security=on",
     "client_min_messages=warning",
-    // No helpers: there may be no room for them.
+    // No parallel workers: there may be no slots for them.
     "max_parallel_workers_per_gather=0",
     "jit=off",
     "standard_conforming_strings=on",
 ];
 
-/// The same, with the first version that knows them.
+/// More such settings, each with the first version that has it.
 const NEWER_SETTINGS: [(&str, u32); 2] = [("idle_session_timeout=0", 14), ("transaction_timeout=0", 17)];
 
 /// What a login needs to know.
@@ -57,22 +57,23 @@ pub(super) struct Login {
     pub(super) database: String,
     /// The owner's home, for the password file.
     pub(super) home: PathBuf,
-    /// Whose server may be told a password over a Unix socket.
+    /// The users whose servers may receive a password over a Unix socket.
     pub(super) owners: Vec<u32>,
     /// The server's major version, where it is known.
     pub(super) version: Option<u32>,
-    /// How long a connection and each question may take. The server is told, too, so that it ends what this side has given up.
+    /// The time limit for connecting and for each query. The server gets it too, so that it cancels what the agent has
+    /// given up on.
     pub(super) bound: Duration,
 }
 
 impl Login {
-    /// Where it leads, for messages.
+    /// The address, for messages.
     pub(super) fn target(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
 
-    /// Connects. The password file is read only where the server asks for a password: a home that hangs costs those nothing
-    /// who need none.
+    /// Connects. The password file is read only if the server asks for a password, so a home directory that hangs does
+    /// not affect other logins.
     pub(super) fn open(&self) -> Result<Client, SqlError> {
         let mut config = self.config();
         match config.connect(NoTls) {
@@ -87,8 +88,8 @@ impl Login {
         }
     }
 
-    /// While the server is down, anybody may listen in its place where the directory is everybody's, `/tmp` for instance, and be
-    /// told the password in clear. A socket's file belongs to who listens there.
+    /// While the server is down, anybody can listen in its place in a public directory such as `/tmp` and receive the
+    /// password in clear text. A socket file belongs to the user who listens on it.
     fn is_strangers_socket(&self) -> bool {
         let socket = Path::new(&self.host).join(format!(".s.PGSQL.{}", self.port));
         let is_owners = || std::fs::symlink_metadata(socket).is_ok_and(|file| self.owners.contains(&file.uid()));
@@ -124,11 +125,11 @@ impl Login {
             Err(why) => format!("{shown} {why}"),
         };
         Err(format!(
-            "it asks for a password for role '{user}', and {why}; correct that file, or let the role in by 'peer' in pg_hba.conf"
+            "it asks for a password for role '{user}', and {why}; correct that file, or use 'peer' for the role in pg_hba.conf"
         ))
     }
 
-    /// What a failed connection or question means.
+    /// Classifies a failed connection or query.
     pub(super) fn classify(&self, error: &postgres::Error) -> SqlError {
         if let Some(server) = error.as_db_error() {
             let text = server.message().to_owned();
@@ -138,9 +139,9 @@ impl Login {
                 Meaning::Failing => SqlError::Failing(text),
             };
         }
-        if let Some(wish) = authentication_wish(error) {
+        if let Some(cause) = unsupported_authentication(error) {
             return SqlError::Refused(format!(
-                "it asks the agent for what it does not have: {wish}; let the role in by 'peer' in pg_hba.conf"
+                "it requires an authentication that the agent cannot provide: {cause}; use 'peer' for the role in pg_hba.conf"
             ));
         }
         let cause = error.source().and_then(|cause| cause.downcast_ref::<std::io::Error>());
@@ -151,31 +152,31 @@ impl Login {
         }
     }
 
-    /// What a server said at first that has given no connection, if it said anything: then it is alive.
-    pub(super) fn first_words(&self, bound: Duration) -> Option<String> {
-        first_words(&self.host, self.port, name(&self.user), name(&self.database), bound).ok().flatten()
+    /// The first reply of a server that gave no connection. Any reply shows that it is alive.
+    pub(super) fn first_reply(&self, bound: Duration) -> Option<String> {
+        ask(&self.host, self.port, name(&self.user), name(&self.database), bound).ok().flatten()
     }
 }
 
-/// Names are cut as PostgreSQL cuts them (NAMEDATALEN): a start-up packet that is too long would be
-/// answered by a closed connection, which looks like a crash.
+/// Truncates a name as PostgreSQL does (NAMEDATALEN). The server closes the connection on an oversized start-up packet,
+/// which looks like a crash.
 fn name(text: &str) -> &str {
     let end = (0..=63).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
     text.get(..end.min(text.len())).unwrap_or(text)
 }
 
-/// Reads a file that must be nobody else's business, as libpq demands of it.
+/// Reads a file that group and others must not be able to access, as libpq requires.
 pub(crate) fn read_private(path: &Path) -> Result<String, String> {
     use std::io::Read;
     use std::os::unix::fs::PermissionsExt;
     let open = |path| std::fs::OpenOptions::new().read(true).open(path);
-    // A pipe in its place would hold up the open.
+    // Opening a pipe would block.
     let found = std::fs::metadata(path).map_err(|e| format!("cannot be read: {e}"))?;
     if !found.is_file() {
-        return Err("is no plain file".to_owned());
+        return Err("is not a plain file".to_owned());
     }
     if found.permissions().mode() & 0o077 != 0 {
-        return Err("is not used, since group or others have access to it: chmod 0600".to_owned());
+        return Err("is ignored because group or others can access it: chmod 0600".to_owned());
     }
     let mut text = Vec::new();
     let read = open(path).and_then(|file| file.take(LIMIT).read_to_end(&mut text));
@@ -183,14 +184,14 @@ pub(crate) fn read_private(path: &Path) -> Result<String, String> {
     Ok(String::from_utf8_lossy(&text).into_owned())
 }
 
-/// The client library, and not the server, gives up where a password is wanted and none was given. It has no kinds of
-/// errors for callers, only words; a test holds them.
+/// Whether a password was required and none given. The client library raises that error, not the server, and offers
+/// only its text to match; a test pins that text.
 fn wants_password(error: &postgres::Error) -> bool {
     error.to_string() == "invalid configuration" && source_of(error).as_deref() == Some("password missing")
 }
 
-/// The server asked for an authentication that the client library, or the agent, cannot give.
-fn authentication_wish(error: &postgres::Error) -> Option<String> {
+/// The cause, if the server asked for an authentication that the client library or the agent cannot provide.
+fn unsupported_authentication(error: &postgres::Error) -> Option<String> {
     matches!(error.to_string().as_str(), "authentication error" | "invalid configuration")
         .then(|| source_of(error).unwrap_or_default())
 }
@@ -277,14 +278,14 @@ mod tests {
             }
         });
         assert!(matches!(login.open(), Err(SqlError::Broken(_))));
-        let words = login.first_words(login.bound);
+        let words = login.first_reply(login.bound);
         assert_eq!(words.as_deref(), Some("could not fork new process for connection: no room"));
     }
 
     #[test]
     fn what_is_no_answer_is_none() {
         let login = Login { bound: Duration::from_millis(200), ..says(b"") };
-        assert_eq!(login.first_words(login.bound), None);
+        assert_eq!(login.first_reply(login.bound), None);
     }
 
     #[test]
@@ -316,7 +317,7 @@ mod tests {
         assert_eq!(login.password().as_deref(), Ok("secret"));
         std::fs::remove_file(&file).unwrap();
         std::fs::create_dir(&file).unwrap();
-        assert!(login.password().unwrap_err().contains("no plain file"));
+        assert!(login.password().unwrap_err().contains("not a plain file"));
     }
 
     #[test]

@@ -1,16 +1,18 @@
 //! The running server, asked by SQL.
 
+pub mod archiver;
 pub mod conflict;
 pub mod connect;
-pub mod detour;
-pub mod first_words;
+pub mod error;
+pub mod first_reply;
 pub mod following;
 pub mod login;
 pub mod observe;
-pub mod position;
-pub mod replication;
+pub mod replay;
+pub mod row;
 pub mod session;
 pub mod sizes;
 pub mod slots;
 pub mod standbys;
+pub mod temporary_upstream;
 pub mod upstream;

@@ -1,17 +1,19 @@
-//! Looking at the instance: from the cheapest fact to the dearest, and no further than needed.
+//! Observing the instance: from the cheapest fact to the most expensive, and no further than needed.
 
 use std::time::Duration;
 
 use super::connect;
-use super::session::{Session, SqlError};
+use super::error::SqlError;
+use super::session::Session;
 use crate::instance::Instance;
-use crate::instance::files::io::read_small;
-use crate::instance::files::pidfile::{PidFile, PostmasterStatus};
-use crate::instance::files::{control, volume};
-use crate::instance::process::processes::{self, is_suspended, is_waiting_login, postmaster_among, title};
+use crate::instance::files::pidfile::{PidFile, read};
+use crate::instance::files::{control, data_directory, volume};
+use crate::instance::process::processes;
+use crate::instance::process::procfs::{is_suspended, postmaster_among};
 use crate::policy::login::refusal::other_database;
+use crate::policy::login::unanswered::{Attempt, Diagnosis, diagnose};
 use crate::sys::Deadline;
-use crate::types::{Role, State};
+use crate::types::{PostmasterStatus, Role, State};
 
 /// What was found, with the connection if there is one.
 #[derive(Debug)]
@@ -31,8 +33,8 @@ impl Observation {
 /// Looks at the instance. A server that is alive has until `deadline` to answer.
 #[must_use]
 pub fn observe(instance: &Instance, deadline: Deadline) -> Observation {
-    let processes = processes::processes(instance);
-    let file = pid_file(instance);
+    let processes = processes::of(instance);
+    let file = read(instance);
     let named = file.as_ref().and_then(|file| file.pid).filter(|pid| processes.is_postmaster(*pid));
     if let Some(pid) = named {
         return ask(instance, pid, file.as_ref(), deadline);
@@ -42,31 +44,12 @@ pub fn observe(instance: &Instance, deadline: Deadline) -> Observation {
     match postmaster_among(&servers) {
         Some(pid) => ask(instance, pid, file.as_ref(), deadline),
         None if servers.is_empty() => {
-            Observation::without_session(instance.missing().map_or(State::Stopped, State::Absent))
+            Observation::without_session(data_directory::missing(instance).map_or(State::Stopped, State::Absent))
         }
         None => {
             Observation::without_session(State::Orphaned { was: control::role_by_files(instance, shortly(deadline)) })
         }
     }
-}
-
-/// What `postmaster.pid` says, if it is there.
-#[must_use]
-pub fn pid_file(instance: &Instance) -> Option<PidFile> {
-    Some(PidFile::parse(&read_small(&instance.data_directory().join("postmaster.pid")).ok()?))
-}
-
-/// The live postmaster's process id.
-#[must_use]
-pub fn postmaster(instance: &Instance) -> Option<i32> {
-    let processes = processes::processes(instance);
-    let named = pid_file(instance).and_then(|file| file.pid).filter(|pid| processes.is_postmaster(*pid));
-    named.or_else(|| postmaster_among(&processes.all()))
-}
-
-/// Whether a login waits for a lock: then the server is alive, whatever it does not answer.
-pub(super) fn login_waits_for_lock(instance: &Instance) -> bool {
-    processes::processes(instance).all().iter().any(|pid| is_waiting_login(&title(*pid)))
 }
 
 fn ask(instance: &Instance, postmaster: i32, file: Option<&PidFile>, deadline: Deadline) -> Observation {
@@ -98,7 +81,7 @@ fn ask_in(
     Ok((session, role))
 }
 
-/// What a live postmaster without an answer means.
+/// The state of a server whose postmaster is alive but gave no answer.
 fn without_answer(
     instance: &Instance,
     status: PostmasterStatus,
@@ -107,37 +90,40 @@ fn without_answer(
     deadline: Deadline,
 ) -> State {
     let files = shortly(deadline);
-    let stopping = status == PostmasterStatus::Stopping;
-    match error {
-        SqlError::NotNow(_) if stopping => State::Stopping,
-        SqlError::NotNow(_) => State::Starting,
+    let (attempt, why) = match error {
+        SqlError::NotNow(why) => (Attempt::NotNow, why),
         SqlError::Refused(why) if volume::is_read_only(instance) => {
-            failing(instance, &format!("{why}; its volume is read-only"), file, deadline)
+            (Attempt::Refused { is_read_only: true }, format!("{why}; its volume is read-only"))
         }
-        SqlError::Refused(why) => State::Restricted { role: control::role_by_files(instance, files), why },
-        SqlError::Failing(why) => failing(instance, &why, file, deadline),
-        SqlError::NoListener(_) | SqlError::Stranger(_) | SqlError::Broken(_) if stopping => State::Stopping,
-        SqlError::NoListener(_) | SqlError::Stranger(_) if status == PostmasterStatus::Unknown => State::Starting,
-        error @ (SqlError::NoListener(_) | SqlError::Stranger(_) | SqlError::Timeout(..) | SqlError::Broken(_)) => {
-            State::Silent { was: control::role_by_files(instance, files), why: error.to_string() }
-        }
+        SqlError::Refused(why) => (Attempt::Refused { is_read_only: false }, why),
+        SqlError::Failing(why) => (Attempt::Failing, why),
+        SqlError::NoListener(_) | SqlError::Stranger(_) => (Attempt::NotListening, error.to_string()),
+        SqlError::Broken(_) => (Attempt::Broken, error.to_string()),
+        SqlError::Timeout(..) => (Attempt::Timeout, error.to_string()),
+    };
+    match diagnose(attempt, status) {
+        Diagnosis::Starting => State::Starting,
+        Diagnosis::Stopping => State::Stopping,
+        Diagnosis::Restricted => State::Restricted { role: control::role_by_files(instance, files), why },
+        Diagnosis::Failing => failing(instance, &why, file, deadline),
+        Diagnosis::Silent => State::Silent { was: control::role_by_files(instance, files), why },
     }
 }
 
-/// A server whose answer says that it cannot work. What ails one database only is told apart by another one.
+/// The state of a server that reports it cannot work. Trying another database shows whether only one is affected.
 fn failing(instance: &Instance, why: &str, file: Option<&PidFile>, deadline: Deadline) -> State {
     let another = other_database(&instance.parameters.pgdatabase);
     match ask_in(instance, another, file, shortly(deadline)) {
         Ok((_, role)) => State::Restricted { role, why: why.to_owned() },
         Err(_) => State::Silent {
             was: control::role_by_files(instance, shortly(deadline)),
-            why: format!("all it answers is an error: {why}"),
+            why: format!("it answers only with an error: {why}"),
         },
     }
 }
 
-/// For the control file, which is local, when the deadline may be used up. No action keeps less for its answer than twice what
-/// this takes beyond it.
+/// A short deadline for the control file, which is local, even if the given one has passed. Every action reserves at
+/// least twice this overrun for its answer.
 fn shortly(deadline: Deadline) -> Deadline {
     let time = deadline.remaining().clamp(Duration::from_millis(100), Duration::from_millis(500));
     Deadline::after(time)

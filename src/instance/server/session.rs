@@ -1,60 +1,34 @@
 //! One SQL connection with every wait bounded on this side.
 //!
-//! A server whose postmaster is stopped accepts the socket connection in the kernel's backlog and never
-//! answers; no option of the client library bounds that. So a thread of its own talks to the server,
-//! and the action waits for the thread only as long as it can afford.
+//! When the postmaster is suspended, the kernel still accepts the connection into its backlog and nobody answers; no
+//! option of the client library bounds that. So a separate thread talks to the server, and the action waits for it only
+//! as long as it can afford.
 
 use std::cell::Cell;
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
-use postgres::{Client, SimpleQueryMessage};
+use postgres::Client;
 
+use super::error::SqlError;
 use super::login::Login;
-use super::observe;
+use super::row::Row;
 use crate::instance::Instance;
-use crate::instance::files::as_owner;
+use crate::instance::files::{as_owner, data_directory};
 use crate::instance::process::processes;
 use crate::policy::login::address::Place;
 use crate::policy::settings::Settings;
 use crate::sys::Deadline;
 use crate::types::Gather;
 
-/// How long a server may take for its first words after a connection has failed. The deadline may be used up.
-const FIRST_WORDS: Duration = Duration::from_millis(500);
+/// The time allowed for the server's first reply after a failed connection, even if the deadline has passed.
+const FIRST_REPLY: Duration = Duration::from_millis(500);
 
-/// Why a server lets nobody in whose logins wait. On a standby that has lost its primary, only a promotion ends the transaction.
-pub(super) const LOCKED: &str = "its logins wait for a lock of a system catalog, or of the database; end the transaction that holds it, on the primary";
-
-/// A row: its columns as text, `None` for null.
-pub(super) type Row = Vec<Option<String>>;
-
-/// Why there is no answer to a query.
-#[derive(Debug, thiserror::Error)]
-pub enum SqlError {
-    /// Nothing listens: no socket, or the connection was refused.
-    #[error("cannot connect to {0}")]
-    NoListener(String),
-    /// The server says that it is starting, recovering or shutting down.
-    #[error("the server does not take connections now: {0}")]
-    NotNow(String),
-    /// The server answered with any other error: it is alive.
-    #[error("the server refuses: {0}")]
-    Refused(String),
-    /// The server answered with an error that says that it cannot work.
-    #[error("the server cannot work: {0}")]
-    Failing(String),
-    /// A server answered that is not this instance's.
-    #[error("the server at {0} is another instance's; correct pghost or pgport")]
-    Stranger(String),
-    /// No answer in time.
-    #[error("no answer from {0} in {1} ms")]
-    Timeout(String, u128),
-    /// The connection broke, or the agent could not make one.
-    #[error("the connection failed: {0}")]
-    Broken(String),
-}
+/// The reason given when logins wait for a lock. On a standby that has lost its primary, only a promotion ends the
+/// transaction.
+pub(crate) const LOCKED: &str =
+    "its logins wait for a lock on a system catalog or the database; end the transaction that holds it, on the primary";
 
 /// An open connection.
 #[derive(Debug)]
@@ -62,11 +36,11 @@ pub struct Session {
     target: String,
     queries: Sender<String>,
     answers: Receiver<(usize, Result<Vec<Row>, SqlError>)>,
-    /// How many queries there were: the answer to an earlier one that came too late is none to the last.
+    /// The number of queries sent, so that a late answer is not mistaken for that to the latest query.
     asked: Cell<usize>,
 }
 
-/// Connects to this place, as the instance's owner.
+/// Connects to this address as the instance's system user.
 pub(super) fn log_in(
     instance: &Instance,
     place: &Place,
@@ -78,8 +52,8 @@ pub(super) fn log_in(
         return Err(SqlError::NoListener(format!("{host}:{port}")));
     }
     let owner = instance.owner().map_err(|e| SqlError::Broken(e.to_string()))?;
-    // By the directory, too: a slip in `system_user` hides no server.
-    let of_directory = processes::processes(instance).owner();
+    // The directory's owner counts too, so that a typo in `system_user` hides no server.
+    let of_directory = processes::of(instance).owner();
     let login = Login {
         host: host.clone(),
         port: *port,
@@ -87,7 +61,7 @@ pub(super) fn log_in(
         database: database.to_owned(),
         home: owner.home().to_owned(),
         owners: of_directory.into_iter().chain([owner.uid()]).collect(),
-        version: instance.major_version(),
+        version: data_directory::major_version(instance),
         bound: deadline.remaining(),
     };
     let (queries, inbox) = mpsc::channel::<String>();
@@ -99,7 +73,7 @@ pub(super) fn log_in(
     };
     owner.spawn_thread(Box::new(work)).map_err(|e| SqlError::Broken(e.to_string()))?;
     let connected = match session.receive(deadline.at_most(deadline.remaining() / 2)) {
-        Err(SqlError::Timeout(..)) if observe::login_waits_for_lock(instance) => {
+        Err(SqlError::Timeout(..)) if processes::login_waits_for_lock(instance) => {
             Err(SqlError::Refused(LOCKED.to_owned()))
         }
         Err(SqlError::Timeout(..)) => session.receive(deadline),
@@ -107,16 +81,18 @@ pub(super) fn log_in(
     };
     match connected {
         Ok(_) => Ok(session),
-        Err(error @ (SqlError::Timeout(..) | SqlError::Broken(_))) => Err(despite(instance, &login).unwrap_or(error)),
+        Err(error @ (SqlError::Timeout(..) | SqlError::Broken(_))) => {
+            Err(refusal_in_first_reply(instance, &login).unwrap_or(error))
+        }
         Err(error) => Err(error),
     }
 }
 
-/// What shows that a server is alive to which no connection was made.
-fn despite(instance: &Instance, login: &Login) -> Option<SqlError> {
+/// The refusal, if the server's first reply shows that it is alive despite the failed connection.
+fn refusal_in_first_reply(instance: &Instance, login: &Login) -> Option<SqlError> {
     let login = login.clone();
-    let listen = move || login.first_words(FIRST_WORDS).ok_or_else(|| std::io::ErrorKind::NotFound.into());
-    as_owner::as_owner(instance, listen, Deadline::after(FIRST_WORDS)).ok().map(SqlError::Refused)
+    let listen = move || login.first_reply(FIRST_REPLY).ok_or_else(|| std::io::ErrorKind::NotFound.into());
+    as_owner::run(instance, listen, Deadline::after(FIRST_REPLY)).ok().map(SqlError::Refused)
 }
 
 impl Session {
@@ -131,16 +107,30 @@ impl Session {
         self.receive(deadline)
     }
 
-    /// The settings of the running server by these names, those that the role may see. The names are the
-    /// agent's own words.
+    /// Runs a query that returns at most one row.
+    pub(crate) fn row(&self, sql: &str, deadline: Deadline) -> Result<Option<Row>, SqlError> {
+        Ok(self.query(sql, deadline)?.into_iter().next())
+    }
+
+    /// Runs a query that returns one value; `None` for null or no row.
+    pub(crate) fn value(&self, sql: &str, deadline: Deadline) -> Result<Option<String>, SqlError> {
+        Ok(self.row(sql, deadline)?.and_then(Row::into_value))
+    }
+
+    /// Runs a query that returns one boolean; null or no row counts as false.
+    pub(crate) fn is_true(&self, sql: &str, deadline: Deadline) -> Result<bool, SqlError> {
+        Ok(self.value(sql, deadline)?.as_deref() == Some("t"))
+    }
+
+    /// The named settings of the running server, as far as the role may see them. The names are the agent's own
+    /// constants and need no quoting.
     ///
     /// # Errors
     /// When the server does not answer.
     pub fn settings(&self, names: &[&'static str], deadline: Deadline) -> Result<Settings, SqlError> {
         let sql = format!("select name, setting from pg_settings where name in ('{}')", names.join("', '"));
-        let pair = |row: Row| row.into_iter().collect::<Option<Vec<_>>>()?.try_into().ok();
-        let pairs = self.query(&sql, deadline)?.into_iter().filter_map(pair);
-        Ok(pairs.map(|[name, value]: [String; 2]| (name, value)).into_map())
+        let pair = |row: &Row| Some((row.get("name")?, row.get("setting")?));
+        Ok(self.query(&sql, deadline)?.iter().filter_map(pair).into_map())
     }
 
     /// Asks for a checkpoint and waits for it.
@@ -151,10 +141,10 @@ impl Session {
         self.query("checkpoint", deadline).map(drop)
     }
 
-    /// Asks for a checkpoint and waits for it as long as that is worth it.
+    /// Requests a checkpoint and waits for it as long as `is_worth_it` holds.
     ///
     /// # Errors
-    /// As [`Session::checkpoint`], and when it is worth it no longer.
+    /// As [`Session::checkpoint`], and when the wait is abandoned.
     pub fn checkpoint_while(&self, mut is_worth_it: impl FnMut() -> bool, deadline: Deadline) -> Result<(), SqlError> {
         const STEP: Duration = Duration::from_millis(500);
         let mut answer = self.query("checkpoint", deadline.at_most(STEP));
@@ -167,10 +157,9 @@ impl Session {
     /// Whether the server is in recovery.
     ///
     /// # Errors
-    /// As [`Session::query`].
+    /// When the server refuses or does not answer.
     pub fn is_in_recovery(&self, deadline: Deadline) -> Result<bool, SqlError> {
-        let rows = self.query("select pg_is_in_recovery()", deadline)?;
-        match rows.first().and_then(|row| row.first()).and_then(Option::as_deref) {
+        match self.value("select pg_is_in_recovery()", deadline)?.as_deref() {
             Some("t") => Ok(true),
             Some("f") => Ok(false),
             other => Err(SqlError::Broken(format!("pg_is_in_recovery() answered {other:?}"))),
@@ -182,9 +171,8 @@ impl Session {
     /// # Errors
     /// As [`Session::query`].
     pub(super) fn backend(&self, deadline: Deadline) -> Result<i32, SqlError> {
-        let rows = self.query("select pg_backend_pid()", deadline)?;
-        let pid = rows.first().and_then(|row| row.first()?.as_deref()?.parse().ok());
-        pid.ok_or_else(|| SqlError::Broken("pg_backend_pid() had no usable answer".to_owned()))
+        let pid = self.value("select pg_backend_pid()", deadline)?.and_then(|pid| pid.parse().ok());
+        pid.ok_or_else(|| SqlError::Broken("pg_backend_pid() returned no usable result".to_owned()))
     }
 
     fn receive(&self, deadline: Deadline) -> Result<Vec<Row>, SqlError> {
@@ -204,7 +192,7 @@ impl Session {
     }
 }
 
-/// The thread's life: tell whether there is a connection, then answer query after query.
+/// The thread's main loop: report whether there is a connection, then answer each query.
 fn serve(
     client: Result<Client, SqlError>,
     queries: &Receiver<String>,
@@ -217,15 +205,7 @@ fn serve(
     };
     let _ = answers.send((0, Ok(Vec::new())));
     for (number, sql) in (1..).zip(queries) {
-        let rows = client.simple_query(&sql).map(|messages| rows(&messages));
+        let rows = client.simple_query(&sql).map(|messages| Row::all_of(&messages));
         let _ = answers.send((number, rows.map_err(|e| login.classify(&e))));
     }
-}
-
-fn rows(messages: &[SimpleQueryMessage]) -> Vec<Row> {
-    let rows = messages.iter().filter_map(|message| match message {
-        SimpleQueryMessage::Row(row) => Some(row),
-        _ => None,
-    });
-    rows.map(|row| (0..row.len()).map(|column| row.get(column).map(str::to_owned)).collect()).collect()
 }

@@ -1,13 +1,15 @@
-//! Whom a standby receives WAL from, and the order to receive it from another server.
+//! The server that a standby streams from, and how to change it.
 
-use super::session::{Row, Session, SqlError};
+use super::error::SqlError;
+use super::row::Row;
+use super::session::Session;
 use crate::instance::Instance;
 use crate::instance::files::settings::{self, SettingsError};
 use crate::sys::Deadline;
-use crate::types::{Conninfo, ConninfoError, NodeName};
+use crate::types::{Conninfo, ConninfoError, NodeName, quoted};
 
-/// What would show the text of a statement in the server's log or in its statistics. Only a superuser may set these, or
-/// one who was granted that.
+/// Turns off everything that would show a statement's text in the server's log or statistics. Setting these takes a
+/// superuser or a grant.
 const SILENCE: [&str; 7] = [
     "set log_statement = none",
     "set log_min_error_statement = panic",
@@ -23,12 +25,13 @@ const SILENCE: [&str; 7] = [
 pub struct Upstream {
     /// The setting.
     pub conninfo: Result<Conninfo, ConninfoError>,
-    /// It was given on the server's command line, so that nothing else counts.
+    /// It was given on the server's command line, which overrides all files.
     pub fixed: bool,
 }
 
-/// Whether the WAL receiver streams, by `pg_stat_wal_receiver`. The view shows what the process has told last: one that is suspended,
-/// or waits for a disk, streams for ever there. A healthy one gives up a primary that is silent for `wal_receiver_timeout`.
+/// The condition that the WAL receiver streams. `pg_stat_wal_receiver` shows the last state reported, so a receiver
+/// that is suspended or waits for a disk appears to stream forever. A healthy one disconnects from a primary that is
+/// silent for `wal_receiver_timeout`.
 pub(super) const STREAMS: &str = "status = 'streaming' and (current_setting('wal_receiver_timeout')::interval = '0' or \
      coalesce(now() - last_msg_receipt_time < current_setting('wal_receiver_timeout')::interval + interval '30s', true))";
 
@@ -36,21 +39,21 @@ pub(super) const STREAMS: &str = "status = 'streaming' and (current_setting('wal
 ///
 /// # Errors
 /// When its configuration cannot be read.
-pub fn upstream_by_files(instance: &Instance, deadline: Deadline) -> Result<Upstream, SettingsError> {
+pub fn read_from_files(instance: &Instance, deadline: Deadline) -> Result<Upstream, SettingsError> {
     const NAME: &str = "primary_conninfo";
-    let text = settings::settings(instance, &[NAME], deadline)?.remove(NAME).unwrap_or_default();
+    let text = settings::read(instance, &[NAME], deadline)?.remove(NAME).unwrap_or_default();
     Ok(Upstream { conninfo: text.parse(), fixed: instance.parameters.start_opts.contains(NAME) })
 }
 
-/// Whether the standby's WAL receiver streams. One that streams from its own server does not count: there is a WAL
-/// sender for it then, under the node's own name.
+/// Whether the standby's WAL receiver streams. Streaming from its own server does not count; that shows as a WAL sender
+/// under the node's own name.
 ///
 /// # Errors
 /// When the server does not answer.
 pub fn streams(session: &Session, own: &NodeName, deadline: Deadline) -> Result<bool, SqlError> {
     let sends_to_itself = sends_to(own);
     let sql = format!("select exists (select from pg_stat_wal_receiver where {STREAMS}) and not {sends_to_itself}");
-    is_true(session, &sql, deadline)
+    session.is_true(&sql, deadline)
 }
 
 /// Whether the WAL receiver streams from this host of the connection string.
@@ -62,39 +65,35 @@ pub fn streams_from(session: &Session, host: &str, deadline: Deadline) -> Result
         "select exists (select from pg_stat_wal_receiver where status = 'streaming' and sender_host = {})",
         literal(host)
     );
-    is_true(session, &sql, deadline)
+    session.is_true(&sql, deadline)
 }
 
 /// The server's `primary_conninfo`; `None` when the role may not see it.
 ///
 /// # Errors
 /// When the server does not answer.
-pub fn upstream(session: &Session, deadline: Deadline) -> Result<Option<Upstream>, SqlError> {
-    let sql = "select setting, source = 'command line' from pg_settings where name = 'primary_conninfo'";
-    let rows = session.query(sql, deadline)?;
-    let upstream = |row: &Row| {
-        let fixed = row.get(1)?.as_deref() == Some("t");
-        Some(Upstream { conninfo: row.first()?.as_deref()?.parse(), fixed })
-    };
-    Ok(rows.first().and_then(upstream))
+pub fn read(session: &Session, deadline: Deadline) -> Result<Option<Upstream>, SqlError> {
+    let sql = "select setting, source = 'command line' as fixed from pg_settings where name = 'primary_conninfo'";
+    let upstream = |row: Row| Some(Upstream { conninfo: row.text("setting")?.parse(), fixed: row.is_true("fixed") });
+    Ok(session.row(sql, deadline)?.and_then(upstream))
 }
 
-/// Whether the role may do what [`Session::set_primary_conninfo`] does. It is asked first, because the server logs a
-/// statement that it refuses, and this one may hold a password.
+/// Whether the role may do what [`set_primary_conninfo`] does. This is checked first because the server logs a refused
+/// statement, which may hold a password.
 ///
 /// # Errors
 /// When the server does not answer.
 pub fn may_set_primary_conninfo(session: &Session, deadline: Deadline) -> Result<bool, SqlError> {
     // allow_alter_system exists from version 17 on, has_parameter_privilege from 15 on.
-    if !is_true(session, "select current_setting('allow_alter_system', true) is distinct from 'off'", deadline)? {
+    if !session.is_true("select current_setting('allow_alter_system', true) is distinct from 'off'", deadline)? {
         return Ok(false);
     }
-    if is_true(session, "select current_setting('is_superuser') = 'on'", deadline)? {
+    if session.is_true("select current_setting('is_superuser') = 'on'", deadline)? {
         return Ok(true);
     }
     let sql = "select has_parameter_privilege('primary_conninfo', 'alter system') \
                and has_function_privilege('pg_reload_conf()', 'execute')";
-    match is_true(session, sql, deadline) {
+    match session.is_true(sql, deadline) {
         Err(SqlError::Refused(_)) => Ok(false),
         answer => answer,
     }
@@ -118,11 +117,6 @@ pub fn set_primary_conninfo(session: &Session, conninfo: &Conninfo, deadline: De
     session.query("select pg_reload_conf()", deadline).map(drop)
 }
 
-fn is_true(session: &Session, sql: &str, deadline: Deadline) -> Result<bool, SqlError> {
-    let rows = session.query(sql, deadline)?;
-    Ok(rows.first().and_then(|row| row.first()?.as_deref()) == Some("t"))
-}
-
 /// The condition that this server has a WAL sender for the node.
 pub(super) fn sends_to(node: &NodeName) -> String {
     format!("exists (select from pg_stat_replication where application_name = {})", literal(node.application_name()))
@@ -130,7 +124,7 @@ pub(super) fn sends_to(node: &NodeName) -> String {
 
 /// A string constant that means the same whatever `standard_conforming_strings` is.
 fn literal(text: &str) -> String {
-    format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
+    format!("E{}", quoted(text))
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
-//! Where the WAL in a directory ends, found in a time that does not depend on how much there is.
+//! Finds the end of the WAL in a directory, in a time that does not depend on the amount of WAL.
 //!
-//! The names of the segments tell which timelines there may be. Of the youngest one, the last segment whose first page is
-//! right for its place is looked for by halving: PostgreSQL brings a segment to disk before it begins the next, so that
-//! what comes before it is whole. Then all records are read from the segment before it on, with their checksums, to the first
-//! that is not whole: there recovery ends, too.
+//! The segment names give the possible timelines. On the newest, a binary search finds the last segment whose first
+//! page has the right address. PostgreSQL syncs a segment before it starts the next, so everything before that is
+//! complete. Records are then read and checksummed from the preceding segment on, up to the first incomplete one, where
+//! recovery would end too.
 //!
-//! What was found is brought to disk before it is told: WAL that a receiver has only written may be gone after the loss of
-//! power, and who was promoted for it with it.
+//! The WAL is synced before its end is reported. WAL that a receiver has only written may vanish in a power loss, after
+//! a node was promoted for having it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
@@ -17,20 +17,21 @@ use std::rc::Rc;
 
 use nix::libc;
 
-use super::page::{Kind, PAGE, Page, header_at};
-use super::records::{Pages, end_of_records, first_record};
-use super::timelines::{name_of_segment, parse_segment_name, read_history};
+use super::page::{Kind, PAGE, Page};
+use super::records::{Pages, content_at, end_of_records, first_record};
+use super::segments::{name_of_segment, parse_segment_name};
+use super::timelines::{leads_on_from, read_history};
 use crate::instance::files::control::ControlData;
 use crate::types::{Gather, History, Lsn, Position, Timeline};
 
-/// Where a recovery of this instance would begin, or is at least.
+/// Where a recovery of this instance would begin, or a point that it has already reached.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Begin {
-    /// The timeline that is certain.
+    /// The timeline that the instance is known to have reached.
     pub timeline: Timeline,
     /// A record begins or ends here.
     pub at: Lsn,
-    /// Up to where WAL has been replayed for certain.
+    /// How far WAL is known to have been replayed.
     pub replayed: Option<Position>,
 }
 
@@ -54,7 +55,7 @@ pub(super) fn end_of_files(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Resul
         let Some(end) = files.end(begin)? else { continue };
         let position = Position { timeline: history.timeline_at(end).max(begin.timeline), end };
         best = best.max(Some(position));
-        // Nothing of this timeline but what was copied from its parent: the parent may have more.
+        // If this timeline has only what was copied from its parent, the parent may have more.
         if end > history.last().begin {
             break;
         }
@@ -62,7 +63,8 @@ pub(super) fn end_of_files(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Resul
     Ok(best)
 }
 
-/// Reads in the files of one line of timelines. A page that cannot be read is none, as for a recovery (`XLogPageRead`).
+/// Gives `read` the files of one timeline history. An unreadable page counts as missing, as in recovery
+/// (`XLogPageRead`).
 ///
 /// # Errors
 /// When the directory cannot be read.
@@ -75,10 +77,10 @@ pub(super) fn with_files<T>(
     Ok(read(&mut Files::new(pg_wal, &segments(pg_wal, kind.segment_size)?, history, kind)))
 }
 
-/// The file of the segment in which the youngest timeline begins, where its WAL ends before that, and the one of the timeline
-/// before reaches as far. A receiver asks for that segment from its beginning, into a file of zeros. Recovery prefers it
-/// (`XLogFileReadAnyTLI`), and where it ends cannot go on on the timeline before ("previous recovered WAL file came from
-/// timeline", `WaitForWALToBecomeAvailable` in xlogrecovery.c).
+/// Finds a partly received first segment of the newest timeline: its WAL ends before the fork, and the parent
+/// timeline's file reaches at least as far. A receiver requests that segment from its start, into a zeroed file.
+/// Recovery prefers that file (`XLogFileReadAnyTLI`) and cannot continue on the parent timeline where it ends
+/// ("previous recovered WAL file came from timeline", `WaitForWALToBecomeAvailable` in xlogrecovery.c).
 ///
 /// # Errors
 /// When the directory or a segment cannot be read.
@@ -88,14 +90,14 @@ pub(super) fn first_segment_in_part(pg_wal: &Path, begin: Begin, kind: Kind) -> 
     for timeline in younger.into_iter().filter(|timeline| *timeline > begin.timeline) {
         let Ok(history) = read_history(pg_wal, timeline) else { continue };
         let fork = history.last().begin;
-        let number = fork.0 / kind.segment_size.max(PAGE);
+        let number = fork.segment_at(kind.segment_size.max(PAGE));
         if !segments.get(&number).is_some_and(|there| there.contains(&timeline)) {
             continue;
         }
         let end = |segments: &Segments| Files::new(pg_wal, segments, &history, kind).end(begin);
         let with = end(&segments)?;
         segments.entry(number).or_default().remove(&timeline);
-        // What the timeline before has beyond the fork, recovery must not come to.
+        // Recovery must not reach the parent timeline's WAL beyond the fork.
         let is_in_part =
             end(&segments)?.is_some_and(|without| with < Some(fork) && with <= Some(without) && without <= fork);
         let name = name_of_segment(timeline, number, kind.segment_size).filter(|_| is_in_part);
@@ -104,15 +106,7 @@ pub(super) fn first_segment_in_part(pg_wal: &Path, begin: Begin, kind: Kind) -> 
     Ok(None)
 }
 
-/// Whether an instance that has replayed WAL up to this position may go on to a timeline: what an archive has of one that was given
-/// up leaves the instance's own line before that (`InitWalRecovery`: "does not contain minimum recovery point"), and nobody goes to one
-/// without a history.
-pub(super) fn leads_on_from(pg_wal: &Path, timeline: Timeline, replayed: Option<Position>) -> bool {
-    let Some(replayed) = replayed.filter(|replayed| timeline > replayed.timeline) else { return true };
-    read_history(pg_wal, timeline).is_ok_and(|history| history.timeline_at(replayed.end) == replayed.timeline)
-}
-
-/// The segments by number, with the timelines of which there is a file.
+/// The segments by number, each with the timelines that have a file for it.
 type Segments = BTreeMap<u64, BTreeSet<Timeline>>;
 
 fn segments(pg_wal: &Path, segment_size: u64) -> io::Result<Segments> {
@@ -126,16 +120,16 @@ fn segments(pg_wal: &Path, segment_size: u64) -> io::Result<Segments> {
     Ok(segments)
 }
 
-/// The timelines that recovery may come to, the youngest first.
+/// The timelines that recovery may reach, newest first.
 fn timelines(pg_wal: &Path, segments: &Segments, begin: Begin, segment_size: u64) -> Vec<Timeline> {
-    let first = begin.at.0 / segment_size.max(PAGE);
+    let first = begin.at.segment_at(segment_size.max(PAGE));
     let found: BTreeSet<_> = segments.range(first..).flat_map(|(_, timelines)| timelines.iter().copied()).into_set();
     let may_be_read =
         |timeline: &Timeline| *timeline >= begin.timeline && leads_on_from(pg_wal, *timeline, begin.replayed);
     found.into_iter().rev().filter(may_be_read).collect()
 }
 
-/// The files of one line of timelines.
+/// The segment files of one timeline history.
 pub(super) struct Files<'a> {
     pg_wal: &'a Path,
     segments: &'a Segments,
@@ -151,13 +145,14 @@ impl<'a> Files<'a> {
         Files { pg_wal, segments, history, kind, open: None, last: None, error: None }
     }
 
-    /// The file of the segment that recovery would read: the youngest of the line (`XLogFileReadAnyTLI`).
+    /// The file that recovery would read for a segment: that of the newest timeline in the history
+    /// (`XLogFileReadAnyTLI`).
     fn file_of(&self, number: u64) -> Option<(Timeline, PathBuf)> {
         let there = self.segments.get(&number)?;
         let end = Lsn(number.checked_add(1)?.checked_mul(self.kind.segment_size)?);
         let begin = Lsn(number.checked_mul(self.kind.segment_size)?);
         let line = self.history.stretches();
-        // What a timeline wrote beyond the point where its child forked off is not of this line.
+        // What a timeline wrote after its child forked off is not part of this history.
         let until = line.iter().skip(1).map(|child| child.begin).chain([Lsn(u64::MAX)]);
         let of_line = line.iter().zip(until).filter(|(stretch, until)| stretch.begin < end && begin < *until);
         let timeline =
@@ -166,7 +161,7 @@ impl<'a> Files<'a> {
     }
 
     fn end(&mut self, begin: Begin) -> io::Result<Option<Lsn>> {
-        let first = begin.at.0 / self.kind.segment_size.max(PAGE);
+        let first = begin.at.segment_at(self.kind.segment_size.max(PAGE));
         let Some(last) = self.last_segment(first) else { return self.checked(None) };
         let end = (first..=last).rev().skip(1).find_map(|number| self.end_from_segment(number, begin, first));
         let end = end.or_else(|| self.end_from(begin.at));
@@ -174,30 +169,30 @@ impl<'a> Files<'a> {
         self.checked(end.map(Lsn))
     }
 
-    /// The end of whole records in later segments than this end. A loss of power tears the last segment only, so these show that
-    /// something is missing in between. The next one may be what is damaged.
+    /// The end of complete records in segments after `end`. A power loss tears only the last segment, so such records
+    /// prove a gap. Two segments are tried, since the next may be the damaged one.
     pub(super) fn end_beyond(&mut self, end: Lsn) -> Option<Lsn> {
         let size = self.kind.segment_size.max(PAGE);
-        let later = self.segments.range(end.0 / size + 1..).map(|(number, _)| *number);
+        let later = self.segments.range(end.segment_at(size) + 1..).map(|(number, _)| *number);
         let later: Vec<_> = later.filter(|number| self.has_segment(*number)).take(2).collect();
         let at = Lsn(later.into_iter().find_map(|number| self.first_of_line(number * size))?);
         self.error = None;
         self.end(Begin { timeline: self.history.last().timeline, at, replayed: None }).unwrap_or(Some(at))
     }
 
-    /// A promotion gives the parent's segments beyond the fork the new timeline's names, with all that is in them
-    /// (`RemoveNonParentXlogFiles` in xlog.c).
+    /// The first record of a segment, if it belongs to this history. A promotion recycles the parent's segments beyond
+    /// the fork under the new timeline's names, contents included (`RemoveNonParentXlogFiles` in xlog.c).
     fn first_of_line(&mut self, segment: u64) -> Option<u64> {
         let timeline = self.history.timeline_at(Lsn(segment + 1));
         self.page(segment).filter(|page| page.timeline >= timeline).and_then(|_| first_record(self, segment))
     }
 
-    /// What could not be read is not the end of the WAL.
+    /// Reports a pending read error: an unreadable page is not the end of the WAL.
     fn checked<T>(&mut self, found: T) -> io::Result<T> {
         self.error.take().map_or(Ok(found), Err)
     }
 
-    /// The last of the segments that follow each other from `first` on whose first page is right.
+    /// The last of the consecutive segments from `first` on whose first page is valid.
     fn last_segment(&mut self, first: u64) -> Option<u64> {
         let mut missing = first;
         while self.has_segment(missing) {
@@ -230,8 +225,8 @@ impl<'a> Files<'a> {
 
     /// The end of the records from here on.
     fn end_from(&mut self, at: Lsn) -> Option<u64> {
-        let header = if at.0 % PAGE == 0 { header_at(at.0, self.kind.segment_size) } else { 0 };
-        end_of_records(self, at.0 + header)
+        let begin = content_at(at.0, self.kind.segment_size);
+        end_of_records(self, begin)
     }
 
     fn sync(&self, numbers: std::ops::RangeInclusive<u64>) -> io::Result<()> {

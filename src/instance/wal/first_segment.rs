@@ -1,4 +1,4 @@
-//! What a standby that went down had of the first segment of a new timeline.
+//! The first segment of a new timeline, when a standby went down after receiving only part of it.
 
 use std::fs;
 use std::path::PathBuf;
@@ -11,11 +11,11 @@ use crate::instance::files::control::ControlData;
 use crate::instance::files::io::{beside, sync_directory};
 use crate::sys::Deadline;
 
-/// Renames it to what PostgreSQL takes for no segment. Nothing is in it that the file of the timeline before has not, and it is
-/// fetched again. Returns the new name; `None` when there is no such file.
+/// Renames that segment so that PostgreSQL ignores it and fetches it again. The parent timeline's file has everything
+/// in it. Returns the new name, or `None` if there is no such file.
 ///
 /// # Errors
-/// When it cannot be found out, or not be renamed.
+/// When the WAL cannot be read, or the file cannot be renamed.
 pub fn set_first_segment_aside(
     instance: &Instance,
     control: &ControlData,
@@ -30,5 +30,5 @@ pub fn set_first_segment_aside(
         sync_directory(&pg_wal)?;
         Ok(Some(aside))
     };
-    as_owner::as_owner(instance, set_aside, deadline)
+    as_owner::run(instance, set_aside, deadline)
 }

@@ -1,8 +1,8 @@
 //! Whether an instance can replay the WAL that it has.
 //!
-//! A segment that somebody has removed, or a record that the disk has damaged, holds up a standby until its primary sends that
-//! again. Without a primary it waits there, and a promotion ends the recovery there (`ReadRecord` in xlogrecovery.c), with all that
-//! comes later given up. That an archive has the segment is no excuse: it may lack the next one, or be too slow for the promotion.
+//! A removed segment or a damaged record blocks a standby until its primary sends it again. Without a primary it waits
+//! there, and a promotion ends recovery there (`ReadRecord` in xlogrecovery.c), losing everything after it. A copy in
+//! the archive does not help: the archive may lack the next segment, or be too slow for the promotion.
 
 use std::io;
 use std::path::Path;
@@ -19,10 +19,10 @@ use crate::instance::files::control::{self, ControlData};
 use crate::sys::Deadline;
 use crate::types::{Lsn, Position, Vote};
 
-/// So much of what is to be replayed next is read for a vote, which must not take longer when there is more.
+/// How much unreplayed WAL is read for a vote, whose duration must not grow with the backlog.
 const NEXT: u64 = 16 << 20;
 
-/// In so much of a segment a record ends, as a rule.
+/// A record usually ends within this much of a segment.
 const SAMPLE: u64 = 1 << 20;
 
 /// The WAL that an instance has not replayed yet.
@@ -34,8 +34,8 @@ pub(super) struct Unreplayed {
     pub kind: Kind,
 }
 
-/// A node that cannot replay what it has is not to be promoted, and nobody is without what it has beyond the break. The WAL up to
-/// `replayed` is not looked at.
+/// Turns the vote into an unknown one if the WAL has a break. The node must not be promoted, and its WAL beyond the
+/// break must not be given up. WAL up to `replayed` is not checked.
 pub(crate) fn unless_broken(
     instance: &Instance,
     vote: Vote,
@@ -48,18 +48,19 @@ pub(crate) fn unless_broken(
     found.map_or(vote, |(at, until)| Vote::Unknown { why: in_words(at), at_least: Some(until) })
 }
 
-/// Why a promotion would not reach this end, of which so many bytes are to be replayed. All of them are read, if there is time.
+/// Why a promotion would not reach `until`, with `to_replay` bytes left to replay. All of them are read, if there is
+/// time.
 #[must_use]
 pub fn why_short_of(instance: &Instance, until: Position, to_replay: u64, deadline: Deadline) -> Option<String> {
     if to_replay <= NEXT {
         return None;
     }
-    let kind = Kind::of(&control::control_data(instance, deadline).ok()?);
+    let kind = Kind::of(&control::read(instance, deadline).ok()?);
     let from = Lsn(until.end.0.saturating_sub(to_replay));
     find_break(instance, Unreplayed { from, until, kind }, u64::MAX, deadline).map(|(at, _)| in_words(at))
 }
 
-/// The end of what the files have beyond a break at this end, or where the recovery begins when there is no WAL from there on.
+/// The end of the WAL beyond a break at `end`, or at the start of recovery if there is no WAL from there on.
 #[must_use]
 pub fn beyond_break(
     instance: &Instance,
@@ -71,7 +72,7 @@ pub fn beyond_break(
     find_break(instance, Unreplayed { from: wal.until.end, ..wal }, NEXT, deadline).map(|(_, end)| end)
 }
 
-/// Where the recovery of this instance, which does not run, would stop short of changes that its data files may have.
+/// Where the recovery of this stopped instance would end short of changes that its data files may hold.
 pub(crate) fn break_of_stopped(instance: &Instance, control: &ControlData, deadline: Deadline) -> Option<Lsn> {
     let end = reach::end_by_files(instance, control, deadline).ok().flatten().map(|found| found.end);
     find_break(instance, since_checkpoint(instance, end, control), u64::MAX, deadline).map(|(at, _)| at)
@@ -83,11 +84,11 @@ fn since_checkpoint(instance: &Instance, end: Option<Lsn>, control: &ControlData
     Unreplayed { from: control.redo, until, kind: Kind::of(control) }
 }
 
-/// What cannot be looked at in time counts as whole: the server has said that it is there.
+/// WAL that cannot be checked in time counts as intact: the server has reported that it has it.
 fn find_break(instance: &Instance, wal: Unreplayed, bytes: u64, deadline: Deadline) -> Option<(Lsn, Position)> {
     let pg_wal = instance.data_directory().join("pg_wal");
-    let found = as_owner::as_owner(instance, move || break_in(&pg_wal, wal, bytes), deadline);
-    found.map_err(|e| log::warn!("cannot see whether its WAL can be replayed: {e}")).ok()?
+    let found = as_owner::run(instance, move || break_in(&pg_wal, wal, bytes), deadline);
+    found.map_err(|e| log::warn!("cannot check whether its WAL can be replayed: {e}")).ok()?
 }
 
 fn in_words(at: Lsn) -> String {
@@ -97,7 +98,8 @@ fn in_words(at: Lsn) -> String {
     )
 }
 
-/// Where the replay would stop, and where the WAL ends beyond that. A server that was started since it received that knows nothing of it.
+/// Where replay would stop, and where the WAL ends beyond that. A server that was restarted since it received that WAL
+/// does not know of it.
 pub(super) fn break_in(pg_wal: &Path, wal: Unreplayed, bytes: u64) -> io::Result<Option<(Lsn, Position)>> {
     let history = read_history(pg_wal, wal.until.timeline).map_err(io::Error::other)?;
     with_files(pg_wal, &history, wal.kind, |files| {
@@ -106,7 +108,7 @@ pub(super) fn break_in(pg_wal: &Path, wal: Unreplayed, bytes: u64) -> io::Result
     })
 }
 
-/// Records are read for so many bytes; of the segments after them it is asked whether they are there.
+/// Reads records for `bytes` bytes; later segments are only checked for existence.
 fn first_break(pages: &mut dyn Pages, from: u64, end: u64, bytes: u64) -> Option<u64> {
     let size = pages.segment_size().max(PAGE);
     let missing = (from.div_ceil(size)..end.div_ceil(size)).find(|number| !pages.has_segment(*number));
@@ -115,13 +117,13 @@ fn first_break(pages: &mut dyn Pages, from: u64, end: u64, bytes: u64) -> Option
     damaged.filter(|at| *at > from || !is_encrypted(pages, from.saturating_sub(1) / size * size)).or(missing)
 }
 
-/// Whether a segment that the server has read has pages, and no record that makes sense here: some builds encrypt them.
+/// Whether a segment that the server has read has valid pages but no readable record. Some builds encrypt the WAL.
 fn is_encrypted(pages: &mut dyn Pages, segment: u64) -> bool {
     pages.page(segment).is_some() && stop_between(pages, segment, segment + SAMPLE) == Some(segment)
 }
 
-/// Where the whole records end, if that is before `until`. One that goes on beyond it is only not received yet: a sender stops at the
-/// end of a record or of a page (`XLogSendPhysical` in walsender.c).
+/// Where the complete records end, if that is before `until`. A record that continues beyond it has merely not been
+/// received yet: a sender stops at the end of a record or a page (`XLogSendPhysical` in walsender.c).
 fn stop_between(pages: &mut dyn Pages, from: u64, until: u64) -> Option<u64> {
     let mut pages = Before { pages, until, was_passed: from >= until };
     let begin = if from % PAGE == 0 { first_record(&mut pages, from) } else { Some(from) };
@@ -135,7 +137,7 @@ fn stop_between(pages: &mut dyn Pages, from: u64, until: u64) -> Option<u64> {
 struct Before<'a> {
     pages: &'a mut dyn Pages,
     until: u64,
-    /// A later one was asked for.
+    /// A later page was requested.
     was_passed: bool,
 }
 

@@ -1,16 +1,17 @@
 //! History files in `pg_wal` that lead an instance away from its own timeline.
 //!
-//! A server goes for the youngest timeline of which there is one (`findNewestTimeLine` in timeline.c). When its own WAL is no part of
-//! that it ends ("requested timeline is not a child of this server's history"), or replays its own beyond the fork first. There are such
-//! files after a promotion that did not happen ([`super::planted`]), and where a standby has asked a primary that was given up since:
-//! the WAL receiver fetches them before it is told whether it may stream.
+//! A server targets the newest timeline that has a history file (`findNewestTimeLine` in timeline.c). If its own WAL is
+//! not part of that history, it exits ("requested timeline is not a child of this server's history") or first replays
+//! its own WAL beyond the fork. Such files are left by a promotion that did not happen ([`super::placeholder`]), or
+//! come from a primary that has since been abandoned: the WAL receiver fetches them before it learns whether it may
+//! stream.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::end::{Begin, end_of_files};
 use super::page::Kind;
-use super::planted::{is_planted, number_of};
+use super::placeholder::{is_placeholder, number_of};
 use super::timelines::read_history;
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
@@ -18,10 +19,10 @@ use crate::instance::files::control::ControlData;
 use crate::sys::Deadline;
 use crate::types::{Lsn, Position, Stretch, Timeline};
 
-/// Removes them and returns their paths. The server fetches each one again that it needs.
+/// Removes the misleading history files and returns their paths. The server fetches again any that it needs.
 ///
 /// # Errors
-/// When the WAL cannot be read, or a file not be removed.
+/// When the WAL cannot be read, or a file cannot be removed.
 pub fn remove_misleading_histories(
     instance: &Instance,
     control: &ControlData,
@@ -33,19 +34,20 @@ pub fn remove_misleading_histories(
         let found = misleading(&pg_wal, begin, kind)?;
         found.iter().try_for_each(fs::remove_file).map(|()| found)
     };
-    as_owner::as_owner(instance, remove, deadline)
+    as_owner::run(instance, remove, deadline)
 }
 
-/// The beginnings of younger timelines than its own of which the instance has the history. The server goes for one of them, or did.
+/// The starts of the timelines newer than `own` whose history files the instance has. The server targets one of them,
+/// or did.
 #[must_use]
 pub fn younger_timelines(instance: &Instance, own: Timeline) -> Vec<Stretch> {
     let pg_wal = instance.data_directory().join("pg_wal");
     let found = histories(&pg_wal).unwrap_or_default().into_iter();
-    let found = found.filter(|(timeline, name)| *timeline > own && !is_planted(&pg_wal.join(name)));
+    let found = found.filter(|(timeline, name)| *timeline > own && !is_placeholder(&pg_wal.join(name)));
     found.filter_map(|(timeline, _)| Some(read_history(&pg_wal, timeline).ok()?.last())).collect()
 }
 
-/// The history files, those of the youngest timelines first.
+/// The history files, newest timeline first.
 fn histories(pg_wal: &Path) -> io::Result<Vec<(Timeline, String)>> {
     let names = fs::read_dir(pg_wal)?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
     let mut found: Vec<_> = names.filter_map(|name| Some((Timeline(number_of(&name)?), name))).collect();
@@ -53,8 +55,8 @@ fn histories(pg_wal: &Path) -> io::Result<Vec<(Timeline, String)>> {
     Ok(found)
 }
 
-/// The files above the youngest one that the instance's WAL leads to. Those below have to stay: the server takes one number after the
-/// other, and ends at the first that is missing.
+/// The history files above the newest one that the instance's WAL leads to. Those below must stay: the server tries
+/// each number in turn and stops at the first that is missing.
 fn misleading(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Result<Vec<PathBuf>> {
     let mut younger = histories(pg_wal)?;
     younger.retain(|(timeline, _)| *timeline > begin.timeline);
@@ -74,7 +76,7 @@ fn misleading(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Result<Vec<PathBuf
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::instance::wal::planted::plant;
+    use crate::instance::wal::placeholder::write_one;
 
     const KIND: Kind = Kind { segment_size: 16 << 20, system: None };
 
@@ -91,8 +93,8 @@ mod tests {
         };
         write(2, "1\t0/5000000\tno recovery target specified\n");
         assert_eq!((found(1, 0x500_0000), found(1, 0x500_0001), found(2, 0x600_0000)), (vec![], vec![2], vec![]));
-        // For a promotion that did not happen, the last one by half.
-        plant(wal.path(), Timeline(3)).unwrap();
+        // Placeholders for a promotion that did not happen, the last one half-written.
+        write_one(wal.path(), Timeline(3)).unwrap();
         write(4, "1\t0");
         assert_eq!(
             (found(1, 0x500_0000), found(2, 0x600_0000), found(3, 0x600_0000)),

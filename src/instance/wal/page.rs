@@ -1,12 +1,12 @@
 //! The header of a WAL page, as `xlog_internal.h` of PostgreSQL 12 to 18 has it, in the machine's byte order.
 //!
-//! A file of the future that was only made in advance is zero, or has the pages of the older segment that it was made of:
-//! their addresses tell.
+//! A preallocated segment is zeroed, or holds the pages of the segment it was recycled from. The page addresses reveal
+//! that.
 
 use crate::instance::files::control::ControlData;
 use crate::types::{SystemId, Timeline};
 
-/// The size of a page (`XLOG_BLCKSZ`), which a build may change: a segment's first page tells it.
+/// The size of a page (`XLOG_BLCKSZ`). A build may change it; the first page of a segment records it.
 pub(super) const PAGE: u64 = 8192;
 pub(super) const PAGE_HEADER: u64 = 24;
 
@@ -32,25 +32,25 @@ impl Kind {
     }
 }
 
-/// A page whose header is right for its place.
+/// A page whose header matches its address.
 #[derive(Clone, Debug)]
 pub(super) struct Page {
     pub address: u64,
     pub timeline: Timeline,
-    /// So many bytes of a record that began before; none when a record begins here.
+    /// The remaining bytes of a record that began earlier; `None` when a record begins here.
     pub continued: Option<u64>,
-    /// The record that began before was never ended, and what begins here takes its place.
+    /// The earlier record was never completed, and this page overwrites its continuation.
     pub overwrites: bool,
     pub bytes: Vec<u8>,
 }
 
-/// The bytes of a header at the place of an integer of `N` bytes.
+/// The `N` bytes of a header field at this offset.
 pub(super) fn at<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {
     bytes.get(offset..offset.checked_add(N)?)?.try_into().ok()
 }
 
 impl Page {
-    /// Reads a page that should have this address and be of no younger timeline. `None` when it is another.
+    /// Reads a page that should have this address and no newer timeline. `None` if it does not.
     pub(super) fn read(bytes: Vec<u8>, address: u64, youngest: Timeline, kind: Kind) -> Option<Page> {
         let info = u16::from_ne_bytes(at(&bytes, 2)?);
         let timeline = Timeline(u32::from_ne_bytes(at(&bytes, 4)?));
@@ -79,7 +79,7 @@ pub(super) fn header_at(address: u64, segment_size: u64) -> u64 {
     if address % segment_size.max(PAGE) == 0 { LONG_PAGE_HEADER } else { PAGE_HEADER }
 }
 
-/// What only the header of a segment's first page has.
+/// Checks the fields that only a segment's first page has.
 fn is_of(bytes: &[u8], kind: Kind) -> Option<bool> {
     let system = u64::from_ne_bytes(at(bytes, 24)?);
     let segment_size = u64::from(u32::from_ne_bytes(at(bytes, 32)?));

@@ -1,4 +1,4 @@
-//! The records of the WAL, one after the other, as recovery reads them (`xlogreader.c`): to the first that is not whole.
+//! Reads WAL records in sequence as recovery does (`xlogreader.c`), up to the first incomplete one.
 
 use std::rc::Rc;
 
@@ -11,36 +11,36 @@ const RECORD_HEADER: usize = 24;
 /// The header without its checksum.
 const CHECKED_HEADER: usize = 20;
 
-/// `XLogRecordMaxSize`: what is larger was never a record.
+/// `XLogRecordMaxSize`: no valid record is larger.
 const LONGEST_RECORD: u64 = 1020 << 20;
 
 /// `RM_XLOG_ID` and `XLOG_SWITCH`: the rest of the segment is empty.
 const RMGR_XLOG: u8 = 0;
 const SWITCH: u8 = 0x40;
 
-/// Where pages come from: `None` when there is none with a right header at that address.
+/// A source of pages. `page` returns `None` if there is no valid page at that address.
 pub(super) trait Pages {
     fn page(&mut self, address: u64) -> Option<Rc<Page>>;
     fn has_segment(&self, number: u64) -> bool;
     fn segment_size(&self) -> u64;
 }
 
-/// What a record tells of itself.
+/// The fields of a record that matter here.
 struct Record {
     prev: u64,
     end: u64,
     switches: bool,
 }
 
-/// Why a record is none.
+/// Why there is no valid record.
 enum Broken {
     /// The WAL ends before it.
     End,
-    /// It was given up, and the WAL goes on at this page.
+    /// It was abandoned, and the WAL continues at this page.
     GivenUp(u64),
 }
 
-/// Where the first record begins that begins on this page or a later one.
+/// The start of the first record that begins on this page or a later one.
 pub(super) fn first_record(pages: &mut dyn Pages, address: u64) -> Option<u64> {
     let mut page = pages.page(address)?;
     while let Some(rest) = page.continued {
@@ -56,11 +56,11 @@ pub(super) fn first_record(pages: &mut dyn Pages, address: u64) -> Option<u64> {
 }
 
 /// A record that would begin at the end of a page begins behind the next page's header.
-fn content_at(position: u64, segment_size: u64) -> u64 {
+pub(super) fn content_at(position: u64, segment_size: u64) -> u64 {
     if position % PAGE == 0 { position + header_at(position, segment_size) } else { position }
 }
 
-/// The end of the last whole record of those that follow each other from `begin` on. `None` when there is none.
+/// The end of the last complete record in the unbroken sequence from `begin`. `None` when there is none.
 pub(super) fn end_of_records(pages: &mut dyn Pages, begin: u64) -> Option<u64> {
     let (mut at, mut before, mut end, mut timeline) = (begin, None, None, Timeline(1));
     loop {
@@ -73,7 +73,7 @@ pub(super) fn end_of_records(pages: &mut dyn Pages, begin: u64) -> Option<u64> {
                 end = Some(record_end);
                 at = content_at(record_end, segment_size);
             }
-            // `XLOG_OVERWRITE_CONTRECORD`: its predecessor is the last record that is whole.
+            // `XLOG_OVERWRITE_CONTRECORD`: its predecessor is the last complete record.
             Err(Broken::GivenUp(address)) => at = content_at(address, pages.segment_size()),
             Err(Broken::End) => return end,
         }
@@ -96,7 +96,7 @@ fn record(pages: &mut dyn Pages, begin: u64, timeline: &mut Timeline) -> Result<
 /// Collects the bytes of a record over its pages, and where it ends.
 fn bytes_of_record(pages: &mut dyn Pages, begin: u64, timeline: &mut Timeline) -> Result<(Vec<u8>, u64), Broken> {
     let mut page = next_page(pages, begin - begin % PAGE, timeline)?;
-    // A record that begins where another one goes on is none.
+    // No record can begin where another one continues.
     if page.continued.is_some() && begin == page.begin(pages.segment_size()) {
         return Err(Broken::End);
     }

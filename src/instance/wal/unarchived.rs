@@ -1,10 +1,10 @@
-//! WAL that is in no archive yet, set aside in `pg_wal/unarchived` where no restartpoint removes it. What is done with it when is
-//! decided in [`crate::policy::rejoin::unarchived`].
+//! WAL that is not archived yet, set aside in `pg_wal/unarchived` where no restartpoint removes it.
+//! [`crate::policy::rejoin::unarchived`] decides what happens to it and when.
 //!
-//! The directory is like `pg_wal` itself, with an `archive_status` of its own: some archive commands look for more to do there. It
-//! is on the volume of the WAL, so that nothing is copied and no room is needed. `pg_wal` has a link in the place of a segment: recovery
-//! and standbys may still read it, and the server removes links, but never writes new WAL into what they lead to (`RemoveXlogFile`
-//! in xlog.c), as it would where a file has a second name.
+//! The directory mirrors `pg_wal` and has its own `archive_status`, because some archive commands look there for more
+//! work. It is on the WAL volume, so nothing is copied and no free space is needed. A symbolic link replaces each
+//! segment in `pg_wal`, so recovery and standbys can still read it. The server removes such a link but never recycles
+//! its target (`RemoveXlogFile` in xlog.c), as it would with a hard link.
 
 use std::fs::{self, DirBuilder, Metadata, OpenOptions};
 use std::io::{self, ErrorKind, Write};
@@ -12,55 +12,42 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::planted::is_planted;
-use super::timelines::{is_written, parse_segment_name, segment_name};
+use super::archive::as_server_would;
+use super::placeholder::is_placeholder;
+use super::segments::{is_written, parse_segment_name};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::{in_place_of, read_small, remove_file, replace, sync_directory};
-use crate::instance::files::{control, settings, signal_file};
-use crate::instance::process::environment;
-use crate::instance::rejoin::marker_path;
-use crate::instance::server::session::{Session, SqlError};
+use crate::instance::files::layout::marker_path;
+use crate::instance::files::{data_directory, settings, signal_file};
 use crate::policy::rejoin::unarchived::command_for;
-use crate::sys::{Deadline, Owner, Program, ProgramError};
-use crate::types::{Gather, Position};
+use crate::sys::{Deadline, ProgramError};
+use crate::types::Gather;
 
 pub(crate) const ASIDE: &str = "unarchived";
 const STATUS: &str = "archive_status";
 
-/// Where `restore_command` is to put a file, as for the server.
-const BROUGHT: &str = "pg_wal/RECOVERYXLOG";
-
-/// Why the last file was not archived, below the directory.
+/// The file in that directory that records why archiving last failed.
 const FAILURE: &str = "failure.txt";
 
-/// The longest that one file may take, in seconds. Nobody waits for it.
+/// The time limit for archiving one file, in seconds. No action waits for it.
 const LONGEST: &str = "600";
 
-/// How many of them may fail before it is left for a while, as the server's archiver does it (`NUM_ARCHIVE_RETRIES` in pgarch.c).
+/// How many files may fail before archiving pauses, as in the server's archiver (`NUM_ARCHIVE_RETRIES` in pgarch.c).
 const ATTEMPTS: usize = 3;
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// As long as the server's archiver waits after some failures (`PGARCH_AUTOWAKE_INTERVAL` in pgarch.c).
+/// The pause after failures, as in the server's archiver (`PGARCH_AUTOWAKE_INTERVAL` in pgarch.c).
 const PAUSE: Duration = Duration::from_secs(60);
 
-/// `archive_mode`.
-///
-/// # Errors
-/// When the server does not answer.
-pub fn archive_mode(session: &Session, deadline: Deadline) -> Result<String, SqlError> {
-    let rows = session.query("select current_setting('archive_mode')", deadline)?;
-    let mode = rows.into_iter().flatten().flatten().next();
-    mode.ok_or_else(|| SqlError::Broken("the server did not tell its archive_mode".to_owned()))
-}
-
-/// Whether some is set aside.
+/// Whether any unarchived WAL is set aside.
 #[must_use]
 pub fn has_unarchived_aside(instance: &Instance) -> bool {
     fs::symlink_metadata(instance.data_directory().join("pg_wal").join(ASIDE)).is_ok()
 }
 
-/// Whether there is some that the archiver of a primary would archive. Of one that `was_primary` that may be lost with its power.
+/// Whether there is WAL that a primary's archiver would archive. For a former primary, `was_primary` is the segment
+/// size: its status files may have been lost in a power failure.
 ///
 /// # Errors
 /// When `pg_wal` cannot be read.
@@ -70,11 +57,11 @@ pub fn has_unarchived(instance: &Instance, was_primary: Option<u64>, deadline: D
         let unmarked = was_primary.map(|size| unmarked(&pg_wal, size)).transpose()?.unwrap_or_default();
         Ok(!unmarked.is_empty() || !ready(&pg_wal)?.is_empty())
     };
-    as_owner::as_owner(instance, has_some, deadline)
+    as_owner::run(instance, has_some, deadline)
 }
 
-/// Sets it aside and returns how many files that were. No server may run: it would take a link for the segment that it has just
-/// seen there, and write new WAL into it.
+/// Sets unarchived WAL aside and returns the number of files. No server may be running: it could mistake a link for the
+/// segment it has just seen there, and write new WAL into it.
 ///
 /// # Errors
 /// When a file cannot be set aside.
@@ -85,19 +72,19 @@ pub fn set_unarchived_aside(
 ) -> Result<usize, AsOwnerError> {
     let pg_wal = instance.data_directory().join("pg_wal");
     let work = move || was_primary.map_or(Ok(()), |size| mark(&pg_wal, size)).and_then(|()| set_aside(&pg_wal));
-    as_owner::as_owner(instance, work, deadline)
+    as_owner::run(instance, work, deadline)
 }
 
-/// Gives it back to the server's archiver.
+/// Returns the WAL that was set aside to the server's archiver.
 ///
 /// # Errors
 /// When a file cannot be put in its place.
 pub fn give_unarchived_back(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
     let pg_wal = instance.data_directory().join("pg_wal");
-    as_owner::as_owner(instance, move || give_back(&pg_wal), deadline)
+    as_owner::run(instance, move || give_back(&pg_wal), deadline)
 }
 
-/// Whether it is time to try again what has failed.
+/// Whether it is time to retry after a failure.
 #[must_use]
 pub fn archiving_is_due(instance: &Instance) -> bool {
     let failed = fs::metadata(instance.data_directory().join("pg_wal").join(ASIDE).join(FAILURE));
@@ -106,8 +93,8 @@ pub fn archiving_is_due(instance: &Instance) -> bool {
     written.ok().and_then(|written| written.elapsed().ok()).is_none_or(|age| age >= PAUSE)
 }
 
-/// Archives what is set aside, one file after the other, for as long as this is a standby that need not be mended. The work of a
-/// process of its own.
+/// Archives the files that are set aside, one by one, as long as this is a standby that needs no rejoin. Runs in its
+/// own process.
 pub(crate) fn archive_unarchived(instance: &Instance) -> io::Result<()> {
     let pg_wal = instance.data_directory().join("pg_wal");
     let aside = pg_wal.join(ASIDE);
@@ -116,7 +103,7 @@ pub(crate) fn archive_unarchived(instance: &Instance) -> io::Result<()> {
         drop_shared(&pg_wal).map_err(|e| e.to_string())?;
         let (command, mut failures) = (archive_command(instance)?, Vec::new());
         let mut names = names(&aside).map_err(|e| e.to_string())?;
-        // An archive that refuses some may take the others: those come first the next time.
+        // An archive that refuses some files may accept others, so those with the fewest failures come first.
         names.sort_by_key(|name| fs::metadata(status(&aside, name, "ready")).map_or(0, |status| status.len()));
         for name in names.iter().take_while(|_| is_standby()) {
             if let Err(why) = archive(instance, &command, &pg_wal, name) {
@@ -142,7 +129,7 @@ fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Res
     let owner = instance.owner().map_err(|e| e.to_string())?;
     let command = command_for(command, &format!("pg_wal/{ASIDE}/{name}"), name);
     match as_server_would(instance, &owner, &command, LONGEST).run(Deadline::after(DAY)) {
-        Ok(_) => let_go(pg_wal, name).map_err(|e| format!("{name} is archived, and cannot be moved: {e}")),
+        Ok(_) => release(pg_wal, name).map_err(|e| format!("{name} is archived, and cannot be moved: {e}")),
         Err(ProgramError::Failed { status, message, .. }) => {
             Err(format!("archive_command fails with {name} ({status}): {message}"))
         }
@@ -150,50 +137,10 @@ fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Res
     }
 }
 
-/// A command of the configuration, for so many seconds at most: `timeout` ends all that it has started. The server's working directory
-/// is the data directory.
-fn as_server_would(instance: &Instance, owner: &Owner, command: &str, longest: &str) -> Program {
-    let shell =
-        environment::as_server(instance, Program::new("timeout").owned_by(owner)).args(["--kill-after=10", longest]);
-    shell.args(["/bin/sh", "-c", "cd \"$0\" && eval \"$1\""]).arg(instance.data_directory()).arg(command)
-}
-
-/// Whether the archive has the segment in which an instance's WAL ends. One that does not answer in time counts as away.
-#[must_use]
-pub fn has_more_in_archive(instance: &Instance, own: Position, deadline: Deadline) -> bool {
-    let (Ok(owner), Ok(control)) = (instance.owner(), control::control_data(instance, deadline)) else { return false };
-    let name = segment_name(own.timeline, own.end, control.segment_size);
-    name.is_some_and(|name| is_in_archive(instance, &owner, &name, Duration::from_secs(10)))
-}
-
-/// Whether `restore_command` brings this file in time.
-pub(crate) fn is_in_archive(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
-    restore(instance, owner, name, &format!("rm {BROUGHT}"), longest)
-}
-
-/// Brings a segment back into `pg_wal`, for an instance that does not run. False when the archive does not give it in time.
-pub(crate) fn restore_segment(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
-    restore(instance, owner, name, &format!("mv {BROUGHT} pg_wal/{name}"), longest)
-}
-
-fn restore(instance: &Instance, owner: &Owner, name: &str, afterwards: &str, longest: Duration) -> bool {
-    let command = settings::setting(instance, "restore_command", Deadline::after(PAUSE)).unwrap_or_default();
-    let command = command_for(&command.replace("%r", name), BROUGHT, name);
-    let command = format!("(\n{command}\n) && {afterwards}");
-    let seconds = longest.as_secs().to_string();
-    // What reads a volume that hangs may obey no signal.
-    let limit = Deadline::after(longest + Duration::from_secs(1));
-    let brought = as_server_would(instance, owner, &command, &seconds).run(limit);
-    if let Err(error @ ProgramError::Timeout(_)) = &brought {
-        log::warn!("restore_command does not bring {name}: {error}");
-    }
-    brought.is_ok()
-}
-
 fn archive_command(instance: &Instance) -> Result<String, String> {
-    let by_library = instance.major_version().is_some_and(|major| major >= 15);
+    let by_library = data_directory::major_version(instance).is_some_and(|major| major >= 15);
     let names: &[_] = if by_library { &["archive_command", "archive_library"] } else { &["archive_command"] };
-    let settings = settings::settings(instance, names, Deadline::after(PAUSE)).map_err(|e| e.to_string())?;
+    let settings = settings::read(instance, names, Deadline::after(PAUSE)).map_err(|e| e.to_string())?;
     let get = |name: &str| settings.get(name).filter(|value| !value.is_empty());
     match (get("archive_library"), get("archive_command")) {
         (None, Some(command)) => Ok(command.clone()),
@@ -201,12 +148,12 @@ fn archive_command(instance: &Instance) -> Result<String, String> {
     }
 }
 
-/// The status has as many bytes as there were failures. Nobody reads what is in it.
+/// Counts failures by the length of the status file, whose contents nobody reads.
 fn count_failure(status: &Path) -> io::Result<()> {
     OpenOptions::new().append(true).open(status)?.write_all(b"-")
 }
 
-/// Told once, and noted each time.
+/// Records every failure, but logs it only when the reason changes.
 fn note_failure(aside: &Path, why: &str) -> io::Result<()> {
     let file = aside.join(FAILURE);
     if read_small(&file).ok().as_deref() != Some(why) {
@@ -218,7 +165,7 @@ fn note_failure(aside: &Path, why: &str) -> io::Result<()> {
     replace(&file, &aside.join("failure.new"), 0o600, why.as_bytes())
 }
 
-/// Segments and histories; what else is archived is of no use to a restore.
+/// Whether this names a segment or a history file. A restore needs nothing else from the archive.
 fn is_wal(name: &str) -> bool {
     let is_hex = |text: &str, length| text.len() == length && text.bytes().all(|b| b.is_ascii_hexdigit());
     is_hex(name, 24) || name.strip_suffix(".history").is_some_and(|number| is_hex(number, 8))
@@ -230,13 +177,13 @@ fn names(directory: &Path) -> io::Result<Vec<String>> {
     Ok(names.filter(|name| is_wal(name)).into_set().into_iter().collect())
 }
 
-/// What the archiver of a primary would archive. The history of a number that was only reserved is looked after elsewhere.
+/// The files that a primary's archiver would archive. Placeholder history files are handled elsewhere.
 pub(crate) fn ready(pg_wal: &Path) -> io::Result<Vec<String>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(pg_wal.join(STATUS))? {
         let name = entry?.file_name().into_string().unwrap_or_default();
         if let Some(name) = name.strip_suffix(".ready").filter(|name| is_wal(name)) {
-            if !name.ends_with(".history") || !is_planted(&pg_wal.join(name)) {
+            if !name.ends_with(".history") || !is_placeholder(&pg_wal.join(name)) {
                 found.push(name.to_owned());
             }
         }
@@ -244,8 +191,8 @@ pub(crate) fn ready(pg_wal: &Path) -> io::Result<Vec<String>> {
     Ok(found)
 }
 
-/// Segments of a primary that were finished and have no status. PostgreSQL does not bring that to disk, and makes it anew only as a
-/// primary (`XLogArchiveCheckDone` in xlogarchive.c). The last one is not finished.
+/// A primary's finished segments that have no status file. PostgreSQL does not sync those files, and recreates them
+/// only as a primary (`XLogArchiveCheckDone` in xlogarchive.c). The last segment is not finished.
 fn unmarked(pg_wal: &Path, segment_size: u64) -> io::Result<Vec<String>> {
     let is_written = |name: &String| {
         let number = parse_segment_name(name, segment_size).map(|(_, number)| number);
@@ -258,12 +205,12 @@ fn unmarked(pg_wal: &Path, segment_size: u64) -> io::Result<Vec<String>> {
     Ok(finished.filter(is_written).collect())
 }
 
-/// Has them archived like the others.
+/// Marks the finished segments without a status for archiving.
 pub(crate) fn mark(pg_wal: &Path, segment_size: u64) -> io::Result<()> {
     unmarked(pg_wal, segment_size)?.iter().try_for_each(|name| make_status(pg_wal, name))
 }
 
-/// Those that came from the archive since the others were marked.
+/// Marks the remaining segments as archived: they came from the archive after the others were marked.
 pub(crate) fn mark_rest_done(pg_wal: &Path, segment_size: u64) -> io::Result<()> {
     unmarked(pg_wal, segment_size)?.iter().try_for_each(|name| mark_done(pg_wal, name))
 }
@@ -276,7 +223,7 @@ pub(crate) fn make_status(pg_wal: &Path, name: &str) -> io::Result<()> {
     make(&status(pg_wal, name, "ready"))
 }
 
-/// The archive has it.
+/// Marks a file as archived.
 pub(crate) fn mark_done(pg_wal: &Path, name: &str) -> io::Result<()> {
     make(&status(pg_wal, name, "done"))
 }
@@ -285,7 +232,8 @@ fn make(status: &Path) -> io::Result<()> {
     OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(status).map(drop)
 }
 
-/// Each file has its second name on disk before the first one becomes a link. Killed anywhere it is gone on with.
+/// Each file's hard link is synced before the original becomes a symbolic link. A run that is killed at any point can
+/// be resumed.
 fn set_aside(pg_wal: &Path) -> io::Result<usize> {
     let (names, aside) = (ready(pg_wal)?, pg_wal.join(ASIDE));
     if names.is_empty() {
@@ -295,7 +243,8 @@ fn set_aside(pg_wal: &Path) -> io::Result<usize> {
     let mut kept = Vec::new();
     for name in names {
         match fs::hard_link(pg_wal.join(&name), aside.join(&name)) {
-            // The server does not bring it to disk that it has removed a status with its segment; its archiver does the same (pgarch.c).
+            // The server does not sync the removal of a status file with its segment. Its archiver also drops such
+            // orphans (pgarch.c).
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 remove_file(&status(pg_wal, &name, "ready"))?;
                 continue;
@@ -307,7 +256,7 @@ fn set_aside(pg_wal: &Path) -> io::Result<usize> {
     }
     sync_directory(&aside)?;
     for name in &kept {
-        // Histories stay, and nobody writes into them.
+        // History files stay in place: they are never recycled.
         if !name.ends_with(".history") {
             in_place_of(&pg_wal.join(name), |link| symlink(Path::new(ASIDE).join(name), link))?;
         }
@@ -316,8 +265,8 @@ fn set_aside(pg_wal: &Path) -> io::Result<usize> {
     Ok(kept.len())
 }
 
-/// Takes back the second names of segments that are files in `pg_wal` still: setting them aside has failed half-way, and the server
-/// may have made another segment of the same file since. Nobody writes into histories.
+/// Drops the hard links of segments that are still files in `pg_wal`. Setting them aside failed halfway, and the server
+/// may have recycled them since. History files are never recycled.
 fn drop_shared(pg_wal: &Path) -> io::Result<()> {
     let mut dropped = 0;
     let files = fs::read_dir(pg_wal)?.filter_map(|entry| entry.ok()?.metadata().ok());
@@ -331,12 +280,14 @@ fn drop_shared(pg_wal: &Path) -> io::Result<()> {
         }
     }
     if dropped > 0 {
-        log::warn!("{dropped} files of WAL were set aside half, and may be in no archive: make a new base backup");
+        log::warn!(
+            "{dropped} WAL files were only partly set aside and may be missing from the archive; take a new base backup"
+        );
     }
     Ok(())
 }
 
-/// Everything is as it was before it was set aside.
+/// Puts everything back as it was before it was set aside.
 pub(crate) fn give_back(pg_wal: &Path) -> io::Result<()> {
     let aside = pg_wal.join(ASIDE);
     if !aside.exists() {
@@ -348,12 +299,12 @@ pub(crate) fn give_back(pg_wal: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// How many files of WAL in `pg_wal` and aside are in no archive yet.
+/// The number of unarchived WAL files, in `pg_wal` and set aside.
 pub(crate) fn count(pg_wal: &Path) -> usize {
     ready(pg_wal).unwrap_or_default().len() + names(&pg_wal.join(ASIDE)).unwrap_or_default().len()
 }
 
-/// What came with the WAL of a primary, which archives that itself.
+/// Drops the archiving work that was copied along with a primary's WAL; the primary does that itself.
 pub(crate) fn forget(pg_wal: &Path) -> io::Result<()> {
     let aside = pg_wal.join(ASIDE);
     if aside.exists() {
@@ -362,15 +313,15 @@ pub(crate) fn forget(pg_wal: &Path) -> io::Result<()> {
     ready(pg_wal)?.iter().try_for_each(|name| fs::rename(status(pg_wal, name, "ready"), status(pg_wal, name, "done")))
 }
 
-/// True when it is gone. What another process sets aside at this moment stays.
+/// Removes the directory and returns whether it is gone. Files that another process is setting aside stay.
 fn remove_empty(aside: &Path) -> bool {
     let _ = fs::remove_file(aside.join(FAILURE));
     let _ = fs::remove_dir(aside.join(STATUS));
     fs::remove_dir(aside).is_ok()
 }
 
-/// Has the server's archiver archive one file. It has a second name until the status tells the server to keep it: a checkpoint may be
-/// removing the link at this moment.
+/// Returns one file to the server's archiver. The hard link stays until the status file protects it, because a
+/// checkpoint may be removing the symbolic link right now.
 fn put_back(pg_wal: &Path, name: &str) -> io::Result<()> {
     let (here, there) = (pg_wal.join(ASIDE).join(name), pg_wal.join(name));
     remove_file(&status(pg_wal, name, "done"))?;
@@ -381,13 +332,13 @@ fn put_back(pg_wal: &Path, name: &str) -> io::Result<()> {
     remove_file(&status(&pg_wal.join(ASIDE), name, "ready"))
 }
 
-/// What is archived goes, or is in its place again when the server has not removed it yet: a recovery may need it.
-fn let_go(pg_wal: &Path, name: &str) -> io::Result<()> {
+/// Removes an archived file, or moves it back if the server has not removed its link yet: a recovery may need it.
+fn release(pg_wal: &Path, name: &str) -> io::Result<()> {
     let (here, there) = (pg_wal.join(ASIDE).join(name), pg_wal.join(name));
     if fs::symlink_metadata(&there).is_ok() {
         fs::rename(&here, &there)?;
     }
-    // Of two names of one file rename(2) leaves both.
+    // If both names are links to one file, rename(2) keeps both.
     remove_file(&here)?;
     remove_file(&status(&pg_wal.join(ASIDE), name, "ready"))
 }
@@ -477,7 +428,7 @@ mod tests {
             set_aside(wal.path()).unwrap();
             fs::remove_file(wal.path().join(SEGMENT)).unwrap();
             remove_file(&status(wal.path(), SEGMENT, "done")).unwrap();
-            let done = if is_archived { let_go } else { put_back };
+            let done = if is_archived { release } else { put_back };
             done(wal.path(), SEGMENT).unwrap();
             assert_eq!(wal.path().join(SEGMENT).exists(), !is_archived);
             assert_eq!(status(wal.path(), SEGMENT, "ready").exists(), !is_archived);
@@ -491,7 +442,7 @@ mod tests {
         let wal = scene();
         set_aside(wal.path()).unwrap();
         for name in [SEGMENT, HISTORY] {
-            let_go(wal.path(), name).unwrap();
+            release(wal.path(), name).unwrap();
             assert!(fs::symlink_metadata(wal.path().join(name)).unwrap().is_file());
             assert!(status(wal.path(), name, "done").exists());
         }

@@ -10,8 +10,7 @@ use crate::types::Conninfo;
 #[must_use]
 pub fn lines(conninfo: &Conninfo) -> Option<String> {
     let text = conninfo.expose();
-    let quoted = text.replace('\\', "\\\\").replace('\'', "''");
-    let lines = format!("primary_conninfo = '{quoted}'\nprimary_slot_name = ''\nrecovery_min_apply_delay = '0'\n");
+    let lines = format!("{}\nprimary_slot_name = ''\nrecovery_min_apply_delay = '0'\n", conninfo.as_setting());
     (!text.contains(['\n', '\r'])).then_some(lines)
 }
 

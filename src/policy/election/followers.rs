@@ -16,7 +16,7 @@
 use std::collections::BTreeSet;
 
 use super::scores::Connected;
-use crate::types::{Gather, NodeName};
+use crate::types::{Gather, NodeName, SenderState};
 
 /// The nodes that should stream from this primary. `members` are the nodes of the cluster, if known.
 #[must_use]
@@ -35,7 +35,7 @@ pub fn expected(
 /// Whether a connection is still waiting for its first WAL.
 #[must_use]
 pub fn is_starting(standby: &Connected) -> bool {
-    standby.state == "startup"
+    standby.state == SenderState::Startup
 }
 
 /// Whether the primary publishes its oldest WAL, and archives what it cannot send.
@@ -56,7 +56,7 @@ pub fn switches_segment(connected: &[Connected], seen_before: bool, running: imp
 /// How many of the expected nodes are streaming.
 #[must_use]
 pub fn count_streaming(expected: &BTreeSet<NodeName>, connected: &[Connected]) -> usize {
-    let streams = |standby: &Connected| matches!(standby.state.as_str(), "streaming" | "");
+    let streams = |standby: &Connected| matches!(standby.state, SenderState::Streaming | SenderState::Hidden);
     expected.iter().filter(|node| connected.iter().any(|standby| standby.name == **node && streams(standby))).count()
 }
 
@@ -71,7 +71,7 @@ mod tests {
     fn connected(text: &str) -> Vec<Connected> {
         let standby = |(name, state): (&str, &str)| Connected {
             name: name.parse().unwrap(),
-            state: state.to_owned(),
+            state: SenderState::of(Some(state)),
             flushed: None,
             replayed: None,
         };

@@ -21,15 +21,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::types::{Gather, Lsn, NodeName, Score};
+use crate::types::{Gather, Lsn, NodeName, Score, SenderState};
 
 /// A WAL receiver that is connected to the primary, as `pg_stat_replication` shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Connected {
     /// Its `application_name`.
     pub name: NodeName,
-    /// `startup`, `catchup`, `streaming`, `backup`, `stopping`.
-    pub state: String,
+    /// What its WAL sender is doing.
+    pub state: SenderState,
     /// What it has flushed to disk.
     pub flushed: Option<Lsn>,
     /// What it has replayed.
@@ -41,7 +41,7 @@ impl Connected {
     /// state or position (`pg_stat_get_wal_senders` in walsender.c).
     #[must_use]
     pub fn is_hidden(&self) -> bool {
-        self.state.is_empty() && self.flushed.is_none()
+        self.state == SenderState::Hidden && self.flushed.is_none()
     }
 }
 
@@ -109,7 +109,7 @@ fn eligible(view: &View<'_>) -> BTreeMap<NodeName, Lsn> {
     let mut eligible = BTreeMap::new();
     for standby in view.connected.iter().filter(|s| s.name != *view.own) {
         let Some(flushed) = standby.flushed else { continue };
-        let usable = !matches!(standby.state.as_str(), "startup" | "backup" | "stopping");
+        let usable = standby.state.may_send_wal();
         let near = view.maxlag.is_none_or(|limit| view.end.bytes_beyond(flushed) <= limit);
         if usable && near && !view.barred.contains(&standby.name) {
             let worth = worth(flushed, standby.replayed);
@@ -199,7 +199,12 @@ mod tests {
     }
 
     fn connected(name: &str, state: &str, flushed: Option<u64>) -> Connected {
-        Connected { name: node(name), state: state.to_owned(), flushed: flushed.map(Lsn), replayed: flushed.map(Lsn) }
+        Connected {
+            name: node(name),
+            state: SenderState::of(Some(state)),
+            flushed: flushed.map(Lsn),
+            replayed: flushed.map(Lsn),
+        }
     }
 
     fn streaming(name: &str, flushed: u64) -> Connected {

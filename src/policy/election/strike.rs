@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::scores::{Connected, GRACE};
-use crate::types::{Lsn, NodeName};
+use crate::types::{Lsn, NodeName, SenderState};
 
 /// What the primary knows.
 #[derive(Clone, Debug)]
@@ -93,9 +93,10 @@ pub fn plan(view: &View<'_>) -> Plan {
 /// How a node follows, by its best connection. One that has received the end of an older timeline is shown as streaming
 /// until it asks for the next, however far behind it is (`WalSndLoop` in walsender.c).
 fn follows(node: &NodeName, view: &View<'_>) -> Follows {
-    let receives = |standby: &&Connected| !matches!(standby.state.as_str(), "startup" | "backup" | "stopping");
+    let receives = |standby: &&Connected| standby.state.may_send_wal();
     let mut receivers = view.connected.iter().filter(|standby| standby.name == *node).filter(receives);
-    let best = receivers.clone().filter_map(|standby| Some((standby.flushed?, standby.state == "streaming"))).max();
+    let best =
+        receivers.clone().filter_map(|standby| Some((standby.flushed?, standby.state == SenderState::Streaming))).max();
     let Some((flushed, streams)) = best else {
         return if receivers.any(Connected::is_hidden) { Follows::CatchesUp } else { Follows::Not };
     };
@@ -120,7 +121,12 @@ mod tests {
     fn what(state: &str, flushed: Option<u64>, struck: bool, away_s: Option<u64>) -> String {
         let own = node("srv1");
         let shown = if state == "hidden" { "" } else { state }.to_owned();
-        let connected = Connected { name: node("srv2"), state: shown, flushed: flushed.map(Lsn), replayed: None };
+        let connected = Connected {
+            name: node("srv2"),
+            state: SenderState::of(Some(&shown)),
+            flushed: flushed.map(Lsn),
+            replayed: None,
+        };
         let connected: Vec<_> = (!state.is_empty()).then_some(connected).into_iter().collect();
         let plan = plan(&View {
             own: &own,
@@ -171,7 +177,7 @@ mod tests {
             begin: Lsn(0),
             connected: &[Connected {
                 name: node("srv9"),
-                state: "streaming".to_owned(),
+                state: SenderState::Streaming,
                 flushed: Some(Lsn(1000)),
                 replayed: None,
             }],

@@ -11,7 +11,7 @@
 //! | catches up, is behind, is not connected | no |
 
 use crate::policy::election::scores::Connected;
-use crate::types::{Gather, Lsn, NodeName};
+use crate::types::{Gather, Lsn, NodeName, SenderState};
 
 /// One segment. WAL in transit is sent before a fast shutdown ends, and nothing is written during a recovery.
 pub const CLOSE: u64 = 16 << 20;
@@ -23,7 +23,8 @@ pub const ALL: u64 = 0;
 #[must_use]
 pub fn close(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<NodeName> {
     let is_close = |standby: &&Connected| {
-        standby.state == "streaming" && standby.flushed.is_some_and(|flushed| end.bytes_beyond(flushed) <= but_for)
+        standby.state == SenderState::Streaming
+            && standby.flushed.is_some_and(|flushed| end.bytes_beyond(flushed) <= but_for)
     };
     let names = connected.iter().filter(is_close).map(|standby| standby.name.clone());
     names.into_set().into_iter().collect()
@@ -46,7 +47,8 @@ mod tests {
             ("", Some(end), false),
         ] {
             let name: NodeName = "srv2".parse().unwrap();
-            let standby = Connected { name: name.clone(), state: state.to_owned(), flushed, replayed: flushed };
+            let standby =
+                Connected { name: name.clone(), state: SenderState::of(Some(state)), flushed, replayed: flushed };
             let expected = if counts { vec![name] } else { Vec::new() };
             let has_all = if flushed == Some(end) { expected.clone() } else { Vec::new() };
             assert_eq!(close(std::slice::from_ref(&standby), end, CLOSE), expected, "{state} {flushed:?}");

@@ -4,3 +4,4 @@ pub mod address;
 pub mod hba;
 pub mod passfile;
 pub mod refusal;
+pub mod unanswered;

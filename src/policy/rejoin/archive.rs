@@ -1,25 +1,25 @@
 //! Does a standby catch up from its archive?
 //!
-//! A standby that needs WAL which the primary has no more is not lost when `restore_command` brings it. Then it is left
-//! alone, whatever `rejoin` says: PostgreSQL tries the archive and the primary in turn.
+//! A standby that needs WAL which the primary no longer has is not lost if `restore_command` fetches it. Then it is
+//! left alone, whatever `rejoin` says: PostgreSQL tries the archive and the primary in turn.
 //!
 //! | `restore_command` | its replay | the standby |
 //! |---|---|---|
 //! | is empty | | cannot catch up |
-//! | is set | is paused by a person, or waits for a query | is left alone: nobody knows before it goes on |
-//! | is set | got further since the last look, or was not looked at before | catches up |
-//! | is set | got no further for less than [`PATIENCE`] | may be fetching a segment, or an archive is away: is left alone |
-//! | is set | got no further for longer | cannot catch up: the archive has not what it needs |
+//! | is set | is paused by an administrator, or waits for a query | is left alone: nobody knows until it resumes |
+//! | is set | made progress since the last observation, or was not observed before | catches up |
+//! | is set | made no progress for less than [`PATIENCE`] | may be fetching a segment, or the archive is unavailable: is left alone |
+//! | is set | made no progress for longer | cannot catch up: the archive lacks what it needs |
 
 use std::time::Duration;
 
 use crate::types::Lsn;
 
-/// How long a standby may get no further. A segment may have 1 GB and come from far away; and a standby that is made anew
-/// is a standby less for hours, when there is much data.
+/// How long a standby may make no progress. A segment may be 1 GB and come from far away, and cloning a large standby
+/// takes it out of service for hours.
 pub const PATIENCE: Duration = Duration::from_secs(300);
 
-/// What one look finds of a standby's recovery.
+/// One observation of a standby's recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Look {
     /// `restore_command` is set.
@@ -30,27 +30,27 @@ pub struct Look {
     pub replayed: Lsn,
 }
 
-/// How far it was, and since when it has got no further.
+/// The previous observation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Before {
     /// How far it was replayed.
     pub replayed: Lsn,
-    /// How long ago that was seen first.
+    /// How long ago that position was first seen.
     pub since: Duration,
 }
 
 /// The verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FromArchive {
-    /// It gets further, or it is not known yet.
+    /// It makes progress, or that is not known yet.
     CatchesUp,
-    /// It has got no further since the look before.
+    /// It has made no progress since the previous observation.
     Waits,
-    /// Nothing comes from there.
+    /// The archive does not supply what it needs.
     Cannot,
 }
 
-/// Judges.
+/// Compares an observation with the previous one.
 #[must_use]
 pub fn from_archive(look: &Look, before: Option<Before>) -> FromArchive {
     match before {
@@ -81,7 +81,7 @@ mod tests {
             (true, false, at(500, 299), Waits),
             (true, false, at(500, 300), Cannot),
             (true, true, at(500, 100_000), Waits),
-            // Another server, which has replayed less: it is looked at anew.
+            // Another server, which has replayed less: the observation starts over.
             (true, false, at(600, 100_000), CatchesUp),
         ] {
             let look = Look { has_command, is_paused, replayed: Lsn(500) };

@@ -1,7 +1,7 @@
-//! How is an old data directory moved aside, with the directories outside of it that it leads to?
+//! How is an old data directory moved aside, together with its external directories?
 //!
-//! `pg_wal` and the entries of `pg_tblspc` may be links to directories elsewhere. Those are renamed first, because most
-//! can go wrong there; then the old directory's links are made to lead to the new names; then the directory itself is
+//! `pg_wal` and the entries of `pg_tblspc` may be links to external directories. Those are renamed first, because that
+//! is most likely to fail; then the old directory's links are pointed at the new names; then the directory itself is
 //! renamed. Each step is one change of the file system, so an interruption leaves one of these states:
 //!
 //! | outside directories | links | old directory | next |
@@ -12,7 +12,7 @@
 //! | all aside | all lead there | aside | done |
 //! | aside, and something new at the place | | | refuse: somebody else has put it there |
 //!
-//! A step that fails while the old directory is at its place is followed by the way back, in the opposite order.
+//! If a step fails while the old directory is still in place, the earlier steps are undone in reverse order.
 
 /// Where the old data directory is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,11 +23,11 @@ pub enum Old {
     InPlace,
     /// It has its new name.
     Aside,
-    /// It has its new name, and something is at its place that nobody of us has put there.
+    /// It has its new name, and somebody else has put something in its place.
     Replaced,
 }
 
-/// A directory outside of the data directory that the old one leads to.
+/// An external directory that the old data directory links to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outside {
     /// Something is at its place.
@@ -76,7 +76,7 @@ pub fn is_in_place(old: Old, outside: &[Outside]) -> bool {
     old == Old::InPlace && outside.iter().all(|place| place.in_place && !place.is_aside && !place.linked)
 }
 
-/// One change on the way back.
+/// One step of undoing the move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Back {
     /// Make the link lead to the place again.
@@ -85,7 +85,8 @@ pub enum Back {
     Move(usize),
 }
 
-/// The next step back; `None` when nothing is moved, or the old directory is aside already and all of it goes on.
+/// The next step of undoing the move; `None` if nothing is moved, or if the old directory is already aside and the move
+/// must be finished.
 #[must_use]
 pub fn next_back(old: Old, outside: &[Outside]) -> Option<Back> {
     if old != Old::InPlace {
@@ -105,9 +106,9 @@ pub struct Site {
     pub place: String,
     /// It is a mount point: a rename of it fails.
     pub is_mount_point: bool,
-    /// The directory that it is in, when the owner may not write there.
+    /// Its parent directory, if the system user may not write there.
     pub closed_parent: Option<String>,
-    /// It is in the data directory, or the other way round, or in another of these directories.
+    /// The data directory or external directory that contains it, or that it contains.
     pub within: Option<String>,
     /// Something in it that is not this instance's.
     pub stranger: Option<String>,
@@ -116,18 +117,19 @@ pub struct Site {
 /// Why it cannot be renamed, with the values and the cure.
 #[must_use]
 pub fn refusal(site: &Site) -> Option<String> {
-    const BY_HAND: &str = "or clone the node by hand";
+    const BY_HAND: &str = "or clone the node manually";
     let Site { what, place, .. } = site;
     let why = match site {
         Site { within: Some(other), .. } => format!("overlaps {other}; move it elsewhere"),
         Site { stranger: Some(stranger), .. } => {
-            format!("has {stranger} in it, which is not this instance's; move that")
+            format!("has {stranger} in it, which does not belong to this instance; move that away")
         }
         Site { is_mount_point: true, .. } => {
             "is a mount point or has one in it, and cannot be renamed; use directories below the mount points, and links to them".to_owned()
         }
         Site { closed_parent: Some(parent), .. } => {
-            format!("cannot be renamed: the owner may not write in {parent}; move it into a directory of the owner's")
+            format!("cannot be renamed: the system user may not write in {parent}; move it into a directory that this \
+             user owns")
         }
         _ => return None,
     };
@@ -204,7 +206,7 @@ mod tests {
             (Site { stranger: Some("PG_14_1".to_owned()), ..site }, "has PG_14_1 in it"),
         ] {
             let why = refusal(&site).unwrap();
-            assert!(why.starts_with("pg_wal at /wal/15 ") && why.contains(words) && why.contains("by hand"), "{why}");
+            assert!(why.starts_with("pg_wal at /wal/15 ") && why.contains(words) && why.contains("manually"), "{why}");
         }
     }
 

@@ -1,28 +1,30 @@
-//! What becomes of a return that was begun, before each further attempt?
+//! How does a rejoin that was started continue, before each further attempt?
 //!
-//! Since it was planned the primary may have been lost or replaced, a person may have changed the parameter, and the last
-//! attempt may have found out that there is no way. So nothing of the plan is believed but what has been done already.
+//! Since it was planned, the primary may have been lost or replaced, an administrator may have changed the parameter,
+//! and the last attempt may have found that it cannot succeed. So only the work already done is trusted, not the plan.
 //!
 //! | the directory | the primary now | `rejoin` now | next |
 //! |---|---|---|---|
-//! | untouched | whatever | whatever | looked at anew, as if nothing had been planned |
+//! | untouched | whatever | whatever | examined again, as if nothing had been planned |
 //! | half rewound, and not there: its volume may not be mounted | whatever | whatever | refused |
 //! | half rewound, and somebody has put another one in its place | whatever | whatever | refused |
 //! | half rewound or half cloned | none, or not known | | waits for one |
 //! | half rewound or half cloned | of another cluster | | refused |
 //! | half rewound | fit | `rewind`, `clone` | is rewound again, from there |
-//! | half rewound | unfit, or there is no way | `clone` | is cloned |
-//! | half rewound | unfit, or there is no way | `rewind` | refused |
+//! | half rewound | unfit, or the rewind cannot succeed | `clone` | is cloned |
+//! | half rewound | unfit, or the rewind cannot succeed | `rewind` | refused |
 //! | half rewound | any | `none` | refused |
 //! | half cloned | any | `clone` | is cloned, from there |
-//! | a whole copy, not yet in its place | whatever, or none | whatever | comes to its place |
+//! | a whole copy, not yet in its place | whatever, or none | whatever | is moved into place |
 //! | half cloned | any | `none`, `rewind` | refused |
 //!
-//! One that is done is half rewound again when it can never become consistent: the source was lost while, or soon after, it was
-//! copied from, and the primary now has less of it. A half rewound directory has pages of its source. They go with a rewind from the fork of the first one, or from an
-//! earlier one: all that the first one has overwritten is fetched again. A primary that forked off later is unfit.
+//! A finished rewind counts as half rewound again if the instance can never become consistent: the source was lost
+//! during or soon after the rewind, and the new primary has less of its WAL. A half rewound directory has pages of its
+//! first source. A rewind from the same fork or an earlier one fetches all of them again. A primary that forked off
+//! later is unfit.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::standing::{OwnWal, Reference, Standing, standing};
 use crate::types::{Lsn, Rejoin};
@@ -34,13 +36,13 @@ pub enum Progress {
     Untouched,
     /// It has pages of its source.
     HalfRewound,
-    /// It had, and is not there.
+    /// It was half rewound, and is missing.
     Missing,
-    /// It had, and another one is in its place.
+    /// It was half rewound, and another directory has replaced it.
     Replaced,
     /// The old directory is kept aside, or about to be; what is in its place is no instance yet.
     HalfCloned,
-    /// The copy is whole, and needs nobody to come to its place: it may be all that is left of the data.
+    /// The copy is complete and can be moved into place without a primary: it may be the only copy left.
     Copied,
 }
 
@@ -62,13 +64,13 @@ pub enum Source {
 pub enum Attempt {
     /// Forget the plan and look at the instance.
     Anew,
-    /// Go on, from the primary that is there now.
+    /// Continue, with the current primary as the source.
     GoOn,
     /// Clone instead.
     Clone,
     /// Nothing, until there is a primary.
     Wait,
-    /// By a person: the reason, with the cure.
+    /// An administrator has to act: the reason, with the cure.
     Refuse(String),
 }
 
@@ -81,31 +83,31 @@ pub struct Facts {
     pub source: Source,
     /// The parameter now.
     pub rejoin: Rejoin,
-    /// Why an earlier attempt with this very source said that there is no way.
+    /// Why an earlier attempt with this same source found that a rewind cannot succeed.
     pub hopeless: Option<String>,
 }
 
-/// Decides.
+/// Decides the next attempt by the table above.
 #[must_use]
 pub fn next(facts: &Facts) -> Attempt {
     const CLONE: &str =
-        "set rejoin=clone to have it made anew from the primary, or end this with 'pgbaton abandon <data directory>'";
+        "set rejoin=clone to clone it from the primary, or give up with 'pgbaton abandon <data directory>'";
     let refuse = |why: &str| Attempt::Refuse(format!("{why}; {CLONE}"));
     let half = match facts.progress {
         Progress::Untouched => return Attempt::Anew,
         Progress::Copied => return Attempt::GoOn,
         Progress::Missing => {
             return Attempt::Refuse(
-                "the directory that is half rewound is not there: mount its volume; if it is gone for good, remove the file \
+                "the half rewound directory is missing: mount its volume; if it is gone for good, remove the file \
                  '<data directory>.rejoin'"
                     .to_owned(),
             );
         }
         Progress::Replaced => {
             return Attempt::Refuse(
-                "another directory is in the place of the half rewound one, and is left as it is: to have it started, end this return \
-                 with 'pgbaton abandon <data directory>'; if it is the half rewound one, and a server was started there, move it away \
-                 before, and make it anew"
+                "another directory has replaced the half rewound one, and is left as it is; to have it started, \
+                 run 'pgbaton abandon <data directory>'; if it is the half rewound one and a server was started \
+                 in it, move it away first and clone the node"
                     .to_owned(),
             );
         }
@@ -120,7 +122,8 @@ pub fn next(facts: &Facts) -> Attempt {
         (Progress::HalfCloned, _, Rejoin::Clone, _) => Attempt::GoOn,
         (Progress::HalfCloned, _, other, _) => refuse(&format!("{half}, and rejoin={}", word(other))),
         (_, _, Rejoin::None, _) => Attempt::Refuse(format!(
-            "{half}, and rejoin=none; set rejoin=rewind to have it finished, or end this with 'pgbaton abandon <data directory>'"
+            "{half}, and rejoin=none; set rejoin=rewind to finish the rewind, or give up with 'pgbaton abandon \
+             <data directory>'"
         )),
         (_, Source::Fit, _, None) => Attempt::GoOn,
         (_, Source::Fit | Source::Unfit(_), Rejoin::Clone, _) => Attempt::Clone,
@@ -128,6 +131,12 @@ pub fn next(facts: &Facts) -> Attempt {
             refuse(&format!("{half}, and that cannot be finished: {why}"))
         }
     }
+}
+
+/// The pause before the next attempt: none after the first failure, then ten seconds more for each, up to two minutes.
+#[must_use]
+pub fn pause_after(failures: u32) -> Duration {
+    Duration::from_secs(u64::from(failures.saturating_sub(1)) * 10).min(Duration::from_secs(120))
 }
 
 fn word(rejoin: Rejoin) -> &'static str {
@@ -138,15 +147,16 @@ fn word(rejoin: Rejoin) -> &'static str {
     }
 }
 
-/// Whether an instance that was rewound, and is not consistent, never will be with this primary: it needs what its source wrote
-/// up to `needed`, its own WAL ends before that, and the primary has left the source before that, too, or is not the node that it asks.
+/// Whether a rewound instance can never become consistent with this primary. It needs its source's WAL up to `needed`,
+/// its own WAL ends before that, and the primary either forked off before that too or is not the node that it streams
+/// from.
 #[must_use]
 pub fn is_in_vain(end: Option<Lsn>, needed: &OwnWal, asks_another: bool, primary: &Reference) -> bool {
     end < needed.end && (asks_another || matches!(standing(needed, primary), Standing::Diverged(_)))
 }
 
-/// Whether a directory that is half rewound, with its own WAL as it was before and the fork that it was rewound to, can be
-/// rewound to this primary. A server may have replayed some of a lost source's WAL in it: another rewind knows nothing of that.
+/// Whether a half rewound directory can be rewound to this primary, given its original WAL and the fork of the first
+/// attempt. A server may have replayed some of a lost source's WAL in it, which another rewind would not undo.
 #[must_use]
 pub fn fitness(own: &OwnWal, fork: Lsn, replayed: Option<&OwnWal>, primary: &Reference) -> Source {
     let later =
@@ -166,8 +176,8 @@ pub fn fitness(own: &OwnWal, fork: Lsn, replayed: Option<&OwnWal>, primary: &Ref
     }
 }
 
-/// The first segment from `first` on that neither this node has nor the source: a recovery would stop there for ever.
-/// What the source has from some segment on it has to its end.
+/// The first segment from `first` on that neither this node nor the source has: recovery would stop there for ever. The
+/// source's WAL is taken to have no gaps.
 #[must_use]
 pub fn first_gap(first: u64, ours: &BTreeSet<u64>, theirs: &BTreeSet<u64>) -> Option<u64> {
     let last = theirs.last().copied()?;
@@ -292,6 +302,13 @@ mod tests {
     }
 
     #[test]
+    fn the_pause_grows_with_the_failures_up_to_a_limit() {
+        for (failures, seconds) in [(0, 0), (1, 0), (2, 10), (3, 20), (13, 120), (14, 120), (u32::MAX, 120)] {
+            assert_eq!(pause_after(failures), Duration::from_secs(seconds), "{failures}");
+        }
+    }
+
+    #[test]
     fn where_a_recovery_would_stop() {
         let set = |numbers: &[u64]| numbers.iter().copied().collect::<BTreeSet<u64>>();
         for (first, ours, theirs, gap) in [
@@ -303,7 +320,7 @@ mod tests {
             (3, &[3, 5], &[6, 7], Some(4)),
             // It has all, and the source's own are older.
             (9, &[], &[5, 6], None),
-            // A source that tells of none is not one to judge by.
+            // A source that lists no WAL gives nothing to judge by.
             (3, &[], &[], None),
         ] {
             assert_eq!(first_gap(first, &set(ours), &set(theirs)), gap, "{first} {ours:?} {theirs:?}");

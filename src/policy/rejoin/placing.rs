@@ -1,18 +1,18 @@
-//! How does a copy of the primary come to its places?
+//! How is a copy of the primary moved into place?
 //!
-//! A clone fills the data directory, and `pg_wal` and tablespaces that lie elsewhere. In each of these places the copy is
-//! made in a directory of its own, whose random name the marker has, and moved up from there, entry by entry, when all of
-//! it is whole. So nothing in a place is ever removed but that directory, and it needs no right beside the place, which may
-//! be a mount point.
+//! A clone fills the data directory, and an external `pg_wal` and tablespaces. In each of these places the copy is made
+//! in a staging directory, whose random name is in the marker, and moved up entry by entry once all parts are complete.
+//! So nothing but the staging directory is ever removed, and no permission is needed on the parent of a place, which
+//! may be a mount point.
 //!
 //! | the copies are | in the place | next |
 //! |---|---|---|
-//! | being made | nothing, or the directory of an attempt before | make it anew |
+//! | being made | nothing, or the directory of an attempt before | copy again |
 //! | being made | anything else | refuse: somebody has put that there |
 //! | whole | the directory, and some that were moved up | go on moving up |
 //! | whole | the directory, and a name that it has, too | refuse: somebody has put that there |
 //! | whole | no directory, but entries, in the place that was filled | done |
-//! | whole | neither, or it is another place | make all anew if all places are empty, else refuse |
+//! | whole | neither, or it is another place | copy again if all places are empty, else refuse |
 //! | either | it was a mount point at the beginning and is none | refuse: its volume is missing |
 
 /// What is found in a place.
@@ -20,7 +20,7 @@
 pub struct Place {
     /// Its path.
     pub path: String,
-    /// The directory is there in which the copy is made.
+    /// The staging directory exists.
     pub has_copy: bool,
     /// Something else that is in the place.
     pub entry: Option<String>,
@@ -41,7 +41,7 @@ pub enum Next {
     MoveUp(usize),
     /// Everything is in its place.
     Done,
-    /// A person has to look: the reason with the cure.
+    /// An administrator has to act: the reason, with the cure.
     Refuse(String),
 }
 
@@ -71,14 +71,14 @@ fn copy_unless_in_use(places: &[Place]) -> Next {
 
 fn in_the_way(place: &Place, entry: &str) -> String {
     format!(
-        "{} is to be filled with a copy of the primary, and '{entry}' is in it, which was put there by somebody else; move \
-         all that is in it away and the copy is made, or, if it is to stay, end this return \
-         (see ENDING A RETURN BY HAND in pgbaton-rejoin(7))",
+        "{} is to be filled with a copy of the primary, and '{entry}' is in it, put there by somebody else; empty \
+         the directory to let the clone continue, or, to keep its contents, abandon the rejoin (see ENDING A \
+         RETURN BY HAND in pgbaton-rejoin(7))",
         place.path
     )
 }
 
-/// Why a tablespace of the primary, which this node has never had, cannot come to the place that it has there.
+/// Why a tablespace that is new to this node cannot be created at the location that it has on the primary.
 #[must_use]
 pub fn refusal_of_new(oid: &str, site: &NewSite) -> Option<String> {
     let NewSite { place, parent, .. } = site;
@@ -86,19 +86,19 @@ pub fn refusal_of_new(oid: &str, site: &NewSite) -> Option<String> {
         NewSite { is_in_data: true, .. } => {
             "which is in the data directory; move it elsewhere on the primary".to_owned()
         }
-        NewSite { entry: Some(_), .. } => format!("and {place} is not empty here; move away what is in it"),
+        NewSite { entry: Some(_), .. } => format!("and {place} is not empty here; empty it"),
         NewSite { exists: true, may_write: false, .. } => {
-            format!("and the owner may not write in {place} here; allow that")
+            format!("and the system user may not write in {place} here; allow that")
         }
         NewSite { exists: false, has_parent: false, .. } => {
-            format!("and {parent} is not there on this node; make {place}, as a directory of the owner's")
+            format!("and {parent} does not exist on this node; create {place}, owned by the system user")
         }
         NewSite { exists: false, may_write: false, .. } => {
-            format!("and the owner may not write in {parent} here; make {place}, as a directory of the owner's")
+            format!("and the system user may not write in {parent} here; create {place}, owned by that user")
         }
         _ => return None,
     };
-    Some(format!("tablespace {oid} lies in {place} on the primary, {why}"))
+    Some(format!("tablespace {oid} is in {place} on the primary, {why}"))
 }
 
 /// What is known of the place of a new tablespace.
@@ -112,7 +112,8 @@ pub struct NewSite {
     pub exists: bool,
     /// The directory that it is in is there.
     pub has_parent: bool,
-    /// The owner may write in the place, or, where that does not exist, in the directory that it would be made in.
+    /// The system user may write in the place, or, where that does not exist, in the directory that it would be made
+    /// in.
     pub may_write: bool,
     /// It is below the data directory.
     pub is_in_data: bool,
@@ -124,8 +125,8 @@ pub struct NewSite {
 mod tests {
     use super::*;
 
-    /// `c`: the copy is there, `e`: something else is, `t`: a name is in both, `s`: the same directory as at the beginning,
-    /// `u`: unmounted, `-`: nothing.
+    /// `c`: the copy is there, `e`: something else is, `t`: a name is in both, `s`: the same directory as at the
+    /// beginning, `u`: unmounted, `-`: nothing.
     fn places(text: &str) -> Vec<Place> {
         let one = |word: &str| Place {
             path: "/place".to_owned(),
@@ -154,7 +155,7 @@ mod tests {
             (true, "es cs", "move up 1"),
             (true, "es ces", "move up 1"),
             (true, "es es", "done"),
-            // A person has put something there, of a name that the copy has.
+            // An administrator has put something there, of a name that the copy has.
             (true, "es cets", "put there"),
             (true, "cets cs", "put there"),
             // The copy is gone: a volume that is another one, or somebody has cleaned up.
@@ -190,11 +191,11 @@ mod tests {
             (NewSite { is_in_data: true, ..site.clone() }, "in the data directory"),
             (NewSite { entry: Some("1".to_owned()), ..site.clone() }, "not empty here"),
             (NewSite { may_write: false, ..site.clone() }, "may not write in /v/space"),
-            (NewSite { exists: false, may_write: false, ..site.clone() }, "may not write in /v here; make /v/space"),
-            (NewSite { exists: false, has_parent: false, ..site }, "/v is not there on this node; make /v/space"),
+            (NewSite { exists: false, may_write: false, ..site.clone() }, "may not write in /v here; create /v/space"),
+            (NewSite { exists: false, has_parent: false, ..site }, "/v does not exist on this node; create /v/space"),
         ] {
             let why = refusal_of_new("7", &site).unwrap();
-            assert!(why.starts_with("tablespace 7 lies in /v/space on the primary") && why.contains(words), "{why}");
+            assert!(why.starts_with("tablespace 7 is in /v/space on the primary") && why.contains(words), "{why}");
         }
     }
 }

@@ -12,10 +12,10 @@
 //! | the same, and there is no primary | refused | refused | waits for one |
 //! | belongs to another cluster | refused | refused | refused |
 //!
-//! Nothing is done without a primary that takes writes: an instance that has diverged from a primary that is
-//! gone may be all that is left, and the election compares it with the others. An empty directory has nothing to
-//! compare, so it waits without a say, for as long as there is somebody who may become the primary, and says so
-//! when there is nobody: then a person has to put a database on one of the nodes.
+//! Nothing is done without a primary that accepts writes: an instance that has diverged from a lost primary may be the
+//! only copy left, and the election compares it with the others. An empty directory has nothing to compare, so it waits
+//! without a vote as long as another node may become the primary. If none may, it reports that: an administrator has to
+//! put a database on one of the nodes.
 
 use std::fmt;
 
@@ -24,7 +24,7 @@ use crate::types::{Common, History, Lsn, Rejoin, Stretch, SystemId, Timeline};
 /// The WAL of the local instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnWal {
-    /// Whose copy it is.
+    /// Its system identifier.
     pub system: SystemId,
     /// The history of the timeline that its WAL ends on.
     pub history: History,
@@ -35,13 +35,13 @@ pub struct OwnWal {
 /// The primary that is followed, or the last one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reference {
-    /// Whose copy it is.
+    /// Its system identifier.
     pub system: SystemId,
     /// The history of the timeline that it writes.
     pub history: History,
 }
 
-/// How the local instance stands to the primary.
+/// How the local instance relates to the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// Its WAL is the beginning of the primary's.
@@ -83,14 +83,14 @@ impl fmt::Display for Divergence {
     }
 }
 
-/// Compares. Without the end of the own WAL it says whether that is needed.
+/// Compares the instance's WAL with the primary's history. If the end of its WAL is unknown and matters, says so.
 #[must_use]
 pub fn standing(own: &OwnWal, reference: &Reference) -> Standing {
     standing_with(own, reference, None)
 }
 
-/// The same where a person was seen to make a timeline of this instance. While it is on that very one, a timeline of the primary's with
-/// the same number and fork is another, unless its promotion is known to be the same.
+/// The same when an administrator was seen to promote this instance manually. While it is on that timeline, a timeline
+/// of the primary with the same number and fork is a different one, unless it is known to come from the same promotion.
 #[must_use]
 pub fn standing_with(own: &OwnWal, reference: &Reference, by_hand: Option<Stretch>) -> Standing {
     if own.system != reference.system {
@@ -126,12 +126,12 @@ fn is_hidden_from_pg_rewind(own: &OwnWal, reference: &Reference, fork: Lsn) -> b
     ours.last().timeline == theirs.last().timeline || ours.common(&theirs) != Common::Until(fork)
 }
 
-/// What has to be mended.
+/// Why an instance cannot follow the primary.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trouble {
     /// The instance has diverged, and whether its pages can be rewound: `Err` has the reason why not.
     Diverged(Divergence, Result<(), String>),
-    /// The instance has taken writes on this timeline of another node's.
+    /// The instance has accepted writes on this timeline, which is another node's.
     Wrote(Timeline),
     /// The WAL that the instance needs next is gone from the primary.
     TooFarBehind {
@@ -157,8 +157,8 @@ impl fmt::Display for Trouble {
             Trouble::Diverged(divergence, _) => divergence.fmt(f),
             Trouble::Wrote(timeline) => write!(
                 f,
-                "it has diverged: it was started without standby.signal, and took writes on timeline {timeline} of another node's, \
-                 which no rewind undoes"
+                "it has diverged: it was started without standby.signal, and accepted writes on another node's \
+                 timeline {timeline}, which a rewind cannot undo"
             ),
             Trouble::TooFarBehind { end, oldest } => {
                 write!(f, "it is too far behind: it has WAL up to {end}, and the primary's oldest is {oldest}")
@@ -171,29 +171,29 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// How it is mended.
+/// How the instance is repaired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Remedy {
     /// What only this instance has is kept aside, then it is rewound.
     Rewind,
-    /// The directory is kept aside, then made anew from the primary.
+    /// The directory is kept aside, then cloned from the primary.
     Clone,
-    /// By a person: the reason, with the cure.
+    /// An administrator has to act: the reason, with the cure.
     Refuse(String),
 }
 
 /// Chooses the remedy that the parameter allows.
 #[must_use]
 pub fn remedy(trouble: &Trouble, rejoin: Rejoin) -> Remedy {
-    const REWIND: &str = "set rejoin=rewind to have it kept aside and rewound, or run pg_rewind by hand";
-    const CLONE: &str = "stop the resource on this node and run pg_basebackup, or set rejoin=clone to have it made anew from the \
-                         primary, which restarts the instances on all nodes";
+    const REWIND: &str = "set rejoin=rewind to have it kept aside and rewound, or run pg_rewind manually";
+    const CLONE: &str = "stop the resource on this node and run pg_basebackup, or set rejoin=clone to clone it from the primary, \
+     which restarts the instances on all nodes";
     const ASIDE: &str = "it may have rows that no other node has: stop the resource on this node, move the directory away and run \
                          pg_basebackup, or set rejoin=clone, which does all that, and restarts the instances on all nodes";
     let cure = match (trouble, rejoin) {
         (Trouble::Foreign { .. }, _) => {
-            "correct pgdata or datadir; if this is the database to keep, stop the resource on the primary's node first; if it \
-             is of no use, move the directory away and set rejoin=clone"
+            "correct pgdata or datadir; if this is the database to keep, stop the resource on the primary's node \
+             first; if it is not needed, move the directory away and set rejoin=clone"
         }
         (Trouble::Diverged(at, Ok(())), Rejoin::Rewind | Rejoin::Clone) if !at.hidden => return Remedy::Rewind,
         (_, Rejoin::Clone) => return Remedy::Clone,
@@ -212,21 +212,21 @@ pub fn remedy(trouble: &Trouble, rejoin: Rejoin) -> Remedy {
     Remedy::Refuse(format!("{trouble}; {cure}"))
 }
 
-/// Whether an instance that is down, while there is no primary, waits for one to be made from. Any other instance is
-/// started or refused as it is.
+/// Whether a stopped instance waits for a primary to clone from while there is none. Any other instance is started or
+/// refused as it is.
 #[must_use]
 pub fn waits_for_primary(is_empty: bool, rejoin: Rejoin) -> bool {
     is_empty && rejoin == Rejoin::Clone
 }
 
-/// What becomes of a node that waits for a primary to be made from.
+/// What becomes of a node that waits for a primary to clone from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Prospect {
     /// The primary is there: it is cloned.
     Clone,
     /// Another node may become the primary.
     Wait,
-    /// No other node may: there is nothing to be cloned, now and until a person changes that.
+    /// No other node may: there is nothing to clone until an administrator changes that.
     Nobody,
     /// There is something in the directory, which the agent did not put there: the next start looks at it.
     Filled,
@@ -383,9 +383,9 @@ mod tests {
         for (own, made, theirs, expected) in [
             ("1@0/0 2@0/50#a", "2@0/50#a", "1@0/0 2@0/50 3@0/90#c", apart),
             ("1@0/0 2@0/50#a", "2@0/50#a", "1@0/0 2@0/50", apart),
-            // A person has said that it is the one to keep.
+            // An administrator has said that it is the one to keep.
             ("1@0/0 2@0/50#a", "2@0/50#a", "1@0/0 2@0/50#a 3@0/90#c", Standing::CanFollow),
-            // A person has put a copy of the primary in its place.
+            // An administrator has put a copy of the primary in its place.
             ("1@0/0 2@0/50#b", "2@0/50#a", "1@0/0 2@0/50 3@0/90#c", Standing::CanFollow),
             ("1@0/0 2@0/50", "2@0/50#a", "1@0/0 2@0/50 3@0/90#c", Standing::CanFollow),
         ] {

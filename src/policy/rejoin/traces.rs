@@ -1,7 +1,8 @@
 //! Is a directory the one that a rewind has begun to change, or a database that somebody has put there since?
 //!
-//! A backup that is restored in place leaves the directories what they were, so the files have to tell. `pg_rewind` writes a
-//! `backup_label` of its own when all else is done, and after it the control file, which says "in archive recovery" then.
+//! A backup that is restored in place leaves the directories' identity unchanged, so the files have to decide.
+//! `pg_rewind` writes its own `backup_label` when everything else is done, and then the control file, which says "in
+//! archive recovery".
 //!
 //! | `backup_label` | the control file | the directory |
 //! |---|---|---|
@@ -35,7 +36,7 @@ impl Label {
     }
 }
 
-/// What the control file tells.
+/// How the control file compares with the kept one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Control {
     /// It is the one that was kept before the rewind.
@@ -48,7 +49,7 @@ pub enum Control {
     Unknown,
 }
 
-/// What the files of a directory tell.
+/// The evidence in a directory's files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Traces {
     /// Of `backup_label`.
@@ -72,7 +73,7 @@ pub enum Origin {
     Unknown,
 }
 
-/// Decides.
+/// Decides by the table above.
 #[must_use]
 pub fn origin(traces: &Traces) -> Origin {
     match (traces.label, traces.control) {

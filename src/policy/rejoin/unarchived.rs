@@ -1,8 +1,9 @@
 //! What becomes of WAL that a primary had not archived yet when it was lost or demoted?
 //!
-//! With `archive_mode=on` nobody else archives it: the standbys count for archived whatever they receive (`XLogArchiveForceDone` in
-//! walreceiver.c). And the old primary, a standby now, removes it with its next restartpoint, archived or not
-//! (`XLogArchiveCheckDone` in xlogarchive.c). So the agent sets it aside before it starts the server as a standby. Then:
+//! With `archive_mode=on` no other node archives it: standbys mark whatever they receive as archived
+//! (`XLogArchiveForceDone` in walreceiver.c). And the old primary, now a standby, removes it at its next restartpoint,
+//! archived or not (`XLogArchiveCheckDone` in xlogarchive.c). So the agent sets it aside before it starts the server as
+//! a standby. Then:
 //!
 //! | `archive_mode` | the server | what is set aside |
 //! |---|---|---|
@@ -33,8 +34,8 @@ pub fn next(mode: &str, is_primary: bool, streams: bool) -> Step {
     }
 }
 
-/// `archive_command` for one file, as the archiver makes it (`shell_archive_file` in shell_archive.c): `%p` is its path below the data
-/// directory, `%f` its name, `%%` a percent sign.
+/// `archive_command` for one file, as the archiver makes it (`shell_archive_file` in shell_archive.c): `%p` is its path
+/// below the data directory, `%f` its name, `%%` a percent sign.
 #[must_use]
 pub fn command_for(command: &str, path: &str, name: &str) -> String {
     let (mut text, mut rest) = (String::new(), command);

@@ -11,7 +11,9 @@ use pgbaton::policy::election::rules::{Poll, Verdict, insists};
 use pgbaton::policy::election::scores::{Connected, GRACE, View};
 use pgbaton::policy::election::strike;
 use pgbaton::policy::rejoin::standing::{OwnWal, Reference, Remedy, Standing, Trouble};
-use pgbaton::types::{History, Lsn, NodeName, Position, Reach, Rejoin, Role, Score, SystemId, Timeline, Vote};
+use pgbaton::types::{
+    History, Lsn, NodeName, Position, Reach, Rejoin, Role, Score, SenderState, SystemId, Timeline, Vote,
+};
 
 use crate::rules::{Correction, Rules};
 use crate::set::Quickly;
@@ -307,7 +309,7 @@ impl Advisor {
     fn plan_anew(&self, state: &State, primary: u8, connected: u8) -> Judgement {
         let receivers = (0..state.count).filter(|node| connected >> node & 1 != 0).map(|node| Connected {
             name: self.name(node),
-            state: "streaming".to_owned(),
+            state: SenderState::Streaming,
             flushed: Some(end(&state.wal, state.node(node).tip)),
             replayed: Some(end(&state.wal, state.node(node).tip)),
         });

@@ -8,8 +8,9 @@ use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
 use crate::cluster::{Cluster, ballots, ledger, members, scores};
 use crate::instance::Instance;
+use crate::instance::files::data_directory;
+use crate::instance::position::by_files;
 use crate::instance::process::progress;
-use crate::instance::wal::reach;
 use crate::policy::election::candidacy::{score_at_start, stands_again};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::eligibility::{Facts, is_eligible};
@@ -77,7 +78,7 @@ impl<'a> Candidacy<'a> {
     ) -> Result<(), Failure> {
         let own = self.node.name()?;
         // With a score it would look like a standby that is merely absent.
-        if self.instance.missing_program().is_some() {
+        if data_directory::missing_program(self.instance).is_some() {
             return scores::write(self.cluster, &[(own, None)], deadline).map_err(Failure::of);
         }
         let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
@@ -156,7 +157,7 @@ impl<'a> Candidacy<'a> {
         if !is_away && !self.notes.load().candidate {
             return None;
         }
-        self.stand_if(&|| has_replayed(&reach::reach_by_files(self.instance, self.deadline.at_most(REPLAY))))
+        self.stand_if(&|| has_replayed(&by_files::vote(self.instance, self.deadline.at_most(REPLAY))))
     }
 
     /// For a standby that is not streaming: stands for election if no node is promoted and there is no objection to

@@ -11,10 +11,11 @@ use crate::agent::steps::follow;
 use crate::agent::steps::follow::{FIXED, Follower, Problem, parsed, problem};
 use crate::agent::steps::server::recovery::CrashRecovery;
 use crate::cluster::{Cluster, ballots, members};
+use crate::instance::position::by_server;
 use crate::instance::process::progress;
-use crate::instance::server::{detour, following, position, upstream};
+use crate::instance::server::{following, replay, temporary_upstream, upstream};
 use crate::instance::wal::reach;
-use crate::instance::{Detour, Instance, Session};
+use crate::instance::{Instance, Session, TemporaryUpstream};
 use crate::policy::follow::{address, redirected, wanted};
 use crate::sys::{Deadline, Pace, Program};
 use crate::types::{Ballot, Conninfo, Lsn, NodeName, Position, Vote};
@@ -68,9 +69,9 @@ impl<'a> CatchUp<'a> {
         let host = address(from, &addresses.of_nodes);
         let conninfo = self.conninfo_to(session, host, deadline)?;
         session.map_or(Ok(()), |session| end_pause(session, deadline))?;
-        let detour = detour::begin_detour(self.instance, &conninfo, deadline).map_err(problem)?;
+        let temporary = temporary_upstream::begin(self.instance, &conninfo, deadline).map_err(problem)?;
         let fetched = self.await_position(from, theirs, host, session, deadline);
-        self.end_catching_up(detour)?;
+        self.end_catching_up(temporary)?;
         let fetched = fetched?;
         if fetched {
             log::info!("caught up with {from} after {} ms", begin.elapsed().as_millis());
@@ -78,8 +79,8 @@ impl<'a> CatchUp<'a> {
         Ok(fetched)
     }
 
-    fn end_catching_up(&self, detour: Detour) -> Result<(), Problem> {
-        let ended = detour::end_detour(self.instance, detour, Deadline::after(ENDING));
+    fn end_catching_up(&self, temporary: TemporaryUpstream) -> Result<(), Problem> {
+        let ended = temporary_upstream::end(self.instance, temporary, Deadline::after(ENDING));
         ended.map_err(|e| format!("cannot restore the settings changed for fetching WAL: {e}; the next action retries"))
     }
 
@@ -132,13 +133,13 @@ impl<'a> CatchUp<'a> {
         let Some(session) = session else {
             return Ok(reach::recovery_by_files(self.instance, deadline).unwrap_or((Lsn(0), Lsn(0))));
         };
-        let following = following::following(session, None, deadline).map_err(problem)?;
+        let following = following::status(session, None, deadline).map_err(problem)?;
         let replayed = following.replayed.unwrap_or(Lsn(0));
         Ok((following.received.map_or(replayed, |received| received.max(replayed)), replayed))
     }
 
     fn reaches(&self, theirs: Position, session: Option<&Session>, deadline: Deadline) -> Result<bool, Problem> {
-        let vote = position::position_by(self.instance, session, deadline).map_err(problem)?;
+        let vote = by_server::vote_with_fallback(self.instance, session, deadline).map_err(problem)?;
         Ok(matches!(vote, Vote::At(reach) if reach.position >= theirs))
     }
 
@@ -160,7 +161,7 @@ impl<'a> CatchUp<'a> {
     ) -> Problem {
         let streams = match session {
             Some(session) => {
-                following::following(session, None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams)
+                following::status(session, None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams)
             }
             None => progress::streams_by_title(self.instance) == Some(true),
         };
@@ -183,7 +184,7 @@ impl<'a> CatchUp<'a> {
     fn conninfo_to(&self, session: Option<&Session>, host: &str, deadline: Deadline) -> Result<Conninfo, Problem> {
         let upstream = match session {
             Some(session) => follow::upstream(session, deadline)?,
-            None => upstream::upstream_by_files(self.instance, deadline).map_err(problem)?,
+            None => upstream::read_from_files(self.instance, deadline).map_err(problem)?,
         };
         if upstream.fixed {
             return Err(FIXED.to_owned());
@@ -210,7 +211,7 @@ impl<'a> CatchUp<'a> {
 
     /// Restores the settings that a killed action left changed. Never fails the action.
     pub(crate) fn restore_interrupted(&self) {
-        match detour::end_left_detour(self.instance, self.deadline.at_most(ENDING)) {
+        match temporary_upstream::end_leftover(self.instance, self.deadline.at_most(ENDING)) {
             Ok(false) => {}
             Ok(true) => log::info!("restored the settings that an interrupted promotion had changed for fetching WAL"),
             Err(error) => {
@@ -221,9 +222,8 @@ impl<'a> CatchUp<'a> {
 }
 
 fn end_pause(session: &Session, deadline: Deadline) -> Result<(), Problem> {
-    if following::following(session, None, deadline).map_err(problem)?.paused {
-        detour::resume_replay(session, deadline)
-            .map_err(|e| format!("its replay is paused and cannot be resumed: {e}"))?;
+    if following::status(session, None, deadline).map_err(problem)?.paused {
+        replay::resume(session, deadline).map_err(|e| format!("its replay is paused and cannot be resumed: {e}"))?;
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notebook, UnfedNote, time_since};
 use crate::cluster::{Cluster, ballots, finish, ledger, members, record, scores};
 use crate::instance::Instance;
+use crate::instance::files::data_directory;
 use crate::instance::files::promise;
 use crate::policy::election::absence::came_back;
 use crate::policy::election::candidacy::{Lacks, Objection, OnRecord, may_fetch, objection};
@@ -203,7 +204,7 @@ impl<'a> Exclusion<'a> {
         durable: &Durable,
         deadline: Deadline,
     ) -> Result<bool, Failure> {
-        if self.instance.major_version().is_none_or(|major| major < FIRST_RELOADABLE_VERSION) {
+        if data_directory::major_version(self.instance).is_none_or(|major| major < FIRST_RELOADABLE_VERSION) {
             return Ok(false);
         }
         let standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;

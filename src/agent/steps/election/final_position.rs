@@ -11,8 +11,8 @@ use crate::agent::steps::elsewhere::Elsewhere;
 use crate::agent::steps::primary::strikes::Strikes;
 use crate::agent::steps::server::shutdown::Shutdown;
 use crate::cluster::{Cluster, ClusterError, ballots, finish, ledger, record, scores};
-use crate::instance::files::control;
-use crate::instance::wal::reach;
+use crate::instance::files::{control, data_directory};
+use crate::instance::position::by_files;
 use crate::instance::{ControlData, Ending, Instance};
 use crate::ocf::Request;
 use crate::policy::election::durable::Durable;
@@ -131,10 +131,13 @@ impl<'a> FinalPositions<'a> {
     /// Publishes the final position when a probe has found the server down. On a node in standby mode or under a ban,
     /// neither a start nor a stop follows, and the node is never asked to vote.
     pub(crate) fn record_after_probe(&self) {
-        let own =
-            if self.request.in_cluster() && self.instance.missing().is_none() { self.node.name().ok() } else { None };
+        let own = if self.request.in_cluster() && data_directory::missing(self.instance).is_none() {
+            self.node.name().ok()
+        } else {
+            None
+        };
         let Some(own) = own else { return };
-        let control = match control::control_data(self.instance, self.deadline.at_most(self.time_for_wal())) {
+        let control = match control::read(self.instance, self.deadline.at_most(self.time_for_wal())) {
             Ok(control) => control,
             Err(error) => return log::warn!("{error}; elections ignore this instance's WAL until it is started"),
         };
@@ -156,7 +159,7 @@ impl<'a> FinalPositions<'a> {
     /// briefly for that of a busy standby.
     fn control_of_stopped(&self, ended: Ended, waits: bool) -> Option<ControlData> {
         let was_primary = self.seen_as_primary().is_some();
-        let read = |time| control::control_data(self.instance, self.deadline.at_most(time));
+        let read = |time| control::read(self.instance, self.deadline.at_most(time));
         let control = match read(STEP) {
             Err(_) if was_primary && waits => read(self.time_for_disk()),
             Err(_) if waits => read(2 * LOOK),
@@ -242,7 +245,7 @@ impl<'a> FinalPositions<'a> {
     /// The end of the WAL. If that cannot be found in time, the later of the last checkpoint and the last position
     /// seen.
     fn end_of_stopped(&self, control: &ControlData, seen: Option<Position>, durable: &Durable) -> Position {
-        let found = reach::reach_by_files(self.instance, self.deadline.at_most(self.time_for_wal()));
+        let found = by_files::vote(self.instance, self.deadline.at_most(self.time_for_wal()));
         let found = self.lineage.in_line(found, durable);
         if let Vote::Unknown { why, .. } | Vote::Incomplete { why, .. } = &found {
             log::warn!(

@@ -7,7 +7,7 @@ use super::lineage::Lineage;
 use crate::agent::context::Context;
 use crate::cluster::{Cluster, record};
 use crate::instance::server::standbys;
-use crate::instance::wal::planted;
+use crate::instance::wal::placeholder;
 use crate::instance::{Instance, Session};
 use crate::policy::election::origin::next_timeline;
 use crate::survey::node::Node;
@@ -79,7 +79,7 @@ impl<'a> Reservation<'a> {
         if let Some(used) = skipped.last() {
             log::info!("timeline {used} was used by a primary unknown to this instance; skipping to {next}");
         }
-        let planted = planted::plant_histories(self.instance, &skipped, self.deadline);
+        let planted = placeholder::write(self.instance, &skipped, self.deadline);
         planted.map_err(|e| Failure::generic(format!("cannot skip the numbers of used timelines: {e}")))?;
         Ok(Reserved { timeline: next, keepers, promised })
     }
@@ -121,7 +121,7 @@ impl<'a> Reservation<'a> {
             "the server chose timeline {taken}: its archive has a history file for timeline {}",
             reserved.timeline
         );
-        let planted = planted::plant_histories(self.instance, &skipped, deadline).map_err(Failure::of);
+        let planted = placeholder::write(self.instance, &skipped, deadline).map_err(Failure::of);
         if let Err(why) = self.keep_number(taken, &reserved.keepers).and(planted.map(|()| true)) {
             log::warn!("timeline {taken} is not reserved until this primary's first monitor: {why}");
         }

@@ -9,6 +9,8 @@ use crate::agent::context::Context;
 use crate::agent::notes::Notebook;
 use crate::cluster::{Cluster, members, record};
 use crate::instance::Instance;
+use crate::instance::files::data_directory;
+use crate::instance::process::processes;
 use crate::ocf::Request;
 use crate::policy::election::unfed::went_unwatched;
 use crate::survey::node::Node;
@@ -63,7 +65,7 @@ impl<'a> Unwatched<'a> {
     /// precede the next recurring monitor and that starts the server, has it started, or votes.
     pub(crate) fn strike_off_if_unwatched(&self) {
         let watched = self.notes.load().watched_ms;
-        if went_unwatched(watched, now()) && !self.instance.is_running() {
+        if went_unwatched(watched, now()) && !processes::is_running(self.instance) {
             if let Err(failure) = self.strike_off_unwatched() {
                 return log::warn!("cannot record yet that this standby may lack WAL: {failure}");
             }
@@ -76,8 +78,11 @@ impl<'a> Unwatched<'a> {
     /// primary notices.
     pub(crate) fn record_down_in_maintenance(&self) {
         let deadline = self.deadline.at_most(TIME);
-        let own =
-            if self.request.in_cluster() && self.instance.missing().is_none() { self.node.name().ok() } else { None };
+        let own = if self.request.in_cluster() && data_directory::missing(self.instance).is_none() {
+            self.node.name().ok()
+        } else {
+            None
+        };
         if own.is_some_and(|own| members::is_in_maintenance(self.cluster, &own, deadline).unwrap_or(false)) {
             // If it cannot be put on record now, a later action does it.
             self.notes.change(|notes| notes.watched_ms = Some(LONG_AGO_MS));

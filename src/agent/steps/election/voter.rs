@@ -8,8 +8,9 @@ use crate::agent::context::Context;
 use crate::agent::steps::rejoin::plan::Planner;
 use crate::agent::steps::transition::Transition;
 use crate::cluster::{Cluster, ballots};
+use crate::instance::position::by_server;
 use crate::instance::process::progress;
-use crate::instance::server::{conflict, position};
+use crate::instance::server::{conflict, replay};
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
 use crate::policy::election::ballots::published_minimum;
@@ -115,7 +116,7 @@ impl<'a> Voter<'a> {
         }
         let is_long = progress::starts_for(self.instance).is_some_and(|time| time >= LONG_START)
             && !self.positions.is_done_but_shut();
-        let replaying = is_long && progress::is_replaying(self.instance, None, self.deadline.at_most(REPLAY));
+        let replaying = is_long && replay::is_replaying(self.instance, None, self.deadline.at_most(REPLAY));
         Vote::At(Reach { replaying, ..reach })
     }
 
@@ -143,13 +144,13 @@ impl<'a> Voter<'a> {
         };
         // A promotion would terminate them too, and only then find out how much there is to replay.
         if self.transition.is_candidate()
-            && conflict::end_clients_in_the_way(self.instance, session, self.deadline.at_most(REPLAY))
+            && conflict::terminate_blocking_clients(self.instance, session, self.deadline.at_most(REPLAY))
                 .is_ok_and(|ended| ended > 0)
         {
             log::warn!("terminated client connections whose queries hold up replay on this candidate");
         }
         let (begin, deadline) = (Instant::now(), self.deadline.at_most(REPLAY));
-        if !progress::is_replaying(self.instance, session, deadline) {
+        if !replay::is_replaying(self.instance, session, deadline) {
             return vote;
         }
         // Replay continues meanwhile, so this does not delay the promotion.
@@ -167,7 +168,7 @@ impl<'a> Voter<'a> {
     /// This node's position for `promote`, once it has settled or the time is up.
     pub(crate) fn await_own_position(&self, session: Option<&Session>) -> Result<Vote, Failure> {
         let mut pace = Pace::up_to(Duration::from_millis(50));
-        let look = || position::position_by(self.instance, session, self.deadline);
+        let look = || by_server::vote_with_fallback(self.instance, session, self.deadline);
         loop {
             let vote = look().map_err(Failure::of)?;
             if !vote.may_change() || !pace.step(self.deadline) {

@@ -146,7 +146,7 @@ impl<'a> Handover<'a> {
         let mut pace = Pace::up_to(Duration::from_millis(100));
         loop {
             let problem = match standbys::sending(session, deadline) {
-                Ok(sending) if sending.receivers.iter().any(|receiver| receiver.is_fed(successor)) => return,
+                Ok(sending) if sending.receivers.iter().any(|receiver| receiver.is_streaming_to(successor)) => return,
                 Ok(_) if pace.step(deadline) => continue,
                 Ok(_) => "it does not stream".to_owned(),
                 Err(error) => error.to_string(),

@@ -12,10 +12,10 @@ use crate::agent::steps::server::heading::Heading;
 use crate::agent::steps::server::overrides::Overrides;
 use crate::agent::steps::server::recovery::{CrashRecovery, HELD_UP};
 use crate::agent::steps::server::relaunch::{Launching, Relaunch};
-use crate::instance::files::volume;
-use crate::instance::process::{options, progress};
-use crate::instance::server::{detour, sizes};
-use crate::instance::wal::unarchived;
+use crate::instance::files::{data_directory, volume};
+use crate::instance::process::{pg_ctl, progress};
+use crate::instance::server::{replay, sizes};
+use crate::instance::wal::archive;
 use crate::instance::{Instance, Session, Watch};
 use crate::ocf::Request;
 use crate::policy::lifecycle::makeshift::{Archive, holds_up_promotion};
@@ -109,7 +109,7 @@ impl<'a> Promoter<'a> {
 
     /// Whether promoting this server would discard the WAL received beyond its recovery target.
     fn would_end_at_target(&self, session: Option<&Session>) -> bool {
-        let target = options::target_in_effect(self.instance, session, self.deadline.at_most(ONE_LOOK));
+        let target = replay::target_in_effect(self.instance, session, self.deadline.at_most(ONE_LOOK));
         if let Some(target) = &target {
             log::warn!(
                 "the server was started with {target}, where a promotion would end recovery and discard all later WAL; \
@@ -123,7 +123,7 @@ impl<'a> Promoter<'a> {
     fn would_leave_archived(&self, session: Option<&Session>) -> bool {
         let session = session.filter(|_| self.overrides.runs_without_archive());
         let Some(own) = session.and_then(|session| self.positions.whereabouts(session)) else { return false };
-        let has_more = unarchived::has_more_in_archive(self.instance, own, self.deadline);
+        let has_more = archive::has_more_in_archive(self.instance, own, self.deadline);
         if has_more {
             log::warn!(
                 "the server was started without its archive, which works again and has WAL beyond {own}; restarting it \
@@ -157,12 +157,12 @@ impl<'a> Promoter<'a> {
         self.note_order_to_promote();
         // A promotion begun by an earlier, interrupted action may complete right now. Then pg_ctl refuses, and only the
         // server's own answer counts.
-        if let Some(session) = session.filter(|_| self.instance.major_version() == Some(12)) {
+        if let Some(session) = session.filter(|_| data_directory::major_version(self.instance) == Some(12)) {
             // Later versions resume replay by themselves.
-            let resumed = detour::resume_replay(session, self.deadline.at_most(ONE_LOOK));
+            let resumed = replay::resume(session, self.deadline.at_most(ONE_LOOK));
             resumed.unwrap_or_else(|error| log::warn!("cannot resume replay: {error}"));
         }
-        let ordered = self.instance.promote(self.deadline);
+        let ordered = pg_ctl::promote(self.instance, self.deadline);
         let ordered = self.await_primary(session, ordered, stand_ins)?;
         if !matches!(ordered, Ordered::Promoted) {
             return Ok(ordered);
@@ -231,7 +231,7 @@ impl<'a> Promoter<'a> {
         let mut pace = Pace::up_to(Duration::from_millis(500));
         let patience = self.deadline.at_most(self.deadline.remaining().saturating_sub(PROMOTION));
         let mut told = false;
-        while let Some(lack) = volume::lack_of_room_to_promote(self.instance, self.deadline) {
+        while let Some(lack) = volume::lack_of_space_to_promote(self.instance, self.deadline) {
             if !pace.step(patience) {
                 return Err(Failure::generic(lack));
             }

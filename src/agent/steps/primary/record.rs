@@ -7,8 +7,8 @@ use crate::agent::notes::{Notebook, Notes};
 use crate::agent::steps::checks::Checks;
 use crate::cluster::{Cluster, finish, record};
 use crate::instance::files::control;
-use crate::instance::server::standbys;
-use crate::instance::wal::{planted, timelines};
+use crate::instance::server::{archiver, standbys};
+use crate::instance::wal::timelines;
 use crate::instance::{Instance, Sending, Session};
 use crate::ocf::Request;
 use crate::policy::election::durable::Durable;
@@ -59,7 +59,7 @@ impl<'a> Publisher<'a> {
     }
 
     fn write_record(&self, timeline: Timeline, read: Option<Durable>, deadline: Deadline) -> Result<(), Failure> {
-        let control = control::control_data(self.instance, deadline).map_err(Failure::of)?;
+        let control = control::read(self.instance, deadline).map_err(Failure::of)?;
         if let Err(why) = control.rewindable() {
             log::warn!(
                 "this primary cannot be rewound when it loses the role: {why}, or have the cluster restart this server"
@@ -155,7 +155,7 @@ impl<'a> Publisher<'a> {
     /// standby that lacks some of that WAL gets it from the archive, with this timeline's first segment.
     pub(crate) fn archive_what_cannot_be_sent(&self, session: &Session, timeline: Timeline, deadline: Deadline) {
         if timelines::has_unreached_parent(self.instance, timeline)
-            && planted::archiving(session, deadline).is_ok_and(|found| found.is_on)
+            && archiver::status(session, deadline).is_ok_and(|found| found.is_on)
         {
             self.leave_first_segment(session, timeline, deadline);
         }

@@ -158,7 +158,7 @@ impl<'a> Strikes<'a> {
         }
         let sending = standbys::sending(session, self.deadline.at_most(WRITE));
         let receivers = sending.map(|sending| sending.receivers).unwrap_or_default();
-        let is_connected = |node: &NodeName| receivers.iter().any(|receiver| receiver.is_fed(node));
+        let is_connected = |node: &NodeName| receivers.iter().any(|receiver| receiver.is_streaming_to(node));
         names(&parsed(&struck).into_iter().filter(is_connected).into_set())
     }
 

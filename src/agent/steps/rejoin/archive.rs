@@ -38,7 +38,7 @@ impl<'a> ArchiveRecovery<'a> {
 
     /// Like [`Self::track_catch_up`], for a standby that accepts no connections yet.
     pub(crate) fn track_recovery(&self, trouble: &Trouble, replayed: Lsn, deadline: Deadline) -> Option<Condition> {
-        let has_command = settings::setting(self.instance, "restore_command", deadline).is_some();
+        let has_command = settings::read_one(self.instance, "restore_command", deadline).is_some();
         self.track_progress(trouble, Look { has_command, is_paused: false, replayed })
     }
 

@@ -10,6 +10,7 @@ use crate::agent::fallback::Fallback;
 use crate::agent::steps::election::final_position::FinalPositions;
 use crate::agent::steps::server::overrides::Overrides;
 use crate::instance::Instance;
+use crate::instance::files::data_directory;
 use crate::instance::rejoin::supervisor::{self, Rejoining};
 use crate::instance::rejoin::{Marker, Task};
 use crate::ocf::Request;
@@ -81,7 +82,7 @@ impl<'a> Entry<'a> {
     /// Prepares a stopped instance for its start: begins or resumes a rewind or clone if one is needed.
     pub(crate) fn prepare(&self) -> Result<WayIn, Failure> {
         let rejoining = supervisor::rejoining(self.instance)?;
-        let is_empty = || self.instance.has_empty_directory();
+        let is_empty = || data_directory::is_empty(self.instance);
         match at_start(stage_of(&rejoining), is_empty, |marker| change_of(self.instance, marker)) {
             AtStart::Check => self.prepare_without_marker(),
             AtStart::End => self.end_and_prepare(),

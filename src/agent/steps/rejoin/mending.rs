@@ -14,6 +14,7 @@ use crate::agent::steps::server::launch::Launch;
 use crate::agent::steps::server::overrides::{Overrides, QUESTIONS};
 use crate::agent::steps::server::relaunch::{Launching, Relaunch};
 use crate::agent::steps::server::shutdown::Shutdown;
+use crate::instance::position::by_files;
 use crate::instance::process::{options, progress};
 use crate::instance::rejoin::Marker;
 use crate::instance::wal::{misleading, reach, timelines};
@@ -118,7 +119,7 @@ impl<'a> Mending<'a> {
     /// Drops the overrides of a standby that has replayed all its WAL and still accepts no connections. It may be
     /// waiting for the end of a transaction that only a later timeline contains.
     pub(crate) fn end_makeshift_of_shut(&self) -> Result<Option<Condition>, Failure> {
-        if options::makeshift(self.instance).is_none() || !self.positions.is_done_but_shut() {
+        if options::overrides(self.instance).is_none() || !self.positions.is_done_but_shut() {
             return Ok(None);
         }
         let primary = self.primaries.published(self.deadline.at_most(QUESTIONS)).or_warn(None);
@@ -130,7 +131,7 @@ impl<'a> Mending<'a> {
     fn end_makeshift(&self, primary: &Record, needs_archive: bool) -> Result<Option<Condition>, Failure> {
         let waited = if needs_archive { progress::age(self.instance) } else { None };
         let is_over = |makeshift: &Makeshift| makeshift.is_over(primary.history.last().timeline, waited);
-        let in_the_way = options::makeshift(self.instance).filter(is_over);
+        let in_the_way = options::overrides(self.instance).filter(is_over);
         let in_the_way =
             in_the_way.filter(|_| !self.request.parameters.start_opts.contains("recovery_target_timeline"));
         let Some(makeshift) = in_the_way else { return Ok(None) };
@@ -180,7 +181,7 @@ impl<'a> Mending<'a> {
         }
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let Some(primary) = self.primaries.promoted().or_warn(None) else {
-            let vote = reach::reach_by_files(self.instance, deadline);
+            let vote = by_files::vote(self.instance, deadline);
             return Ok(self.candidacy.stand_if(&|| has_replayed(&vote)).map(Condition::not_to_be_promoted));
         };
         let Ok((end, replayed)) = reach::recovery_by_files(self.instance, deadline) else { return Ok(None) };

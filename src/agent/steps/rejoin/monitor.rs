@@ -12,6 +12,7 @@ use crate::agent::steps::report::Report;
 use crate::agent::steps::server::give_way::Check;
 use crate::agent::steps::server::launch::Launch;
 use crate::instance::Instance;
+use crate::instance::process::processes;
 use crate::instance::rejoin::supervisor;
 use crate::instance::rejoin::{Found, Marker, Task};
 use crate::ocf::Request;
@@ -101,7 +102,7 @@ impl<'a> RejoinMonitor<'a> {
     /// Advances a rejoin and returns the monitor's result, or `None` if the instance itself is to be monitored. A
     /// rejoining instance counts as running, because the node takes part in the cluster and needs no recovery.
     pub(crate) fn advance(&self) -> Option<Result<ExitCode, Failure>> {
-        let (probe, runs) = (self.request.meta.probe, || self.instance.is_running());
+        let (probe, runs) = (self.request.meta.probe, || processes::is_running(self.instance));
         let rejoining = match supervisor::rejoining(self.instance) {
             Ok(rejoining) => rejoining,
             // A damaged marker fails neither a running server nor a probe.

@@ -212,44 +212,8 @@ impl<'a> Planner<'a> {
 
     /// A new marker, without a source yet.
     pub(crate) fn new_marker(&self, task: Task, trouble: &Trouble) -> Result<Marker, Failure> {
-        Ok(Marker {
-            version: 0,
-            ticket: 0,
-            task,
-            phase: Phase::Waiting,
-            may_clone: self.request.parameters.rejoin()? == crate::types::Rejoin::Clone,
-            why: trouble.to_string(),
-            node: self.node.name()?.to_string(),
-            primary: String::new(),
-            timeline: 0,
-            host: None,
-            keep: self.request.parameters.keep_aside()?,
-            worked_in: Vec::new(),
-            kept: None,
-            outside: Default::default(),
-            kept_before: None,
-            done: None,
-            was_empty: *trouble == Trouble::Empty,
-            apart: *trouble == Trouble::Empty,
-            nursery: String::new(),
-            whole: false,
-            filled: String::new(),
-            system: String::new(),
-            own: None,
-            fork: None,
-            redo: None,
-            touched: false,
-            planned_for: None,
-            identity: None,
-            replayed: None,
-            restored: false,
-            spare: matches!(trouble, Trouble::TooFarBehind { .. }),
-            crowded: false,
-            hopeless: None,
-            percent: None,
-            failures: 0,
-            last_failure: None,
-        })
+        let parameters = &self.request.parameters;
+        Ok(Marker::new(task, trouble, parameters.rejoin()?, &self.node.name()?, parameters.keep_aside()?))
     }
 
     /// The marker with this primary as the source.

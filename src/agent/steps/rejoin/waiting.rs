@@ -11,6 +11,7 @@ use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::report::Report;
 use crate::instance::Instance;
+use crate::instance::files::data_directory;
 use crate::instance::rejoin::Marker;
 use crate::policy::condition::Condition;
 use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
@@ -51,7 +52,7 @@ impl<'a> Waiting<'a> {
     /// Begins the clone once there is a primary. The monitor reports "running" in any case: a recovery would change
     /// nothing.
     pub(crate) fn clone_or_go_on_waiting(&self, marker: &Marker) -> Result<ExitCode, Failure> {
-        let is_empty = self.instance.has_empty_directory();
+        let is_empty = data_directory::is_empty(self.instance);
         let primary = if is_empty { self.primaries.promoted().or_warn(None) } else { None };
         let found = prospect(is_empty, primary.is_some(), self.peers.other_candidates().or_warn(1));
         let (words, why) = match (found, primary) {

@@ -14,8 +14,8 @@ use crate::agent::notes::Notebook;
 use crate::agent::steps::checks::Checks;
 use crate::agent::steps::rejoin::entry::Entry;
 use crate::agent::steps::rejoin::plan::{Planner, WayIn};
-use crate::instance::files::{control, signal_file};
-use crate::instance::process::{launch, progress, shutdown};
+use crate::instance::files::{control, data_directory, signal_file};
+use crate::instance::process::{launch, progress, shutdown, stale_pid};
 use crate::instance::server::{observe, sizes};
 use crate::instance::wal::{first_segment, misleading};
 use crate::instance::{ControlData, Instance};
@@ -88,7 +88,7 @@ impl<'a> Launch<'a> {
                     WayIn::Launch(makeshift) => launched.makeshift = launched.makeshift.or(makeshift),
                 }
                 // An empty directory may have been filled.
-                if matches!(step, Step::RefuseAbsent(_)) && self.instance.missing().is_none() {
+                if matches!(step, Step::RefuseAbsent(_)) && data_directory::missing(self.instance).is_none() {
                     continue;
                 }
             }
@@ -159,7 +159,7 @@ impl<'a> Launch<'a> {
                  cluster start it",
             )),
             Step::EndOrphans => {
-                shutdown::end_orphans(self.instance, self.deadline).map_err(Failure::of)?;
+                shutdown::terminate_orphans(self.instance, self.deadline).map_err(Failure::of)?;
                 Ok("terminating the processes of a dead postmaster".to_owned())
             }
             Step::EndShutdown => self.shutdown.end_shutdown().map(|()| "the server was shutting down".to_owned()),
@@ -190,14 +190,14 @@ impl<'a> Launch<'a> {
         })?;
         let log = self.instance.log_file().display();
         log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
-        let server = launch::launch(self.instance, &launched.options());
+        let server = launch::spawn(self.instance, &launched.options());
         launched.server = Some(server.map_err(Failure::of)?);
         waiting
     }
 
     fn prepare_files(&self, was_primary: bool) -> Result<(), Failure> {
-        signal_file::remove_stale_pid_file(self.instance, self.deadline).map_err(Failure::of)?;
-        match control::control_data(self.instance, self.deadline) {
+        stale_pid::remove(self.instance, self.deadline).map_err(Failure::of)?;
+        match control::read(self.instance, self.deadline) {
             Ok(control) => self.clear_way_for_recovery(&control)?,
             Err(why) => log::warn!("{why}; starting the server without checking its WAL"),
         }

@@ -55,7 +55,7 @@ impl<'a> Overrides<'a> {
     /// any other may first disqualify itself for having been absent.
     pub(crate) fn prepare_start_without_primary(&self, is_elected: bool) -> Option<Makeshift> {
         let deadline = self.deadline.at_most(QUESTIONS);
-        let control = control::control_data(self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
+        let control = control::read(self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
         let own = timelines::youngest_timeline(self.instance, &control);
         let durable = self.ledger.durable().known();
         let last = durable.as_ref().and_then(|durable| durable.record.as_ref());
@@ -112,7 +112,7 @@ impl<'a> Overrides<'a> {
     }
 
     fn restores_to_latest(&self, deadline: Deadline) -> bool {
-        let settings = settings::settings(self.instance, &["restore_command", "recovery_target_timeline"], deadline);
+        let settings = settings::read(self.instance, &["restore_command", "recovery_target_timeline"], deadline);
         let settings = settings.map_err(|e| log::warn!("{e}")).unwrap_or_default();
         let get = |name: &str| settings.get(name).map_or("", String::as_str);
         !get("restore_command").is_empty() && get("recovery_target_timeline") == "latest"
@@ -126,7 +126,7 @@ impl<'a> Overrides<'a> {
 
     /// Whether the server can be restarted without its archive. If so, logs that it will be.
     pub(crate) fn gives_up_archive(&self) -> bool {
-        let settings = settings::settings(self.instance, &COMMANDS, self.deadline.at_most(QUESTIONS));
+        let settings = settings::read(self.instance, &COMMANDS, self.deadline.at_most(QUESTIONS));
         if !may_give_up_archive(&settings.map_err(|e| log::warn!("{e}")).unwrap_or_default()) {
             return false;
         }
@@ -140,6 +140,6 @@ impl<'a> Overrides<'a> {
 
     /// Whether the running server was started without its archive.
     pub(crate) fn runs_without_archive(&self) -> bool {
-        matches!(options::makeshift(self.instance), Some(Makeshift::WithoutArchive(_)))
+        matches!(options::overrides(self.instance), Some(Makeshift::WithoutArchive(_)))
     }
 }

@@ -73,8 +73,8 @@ impl<'a> CrashRecovery<'a> {
             return;
         }
         *looked = Instant::now();
-        progress::end_slot_sync(self.instance);
-        let ended = conflict::end_clients_in_the_way(self.instance, session, self.deadline.at_most(ONE_LOOK));
+        progress::terminate_slot_sync(self.instance);
+        let ended = conflict::terminate_blocking_clients(self.instance, session, self.deadline.at_most(ONE_LOOK));
         if let Ok(clients @ 1..) = ended {
             log::warn!("a query blocks replay on this standby; terminated the connections of its {clients} clients");
         }

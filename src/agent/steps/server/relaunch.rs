@@ -147,7 +147,7 @@ impl<'a> Relaunch<'a> {
     /// Forces down a server whose WAL receiver hangs, to be restarted without an upstream. A fast shutdown would wait
     /// for the receiver.
     pub(crate) fn leave_upstream(&self, launching: &mut Launching) -> Result<(), Failure> {
-        let ended = shutdown::end_by_force(self.instance, budget(self.deadline.remaining() / 2));
+        let ended = shutdown::stop_by_force(self.instance, budget(self.deadline.remaining() / 2));
         ended.map_err(Failure::of)?;
         (launching.without_upstream, launching.server) = (true, None);
         Ok(())

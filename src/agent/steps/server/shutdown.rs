@@ -36,7 +36,7 @@ impl<'a> Shutdown<'a> {
 
     /// Stops the server in half of the remaining time: the action has more to do afterwards.
     pub(crate) fn end_for_mending(&self) -> Result<(), Failure> {
-        let ended = shutdown::end(self.instance, budget(self.deadline.remaining() / 2), &[], &|| false);
+        let ended = shutdown::stop(self.instance, budget(self.deadline.remaining() / 2), &[], &|| false);
         ended.map(drop).map_err(Failure::of)
     }
 
@@ -49,8 +49,8 @@ impl<'a> Shutdown<'a> {
         is_elsewhere: &dyn Fn() -> bool,
     ) -> Result<Ending, Failure> {
         let ending = match self.was_promoted_by_hand() {
-            true => shutdown::end_by_force(self.instance, budget(time)),
-            false => shutdown::end(self.instance, budget(time), decoding, is_elsewhere),
+            true => shutdown::stop_by_force(self.instance, budget(time)),
+            false => shutdown::stop(self.instance, budget(time), decoding, is_elsewhere),
         };
         ending.map_err(Failure::of)
     }

@@ -6,6 +6,7 @@ use crate::agent::context::Context;
 use crate::agent::notes::Notebook;
 use crate::instance::files::{control, settings};
 use crate::instance::rejoin::supervisor;
+use crate::instance::server::archiver;
 use crate::instance::wal::unarchived;
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
@@ -42,7 +43,7 @@ impl<'a> Unarchived<'a> {
     pub(crate) fn set_unarchived_aside(&self, was_primary: bool) -> Result<(), Failure> {
         let deadline = self.deadline.at_most(self.deadline.remaining() / 2);
         let set_aside = || {
-            let control = was_primary.then(|| control::control_data(self.instance, deadline)).transpose();
+            let control = was_primary.then(|| control::read(self.instance, deadline)).transpose();
             let control = control.map_err(|e| e.to_string())?.filter(|control| !control.was_stopped_cleanly());
             let was_primary = control.map(|control| control.segment_size);
             // Unless power was lost, checking the files is cheaper than reading the setting.
@@ -51,7 +52,7 @@ impl<'a> Unarchived<'a> {
             if was_primary.is_none() && !has_some()? {
                 return Ok(0);
             }
-            let settings = settings::settings(self.instance, &["archive_mode"], deadline).map_err(|e| e.to_string())?;
+            let settings = settings::read(self.instance, &["archive_mode"], deadline).map_err(|e| e.to_string())?;
             match settings.get("archive_mode").map(String::as_str) {
                 Some("on") => {
                     unarchived::set_unarchived_aside(self.instance, was_primary, deadline).map_err(|e| e.to_string())
@@ -90,7 +91,7 @@ impl<'a> Unarchived<'a> {
         }
         let deadline = self.deadline.at_most(LOOK);
         let looked_after = || {
-            let mode = unarchived::archive_mode(session, deadline).map_err(|e| e.to_string())?;
+            let mode = archiver::mode(session, deadline).map_err(|e| e.to_string())?;
             match next(&mode, role == Role::Primary, streams) {
                 // Let a running command finish first: the archive must not get a file from two senders at once.
                 Step::Archive | Step::GiveBack if supervisor::is_at_work(self.instance) => Ok(()),

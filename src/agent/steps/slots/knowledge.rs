@@ -34,7 +34,7 @@ pub(super) fn flushed(keeper: &Keeper<'_>, members: Option<&Members>) -> Result<
         Some(members) => NodeName::of_application(name, &members.nodes).cloned(),
         None => name.parse().ok(),
     };
-    let follows = |receiver: &Receiver| !["startup", "backup", "stopping"].contains(&receiver.state.as_str());
+    let follows = |receiver: &Receiver| receiver.state.may_send_wal();
     let standbys = receivers.into_iter().filter(follows);
     Ok(standbys.filter_map(|receiver| Some((node(&receiver.name)?, receiver.flushed?))).into_map())
 }

@@ -67,7 +67,7 @@ fn order(keeper: &mut Keeper<'_>, step: &Step) -> Result<(), SqlError> {
         }
         Step::Release(name, user) => {
             log::warn!("{step}: its standby accepts no WAL, which blocks checkpoints");
-            slots::end_user_of_slot(keeper.session, *user, name, keeper.deadline)?;
+            slots::terminate_user(keeper.session, *user, name, keeper.deadline)?;
         }
         Step::GiveUp { name, user, retained, free } => give_up(keeper, name, *user, *retained, *free)?,
     }
@@ -122,7 +122,7 @@ fn give_up_returns(keeper: &mut Keeper<'_>) -> Connection {
             "gave up the temporary replication slot {name}, which retained WAL for a rejoining node: {free} bytes are \
              free on the volume of pg_wal; the node may have to be cloned; enlarge that volume"
         );
-        processes::end_process(keeper.instance, pid);
+        processes::terminate(keeper.instance, pid);
     }
     keeper.notes.gave_up_ms = Some(ms_since_boot());
     remove_wal(keeper);

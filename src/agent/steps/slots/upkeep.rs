@@ -65,7 +65,7 @@ impl<'a> Slots<'a> {
     fn look_after_slots(&self, role: Role, session: &Session, notes: &mut SlotNotes) -> Result<(), Failure> {
         let (wish, own) = (self.request.parameters.slots()?, self.node.name()?);
         let deadline = self.deadline.at_most(TIME);
-        let Some(facts) = slots::slots(session, deadline).map_err(Failure::of)? else { return Ok(()) };
+        let Some(facts) = slots::read(session, deadline).map_err(Failure::of)? else { return Ok(()) };
         notes.refused.retain(|_, since| time_since(*since) < REMEMBERED);
         let used = is_used(wish, facts.version, facts.bound.is_some());
         let mut keeper = Keeper {
@@ -129,7 +129,7 @@ fn keep_on_primary(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     if orders::take(keeper, steps)? == Connection::Spent {
         return Ok(());
     }
-    let made = if makes_some { slots::slots(keeper.session, keeper.deadline)? } else { None };
+    let made = if makes_some { slots::read(keeper.session, keeper.deadline)? } else { None };
     if let Some(facts) = made {
         keeper.facts = facts;
         flushed = knowledge::flushed(keeper, members)?;

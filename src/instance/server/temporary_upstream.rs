@@ -1,9 +1,9 @@
-//! A standby follows another node than it should, for a moment: to fetch what that one has before it is promoted.
+//! A temporary upstream: before it is promoted, a standby briefly streams from another node to fetch WAL that it lacks.
 //!
-//! The settings for it are lines at the end of `postgresql.auto.conf`, which count last; the marker `<data>.catchup` beside
-//! the data directory has their text, and is there before they are. Who finds the marker and nobody at work, which the lock
-//! on it tells, takes the lines out again: so the file is, byte for byte, what it was, wherever the agent was killed. It is written
-//! as the owner, because the agent's role may not be a superuser, to a temporary name, and renamed, as `ALTER SYSTEM` does it.
+//! The settings are appended to `postgresql.auto.conf`, where they take precedence. The marker `<data>.catchup` beside
+//! the data directory holds their text and is written first. An action that finds the marker unlocked removes the lines
+//! again, so the file is restored byte for byte wherever the agent was killed. The agent's role may not be a superuser,
+//! so the file is written directly, as the instance's system user, through a temporary name as `ALTER SYSTEM` does it.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -15,24 +15,24 @@ use nix::fcntl::{Flock, FlockArg};
 use nix::libc;
 use serde::{Deserialize, Serialize};
 
-use super::session::{Session, SqlError};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::{beside, read_up_to, replace, sync_parent, write_temporary};
+use crate::instance::process::processes;
 use crate::policy::election::catch_up::{added, lines, without};
 use crate::sys::{Deadline, IdentityError, Pace, Program, ProgramError, read_object};
 use crate::types::Conninfo;
 
-/// A file of settings is smaller.
+/// The size limit for `postgresql.auto.conf`.
 const LONGEST: u64 = 1 << 20;
 
-/// A marker holds one, with all quotes escaped.
+/// A marker holds that file, with all quotes escaped.
 const LONGEST_MARKER: u64 = 3 * LONGEST;
 
-/// What this version writes and understands.
+/// The marker format that this version writes and reads.
 const VERSION: u32 = 1;
 
-/// What has to be taken out again.
+/// What is needed to undo the change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Marker {
     version: u32,
@@ -42,10 +42,10 @@ struct Marker {
     text: String,
 }
 
-/// Why the settings are not as they should be.
+/// Why the temporary upstream could not be set or removed.
 #[derive(Debug, thiserror::Error)]
-pub enum DetourError {
-    /// The owner is unknown.
+pub enum TemporaryUpstreamError {
+    /// The instance's system user is unknown.
     #[error(transparent)]
     Owner(#[from] IdentityError),
     /// A file cannot be read or written.
@@ -53,124 +53,126 @@ pub enum DetourError {
     Files {
         /// The marker.
         marker: PathBuf,
-        /// What the system said.
+        /// The error from the system.
         cause: AsOwnerError,
     },
-    /// The marker was written by a version that this one does not know, or damaged.
+    /// The marker is damaged, or was written by an unknown version.
     #[error(
-        "{0} is not understood; take the lines that it names out of postgresql.auto.conf, reload the server, and remove it"
+        "{0} is not understood; delete the lines it lists from postgresql.auto.conf, reload the server, and remove it"
     )]
     NotUnderstood(PathBuf),
-    /// Another process is at work.
-    #[error("another action of this resource fetches WAL at this moment")]
+    /// Another process holds the marker.
+    #[error("another action of this resource is fetching WAL")]
     Busy,
-    /// The connection string cannot be written to a file of settings.
-    #[error("primary_conninfo has a line break in it; take it out")]
+    /// The connection string cannot be written to a configuration file.
+    #[error("primary_conninfo contains a line break; remove it")]
     LineBreak,
-    /// The server was not told.
-    #[error("the server cannot be told to read its settings: {0}")]
+    /// The server could not be reloaded.
+    #[error("cannot reload the server's configuration: {0}")]
     Reload(#[from] ProgramError),
 }
 
-/// How long an action that was killed may hold the lock: Pacemaker does not wait for its processes to be gone.
+/// How long a killed action may still hold the lock: Pacemaker does not wait for its processes to exit.
 const DYING: Duration = Duration::from_secs(1);
 
-/// A detour under way: while it lives, nobody else ends it.
+/// A temporary upstream in use. No other action removes it while this value lives.
 #[derive(Debug)]
-pub struct Detour {
+pub struct TemporaryUpstream {
     _lock: Flock<File>,
 }
 
-/// Has the running standby follow this connection string, without a slot and without a delay of its replay.
+/// Makes the running standby stream from this connection string, without a slot and without a replay delay.
 ///
 /// # Errors
-/// When the settings cannot be written, or the server is not told.
-pub fn begin_detour(instance: &Instance, conninfo: &Conninfo, deadline: Deadline) -> Result<Detour, DetourError> {
-    let lines = lines(conninfo).ok_or(DetourError::LineBreak)?;
+/// When the settings cannot be written or reloaded.
+pub fn begin(
+    instance: &Instance,
+    conninfo: &Conninfo,
+    deadline: Deadline,
+) -> Result<TemporaryUpstream, TemporaryUpstreamError> {
+    let lines = lines(conninfo).ok_or(TemporaryUpstreamError::LineBreak)?;
     let data = instance.data_directory().to_owned();
-    let begun =
-        as_owner::as_owner(instance, move || begin(&data, &lines), deadline).map_err(|cause| files(instance, cause))?;
-    let lock = begun.ok_or(DetourError::Busy)?;
+    let begun = as_owner::run(instance, move || write_lines(&data, &lines), deadline)
+        .map_err(|cause| files(instance, cause))?;
+    let lock = begun.ok_or(TemporaryUpstreamError::Busy)?;
     reload(instance, deadline)?;
-    Ok(Detour { _lock: lock })
+    Ok(TemporaryUpstream { _lock: lock })
 }
 
-/// Ends a detour: the settings are as they were, and a running server knows.
+/// Removes the temporary upstream: restores the settings and reloads a running server.
 ///
 /// # Errors
-/// When they are not.
-pub fn end_detour(instance: &Instance, detour: Detour, deadline: Deadline) -> Result<(), DetourError> {
+/// When that fails.
+pub fn end(
+    instance: &Instance,
+    temporary: TemporaryUpstream,
+    deadline: Deadline,
+) -> Result<(), TemporaryUpstreamError> {
     let ended = take_lines_out(instance, deadline);
-    drop(detour);
+    drop(temporary);
     ended
 }
 
-/// Whether an action has left a detour behind, or is on one.
+/// Whether a temporary upstream is set, by a running action or by one that was killed.
 #[must_use]
-pub fn has_detour(instance: &Instance) -> bool {
+pub fn is_set(instance: &Instance) -> bool {
     fs::symlink_metadata(marker_path(instance.data_directory())).is_ok()
 }
 
-/// Ends a detour that an action which was killed has left. Returns whether there was one.
+/// Removes a temporary upstream that a killed action left behind. Returns whether there was one.
 ///
 /// # Errors
-/// When the settings are not as they were, or somebody is at work.
-pub fn end_left_detour(instance: &Instance, deadline: Deadline) -> Result<bool, DetourError> {
-    if !has_detour(instance) {
+/// When the settings cannot be restored, or another action holds the marker.
+pub fn end_leftover(instance: &Instance, deadline: Deadline) -> Result<bool, TemporaryUpstreamError> {
+    if !is_set(instance) {
         return Ok(false);
     }
     let (mut pace, patience) = (Pace::up_to(Duration::from_millis(50)), deadline.at_most(DYING));
     let _lock = loop {
         let data = instance.data_directory().to_owned();
-        let locked = as_owner::as_owner(instance, move || lock(&marker_path(&data)), deadline);
+        let locked = as_owner::run(instance, move || lock(&marker_path(&data)), deadline);
         match locked.map_err(|cause| files(instance, cause))? {
             Some(lock) => break lock,
             None if pace.step(patience) => {}
-            None => return Err(DetourError::Busy),
+            None => return Err(TemporaryUpstreamError::Busy),
         }
     };
     take_lines_out(instance, deadline).map(|()| true)
 }
 
-/// First the file, then the server, then the marker: killed in between, the next action does it again.
-fn take_lines_out(instance: &Instance, deadline: Deadline) -> Result<(), DetourError> {
+/// Restores the file, reloads the server, then removes the marker. If killed in between, the next action repeats it.
+fn take_lines_out(instance: &Instance, deadline: Deadline) -> Result<(), TemporaryUpstreamError> {
     let data = instance.data_directory().to_owned();
-    as_owner::as_owner(instance, move || restore(&data), deadline).map_err(|cause| files(instance, cause))?;
-    if instance.is_running() {
+    as_owner::run(instance, move || restore(&data), deadline).map_err(|cause| files(instance, cause))?;
+    if processes::is_running(instance) {
         reload(instance, deadline)?;
     }
     let marker = marker_path(instance.data_directory());
     let remove = move || fs::remove_file(&marker).and_then(|()| sync_parent(&marker));
-    as_owner::as_owner(instance, remove, deadline).map_err(|cause| files(instance, cause))
+    as_owner::run(instance, remove, deadline).map_err(|cause| files(instance, cause))
 }
 
-fn reload(instance: &Instance, deadline: Deadline) -> Result<(), DetourError> {
+fn reload(instance: &Instance, deadline: Deadline) -> Result<(), TemporaryUpstreamError> {
     let program = Program::new(instance.program("pg_ctl")).owned_by(&instance.owner()?);
     Ok(program.args(["reload", "--silent", "-D"]).arg(instance.data_directory()).run(deadline).map(drop)?)
 }
 
-fn files(instance: &Instance, cause: AsOwnerError) -> DetourError {
+fn files(instance: &Instance, cause: AsOwnerError) -> TemporaryUpstreamError {
     let marker = marker_path(instance.data_directory());
     match cause {
-        AsOwnerError::Failed(error) if error.kind() == ErrorKind::InvalidData => DetourError::NotUnderstood(marker),
-        cause => DetourError::Files { marker, cause },
+        AsOwnerError::Failed(error) if error.kind() == ErrorKind::InvalidData => {
+            TemporaryUpstreamError::NotUnderstood(marker)
+        }
+        cause => TemporaryUpstreamError::Files { marker, cause },
     }
-}
-
-/// Ends a pause of the replay, which keeps a standby from asking anybody for WAL.
-///
-/// # Errors
-/// When the role may not.
-pub fn resume_replay(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
-    session.query("select pg_wal_replay_resume()", deadline).map(drop)
 }
 
 fn marker_path(data: &Path) -> PathBuf {
     beside(data, ".catchup")
 }
 
-/// The marker first. `None` when one is there already.
-fn begin(data: &Path, lines: &str) -> io::Result<Option<Flock<File>>> {
+/// Writes the marker, then the settings. `None` if a marker already exists.
+fn write_lines(data: &Path, lines: &str) -> io::Result<Option<Flock<File>>> {
     let (path, temporary, settings) = (marker_path(data), beside(data, ".catchup.new"), read_settings(data)?);
     if fs::symlink_metadata(&path).is_ok() {
         return Ok(None);
@@ -178,7 +180,7 @@ fn begin(data: &Path, lines: &str) -> io::Result<Option<Flock<File>>> {
     let text = added(&settings, lines);
     let marker = Marker { version: VERSION, before: settings.clone(), text: text.clone() };
     let file = write_temporary(&temporary, 0o600, &serde_json::to_vec_pretty(&marker)?)?;
-    // Before it has its name, so that nobody finds it unlocked.
+    // Locked before the rename, so that nobody finds it unlocked.
     let Ok(lock) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else { return Ok(None) };
     fs::rename(&temporary, &path)?;
     sync_parent(&path)?;
@@ -196,7 +198,7 @@ fn lock(path: &Path) -> io::Result<Option<Flock<File>>> {
     }
 }
 
-/// Takes out what the marker names. What is not there any more was taken out before, or set anew by somebody.
+/// Removes the lines that the marker names. A missing line was already removed, or has been set again by somebody else.
 fn restore(data: &Path) -> io::Result<()> {
     let invalid = || io::Error::from(ErrorKind::InvalidData);
     let marker: Marker = read_object(&read_up_to(&marker_path(data), LONGEST_MARKER)?).map_err(|_| invalid())?;
@@ -212,7 +214,7 @@ fn settings_path(data: &Path) -> PathBuf {
     data.join("postgresql.auto.conf")
 }
 
-/// Bytes that are no text would be changed by reading them as such.
+/// Refuses invalid UTF-8, which a round trip through a string would change.
 fn read_settings(data: &Path) -> io::Result<String> {
     let path = settings_path(data);
     match fs::symlink_metadata(&path) {
@@ -250,9 +252,9 @@ mod tests {
         for settings in ["", "a = 1", "a = 1\n# c\n", "primary_conninfo = 'host=srv2'\n", "\n\n"] {
             let (_home, data) = directory(settings);
             let now = || fs::read_to_string(settings_path(&data)).unwrap();
-            let lock_of_first = begin(&data, LINES).unwrap().unwrap();
+            let lock_of_first = write_lines(&data, LINES).unwrap().unwrap();
             assert_eq!(now().trim_end().lines().last(), Some(LINES.trim_end()));
-            assert!(begin(&data, LINES).unwrap().is_none(), "there is one already");
+            assert!(write_lines(&data, LINES).unwrap().is_none(), "there is one already");
             assert!(lock(&marker_path(&data)).unwrap().is_none(), "somebody is at work");
             drop(lock_of_first);
             assert!(lock(&marker_path(&data)).unwrap().is_some());
@@ -263,7 +265,7 @@ mod tests {
             }
             // Killed before the file was changed.
             fs::remove_file(marker_path(&data)).unwrap();
-            drop(begin(&data, LINES).unwrap().unwrap());
+            drop(write_lines(&data, LINES).unwrap().unwrap());
             fs::write(settings_path(&data), settings).unwrap();
             restore(&data).unwrap();
             assert_eq!(now(), settings);

@@ -1,9 +1,9 @@
-//! What a server says first to a start-up packet.
+//! The server's first reply to a start-up packet.
 //!
-//! A login may get stuck where the server itself is well: at a directory service that its authentication asks and that does not
-//! answer, or because it has no process left to give. Its first words tell such a server from one that is hung, which
-//! says nothing at all. "Message Flow: Start-up" in PostgreSQL's documentation; `report_fork_failure_to_client` in
-//! `postmaster.c` for the error that has no length.
+//! A login can get stuck although the server is healthy: its authentication waits for a directory service, or it cannot
+//! fork another process. The first reply distinguishes such a server from a hung one, which sends nothing. See "Message
+//! Flow: Start-up" in PostgreSQL's documentation, and `report_fork_failure_to_client` in `postmaster.c` for the error
+//! without a length.
 
 use std::io::{self, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -14,17 +14,11 @@ use std::time::Duration;
 /// Version 3.0 of the protocol.
 const PROTOCOL: u32 = 196_608;
 
-/// The longest error that is looked at.
+/// The size limit for an error message.
 const LONGEST: u64 = 2_000;
 
-/// The first words, if they show that the server is alive and that this login gets no further. `None` when it may.
-pub(super) fn first_words(
-    host: &str,
-    port: u16,
-    user: &str,
-    database: &str,
-    bound: Duration,
-) -> io::Result<Option<String>> {
+/// Describes the first reply if it shows that the server is alive and this login cannot proceed. `None` if it can.
+pub(super) fn ask(host: &str, port: u16, user: &str, database: &str, bound: Duration) -> io::Result<Option<String>> {
     let packet = start_up(user, database);
     if host.starts_with('/') {
         let stream = UnixStream::connect(Path::new(host).join(format!(".s.PGSQL.{port}")))?;
@@ -55,11 +49,11 @@ fn listen(mut stream: impl Read + Write, packet: &[u8]) -> io::Result<Option<Str
         [b'R'] => {
             let mut rest = [0; 8];
             stream.read_exact(&mut rest)?;
-            Ok(wish(&rest))
+            Ok(authentication_request(&rest))
         }
         [b'E'] => {
             let mut rest = Vec::new();
-            // The server closes the connection after an error; one that does not has said it.
+            // The server closes the connection after an error; if it does not, the message has still arrived.
             let _ = stream.take(LONGEST).read_to_end(&mut rest);
             Ok(complaint(&rest))
         }
@@ -67,13 +61,13 @@ fn listen(mut stream: impl Read + Write, packet: &[u8]) -> io::Result<Option<Str
     }
 }
 
-/// After the kind of message its length, then the method that is asked for; 0 is none.
-fn wish(rest: &[u8; 8]) -> Option<String> {
+/// The message type is followed by the length and the requested method; 0 means none.
+fn authentication_request(rest: &[u8; 8]) -> Option<String> {
     let method = rest.get(4..)?;
-    (method != [0; 4]).then(|| "it asks for an authentication that does not come to an end".to_owned())
+    (method != [0; 4]).then(|| "it requests an authentication that never completes".to_owned())
 }
 
-/// An error without a length, or with one and its fields. That the server starts or stops is no refusal.
+/// Reads an error in either form: bare text, or a length and fields. "Starting" and "stopping" are not refusals.
 fn complaint(rest: &[u8]) -> Option<String> {
     let fields = match rest {
         [0, _, _, _, fields @ ..] => fields,
@@ -109,8 +103,8 @@ mod tests {
 
     #[test]
     fn a_wish_is_one_when_it_is_not_granted_already() {
-        assert!(wish(b"\0\0\0\x08\0\0\0\x03").is_some());
-        assert!(wish(b"\0\0\0\x08\0\0\0\0").is_none());
+        assert!(authentication_request(b"\0\0\0\x08\0\0\0\x03").is_some());
+        assert!(authentication_request(b"\0\0\0\x08\0\0\0\0").is_none());
     }
 
     #[test]

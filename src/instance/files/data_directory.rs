@@ -1,0 +1,65 @@
+//! What the data directory is: its version, whether it is empty, and what is missing to run a server on it.
+
+use std::path::Path;
+
+use super::io::read_small;
+use super::layout::{is_in_use, was_abandoned};
+use crate::instance::{Instance, LOST_AND_FOUND};
+
+/// The major version of the data directory, as written in `PG_VERSION`.
+#[must_use]
+pub fn version(instance: &Instance) -> String {
+    let text = read_small(&instance.data_directory().join("PG_VERSION"));
+    text.unwrap_or_default().trim().to_owned()
+}
+
+/// The major version as a number, if `PG_VERSION` holds one.
+#[must_use]
+pub fn major_version(instance: &Instance) -> Option<u32> {
+    version(instance).split('.').next()?.parse().ok()
+}
+
+/// Whether the data directory is ready to be filled: it is empty, or only its parent exists.
+#[must_use]
+pub fn is_empty(instance: &Instance) -> bool {
+    let data = instance.data_directory();
+    match std::fs::read_dir(data) {
+        Ok(_) => !is_in_use(data),
+        Err(_) => !data.exists() && data.parent().is_some_and(Path::is_dir),
+    }
+}
+
+/// What is missing on this node, if anything: the data directory, or a program.
+#[must_use]
+pub fn missing(instance: &Instance) -> Option<String> {
+    let data = instance.data_directory();
+    if !data.join("PG_VERSION").is_file() {
+        if was_abandoned(data) {
+            return Some(format!(
+                "{} is half rewound or cloned, and its rejoin was ended by 'pgbaton abandon'; put a copy of the database \
+                 there, or empty the directory and set rejoin=clone",
+                data.display()
+            ));
+        }
+        let entries = std::fs::read_dir(data).into_iter().flatten().flatten();
+        let names: Vec<_> = entries.take(2).map(|entry| entry.file_name()).collect();
+        let data = data.display();
+        if names == [LOST_AND_FOUND] {
+            return Some(format!(
+                "{data} is a new volume: remove its {LOST_AND_FOUND}, which PostgreSQL's programs reject, or use a subdirectory"
+            ));
+        }
+        return Some(format!(
+            "{data} is not a data directory: it has no PG_VERSION; mount it, or correct pgdata or datadir"
+        ));
+    }
+    missing_program(instance)
+}
+
+/// Names a missing server program. A node without the programs is in the cluster for other resources, or for quorum.
+#[must_use]
+pub fn missing_program(instance: &Instance) -> Option<String> {
+    let programs = ["postgres", "pg_ctl", "pg_controldata"];
+    let missing = programs.iter().map(|name| instance.program(name)).find(|path| !path.is_file())?;
+    Some(format!("{} is missing; install the PostgreSQL server, or correct bindir", missing.display()))
+}

@@ -1,0 +1,110 @@
+//! What `/proc` shows of a single process: its title, its state and when it began.
+
+use std::fs;
+use std::path::Path;
+
+use crate::sys::read_text;
+
+/// Picks the postmaster when `postmaster.pid` does not name it: its children have changed their command line to
+/// `postgres: ...`.
+pub(crate) fn postmaster_among(pids: &[i32]) -> Option<i32> {
+    let is_child = |pid: &i32| {
+        let title = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        title.starts_with(b"postgres: ") || title.is_empty()
+    };
+    pids.iter().find(|pid| !is_child(pid)).copied()
+}
+
+/// The process title, with runs of blanks collapsed: version 12 puts several between some words.
+pub(crate) fn title(pid: i32) -> String {
+    let text = read_text(format!("/proc/{pid}/cmdline")).unwrap_or_default().replace('\0', " ");
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Whether this is the title of a login that waits for a lock: `postgres: user database host startup waiting`
+/// (`WaitOnLock` in lock.c). The startup process names a segment in its title instead of a host.
+pub(super) fn is_waiting_login(title: &str) -> bool {
+    let words: Vec<_> = title.split_whitespace().collect();
+    words.len() > 5 && matches!(words.as_slice(), ["postgres:", .., "startup" | "authentication", "waiting"])
+}
+
+/// Whether this is the title of a client backend: `postgres: user database host(port) idle`, with the host `[local]`
+/// for a socket (`BackendInitialize`). The only other titles with a host are those of WAL senders.
+pub(crate) fn is_client(title: &str) -> bool {
+    let has_port = |word: &str| word.ends_with(')') && word.contains('(');
+    // The text before the last colon may include a `cluster_name`, which can contain anything.
+    let mut words = title.rsplit(": ").next().unwrap_or_default().split_whitespace();
+    words.clone().any(|word| word == "[local]" || has_port(word)) && words.all(|word| word != "walsender")
+}
+
+/// The states of a process that has ended.
+const ENDED: [char; 3] = ['Z', 'X', 'x'];
+
+pub(super) fn is_alive(process: &Path) -> bool {
+    state(process).is_some_and(|state| !ENDED.contains(&state))
+}
+
+/// The start time of a live process, in clock ticks since boot. Together with the process id it is unique.
+pub(super) fn begin_of_live(pid: i32) -> Option<u64> {
+    let stat = read_text(format!("/proc/{pid}/stat")).ok()?;
+    let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
+    fields.next().filter(|state| !state.starts_with(ENDED))?;
+    fields.nth(18)?.parse().ok()
+}
+
+/// The state is the first field after the command's closing parenthesis (proc(5)).
+fn state(process: &Path) -> Option<char> {
+    let stat = read_text(process.join("stat")).ok()?;
+    let (_, rest) = stat.rsplit_once(')')?;
+    rest.trim_start().chars().next()
+}
+
+/// Whether the process was stopped by SIGSTOP or a debugger. It then reacts only to SIGKILL.
+pub(crate) fn is_suspended(pid: i32) -> bool {
+    matches!(state(Path::new(&format!("/proc/{pid}"))), Some('T' | 't'))
+}
+
+/// Whether the process has been reaped. Until then the kernel and PostgreSQL consider its id in use.
+pub(super) fn is_gone(pid: i32) -> bool {
+    !Path::new(&format!("/proc/{pid}")).exists()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_login_that_waits_for_a_lock_shows_it() {
+        for (title, waits) in [
+            ("postgres: postgres postgres [local] startup waiting", true),
+            ("postgres: main: postgres postgres 10.0.0.1(4711) authentication waiting", true),
+            ("postgres: walsender postgres [local] startup waiting", true),
+            ("postgres: postgres postgres [local] startup", false),
+            ("postgres: postgres postgres [local] SELECT waiting", false),
+            ("postgres: main: startup waiting", false),
+            ("postgres: startup recovering 000000010000000000000005 waiting", false),
+            ("postgres: startup waiting for 000000010000000000000005", false),
+        ] {
+            assert_eq!(is_waiting_login(title), waits, "{title}");
+        }
+    }
+
+    #[test]
+    fn a_client_is_known_by_its_host() {
+        for (title, is_one) in [
+            ("postgres: postgres postgres [local] idle in transaction", true),
+            ("postgres: main: app shop 10.0.0.1(4711) SELECT", true),
+            ("postgres: app shop ::1(4711) idle", true),
+            ("postgres: Shop (EU) prod: startup recovering 000000010000000000000005", false),
+            ("postgres: Shop (EU) prod: app shop [local] idle", true),
+            ("postgres: walsender replicator 10.0.0.1(4711) streaming 0/3000060", false),
+            ("postgres: walsender replicator [local] streaming 0/3000060", false),
+            ("postgres: startup recovering 000000010000000000000005 waiting", false),
+            ("postgres: walreceiver streaming 0/3000060", false),
+            ("postgres: checkpointer", false),
+            ("/usr/lib/postgresql/15/bin/postgres -D /data", false),
+        ] {
+            assert_eq!(is_client(title), is_one, "{title}");
+        }
+    }
+}

@@ -1,0 +1,315 @@
+//! The kept-aside directories of an instance: naming, listing and removing them. [`crate::policy::rejoin::retention`]
+//! decides which ones are removed.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use super::paths::{links, resolve};
+use super::readme::{FIRST_LINE, LIST, NO_COMMIT, NUMBER, SPARE, text_of};
+use crate::instance::files::io::beside;
+use crate::policy::rejoin::retention;
+use crate::sys::utc_now;
+use crate::types::{Gather, Lsn, Timeline};
+
+/// The name of a new kept directory, made of the time, the timeline and the LSN of the fork.
+pub(super) fn new_name(data: &Path, timeline: Timeline, fork: Lsn) -> PathBuf {
+    let position = fork.to_string().replace('/', "-");
+    beside(data, &format!(".kept-{}-{timeline}-{position}", utc_now()))
+}
+
+/// Writes the `README.txt` that identifies the directory as the agent's. Its number is higher than all earlier ones,
+/// because a wrong clock would give a wrong order.
+pub(super) fn write_list(kept: &Path, data: &Path, list: &str) -> io::Result<()> {
+    let number = all_kept(data).iter().map(|kept| kept.number).max().unwrap_or(0) + 1;
+    let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(kept.join(LIST))?;
+    file.write_all(format!("{FIRST_LINE}\n{NUMBER}{number}\n\n{list}\n").as_bytes())?;
+    file.sync_all()
+}
+
+/// A directory that the agent has kept aside.
+#[derive(Clone, Debug)]
+struct Kept {
+    /// Where it is; a link, when the data directory was one.
+    path: PathBuf,
+    /// The data directory's path that its name begins with.
+    data: PathBuf,
+    /// Its sequence number; 0 if an older agent made it.
+    number: u64,
+    /// The primary had all of its data.
+    is_spare: bool,
+    /// It may hold commits that the primary lacks.
+    has_commits: bool,
+}
+
+impl Kept {
+    /// Its path with symbolic links resolved.
+    fn directory(&self) -> PathBuf {
+        fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone())
+    }
+
+    /// Removes it. Its external directories go first: they can be found only while it exists.
+    fn remove(&self) -> io::Result<()> {
+        let directory = self.directory();
+        // Somebody may have copied the directory back, with links to the same external directories.
+        let used = links(&self.data).iter().filter_map(|link| fs::canonicalize(link).ok()).into_set();
+        for outside in moved_with(&self.data, &self.path) {
+            if !fs::canonicalize(&outside).is_ok_and(|place| used.contains(&place)) {
+                fs::remove_dir_all(outside)?;
+            }
+        }
+        fs::remove_dir_all(directory)?;
+        if self.path.is_symlink() { fs::remove_file(&self.path) } else { Ok(()) }
+    }
+}
+
+/// All kept directories of a data directory, oldest first. Only a directory with the agent's `README.txt` counts.
+fn all_kept(data: &Path) -> Vec<Kept> {
+    let mut homes = vec![data.to_owned()];
+    homes.extend(Some(resolve(data)).filter(|home| home != data));
+    let mut all: Vec<_> = homes.iter().flat_map(|home| kept_beside(home)).collect();
+    // The names begin with the time.
+    all.sort_by_key(|kept| (kept.number, kept.path.file_name().map(ToOwned::to_owned)));
+    all
+}
+
+fn kept_beside(data: &Path) -> Vec<Kept> {
+    let prefix = beside(data, ".kept-").file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let entries = fs::read_dir(data.parent().unwrap_or(Path::new("/"))).into_iter().flatten().flatten();
+    let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(&prefix));
+    let kept = named.filter_map(|entry| {
+        let text = text_of(&entry.path().join(LIST))?;
+        let number = text.lines().nth(1).and_then(|line| line.strip_prefix(NUMBER)?.parse().ok());
+        let says = |words: &str| text.lines().any(|line| line == words);
+        let (is_spare, has_commits) = (says(SPARE), !says(SPARE) && !says(NO_COMMIT));
+        Some(Kept { path: entry.path(), data: data.to_owned(), number: number.unwrap_or(0), is_spare, has_commits })
+    });
+    kept.collect()
+}
+
+/// Removes the directories beyond `keep`. `spared` are those of the current rejoin; `used` are those that the agent
+/// found in use. Neither kind is removed, nor is the data directory itself.
+///
+/// # Errors
+/// When one cannot be removed.
+pub(super) fn remove_oldest(data: &Path, keep: u32, spared: &[&Path], used: &[PathBuf]) -> io::Result<()> {
+    // A removal can take long, so what is in use is looked up again for the second kind.
+    for has_commits in [true, false] {
+        let (all, facts): (Vec<_>, Vec<_>) = not_in_use(data, spared, used).into_iter().unzip();
+        let surplus = retention::surplus(keep, &facts).into_iter().map(|at| &all[at]);
+        for kept in surplus.filter(|kept| kept.has_commits == has_commits) {
+            log::info!("removing {}: more than keep_aside={keep} directories are kept", kept.path.display());
+            kept.remove()?;
+        }
+    }
+    Ok(())
+}
+
+/// Frees space by removing the directories whose data the primary also has. False if there are none.
+///
+/// # Errors
+/// When one cannot be removed.
+pub(super) fn remove_spare(data: &Path, spared: &[&Path], used: &[PathBuf]) -> io::Result<bool> {
+    let mut spare = not_in_use(data, spared, used);
+    spare.retain(|(kept, facts)| kept.is_spare && !facts.is_current);
+    for (kept, _) in &spare {
+        log::info!("removing {}: free space is short, and the primary has all of its data", kept.path.display());
+        kept.remove()?;
+    }
+    Ok(!spare.is_empty())
+}
+
+/// The kept directories that are not in use, oldest first, each with the facts that the retention rule needs.
+fn not_in_use(data: &Path, spared: &[&Path], used: &[PathBuf]) -> Vec<(Kept, retention::Directory)> {
+    let (home, used) = (resolve(data), [used, &working_directories()].concat());
+    let spared: Vec<_> = spared.iter().map(|path| resolve(path)).collect();
+    let with_facts = |kept: Kept| {
+        let directory = kept.directory();
+        let facts = retention::Directory { has_commits: kept.has_commits, is_current: spared.contains(&directory) };
+        (!home.starts_with(&directory) && !is_worked_in(&directory, &used)).then_some((kept, facts))
+    };
+    all_kept(data).into_iter().filter_map(with_facts).collect()
+}
+
+/// The kept directories that are in use. Only root can see that for all processes, so the agent checks on the worker's
+/// behalf.
+pub(super) fn worked_in(data: &Path) -> Vec<PathBuf> {
+    let used = working_directories();
+    let directories = all_kept(data).into_iter().map(|kept| kept.directory());
+    directories.filter(|directory| is_worked_in(directory, &used)).collect()
+}
+
+/// The working directories of all processes: a server's is its data directory, and an administrator's may be a kept
+/// one.
+fn working_directories() -> Vec<PathBuf> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| fs::read_link(entry.path().join("cwd")).ok()).collect()
+}
+
+fn is_worked_in(directory: &Path, used: &[PathBuf]) -> bool {
+    used.iter().any(|path| path.starts_with(directory)) || has_postmaster(directory)
+}
+
+/// Whether a server runs in the directory; the working directory of another user's server is not visible. The agent's
+/// own server was dead when this was kept. If another server has its PID by now, the directory is merely kept longer
+/// than necessary.
+fn has_postmaster(directory: &Path) -> bool {
+    let text = crate::instance::files::io::read_small(&directory.join("postmaster.pid")).unwrap_or_default();
+    let Some(pid) = crate::instance::files::pidfile::PidFile::parse(&text).pid else { return false };
+    let command = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+    matches!(command.trim(), "postgres" | "postmaster" | "edb-postgres")
+}
+
+/// The suffix that a kept directory adds to the name of the data directory.
+pub(super) fn suffix(data: &Path, kept: &Path) -> Option<String> {
+    let name = |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned());
+    name(kept)?.strip_prefix(&name(data)?).map(str::to_owned)
+}
+
+/// The external directories that the agent moved along with a kept directory: they have the same suffix.
+pub(super) fn moved_with(data: &Path, kept: &Path) -> Vec<PathBuf> {
+    let Some(suffix) = suffix(data, kept).filter(|suffix| suffix.starts_with(".kept-")) else { return Vec::new() };
+    let mut moved = Vec::new();
+    for place in links(kept).iter().filter_map(|link| fs::read_link(link).ok()) {
+        let is_directory = fs::symlink_metadata(&place).is_ok_and(|found| found.is_dir());
+        if is_directory && place.to_string_lossy().ends_with(&suffix) {
+            moved.push(place);
+        }
+    }
+    moved
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn data_directory() -> (tempfile::TempDir, PathBuf) {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("main");
+        fs::create_dir(&data).unwrap();
+        fs::write(data.join("PG_VERSION"), "15").unwrap();
+        (directory, data)
+    }
+
+    fn kept_names(directory: &Path) -> Vec<String> {
+        let names = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().file_name());
+        let mut names: Vec<_> = names.map(|name| name.to_string_lossy().into_owned()).collect();
+        names.retain(|name| name.contains(".kept-"));
+        names.sort();
+        names
+    }
+
+    /// As an older agent made it: without a number.
+    fn make_kept(directory: &Path, name: &str) -> PathBuf {
+        let path = directory.join(name);
+        fs::create_dir(&path).unwrap();
+        fs::write(path.join(LIST), format!("{FIRST_LINE}\n\nlist\n")).unwrap();
+        path
+    }
+
+    #[test]
+    fn only_the_oldest_of_its_own_are_removed() {
+        let (directory, data) = data_directory();
+        for name in ["a.kept-1", "main.kept-1", "main.kept-3", "main.kept-4"] {
+            make_kept(directory.path(), name);
+        }
+        fs::create_dir(directory.path().join("main.kept-2")).unwrap();
+        remove_oldest(&data, 2, &[], &[]).unwrap();
+        assert_eq!(kept_names(directory.path()), ["a.kept-1", "main.kept-2", "main.kept-3", "main.kept-4"]);
+    }
+
+    /// The names have the time, and the clock may have been years ahead when the first ones were made.
+    #[test]
+    fn age_is_not_the_clock_in_the_name() {
+        let (directory, data) = data_directory();
+        make_kept(directory.path(), "main.kept-2099");
+        for name in ["main.kept-2080", "main.kept-2026", "main.kept-2025"] {
+            let path = directory.path().join(name);
+            fs::create_dir(&path).unwrap();
+            write_list(&path, &data, "").unwrap();
+        }
+        remove_oldest(&data, 2, &[], &[]).unwrap();
+        assert_eq!(kept_names(directory.path()), ["main.kept-2025", "main.kept-2026"]);
+    }
+
+    #[test]
+    fn what_the_present_return_has_made_is_not_removed() {
+        let (directory, data) = data_directory();
+        let paths: Vec<_> = (1..=4).map(|n| make_kept(directory.path(), &format!("main.kept-{n}"))).collect();
+        remove_oldest(&data, 1, &[&paths[0], &paths[1]], &[]).unwrap();
+        assert_eq!(kept_names(directory.path()), ["main.kept-1", "main.kept-2"]);
+        remove_oldest(&data, 0, &[&paths[0]], &[]).unwrap();
+        assert_eq!(kept_names(directory.path()), ["main.kept-1"]);
+    }
+
+    fn make_spare(directory: &Path, name: &str, data: &Path) -> PathBuf {
+        let path = make_kept(directory, name);
+        write_list(&path, data, &format!("{SPARE}\nWhy: it is too far behind")).unwrap();
+        path
+    }
+
+    /// However often a node is cloned because it was too far behind.
+    #[test]
+    fn what_the_primary_has_as_well_goes_before_what_only_this_node_has() {
+        let (directory, data) = data_directory();
+        for name in ["main.kept-1", "main.kept-2"] {
+            make_kept(directory.path(), name);
+        }
+        for (number, keep, expected) in [
+            (3, 1, &["main.kept-2", "main.kept-3"][..]),
+            (4, 2, &["main.kept-2", "main.kept-4"]),
+            (5, 3, &["main.kept-2", "main.kept-4", "main.kept-5"]),
+            (6, 3, &["main.kept-2", "main.kept-5", "main.kept-6"]),
+        ] {
+            let now = make_spare(directory.path(), &format!("main.kept-{number}"), &data);
+            remove_oldest(&data, keep, &[&now], &[]).unwrap();
+            assert_eq!(kept_names(directory.path()), expected, "{number}");
+        }
+        assert!(remove_spare(&data, &[&directory.path().join("main.kept-6")], &[]).unwrap());
+        assert_eq!(kept_names(directory.path()), ["main.kept-2", "main.kept-6"]);
+        assert!(!remove_spare(&data, &[&directory.path().join("main.kept-6")], &[]).unwrap());
+        // A rewound one without commits also goes before one with commits, but not to free space: it has an
+        // administrator's files.
+        let rewound = make_kept(directory.path(), "main.kept-7");
+        write_list(&rewound, &data, &format!("{NO_COMMIT}\nWhy: it diverged")).unwrap();
+        assert!(!remove_spare(&data, &[&directory.path().join("main.kept-6")], &[]).unwrap());
+        remove_oldest(&data, 1, &[], &[]).unwrap();
+        assert_eq!(kept_names(directory.path()), ["main.kept-2"]);
+        remove_oldest(&data, 0, &[], &[]).unwrap();
+        assert!(kept_names(directory.path()).is_empty());
+    }
+
+    #[test]
+    fn what_somebody_works_in_is_not_removed_and_does_not_count() {
+        let (directory, data) = data_directory();
+        let paths: Vec<_> = (1..=3).map(|n| make_kept(directory.path(), &format!("main.kept-{n}"))).collect();
+        fs::create_dir(paths[0].join("config")).unwrap();
+        let mut person =
+            std::process::Command::new("sleep").arg("60").current_dir(paths[0].join("config")).spawn().unwrap();
+        remove_oldest(&data, 1, &[], &[]).unwrap();
+        assert_eq!(kept_names(directory.path()), ["main.kept-1", "main.kept-3"]);
+        person.kill().unwrap();
+        person.wait().unwrap();
+        remove_oldest(&data, 1, &[], &[]).unwrap();
+        assert_eq!(kept_names(directory.path()), ["main.kept-3"]);
+    }
+
+    #[test]
+    fn what_a_kept_link_leads_to_counts_and_goes_with_it() {
+        let (directory, data) = data_directory();
+        let old = make_kept(directory.path(), "elsewhere");
+        std::os::unix::fs::symlink(&old, directory.path().join("main.kept-1")).unwrap();
+        make_kept(directory.path(), "main.kept-2");
+        remove_oldest(&data, 2, &[], &[]).unwrap();
+        assert_eq!(kept_names(directory.path()), ["main.kept-1", "main.kept-2"]);
+        remove_oldest(&data, 1, &[], &[]).unwrap();
+        assert_eq!(kept_names(directory.path()), ["main.kept-2"]);
+        assert!(!old.exists());
+        // A kept link that leads to the data directory itself.
+        std::os::unix::fs::symlink(&data, directory.path().join("main.kept-0")).unwrap();
+        fs::write(data.join(LIST), FIRST_LINE).unwrap();
+        remove_oldest(&data, 0, &[], &[]).unwrap();
+        assert!(data.join("PG_VERSION").is_file());
+    }
+}

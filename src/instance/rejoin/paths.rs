@@ -1,0 +1,42 @@
+//! Looking at paths, directories and the symbolic links of a data directory.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::instance::files::layout;
+
+/// The paths in a directory, sorted; none if it cannot be read.
+pub(super) fn entries(directory: &Path) -> Vec<PathBuf> {
+    layout::entries(directory).into_iter().map(|name| directory.join(name)).collect()
+}
+
+pub(super) fn names(directory: &Path) -> Vec<String> {
+    layout::entries(directory).iter().map(|name| name.to_string_lossy().into_owned()).collect()
+}
+
+/// The links of a data directory that may lead elsewhere: tablespaces, WAL.
+pub(super) fn links(data: &Path) -> Vec<PathBuf> {
+    let mut links = entries(&data.join("pg_tblspc"));
+    links.push(data.join("pg_wal"));
+    links.retain(|link| link.is_symlink());
+    links
+}
+
+/// Resolves the symbolic links in a path, even if its target does not exist.
+pub(super) fn resolve(path: &Path) -> PathBuf {
+    const LONGEST: usize = 16;
+    let mut at = path.to_owned();
+    for _ in 0..LONGEST {
+        let Ok(to) = fs::read_link(&at) else { break };
+        at = at.parent().unwrap_or(Path::new("/")).join(to);
+    }
+    let parent = at.parent().and_then(|parent| fs::canonicalize(parent).ok());
+    match (parent, at.file_name()) {
+        (Some(parent), Some(name)) => parent.join(name),
+        _ => at,
+    }
+}
+
+pub(super) fn is_there(path: &Path) -> bool {
+    fs::symlink_metadata(path).is_ok()
+}

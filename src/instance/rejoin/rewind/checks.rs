@@ -1,0 +1,220 @@
+//! The checks that refuse a rewind which would fail halfway or produce a corrupt instance.
+
+use std::fs;
+use std::io::{self};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use super::context::{LONG, Rewind, SHORT, unreadable_history};
+use crate::instance::LOST_AND_FOUND;
+use crate::instance::files::control::ControlData;
+use crate::instance::rejoin::marker::Marker;
+use crate::instance::rejoin::own_files;
+use crate::instance::rejoin::paths::names;
+use crate::instance::rejoin::space::free_space;
+use crate::instance::rejoin::tablespaces::stranger_in_tablespaces;
+use crate::instance::wal::segments::parse_segment_name;
+use crate::instance::wal::timelines::read_history_by;
+use crate::instance::wal::unarchived::ASIDE;
+use crate::instance::wal::{gap, reach};
+use crate::policy::rejoin::failure::{self, RewindError};
+use crate::sys::Deadline;
+use crate::types::{History, ParsePositionError, Timeline};
+
+/// Refuses a standby or another cluster as the source: the attempt was planned from published facts, and the address
+/// may lead elsewhere by now.
+pub(super) fn refuse_unfit_source(rewind: &Rewind<'_>, marker: &Marker) -> Result<(), RewindError> {
+    let sql = "select system_identifier || ' ' || pg_is_in_recovery() from pg_control_system()";
+    let answer = rewind.ask(sql, Deadline::after(SHORT)).map_err(failure::of_query)?;
+    // A control file that an interrupted rewind left half written is restored later.
+    let own = rewind.control_data().map_or(marker.system.clone(), |control| control.system.to_string());
+    match answer.split_once(' ') {
+        Some((theirs, _)) if theirs != own && !own.is_empty() => Err(RewindError::Temporary(format!(
+            "primary_conninfo points to another cluster: its system identifier is {theirs}, ours is {own}; \
+             correct it"
+        ))),
+        Some((_, "false")) => Ok(()),
+        _ => Err(RewindError::Temporary(format!(
+            "primary_conninfo points to a standby, not to {}; waiting for that to change",
+            marker.primary
+        ))),
+    }
+}
+
+/// `pg_rewind` copies the source's control file, which would declare checksums that the pages it does not copy lack.
+pub(super) fn refuse_without_checksums(rewind: &Rewind<'_>, control: &ControlData) -> Result<(), RewindError> {
+    let theirs = rewind.ask("show data_checksums", Deadline::after(SHORT)).map_err(failure::of_query)?;
+    if control.checksums || theirs != "on" {
+        return Ok(());
+    }
+    Err(RewindError::ByHand(
+        "the primary has data checksums and this instance has none, so its pages would be unreadable after a \
+         rewind; enable them with pg_checksums --enable, or set rejoin=clone"
+            .to_owned(),
+    ))
+}
+
+/// Tries the reads that `pg_rewind` makes only after it has printed its plan: all directories (`libpq_traverse_files`
+/// in libpq_source.c), and parts of files.
+pub(super) fn refuse_unreadable_source(rewind: &Rewind<'_>) -> Result<(), RewindError> {
+    const ALL: &str = "with recursive files(path, is_directory) as (\
+        select name, (pg_stat_file(name, true)).isdir from pg_ls_dir('.', true, false) name union all \
+        select path || '/' || name, (pg_stat_file(path || '/' || name, true)).isdir \
+        from files, pg_ls_dir(path, true, false) name where is_directory) \
+        select count(*) + length(pg_read_binary_file('PG_VERSION', 0, 1, true)) from files";
+    let answer = rewind.ask(ALL, Deadline::after(LONG));
+    answer.map(drop).map_err(failure::of_query)
+}
+
+/// `pg_rewind` copies all of the source's WAL before it removes any here, and cannot be undone halfway. Hard-linked
+/// segments count as new, because they are removed first.
+pub(super) fn require_space_for_wal(rewind: &Rewind<'_>, segment_size: u64) -> Result<(), RewindError> {
+    let wal = rewind.instance.data_directory().join("pg_wal");
+    let theirs = rewind.wal_of_source().unwrap_or_default();
+    let theirs = theirs.lines().filter(|name| parse_segment_name(name, segment_size).is_some());
+    let is_new = |name: &&str| fs::symlink_metadata(wal.join(name)).map_or(true, |here| here.nlink() > 1);
+    let (new, free) = (theirs.filter(is_new).map(|_| segment_size).sum::<u64>(), free_space(&wal)?);
+    if new <= free {
+        return Ok(());
+    }
+    Err(RewindError::ByHand(format!(
+        "a rewind fetches {} MB of the source's WAL, and {} has {} MB free; enlarge that volume, and delete \
+         nothing in pg_wal",
+        new >> 20,
+        wal.display(),
+        free >> 20
+    )))
+}
+
+/// `pg_rewind` does nothing if the timeline has the same number as the source's. Crash recovery would then write a
+/// checkpoint where the source has written something else, and the instance could never follow again.
+pub(super) fn refuse_same_timeline(
+    rewind: &Rewind<'_>,
+    marker: &Marker,
+    control: &ControlData,
+) -> Result<(), RewindError> {
+    let own = reach::whole_wal(rewind.instance, control, Deadline::after(SHORT)).ok();
+    match own.map(|own| own.history.last().timeline).filter(|own| own.0 == marker.timeline) {
+        Some(own) => Err(RewindError::Permanent(format!(
+            "it is on timeline {own}, as is {}, and pg_rewind cannot tell two timelines of the same number apart",
+            marker.primary
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// `pg_rewind` trusts every line of a history file, including abandoned timelines, and may miss pages that were written
+/// beyond the true fork.
+pub(super) fn refuse_other_fork(rewind: &Rewind<'_>, marker: &Marker, own: Timeline) -> Result<(), RewindError> {
+    let theirs = Timeline(marker.timeline);
+    let text = rewind.history_of_source(marker)?;
+    let wal = rewind.instance.data_directory().join("pg_wal");
+    let fork = |read: fn(Timeline, &str) -> Result<History, ParsePositionError>| {
+        let own = read_history_by(read, &wal, own).map_err(|e| e.to_string())?;
+        let theirs = read(theirs, &text).map_err(unreadable_history)?;
+        Ok::<_, String>(own.common(&theirs))
+    };
+    match fork(History::of_file)? == fork(History::as_written)? {
+        true => Ok(()),
+        false => Err(RewindError::Permanent(format!(
+            "the history of timeline {theirs} has its forks out of order, as after a point-in-time recovery, so \
+             pg_rewind would not find where this instance diverged"
+        ))),
+    }
+}
+
+/// Refuses a gap in the instance's WAL: recovery would end there, and `pg_rewind` would undo nothing that came later.
+pub(super) fn refuse_break(rewind: &Rewind<'_>, control: &ControlData) -> Result<(), RewindError> {
+    gap::break_of_stopped(rewind.instance, control, Deadline::after(LONG)).map_or(Ok(()), |at| {
+        Err(RewindError::ByHand(format!(
+            "its WAL at {at} is damaged or missing in pg_wal, but continues after that; copy that segment and the \
+             next from the archive, or set rejoin=clone"
+        )))
+    })
+}
+
+/// Refuses unreadable files: `pg_rewind` removes what the source lacks, and what cannot be kept would be lost.
+pub(super) fn refuse_unreadable_files(data: &Path, owner: &str) -> Result<(), RewindError> {
+    let own = own_files::list(data)?;
+    match own.iter().map(|name| data.join(name)).find(|path| own_files::is_unreadable(path)) {
+        None => Ok(()),
+        Some(path) => Err(RewindError::ByHand(format!(
+            "{} cannot be kept aside: {owner} may not read it; allow that, or move it out of the data directory",
+            path.display()
+        ))),
+    }
+}
+
+/// Refuses foreign directories: `pg_rewind` reads all directories, and removes what the source lacks. A new file system
+/// has a `lost+found`, and fsck recreates it.
+pub(super) fn refuse_strangers(data: &Path) -> Result<(), RewindError> {
+    let is_unreadable =
+        |place: &PathBuf| fs::read_dir(place).is_err_and(|e| e.kind() == io::ErrorKind::PermissionDenied);
+    let lost_and_found = Some(data.join(LOST_AND_FOUND)).filter(is_unreadable);
+    match stranger_in_tablespaces(data).or_else(|| stranger_in_wal(data)).or(lost_and_found) {
+        Some(place) => Err(RewindError::ByHand(format!(
+            "{} does not belong to this instance, and pg_rewind would fail on it or remove it; check what it is \
+             and move it elsewhere",
+            place.display()
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// A rewind would copy pages that the source has encrypted with its own keys (Percona's `pg_tde`).
+///
+/// # Errors
+/// With the cure.
+pub(super) fn refuse_encrypted(data: &Path) -> Result<(), String> {
+    let keys = data.join("pg_tde");
+    if !names(&keys).iter().any(|name| name.ends_with("_keys")) {
+        return Ok(());
+    }
+    Err(format!(
+        "{} holds keys of encrypted tables, which pg_rewind would mix up with the source's; set rejoin=clone",
+        keys.display()
+    ))
+}
+
+/// A directory in `pg_wal` that neither PostgreSQL nor the agent made: `pg_rewind` would remove it, or copy the target
+/// of the source's link. Caches are removed here and not reported.
+pub(super) fn stranger_in_wal(data: &Path) -> Option<PathBuf> {
+    const OF_WAL: [&str; 3] = ["archive_status", "summaries", ASIDE];
+    let wal = data.join("pg_wal");
+    let others = names(&wal).into_iter().filter(|name| !OF_WAL.contains(&name.as_str())).map(|name| wal.join(name));
+    let is_removed = |path: &PathBuf| is_cache(path) && fs::remove_dir_all(path).is_ok();
+    others.filter(|path| path.is_dir()).find(|path| !is_removed(path))
+}
+
+/// Whether this is a directory in which WAL-G or pg_probackup track archived or prefetched WAL. They recreate it.
+fn is_cache(path: &Path) -> bool {
+    ["walg_data", ".wal-g", "pbk_prefetch"].iter().any(|name| path.ends_with(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cache_in_wal_is_removed_and_all_else_in_the_way() {
+        let data = tempfile::tempdir().unwrap();
+        let wal = data.path().join("pg_wal");
+        for name in ["archive_status", ".wal-g/prefetch/running", "walg_data"] {
+            fs::create_dir_all(wal.join(name)).unwrap();
+        }
+        fs::write(wal.join("000000010000000000000001"), "").unwrap();
+        assert_eq!(stranger_in_wal(data.path()), None);
+        assert_eq!(names(&wal).len(), 2);
+        fs::create_dir(wal.join("archive")).unwrap();
+        assert_eq!(stranger_in_wal(data.path()), Some(wal.join("archive")));
+    }
+
+    #[test]
+    fn an_instance_with_keys_of_its_own_is_not_rewound() {
+        let data = tempfile::tempdir().unwrap();
+        for (make, refused) in [("", false), ("pg_tde/keys_version", false), ("pg_tde/5_keys", true)] {
+            fs::create_dir_all(data.path().join(make)).unwrap();
+            assert_eq!(refuse_encrypted(data.path()).is_err(), refused, "{make}");
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Checks of the tablespaces: whether they are mounted, and whether they hold only this instance's files.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use nix::unistd::User;
+
+use super::paths::{entries, names};
+use crate::instance::files::io::read_bytes;
+
+/// The prefix of the instance's own directory in a tablespace.
+fn version_prefix(data: &Path) -> String {
+    let version = crate::instance::files::io::read_small(&data.join("PG_VERSION")).unwrap_or_default();
+    format!("PG_{}_", version.trim())
+}
+
+/// Refuses a directory with a missing tablespace, which would look as if it had no files. PostgreSQL creates the
+/// instance's directory in a tablespace before the link, and removes it after its contents.
+///
+/// # Errors
+/// With the cure.
+pub(super) fn refuse_missing_tablespace(data: &Path) -> Result<(), String> {
+    let own = version_prefix(data);
+    let is_missing = |space: &PathBuf| !names(space).iter().any(|name| name.starts_with(&own));
+    let spaces = entries(&data.join("pg_tblspc"));
+    spaces.iter().find(|space| is_missing(space)).map_or(Ok(()), |space| Err(missing(data, space)))
+}
+
+/// An entry in one of the tablespaces that does not belong to this instance.
+pub(super) fn stranger_in_tablespaces(data: &Path) -> Option<PathBuf> {
+    let spaces = entries(&data.join("pg_tblspc"));
+    spaces.iter().find_map(|space| stranger(data, space).map(|name| space.join(name)))
+}
+
+/// An entry of this tablespace other than the instance's own directory. Files of other instances must be neither moved
+/// nor removed.
+pub(super) fn stranger(data: &Path, place: &Path) -> Option<String> {
+    let own = version_prefix(data);
+    names(place).into_iter().find(|name| !name.starts_with(&own))
+}
+
+/// The message for a missing tablespace, given its entry in `pg_tblspc`.
+pub(super) fn missing(data: &Path, space: &Path) -> String {
+    let place = fs::read_link(space).unwrap_or_else(|_| space.to_owned());
+    format!(
+        "the tablespace {} is not at {}: mount its volume, or correct the link; if it was dropped, remove the link{}",
+        space.display(),
+        place.display(),
+        hint_to_create(data, &place).unwrap_or_default()
+    )
+}
+
+/// The hint for recreating a tablespace's directory: a volume for temporary files may be empty after every boot. For
+/// any other tablespace, recovery would create files with holes, which a rewind does not fill.
+fn hint_to_create(data: &Path, place: &Path) -> Option<String> {
+    let found = fs::metadata(data).ok()?;
+    let owner = User::from_uid(found.uid().into()).ok()??.name;
+    let directory = place.join(format!("{}{}", version_prefix(data), catalog_version(data)?));
+    Some(format!(
+        "; if it only held temporary files, create its directory: runuser -u {owner} -- mkdir -m {:o} {}",
+        found.mode() & 0o777,
+        for_shell(&directory)
+    ))
+}
+
+/// Quotes a path for a shell: the system user controls it, and root is asked to type it.
+pub(super) fn for_shell(path: &Path) -> String {
+    format!("'{}'", path.display().to_string().replace('\'', "'\\''"))
+}
+
+/// From the control file (`ControlFileData` in `pg_control.h`, the same from 12 to 18).
+fn catalog_version(data: &Path) -> Option<u32> {
+    let control = read_bytes(&data.join("global/pg_control"), 16).ok()?;
+    control.get(12..16)?.try_into().ok().map(u32::from_ne_bytes)
+}

@@ -1,0 +1,57 @@
+//! The WAL archive, reached through the commands in the server's configuration.
+
+use std::time::Duration;
+
+use super::segments::segment_name;
+use crate::instance::Instance;
+use crate::instance::files::{control, settings};
+use crate::instance::process::environment;
+use crate::policy::rejoin::unarchived::command_for;
+use crate::sys::{Deadline, Owner, Program, ProgramError};
+use crate::types::Position;
+
+/// Where `restore_command` must put a file, as it does for the server.
+const RESTORED: &str = "pg_wal/RECOVERYXLOG";
+
+/// How long `postgres -C` may take to report `restore_command`.
+const READ_SETTING: Duration = Duration::from_secs(60);
+
+/// Runs a configured command in the data directory, as the server would, for at most `longest` seconds. `timeout` also
+/// terminates its children.
+pub(super) fn as_server_would(instance: &Instance, owner: &Owner, command: &str, longest: &str) -> Program {
+    let shell =
+        environment::as_server(instance, Program::new("timeout").owned_by(owner)).args(["--kill-after=10", longest]);
+    shell.args(["/bin/sh", "-c", "cd \"$0\" && eval \"$1\""]).arg(instance.data_directory()).arg(command)
+}
+
+/// Whether the archive has the segment in which an instance's WAL ends. False if the archive does not answer in time.
+#[must_use]
+pub fn has_more_in_archive(instance: &Instance, own: Position, deadline: Deadline) -> bool {
+    let (Ok(owner), Ok(control)) = (instance.owner(), control::read(instance, deadline)) else { return false };
+    let name = segment_name(own.timeline, own.end, control.segment_size);
+    name.is_some_and(|name| is_in_archive(instance, &owner, &name, Duration::from_secs(10)))
+}
+
+/// Whether `restore_command` delivers this file in time.
+pub(crate) fn is_in_archive(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
+    restore(instance, owner, name, &format!("rm {RESTORED}"), longest)
+}
+
+/// Restores a segment into `pg_wal` of a stopped instance. False if the archive does not deliver it in time.
+pub(crate) fn restore_segment(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
+    restore(instance, owner, name, &format!("mv {RESTORED} pg_wal/{name}"), longest)
+}
+
+fn restore(instance: &Instance, owner: &Owner, name: &str, afterwards: &str, longest: Duration) -> bool {
+    let command = settings::read_one(instance, "restore_command", Deadline::after(READ_SETTING)).unwrap_or_default();
+    let command = command_for(&command.replace("%r", name), RESTORED, name);
+    let command = format!("(\n{command}\n) && {afterwards}");
+    let seconds = longest.as_secs().to_string();
+    // A process that reads a hung volume may ignore all signals.
+    let limit = Deadline::after(longest + Duration::from_secs(1));
+    let restored = as_server_would(instance, owner, &command, &seconds).run(limit);
+    if let Err(error @ ProgramError::Timeout(_)) = &restored {
+        log::warn!("restore_command did not deliver {name}: {error}");
+    }
+    restored.is_ok()
+}

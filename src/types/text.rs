@@ -1,0 +1,20 @@
+//! Quoting, shortening and hashing of text.
+
+/// A value in single quotes, as `postgresql.conf` and `ALTER SYSTEM` write it. With an `E` in front it is an SQL string constant.
+#[must_use]
+pub fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
+}
+
+/// The beginning of untrusted text, escaped for a message.
+#[must_use]
+pub fn excerpt(text: &str) -> String {
+    text.chars().take(40).flat_map(char::escape_default).collect()
+}
+
+/// FNV-1a. Unlike the standard library's hash, it is the same on every node and in every version of the agent.
+#[must_use]
+pub fn stable_hash(text: &str) -> u64 {
+    let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+    text.bytes().fold(0xcbf2_9ce4_8422_2325, step)
+}
