@@ -118,9 +118,21 @@ CAMPAIGN_OPTIONS = --agent $(AGENT) --profile $(PROFILE) $(if $(NODES),--nodes $
 campaign: lab-deps lab-build lab-stage
 	@status=0; $(LAB) campaign --install $(STAGE) $(CAMPAIGN_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
+# The released state of the formats that nodes exchange (src/cluster/formats.rs). A long scenario upgrades a cluster from it
+# and back; only that one needs git's history. It is built once.
+RELEASED = 1f3711a0e99edf11011e85782693ac10e56e0419
+RELEASED_TREE = $(TARGET)/lab/released-$(RELEASED)
+UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade,$(SCENARIOS)),$(if $(SHORT),,yes))
+.PHONY: lab-released
+lab-released:
+	@test -x $(RELEASED_TREE)/install$(OCF_DIR)/postgresql || \
+		$(MAKE) --no-print-directory lab-earlier EARLIER=$(RELEASED) EARLIER_TREE=$(RELEASED_TREE)
+
 # SCENARIOS="cold_start ..." runs these only; `$(LAB) scenario --list` names them.
 lab-scenarios: lab-deps lab-build lab-stage
-	@status=0; $(LAB) scenario --install $(STAGE) $(if $(SHORT),--short) $(LAB_OPTIONS) $(SCENARIOS) || status=$$?; $(LAB) down; exit $$status
+	$(if $(UPGRADES),@$(MAKE) --no-print-directory lab-released)
+	@status=0; $(LAB) scenario --install $(STAGE) $(if $(UPGRADES),--released $(RELEASED_TREE)/install) $(if $(SHORT),--short) \
+		$(LAB_OPTIONS) $(SCENARIOS) || status=$$?; $(LAB) down; exit $$status
 
 # A short campaign of a seed that draws nearly every kind of fault. Results and evidence: target/lab/campaign/pgbaton-12
 .PHONY: lab-faults

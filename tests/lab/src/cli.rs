@@ -89,6 +89,9 @@ pub(crate) enum Order {
         /// Without names: leave out those that only repeat at length what others show
         #[arg(long)]
         short: bool,
+        /// An installation tree of the released version, for the scenario that upgrades from it
+        #[arg(long, value_name = "DIR")]
+        released: Option<PathBuf>,
         #[command(flatten)]
         wish: WishArgs,
     },
@@ -152,9 +155,9 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
             demo::show(&wish.try_into()?)?;
         }
         Order::Scenario { list: true, .. } => scenario::list(),
-        Order::Scenario { names, short, wish, .. } => {
+        Order::Scenario { names, short, released, wish, .. } => {
             let _lock = Lock::take()?;
-            return scenario::run(&names, short, &wish.try_into()?);
+            return scenario::run(&names, short, &wish.try_into()?, paths::tree(released.as_deref())?.as_deref());
         }
         Order::Bench(args) => {
             let _lock = Lock::take()?;

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::fs;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -33,6 +34,8 @@ pub(crate) const CLONE: &str = "pgsql-clone";
 #[derive(Debug, Clone)]
 pub(crate) struct Lab {
     pub plan: Plan,
+    /// An installation tree of the version under test, where the nodes were set up with an earlier one.
+    pub upgrade: Option<PathBuf>,
     notes: Arc<Mutex<Notes>>,
 }
 
@@ -48,7 +51,7 @@ struct Notes {
 impl Lab {
     /// The lab that is up.
     pub(crate) fn attach() -> Result<Self> {
-        Ok(Self { plan: Plan::load()?, notes: Arc::default() })
+        Ok(Self { plan: Plan::load()?, upgrade: None, notes: Arc::default() })
     }
 
     // --- looking ---------------------------------------------------------------------------------------------------

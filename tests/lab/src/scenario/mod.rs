@@ -45,11 +45,13 @@ mod three_nodes_without_vip;
 mod two_nodes_with_a_quorum_device;
 mod two_of_three_nodes_lost;
 mod two_primaries_without_fencing;
+mod upgrade_and_downgrade;
 mod wal_is_gone;
 mod wal_volume_full;
 mod wrong_application_name;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -76,12 +78,24 @@ pub(crate) struct Scenario {
     fresh: bool,
     /// Whether it begins with nodes that have neither a database nor a cluster.
     bare: bool,
+    /// Whether its cluster is set up by the released agent, and the one under test is only offered as an upgrade.
+    upgrades: bool,
     /// Whether `--short` leaves it out: it repeats at length what a shorter one, or a test of the agent itself, shows.
     long: bool,
 }
 
 const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
-    Scenario { name, tell, nodes: None, example: None, checksums: true, fresh: false, bare: false, long: false }
+    Scenario {
+        name,
+        tell,
+        nodes: None,
+        example: None,
+        checksums: true,
+        fresh: false,
+        bare: false,
+        upgrades: false,
+        long: false,
+    }
 }
 
 const fn long_scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
@@ -236,6 +250,11 @@ pub(crate) const ALL: &[Scenario] = &[
         ..scenario("two_nodes_with_a_quorum_device", two_nodes_with_a_quorum_device::two_nodes_with_a_quorum_device)
     },
     Scenario {
+        upgrades: true,
+        fresh: true,
+        ..long_scenario("upgrade_and_downgrade", upgrade_and_downgrade::upgrade_and_downgrade)
+    },
+    Scenario {
         nodes: Some(readme_from_bare_machines::NODES),
         bare: true,
         ..scenario("readme_from_bare_machines", readme_from_bare_machines::readme_from_bare_machines)
@@ -243,12 +262,12 @@ pub(crate) const ALL: &[Scenario] = &[
 ];
 
 /// Runs the named scenarios, or all; those that are long only when they are named or `short` is not wanted.
-pub(crate) fn run(names: &[String], short: bool, wish: &Wish) -> Result<ExitCode> {
+pub(crate) fn run(names: &[String], short: bool, wish: &Wish, released: Option<&Path>) -> Result<ExitCode> {
     let chosen = choose(names, short)?;
     let mut failed = 0;
     for scenario in &chosen {
         let start = Instant::now();
-        let result = run_one(scenario, wish);
+        let result = run_one(scenario, wish, released);
         let seconds = start.elapsed().as_secs_f64();
         match result {
             Ok(told) => println!("ok      {} ({seconds:.1} s{})", scenario.name, told),
@@ -280,7 +299,7 @@ fn choose(names: &[String], short: bool) -> Result<Vec<Scenario>> {
 }
 
 /// Tells the story on a cluster at full strength; what is left of a failure is kept.
-fn run_one(scenario: &Scenario, wish: &Wish) -> Result<String> {
+fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<String> {
     let mut wish = wish.clone();
     if let Some(nodes) = scenario.nodes {
         wish.nodes = nodes.iter().map(|&node| node.to_owned()).collect();
@@ -289,12 +308,18 @@ fn run_one(scenario: &Scenario, wish: &Wish) -> Result<String> {
         example.clone_into(&mut wish.example);
     }
     wish.checksums = scenario.checksums;
+    let upgrade = match (scenario.upgrades, released) {
+        (true, Some(released)) => wish.install.replace(released.to_owned()),
+        (true, None) => return unexpected("it needs --released DIR, which `make lab-scenarios` builds and passes"),
+        (false, _) => None,
+    };
     let start = Instant::now();
-    let lab = match (scenario.bare, scenario.fresh) {
+    let mut lab = match (scenario.bare, scenario.fresh) {
         (true, _) => build::up_bare(&wish).and_then(|()| Lab::attach())?,
         (false, true) => full_strength::build_anew(&wish)?,
         (false, false) => full_strength::reach(&wish)?,
     };
+    lab.upgrade = upgrade;
     let prepared = start.elapsed();
     let verdict = catch_unwind(AssertUnwindSafe(|| (scenario.tell)(&lab)))
         .unwrap_or_else(|_| unexpected("the scenario has panicked, see above"));
