@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use support::agent::Answer;
 use support::cluster::Cluster;
-use support::node::{Node, Seen};
+use support::node::{Node, Seen, change_notes};
 use support::transition::Promotion;
 use support::wait_until;
 
@@ -360,6 +360,54 @@ fn nonsense_in_a_voters_paper_is_no_answer() {
         promotion.announce(&[&best]);
         promotion.promote().expect_code(1);
     }
+}
+
+/// It may be the final position of a stopped node, so it counts even though that node was not asked to vote.
+#[test]
+fn a_ballot_of_a_newer_agent_is_an_unknown_position() {
+    let Failover { cluster, best, .. } = failover();
+    cluster.attributes.set_paper("srv1", "v2 left 1 0/1");
+    let promotion = Promotion::new(&best, &["srv2"]);
+    promotion.announce(&[&best]);
+    let refused = promotion.promote().expect_code(1);
+    refused.expect_reason("srv1 (its ballot was written by a newer pgbaton (format 2))");
+    assert_eq!(best.seen(), Seen::Standby);
+}
+
+#[test]
+fn a_record_of_a_newer_agent_forbids_a_promotion_until_it_is_removed() {
+    let Failover { cluster, best, .. } = failover();
+    cluster.attributes.set_record("v2 anything");
+    let promotion = Promotion::new(&best, &["srv2"]);
+    promotion.announce(&[&best]);
+    let refused = promotion.promote().expect_code(1);
+    let refused = refused.expect_reason("the record of the last primary was written by a newer pgbaton (format 2)");
+    refused.expect_reason("-record --delete");
+    assert_eq!(best.seen(), Seen::Standby);
+
+    cluster.attributes.forget_record();
+    promotion.announce(&[&best]);
+    promotion.promote().expect_code(0);
+}
+
+#[test]
+fn a_primary_replaces_a_malformed_record_and_never_a_newer_one() {
+    let Failover { cluster, best, .. } = failover();
+    let promotion = Promotion::new(&best, &["srv2"]);
+    promotion.announce(&[&best]);
+    promotion.promote().expect_code(0);
+
+    cluster.attributes.set_record("v2 anything");
+    let kept = best.call("monitor").run().expect_code(8);
+    assert_eq!(kept.logged("not updating the record"), 1, "{kept:#?}");
+    assert_eq!(cluster.attributes.record(), "v2 anything");
+    assert!(cluster.attributes.timeline("srv2").contains(" srv2 1@0/0 2@0/"));
+
+    cluster.attributes.set_record("a typing error");
+    change_notes(&best, |notes| notes["roster"] = serde_json::Value::Null);
+    let replaced = best.call("monitor").run().expect_code(8);
+    assert_eq!(replaced.logged("is in no known format; replacing it"), 1, "{replaced:#?}");
+    assert!(cluster.attributes.record().contains(" srv2 1@0/0 2@0/"));
 }
 
 #[test]

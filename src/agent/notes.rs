@@ -3,6 +3,9 @@
 //! Nothing that decides over data may depend on their being there: they only keep the agent from repeating a
 //! log line, from judging a standby by a single look, and from waiting for ever. Lost notes cost one
 //! repetition.
+//!
+//! Notes without a `version` are in format 1; unknown fields are ignored, so a new field needs no new format. Notes in a newer
+//! format, or malformed ones, are dropped with a warning, except for the fields of [`Lasting`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,14 +18,51 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::sys::{ms_since_boot, read_object, read_text};
+use crate::types::Unreadable;
 
 /// A server, and the end of its WAL on disk.
 type SeenWal = ((i32, u64), u64);
+
+/// The format of the notes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(super) struct Version(u32);
+
+impl Default for Version {
+    fn default() -> Self {
+        Version(1)
+    }
+}
+
+/// The fields that must keep their name and form in every format. Without `promoted_server`, a primary that was downgraded
+/// could not prove that the agent promoted it, and would stop maintaining the scores while the record cannot be read.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Lasting {
+    version: Version,
+    promoted_server: Option<(i32, u64)>,
+}
+
+/// The notes in a text, and why most of them were dropped, if they were.
+fn parse(text: &str) -> (Notes, Option<Unreadable>) {
+    match read_object::<Notes>(text) {
+        Ok(notes) if notes.version == Version::default() => (notes, None),
+        _ if text.is_empty() => (Notes::default(), None),
+        _ => {
+            let Lasting { version, promoted_server } = read_object(text).unwrap_or_default();
+            let is_newer = version.0 > Version::default().0;
+            let why = if is_newer { Unreadable::Newer(version.0) } else { Unreadable::Malformed };
+            (Notes { promoted_server, ..Notes::default() }, Some(why))
+        }
+    }
+}
 
 /// The notes of one resource on this node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Notes {
+    /// Always the current format, once they are loaded.
+    pub version: Version,
     /// Names of WAL receivers that are no cluster node, already mentioned in the log.
     pub ignored: Vec<String>,
     /// Nodes that have voted for this primary, were the primary before it, or have followed it. One that is lost has no score.
@@ -318,18 +358,21 @@ impl Notebook {
         Notebook { path: directory.join(format!("pgbaton-{resource}.json")) }
     }
 
-    /// Reads the notes; missing or damaged notes are empty ones.
+    /// Reads the notes; missing ones are empty.
     pub(crate) fn load(&self) -> Notes {
         // A monitor asks a dozen times.
         static LAST: Mutex<Option<(String, Notes)>> = Mutex::new(None);
         let text = read_text(&self.path).unwrap_or_default();
         let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(before, _)| *before != text);
-        let parse = || {
-            let notes = read_object(&text).unwrap_or_default();
+        let read = || {
+            let (notes, unreadable) = parse(&text);
+            if let Some(why) = unreadable {
+                log::warn!("{} {why}; continuing with empty notes", self.path.display());
+            }
             (text, notes)
         };
-        last.get_or_insert_with(parse).1.clone()
+        last.get_or_insert_with(read).1.clone()
     }
 
     /// Writes the notes when they differ from `before`; a failure is logged and changes nothing else.
@@ -396,6 +439,20 @@ mod tests {
         let mut notes = Notes { published_oldest: Some("0/1000000".to_owned()), ..Notes::default() };
         notes.tell_all_again();
         assert_eq!(notes.published_oldest.as_deref(), Some(""));
+    }
+
+    #[test]
+    fn of_notes_in_another_format_the_promoted_server_is_kept() {
+        for (rest, candidate, why) in [
+            (r#""candidate":true"#, true, None),
+            (r#""candidate":true,"version":1,"added":[]"#, true, None),
+            (r#""candidate":true,"version":2"#, false, Some(Unreadable::Newer(2))),
+            (r#""candidate":"now a text","version":2"#, false, Some(Unreadable::Newer(2))),
+            (r#""candidate":7"#, false, Some(Unreadable::Malformed)),
+        ] {
+            let expected = Notes { promoted_server: Some((4, 5)), candidate, ..Notes::default() };
+            assert_eq!(parse(&format!(r#"{{"promoted_server":[4,5],{rest}}}"#)), (expected, why), "{rest}");
+        }
     }
 
     #[test]

@@ -82,7 +82,9 @@ fn entry(line: &str) -> Option<Entry> {
     let (host, rest) = rest.split_once('"')?;
     let (_, rest) = rest.split_once("value=\"")?;
     let value = rest.trim_end().strip_suffix('"')?;
-    Some(Entry { node: host.parse().ok()?, value: value.to_owned() }).filter(|entry| !entry.value.is_empty())
+    // "(null)" is how C's printf shows a missing value: it must not count as a malformed one.
+    let is_set = !matches!(value, "" | "(null)");
+    is_set.then_some(Entry { node: host.parse().ok()?, value: value.to_owned() })
 }
 
 #[cfg(test)]
@@ -94,6 +96,7 @@ mod tests {
     fn what_version_2_1_prints() {
         let text = "name=\"master-pgsql\" host=\"srv1\" value=\"1001\"\n\
                     name=\"master-pgsql\" host=\"srv10\" value=\"\"\n\
+                    name=\"master-pgsql\" host=\"srv3\" value=\"(null)\"\n\
                     warning: something else\n\
                     name=\"master-pgsql\" host=\"srv2\" value=\"-1000000\"\n";
         let found: Vec<_> = entries(text).into_iter().map(|e| format!("{}={}", e.node, e.value)).collect();

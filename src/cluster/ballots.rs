@@ -25,7 +25,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Cluster, ClusterError, attributes, complete};
+use super::{Cluster, ClusterError, attributes, complete, formats};
 use crate::sys::{Deadline, Running};
 use crate::types::{Ballot, NodeName, Position, Reach, Vote};
 
@@ -50,6 +50,8 @@ impl fmt::Display for Ballot {
             Ballot::Vote(among, Vote::Incomplete { why, until: at }) => {
                 write!(f, "unknown {} {} {} {FINAL}{}", listed(among), at.timeline, at.end, plain(why))
             }
+            // No agent publishes this case.
+            Ballot::Unreadable(why) => write!(f, "unknown  - - {why}"),
             Ballot::Final(at, None) => write!(f, "left {} {}", at.timeline, at.end),
             Ballot::Final(at, Some(system)) => write!(f, "left {} {} {system}", at.timeline, at.end),
         }
@@ -130,22 +132,17 @@ fn nodes(list: &str) -> Result<Vec<NodeName>, ()> {
     list.split(',').filter(|name| !name.is_empty()).map(|name| name.parse().map_err(drop)).collect()
 }
 
-/// The ballots of all nodes. Nonsense is left out, and named in the log.
+/// The ballots of all nodes. One that cannot be read is a [`Ballot::Unreadable`].
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn all(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Ballot)>, ClusterError> {
     let entries = attributes::read_attribute(&ballot_name(cluster), deadline)?;
-    let mut ballots = Vec::new();
-    for entry in entries {
-        match entry.value.parse() {
-            Ok(ballot) => ballots.push((entry.node, ballot)),
-            Err(()) => {
-                log::warn!("ignoring the attribute {} of {}: '{}'", ballot_name(cluster), entry.node, entry.value)
-            }
-        }
-    }
-    Ok(ballots)
+    Ok(entries.into_iter().map(|entry| (entry.node, read(&entry.value))).collect())
+}
+
+fn read(text: &str) -> Ballot {
+    formats::read(text, |text| text.parse().ok()).unwrap_or_else(Ballot::Unreadable)
 }
 
 /// Publishes this node's ballot.
@@ -204,7 +201,7 @@ pub fn ballot_name(cluster: &Cluster) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Lsn, SystemId, Timeline};
+    use crate::types::{Lsn, SystemId, Timeline, Unreadable};
     use proptest::prelude::*;
 
     fn at(timeline: u32, end: u64) -> Position {
@@ -286,8 +283,9 @@ mod tests {
         for text in
             ["", "vote", "vote a", "vote a 1", "vote a 0 0/5", "vote a 1 5", "left 1", "elect a 1 0/5", "primary"]
         {
-            assert!(text.parse::<Ballot>().is_err(), "{text:?} was accepted");
+            assert_eq!(read(text), Ballot::Unreadable(Unreadable::Malformed), "{text:?}");
         }
+        assert_eq!(read("v2 vote a 1 0/5"), Ballot::Unreadable(Unreadable::Newer(2)));
     }
 
     proptest! {

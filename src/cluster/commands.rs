@@ -2,7 +2,7 @@
 
 use super::{Cluster, ledger, record};
 use crate::policy::election::words::Commands;
-use crate::types::{NodeName, Position};
+use crate::types::{NodeName, Position, Stored};
 
 impl Commands for Cluster {
     fn give_up(&self, node: &NodeName, until: Position) -> String {
@@ -11,6 +11,10 @@ impl Commands for Cluster {
 
     fn reinstate(&self, node: &NodeName) -> String {
         ledger::way_to_take_back(self, node)
+    }
+
+    fn remove(&self, entry: &Stored) -> String {
+        ledger::way_to_remove(self, entry)
     }
 
     fn remove_record(&self) -> String {

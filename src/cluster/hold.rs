@@ -6,18 +6,19 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Cluster, ClusterError, attributes};
+use super::{Cluster, ClusterError, attributes, formats};
 use crate::sys::{Deadline, Running};
-use crate::types::{Gather, Hold, Lsn, NodeName};
+use crate::types::{Gather, Hold, Lsn, NodeName, Versioned};
 
-/// The word of the primary, with which it tells of itself, too: it is near. `None` when no node has one, or more than one, or it is not understood.
+/// The word of the primary, with which it tells of itself, too: it is near. `None` when no node has one, or more than one.
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
-pub fn of_primary(cluster: &Cluster, deadline: Deadline) -> Result<Option<Hold>, ClusterError> {
+pub fn of_primary(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Hold>>, ClusterError> {
     let entries = attributes::read_attribute(&hold_name(cluster), deadline)?;
     let [entry] = entries.as_slice() else { return Ok(None) };
-    Ok(entry.value.parse::<Hold>().ok().map(|word| word.by(entry.node.clone())))
+    let hold = formats::read(&entry.value, |text| text.parse::<Hold>().ok());
+    Ok(Some(hold.map(|hold| hold.by(entry.node.clone()))))
 }
 
 /// Starts publishing this node's word as it is written, or withdrawing it.

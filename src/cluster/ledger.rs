@@ -13,17 +13,17 @@
 //!
 //! A permanent attribute is part of the configuration: each change makes Pacemaker plan anew. So it is written and removed
 //! rarely, and never between a demotion and the promotion that follows it. The number in front is the version of the text; a
-//! later version may put more behind what is there. What cannot be read of `left` is passed over with a warning; a node with a
-//! `lacks` that cannot be read lacks something. A version that does not know the word `given-up` takes it for a time, and waits for that
+//! later version may put more behind what is there. See [`super::formats`] for what cannot be read.
+//! A version that does not know the word `given-up` takes it for a time, and waits for that
 //! node as before: its own command, which removes the attribute, is enough for it.
 
 use roxmltree::Document;
 
-use super::{Cluster, ClusterError, bounded, record};
+use super::{Cluster, ClusterError, bounded, formats, record};
 use crate::policy::election::candidacy::Lacks;
 use crate::policy::election::durable::Durable;
 use crate::sys::{Deadline, Program, Running, utc_now};
-use crate::types::{NodeName, Position, SystemId, Timeline};
+use crate::types::{NodeName, Position, Stored, SystemId, Timeline};
 
 /// In the place of the time.
 const GIVEN_UP: &str = "given-up";
@@ -45,14 +45,14 @@ fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
     for pair in document.descendants().filter(|element| element.has_tag_name("nvpair")) {
         let (name, value) = (pair.attribute("name").unwrap_or_default(), pair.attribute("value").unwrap_or_default());
         if name == record::record_name(cluster) {
-            durable.record = read(name, value, |text| text.parse().ok());
+            durable.record = read(&mut durable, Stored::Record, value, |text| text.parse().ok());
         } else if name == record::announced_name(cluster) {
-            durable.announced = read(name, value, announced);
+            durable.announced = read(&mut durable, Stored::Announced, value, announced);
         }
         let holder = pair.ancestors().find(|element| element.has_tag_name("node"));
-        let Some(node) = holder.and_then(|node| node.attribute("uname")?.parse().ok()) else { continue };
+        let Some(node) = holder.and_then(|node| node.attribute("uname")?.parse::<NodeName>().ok()) else { continue };
         if name == left_name(cluster) {
-            match read(name, value, position) {
+            match read(&mut durable, Stored::FinalPosition(node.clone()), value, position) {
                 Some(at) if value.split_whitespace().nth(3) == Some(GIVEN_UP) => {
                     durable.given_up.insert(node, at);
                 }
@@ -114,7 +114,21 @@ pub fn begin_striking_off(cluster: &Cluster, node: &NodeName, lacks: Option<&Lac
 /// The command for a person who gives up what a node lacks.
 #[must_use]
 pub fn way_to_take_back(cluster: &Cluster, node: &NodeName) -> String {
-    format!("crm_attribute --type nodes --node {node} --name {} --delete", lacks_name(cluster))
+    removal(&lacks_name(cluster), node)
+}
+
+/// The command that removes an entry.
+#[must_use]
+pub fn way_to_remove(cluster: &Cluster, entry: &Stored) -> String {
+    match entry {
+        Stored::Record => record::way_to_remove_record(cluster),
+        Stored::Announced => record::way_to_remove_announced(cluster),
+        Stored::FinalPosition(node) => removal(&left_name(cluster), node),
+    }
+}
+
+fn removal(name: &str, node: &NodeName) -> String {
+    format!("crm_attribute --type nodes --node {node} --name {name} --delete")
 }
 
 fn write_permanent(name: &str, node: &NodeName, value: Option<&str>) -> Result<Running, ClusterError> {
@@ -134,14 +148,10 @@ fn left_name(cluster: &Cluster) -> String {
     format!("pgbaton-{}-left", cluster.resource)
 }
 
-/// What is not understood is named in the log.
-fn read<T>(name: &str, value: &str, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
-    let value = value.trim();
-    let read = parse(value);
-    if read.is_none() && !value.is_empty() {
-        log::warn!("ignoring '{name}' in the cluster configuration: '{value}'");
-    }
-    read
+/// An empty value counts as none. One that cannot be read is entered in `durable`.
+fn read<T>(durable: &mut Durable, entry: Stored, value: &str, parse: fn(&str) -> Option<T>) -> Option<T> {
+    let value = Some(value.trim()).filter(|value| !value.is_empty())?;
+    formats::read(value, parse).map_err(|why| durable.unreadable.push((entry, why))).ok()
 }
 
 /// As `crm_str_to_boolean` in Pacemaker's strings.c.
@@ -177,7 +187,7 @@ fn lacks(text: &str) -> Lacks {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::Lsn;
+    use crate::types::{Lsn, Unreadable};
     use proptest::prelude::*;
 
     /// From version 2.1.5; the order is the one in which it answers.
@@ -283,6 +293,20 @@ mod tests {
     }
 
     #[test]
+    fn what_cannot_be_read_is_named() {
+        let final_position = Stored::FinalPosition("srv2".parse().unwrap());
+        for (name, entry) in [("record", Stored::Record), ("announced", Stored::Announced), ("left", final_position)] {
+            for (value, why) in
+                [("v3 1 3 0/5", Some(Unreadable::Newer(3))), ("x", Some(Unreadable::Malformed)), (" ", None)]
+            {
+                let pair = format!("<nvpair name='pgbaton-pgsql-{name}' value='{value}'/>");
+                let durable = durable(&format!("<node uname='srv2'>{pair}</node>")).unwrap();
+                assert_eq!(durable.unreadable, Vec::from_iter(why.map(|why| (entry.clone(), why))), "{pair}");
+            }
+        }
+    }
+
+    #[test]
     fn without_a_record_the_answer_is_the_nodes_alone() {
         let durable = durable(r#"<nodes><node id="1" uname="srv1"/></nodes>"#).unwrap();
         assert_eq!((durable.record, durable.left.len(), durable.nodes.len()), (None, 0, 1));
@@ -303,7 +327,7 @@ mod tests {
     fn who_lacks_something_that_cannot_be_read_lacks_something() {
         let unknown = lacks("1 - - 20261124T070000Z it came back alone");
         assert_eq!((unknown.from, unknown.why.as_str()), (None, "it came back alone"));
-        for text in ["7", "true", "1 3", "9 x y z", "1 3 0/5"] {
+        for text in ["7", "true", "v2 1 3 0/5", "1 3", "9 x y z", "1 3 0/5"] {
             assert!(!lacks(text).to_string().is_empty(), "{text}");
         }
     }

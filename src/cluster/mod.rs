@@ -3,6 +3,7 @@
 pub mod attributes;
 pub mod ballots;
 pub mod commands;
+pub mod formats;
 pub mod hold;
 pub mod ledger;
 pub mod members;
@@ -18,7 +19,7 @@ use std::time::Duration;
 use roxmltree::Document;
 
 use crate::sys::{Deadline, Program, ProgramError, Running};
-use crate::types::NodeName;
+use crate::types::{NodeName, Unreadable};
 
 /// What follows the resource in the names of its attributes.
 const WORDS: [&str; 11] =
@@ -41,6 +42,16 @@ pub enum ClusterError {
     /// A tool printed something unexpected.
     #[error("{0} printed something that is not understood")]
     Output(&'static str),
+    /// An attribute or the record is in a format that this version cannot read.
+    #[error("{what} {why}; upgrade pgbaton on this node, or remove it with: {command}")]
+    Unreadable {
+        /// What it is.
+        what: String,
+        /// Why it cannot be read.
+        why: Unreadable,
+        /// The command that removes it.
+        command: String,
+    },
     /// This node's name is unknown.
     #[error("the name of this node is not known: '{0}' cannot be one")]
     Name(String),

@@ -12,9 +12,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use super::{Cluster, ClusterError, attributes, bounded};
+use super::formats::{self, unreadable_attribute};
+use super::{Cluster, ClusterError, Entry, attributes, bounded};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::{Gather, Lsn, NodeName, Record, Timeline};
+use crate::types::{Gather, Lsn, NodeName, Record, Stored, Timeline, Unreadable, Versioned};
 
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -36,20 +37,17 @@ impl FromStr for Record {
     }
 }
 
-/// What the promoted nodes say of themselves. Nonsense is left out, and named in the log.
+/// What the promoted nodes say of themselves.
 ///
 /// # Errors
-/// When the attribute daemon does not answer.
+/// When the attribute daemon does not answer, or one of the attributes cannot be read.
 pub fn primaries(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Record>, ClusterError> {
     let entries = attributes::read_attribute(&timeline_name(cluster), deadline)?;
-    let mut records = Vec::new();
-    for entry in entries {
-        match entry.value.parse::<Record>() {
-            Ok(record) if record.primary == entry.node => records.push(record),
-            _ => log::warn!("ignoring the attribute {} of {}: '{}'", timeline_name(cluster), entry.node, entry.value),
-        }
-    }
-    Ok(records)
+    let read = |entry: &Entry| {
+        let parse = |text: &str| text.parse().ok().filter(|record: &Record| record.primary == entry.node);
+        formats::read(&entry.value, parse).map_err(|why| unreadable_attribute(&timeline_name(cluster), entry, why))
+    };
+    entries.iter().map(read).collect()
 }
 
 /// Starts publishing what this node is the primary of; `None` when it is none any more.
@@ -61,21 +59,32 @@ pub fn begin_publishing_primary(cluster: &Cluster, record: Option<&Record>) -> R
     attributes::write_attribute(cluster, &timeline_name(cluster), value.as_deref(), None, true)
 }
 
-/// The record in the cluster configuration; `None` when there is none that is understood.
+/// The record in the cluster configuration, if there is one.
+///
+/// # Errors
+/// When the cluster does not answer, or the record cannot be read.
+pub fn last_primary(cluster: &Cluster, deadline: Deadline) -> Result<Option<Record>, ClusterError> {
+    stored(cluster, deadline)?.transpose().map_err(|why| unreadable(cluster, why))
+}
+
+/// The error for a record that cannot be read.
+#[must_use]
+pub fn unreadable(cluster: &Cluster, why: Unreadable) -> ClusterError {
+    ClusterError::Unreadable { what: Stored::Record.to_string(), why, command: way_to_remove_record(cluster) }
+}
+
+/// Like [`last_primary`], for a caller that has its own rule for a record that cannot be read.
 ///
 /// # Errors
 /// When the cluster does not answer.
-pub fn last_primary(cluster: &Cluster, deadline: Deadline) -> Result<Option<Record>, ClusterError> {
+pub fn stored(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Record>>, ClusterError> {
     let output = record_tool(cluster).args(["--query", "--quiet"]).output(bounded(deadline))?;
     // Exit status 105 (6 in 2.1.5 for some sections): there is none.
     if !output.status.success() {
         return Ok(None);
     }
-    let record = output.stdout.trim().parse();
-    if record.is_err() && !output.stdout.trim().is_empty() {
-        log::warn!("ignoring the record in the cluster configuration: '{}'", output.stdout.trim());
-    }
-    Ok(record.ok())
+    let text = output.stdout.trim();
+    Ok((!text.is_empty()).then(|| formats::read(text, |text| text.parse().ok())))
 }
 
 /// Writes the record to the cluster configuration.
@@ -113,6 +122,11 @@ pub fn way_to_remove_record(cluster: &Cluster) -> String {
     format!("{} --delete", record_tool_words(cluster).join(" "))
 }
 
+/// The command that removes the announced timeline.
+pub(super) fn way_to_remove_announced(cluster: &Cluster) -> String {
+    format!("{} --delete", property_words(cluster, &announced_name(cluster)).join(" "))
+}
+
 /// The command for a person who knows that the last primary is to be another one.
 #[must_use]
 pub fn way_to_write_record(cluster: &Cluster, record: &Record) -> String {
@@ -146,9 +160,14 @@ pub(super) fn record_name(cluster: &Cluster) -> String {
 /// The highest number of a timeline that a promotion was about to use.
 ///
 /// # Errors
-/// When the attribute daemon does not answer.
+/// When the attribute daemon does not answer, or one of the attributes cannot be read.
 pub fn reserved(cluster: &Cluster, deadline: Deadline) -> Result<Option<Timeline>, ClusterError> {
-    Ok(witnessed(cluster, deadline)?.into_values().max())
+    let (name, mut highest) = (reserved_name(cluster), None);
+    for entry in attributes::read_attribute(&name, deadline)? {
+        let timeline = formats::read(&entry.value, |text| text.parse().ok());
+        highest = highest.max(Some(timeline.map_err(|why| unreadable_attribute(&name, &entry, why))?));
+    }
+    Ok(highest)
 }
 
 /// The same, node by node.
@@ -178,11 +197,12 @@ pub fn reserve(
 /// The oldest WAL that this primary has told of. What an earlier one told may not have been withdrawn.
 ///
 /// # Errors
-/// When the attribute daemon does not answer.
+/// When the attribute daemon does not answer, or the attribute cannot be read.
 pub fn oldest_wal(cluster: &Cluster, primary: &NodeName, deadline: Deadline) -> Result<Option<Lsn>, ClusterError> {
     let entries = attributes::read_attribute(&oldest_name(cluster), deadline)?;
-    let told = entries.into_iter().find(|entry| entry.node == *primary);
-    Ok(told.and_then(|entry| entry.value.parse().ok()))
+    let Some(entry) = entries.iter().find(|entry| entry.node == *primary) else { return Ok(None) };
+    let oldest = formats::read(&entry.value, |text| text.parse().ok());
+    oldest.map(Some).map_err(|why| unreadable_attribute(&oldest_name(cluster), entry, why))
 }
 
 /// Starts publishing the oldest WAL of this primary, or withdrawing it.

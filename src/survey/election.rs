@@ -2,7 +2,7 @@
 
 use super::ledger::Ledger;
 use super::node::Node;
-use crate::cluster::{Cluster, record};
+use crate::cluster::{Cluster, ClusterError, record};
 use crate::instance::Instance;
 use crate::instance::files::control;
 use crate::instance::files::data_directory;
@@ -11,6 +11,7 @@ use crate::policy::election::ballots::{Ballots, final_positions, others_among, u
 use crate::policy::election::durable::Durable;
 use crate::policy::election::final_position::fork_binds;
 use crate::policy::election::rules::{Poll, Verdict, binding, has_diverged, judge};
+use crate::policy::election::unreadable::unreadable_objection;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Vote};
@@ -61,6 +62,9 @@ impl<'a> Count<'a> {
             return Ok(verdict);
         }
         let votes = others_among(candidate, among, ballots);
+        if let Some(objection) = unreadable_objection(candidate, &votes, durable) {
+            return Ok(Verdict::Barred { objection });
+        }
         let system = || Some(control::read(self.instance, self.deadline).ok()?.system);
         let mut left = final_positions(ballots, durable, system);
         left.extend(durable.had_at_fork().filter(|_| fork_binds(&votes)));
@@ -78,9 +82,12 @@ impl<'a> Count<'a> {
         Ok(judge(candidate, &poll, &on_record.map_err(Failure::of)?))
     }
 
-    /// Whether this standby is streaming, and `node` publishes that it is a primary.
+    /// Whether this standby is streaming, and `node` publishes that it is a primary. A claim that cannot be read may be that node's.
     fn is_sending(&self, node: &NodeName) -> bool {
-        let primaries = || record::primaries(self.cluster, self.deadline).unwrap_or_default();
-        progress::streams_by_title(self.instance) == Some(true) && primaries().iter().any(|it| it.primary == *node)
+        let says_so = || match record::primaries(self.cluster, self.deadline) {
+            Ok(primaries) => primaries.iter().any(|it| it.primary == *node),
+            Err(error) => matches!(error, ClusterError::Unreadable { .. }),
+        };
+        progress::streams_by_title(self.instance) == Some(true) && says_so()
     }
 }

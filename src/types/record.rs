@@ -1,5 +1,7 @@
 //! The record of a primary: who writes, and on which timeline.
 
+use std::fmt;
+
 use super::history::{History, SystemId};
 use super::node::NodeName;
 
@@ -12,4 +14,25 @@ pub struct Record {
     pub primary: NodeName,
     /// The history of the timeline that it writes.
     pub history: History,
+}
+
+/// An entry of the cluster configuration on which a promotion depends.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Stored {
+    /// The record of the last primary.
+    Record,
+    /// The timeline that a promotion was about to create.
+    Announced,
+    /// The final position of this node.
+    FinalPosition(NodeName),
+}
+
+impl fmt::Display for Stored {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Stored::Record => f.write_str("the record of the last primary"),
+            Stored::Announced => f.write_str("the announced timeline"),
+            Stored::FinalPosition(node) => write!(f, "the final position of {node}"),
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use super::history::SystemId;
 use super::lsn::{Lsn, Position};
 use super::node::NodeName;
+use super::version::Unreadable;
 
 /// How far a node's WAL reaches, and what speaks against promoting that very node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,4 +106,6 @@ pub enum Ballot {
     Vote(Vec<NodeName>, Vote),
     /// The last position of a primary that was stopped cleanly.
     Final(Position, Option<SystemId>),
+    /// Something that this version cannot read. It may be a vote or a final position.
+    Unreadable(Unreadable),
 }

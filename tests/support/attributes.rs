@@ -107,6 +107,7 @@ impl Attributes {
 
     /// As an administrator who restores an old cluster configuration.
     pub(crate) fn set_record(&self, record: &str) {
+        fs::create_dir_all(self.store.join("properties")).unwrap();
         fs::write(self.store.join("properties").join(format!("pgbaton-{}-record", self.resource)), record).unwrap();
     }
 

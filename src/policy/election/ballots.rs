@@ -1,11 +1,11 @@
 //! What do the published ballots say, together with what is on record?
 //!
-//! A node without a ballot has not voted, and neither has one that has published a final position only. The last
-//! primary is special:
+//! A node without a ballot has not voted, and neither has one that has published a final position only. A ballot that cannot be
+//! read counts as a vote without a position: its node takes part, is waited for, and is named. The last primary is special:
 //!
 //! | the last primary | then |
 //! |---|---|
-//! | has no ballot and no final position, and its node is in maintenance | nobody is promoted: it may still take writes |
+//! | has no readable ballot and no final position, and its node is in maintenance | nobody is promoted: it may still take writes |
 //! | has neither, reports that it is a primary, and this standby streams | nobody is promoted: it takes writes |
 //! | takes part, or has a final position that covers this node's WAL | it stands for the standbys that are away |
 
@@ -33,6 +33,7 @@ pub fn others_among(candidate: &NodeName, among: &[NodeName], ballots: &Ballots)
 pub fn electors((node, ballot): &(NodeName, Ballot)) -> Option<(&NodeName, &[NodeName])> {
     match ballot {
         Ballot::Vote(among, _) => Some((node, among)),
+        Ballot::Unreadable(_) => Some((node, &[])),
         Ballot::Final(..) => None,
     }
 }
@@ -41,14 +42,19 @@ pub fn electors((node, ballot): &(NodeName, Ballot)) -> Option<(&NodeName, &[Nod
 pub fn vote_of(node: &NodeName, ballots: &Ballots) -> Vote {
     match ballot_of(node, ballots) {
         Some(Ballot::Vote(_, vote)) => vote.clone(),
+        Some(Ballot::Unreadable(why)) => Vote::Unknown { why: format!("its ballot {why}"), at_least: None },
         Some(Ballot::Final(..)) | None => Vote::Silent,
     }
 }
 
-/// Whether all of these nodes have voted.
+/// Whether all of these nodes have voted. A candidate whose ballot cannot be read is left to its own agent to judge.
 #[must_use]
-pub fn is_complete(among: &[NodeName], ballots: &Ballots) -> bool {
-    among.iter().all(|node| matches!(ballot_of(node, ballots), Some(Ballot::Vote(..))))
+pub fn is_complete(candidate: &NodeName, among: &[NodeName], ballots: &Ballots) -> bool {
+    among.iter().all(|node| match ballot_of(node, ballots) {
+        Some(Ballot::Vote(..)) => true,
+        Some(Ballot::Unreadable(_)) => node != candidate,
+        Some(Ballot::Final(..)) | None => false,
+    })
 }
 
 /// A final position, with the system identifier of its database if known.
@@ -61,6 +67,7 @@ pub fn as_final_position(ballot: &Ballot) -> Option<Told> {
         Ballot::Final(position, system) => Some((*position, *system)),
         Ballot::Vote(_, Vote::Fork(until)) => Some((last_before(*until), None)),
         Ballot::Vote(_, vote) => Some((last_before(vote.at_least()?), None)),
+        Ballot::Unreadable(_) => None,
     }
 }
 
@@ -69,6 +76,7 @@ pub fn as_final_position(ballot: &Ballot) -> Option<Told> {
 pub fn published_minimum(own: &NodeName, ballots: &Ballots, durable: Option<&Durable>) -> Option<Position> {
     match ballot_of(own, ballots)? {
         Ballot::Vote(_, before) => before.at_least(),
+        Ballot::Unreadable(_) => None,
         Ballot::Final(at, system) => {
             let counts =
                 |durable: &Durable| durable.record.is_none() || durable.counts(&(own.clone(), *at, *system), None);
@@ -85,7 +93,7 @@ pub fn final_positions(
 ) -> Vec<(NodeName, Position)> {
     let private = ballots.iter().filter_map(|(node, ballot)| match ballot {
         Ballot::Final(position, system) => Some((node.clone(), *position, *system)),
-        Ballot::Vote(..) => None,
+        Ballot::Vote(..) | Ballot::Unreadable(_) => None,
     });
     let left: Vec<_> = private.chain(durable.left.iter().cloned()).collect();
     let own = if left.is_empty() { None } else { system() };
@@ -101,7 +109,8 @@ pub fn unheard_primary(
     is_sending: impl FnOnce(&NodeName) -> bool,
 ) -> Option<Verdict> {
     let last = durable.record.as_ref().map(|record| &record.primary);
-    let node = last.filter(|last| ballot_of(last, ballots).is_none() && !durable.tells_of(last))?.clone();
+    let is_unheard = |node| matches!(ballot_of(node, ballots), None | Some(Ballot::Unreadable(_)));
+    let node = last.filter(|last| is_unheard(last) && !durable.tells_of(last))?.clone();
     if durable.in_maintenance.contains(&node) {
         return Some(Verdict::Barred { objection: Objection::InMaintenance { primary: node } });
     }
@@ -125,14 +134,14 @@ pub fn last_primary_speaks(
         Some(Ballot::Vote(_, vote)) => speaks_for_absent(Some(vote), left, ours),
         _ if among.contains(last) => true,
         Some(Ballot::Final(at, _)) => speaks_for_absent(None, left.max(Some(*at)), ours),
-        None => speaks_for_absent(None, left, ours),
+        Some(Ballot::Unreadable(_)) | None => speaks_for_absent(None, left, ours),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{History, Lsn, Timeline};
+    use crate::types::{History, Lsn, Timeline, Unreadable};
 
     fn name(text: &str) -> NodeName {
         text.parse().unwrap()
@@ -161,8 +170,17 @@ mod tests {
         for (ballot, complete) in
             [(None, false), (Some(Ballot::Final(at(1), None)), false), (Some(voted(Vote::Void)), true)]
         {
-            assert_eq!(is_complete(&[name("old")], &of_old(ballot)), complete);
+            assert_eq!(is_complete(&name("new"), &[name("old")], &of_old(ballot)), complete);
         }
+    }
+
+    #[test]
+    fn an_unreadable_ballot_is_a_vote_without_a_position() {
+        let (old, ballots) = ([name("old")], of_old(Some(Ballot::Unreadable(Unreadable::Newer(2)))));
+        let why = "its ballot was written by a newer pgbaton (format 2)".to_owned();
+        assert_eq!(vote_of(&old[0], &ballots), Vote::Unknown { why, at_least: None });
+        assert_eq!(electors(&ballots[0]), Some((&old[0], &[][..])));
+        assert!(is_complete(&name("new"), &old, &ballots) && !is_complete(&old[0], &old, &ballots));
     }
 
     #[test]
@@ -202,6 +220,12 @@ mod tests {
             (None, durable(), false, None),
             (None, durable(), true, Some(Verdict::AnotherPrimary { node: name("old") })),
             (None, in_maintenance.clone(), false, Some(barred)),
+            (
+                Some(Ballot::Unreadable(Unreadable::Newer(2))),
+                durable(),
+                true,
+                Some(Verdict::AnotherPrimary { node: name("old") }),
+            ),
             (None, stopped, true, None),
             (Some(voted(Vote::Void)), in_maintenance, true, None),
             (None, Durable::default(), true, None),

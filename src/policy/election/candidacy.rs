@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::final_position::covers;
-use crate::types::{NodeName, Position, Score, Timeline, Vote};
+use crate::types::{NodeName, Position, Score, Stored, Timeline, Unreadable, Vote};
 
 /// A disqualification: since when, and from which position, a node lacks the last primary's WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,6 +103,13 @@ pub enum Objection {
         /// Where that forked from the cluster's history.
         until: Position,
     },
+    /// The cluster configuration has an entry that this version cannot read, and that might forbid the promotion.
+    Unreadable {
+        /// The entry.
+        entry: Stored,
+        /// Why it cannot be read.
+        why: Unreadable,
+    },
 }
 
 /// The objection to a node, if any; `timeline` is where its WAL ends, if known.
@@ -146,7 +153,7 @@ pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, sta
         Objection::LacksTimeline { .. } => {
             others.any(|other| other == last || on_record.witnessed.get(other) >= Some(timeline))
         }
-        Objection::MadeByHand { .. } | Objection::InMaintenance { .. } => false,
+        Objection::MadeByHand { .. } | Objection::InMaintenance { .. } | Objection::Unreadable { .. } => false,
     }
 }
 
@@ -311,7 +318,9 @@ mod tests {
                 None => "",
                 Some(Objection::StruckOff(_)) => "struck off",
                 Some(Objection::LacksTimeline { .. }) => "timeline",
-                Some(Objection::MadeByHand { .. } | Objection::InMaintenance { .. }) => "another",
+                Some(Objection::MadeByHand { .. } | Objection::InMaintenance { .. } | Objection::Unreadable { .. }) => {
+                    "another"
+                }
             };
             assert_eq!(found, expected, "{struck:?} {witnesses:?} {timeline:?}");
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::candidacy::Lacks;
 use super::candidacy::OnRecord;
 use super::final_position::{before_fork, is_given_up};
-use crate::types::{NodeName, Position, Record, SystemId, Timeline};
+use crate::types::{NodeName, Position, Record, Stored, SystemId, Timeline, Unreadable};
 
 /// What is on record, as the cluster configuration has it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub struct Durable {
     pub nodes: Vec<NodeName>,
     /// The nodes that are individually in maintenance.
     pub in_maintenance: Vec<NodeName>,
+    /// The entries that are there and cannot be read. The fields above lack them: see [`super::unreadable`].
+    pub unreadable: Vec<(Stored, Unreadable)>,
 }
 
 impl Durable {
@@ -64,7 +66,15 @@ impl Durable {
     /// Whether a final position of this node is on record, given up or not.
     #[must_use]
     pub fn tells_of(&self, node: &NodeName) -> bool {
-        self.given_up.contains_key(node) || self.left.iter().any(|(of, ..)| of == node)
+        self.given_up.contains_key(node)
+            || self.left.iter().any(|(of, ..)| of == node)
+            || self.why_unreadable(&Stored::FinalPosition(node.clone())).is_some()
+    }
+
+    /// Why this entry cannot be read, if that is so.
+    #[must_use]
+    pub fn why_unreadable(&self, entry: &Stored) -> Option<Unreadable> {
+        self.unreadable.iter().find(|(found, _)| found == entry).map(|(_, why)| *why)
     }
 
     /// The highest timeline that is known to be used or reserved.

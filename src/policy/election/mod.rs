@@ -21,5 +21,6 @@ pub mod scores;
 pub mod stopped;
 pub mod strike;
 pub mod unfed;
+pub mod unreadable;
 pub mod vote;
 pub mod words;

@@ -17,7 +17,7 @@
 use super::ballots::Told;
 use super::durable::Durable;
 use super::final_position::last_before;
-use crate::types::{NodeName, Position, SystemId, Vote};
+use crate::types::{NodeName, Position, Stored, SystemId, Vote};
 
 /// What the contents of the data directory are worth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +51,8 @@ pub fn lower_bound(
 ) -> Option<Position> {
     let published = published.filter(|(_, of)| of.zip(system).is_none_or(|(of, system)| of == system));
     // It would replace the position on record.
-    let is_more = |fork: &Position| durable.left.iter().all(|(node, at, _)| node != own || at < fork);
+    let is_readable = durable.why_unreadable(&Stored::FinalPosition(own.clone())).is_none();
+    let is_more = |fork: &Position| is_readable && durable.left.iter().all(|(node, at, _)| node != own || at < fork);
     let at_fork = durable.had_at_fork().map(|(_, at)| at).filter(|at| data == Data::Void && is_more(at));
     published.map(|(at, _)| at).max(at_fork)
 }
@@ -72,7 +73,7 @@ pub fn last_on_disk(found: &Vote, checkpoint: Position, seen: Option<Position>) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Lsn, Record, Timeline};
+    use crate::types::{Lsn, Record, Timeline, Unreadable};
 
     fn at(end: u64) -> Position {
         Position { timeline: Timeline(1), end: Lsn(end) }
@@ -116,6 +117,13 @@ mod tests {
             let found = lower_bound((&own, Some(SystemId(7))), told, data, &Durable { left, ..durable() });
             assert_eq!(found, expected.map(at), "{published:?} {data:?} {on_record:?}");
         }
+    }
+
+    #[test]
+    fn the_fork_replaces_no_final_position_that_cannot_be_read() {
+        let own: NodeName = "a".parse().unwrap();
+        let unreadable = vec![(Stored::FinalPosition(own.clone()), Unreadable::Newer(2))];
+        assert_eq!(lower_bound((&own, None), None, Data::Void, &Durable { unreadable, ..durable() }), None);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::fmt;
 use super::candidacy::Objection;
 use super::grounds::{Ground, Grounds};
 use super::rules::{REPLAY_TOLERANCE, Verdict, missing_bytes};
-use crate::types::{NodeName, Position, Reach, Vote};
+use crate::types::{NodeName, Position, Reach, Stored, Vote};
 
 /// The commands by which an administrator gives up data that holds up a promotion.
 pub trait Commands {
@@ -13,6 +13,8 @@ pub trait Commands {
     fn give_up(&self, node: &NodeName, until: Position) -> String;
     /// Lifts the disqualification of a node.
     fn reinstate(&self, node: &NodeName) -> String;
+    /// Removes an entry that cannot be read.
+    fn remove(&self, entry: &Stored) -> String;
     /// Removes the record of the last primary.
     fn remove_record(&self) -> String;
 }
@@ -126,6 +128,10 @@ pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Com
         Objection::InMaintenance { primary } => format!(
             "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end maintenance with: pcs \
              node unmaintenance {primary}"
+        ),
+        Objection::Unreadable { entry, why } => format!(
+            "{node} is not promoted: {entry} {why}; upgrade pgbaton on {node}, or risk losing data and remove it with: {}",
+            commands.remove(entry)
         ),
         Objection::MadeByHand { until } => format!(
             "{node} is not promoted: it left the cluster's timelines at {until} for one that no promotion by Pacemaker made; if \

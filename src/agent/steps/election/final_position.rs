@@ -26,7 +26,7 @@ use crate::survey::ledger::{Ledger, STEP};
 use crate::survey::node::Node;
 use crate::survey::primary::Primaries;
 use crate::sys::{Deadline, Running};
-use crate::types::{Ballot, Failure, Lsn, NodeName, Position, Role, Score, SystemId, Timeline, Vote};
+use crate::types::{Ballot, Failure, Lsn, NodeName, Position, Role, Score, Stored, SystemId, Timeline, Vote};
 
 /// A final position, and the running command that publishes it.
 pub(super) type Leaving = (Position, Running);
@@ -239,7 +239,11 @@ impl<'a> FinalPositions<'a> {
             log::info!("no final position is recorded: this node's WAL up to {position} was given up");
             return None;
         }
-        Some((position, is_permanent(&facts, restarts)))
+        let is_permanent = is_permanent(&facts, restarts);
+        if is_permanent {
+            warn_if_unreadable(own, &durable);
+        }
+        Some((position, is_permanent))
     }
 
     /// The end of the WAL. If that cannot be found in time, the later of the last checkpoint and the last position
@@ -328,6 +332,7 @@ impl<'a> FinalPositions<'a> {
             finish(ballots::begin_publishing(self.cluster, None), shortly).map_err(Failure::of)?;
         }
         if durable.tells_of(&own) {
+            warn_if_unreadable(&own, &durable);
             finish(ledger::begin_leaving(self.cluster, &own, None), shortly).map_err(Failure::of)?;
         }
         Ok(true)
@@ -339,5 +344,13 @@ impl<'a> FinalPositions<'a> {
         if let Err(error) = publishing.finish(self.deadline.at_most(STEP)) {
             log::warn!("cannot publish the final position {position} as an attribute: {error}");
         }
+    }
+}
+
+/// For a node that is about to replace or remove its own final position.
+fn warn_if_unreadable(own: &NodeName, durable: &Durable) {
+    let entry = Stored::FinalPosition(own.clone());
+    if let Some(why) = durable.why_unreadable(&entry) {
+        log::warn!("{entry} {why}; this node's present position supersedes it");
     }
 }

@@ -78,7 +78,7 @@ impl<'a> Election<'a> {
         let scores = if picked > 1 { self.scores_before() } else { Scores::new() };
         let durable = self.voter.cast_vote(&own, &among)?;
         let ballots = ballots::all(self.cluster, self.deadline).map_err(Failure::of)?;
-        if !is_complete(&among, &ballots) {
+        if !is_complete(candidate, &among, &ballots) {
             return Ok(());
         }
         let (vote, nothing) = (vote_of(candidate, &ballots), Durable::default());

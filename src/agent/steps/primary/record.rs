@@ -12,9 +12,10 @@ use crate::instance::wal::timelines;
 use crate::instance::{Instance, Sending, Session};
 use crate::ocf::Request;
 use crate::policy::election::durable::Durable;
+use crate::policy::election::unreadable::may_replace_record;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, Running};
-use crate::types::{Failure, Record, Timeline};
+use crate::types::{Failure, Record, Stored, Timeline, Unreadable};
 
 /// Publishes this primary's timeline and oldest WAL.
 pub(crate) struct Publisher<'a> {
@@ -67,20 +68,35 @@ impl<'a> Publisher<'a> {
         }
         let history =
             timelines::history_of(self.instance, timeline, control.segment_size, deadline).map_err(Failure::of)?;
-        let written = read
-            .map_or_else(|| record::last_primary(self.cluster, deadline), |read| Ok(read.record))
-            .map_err(Failure::of)?;
+        let stored = match read {
+            Some(read) => read.why_unreadable(&Stored::Record).map(Err).or(read.record.map(Ok)),
+            None => record::stored(self.cluster, deadline).map_err(Failure::of)?,
+        };
+        let (written, may_write) = match stored.transpose() {
+            Ok(written) => (written, true),
+            Err(why) => (None, self.replaces_unreadable(why)),
+        };
         let known = written.as_ref().filter(|record| record.system == control.system);
         let history = known.map_or(history.clone(), |record| history.with_ids_of(&record.history));
         let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
         let history = timelines::with_ids_since(self.instance, history, since, control.segment_size, deadline);
         let record = Record { system: control.system, primary: self.node.name()?, history };
         let publishing = record::begin_publishing_primary(self.cluster, Some(&record)).map_err(Failure::of)?;
-        if written.as_ref() != Some(&record) {
+        if may_write && written.as_ref() != Some(&record) {
             log::info!("the record in the cluster configuration: {record}");
             record::write_record(self.cluster, &record, deadline).map_err(Failure::of)?;
         }
         publishing.finish(deadline).map(drop).map_err(Failure::of)
+    }
+
+    /// Whether a record that cannot be read is replaced. Either way it is logged.
+    fn replaces_unreadable(&self, why: Unreadable) -> bool {
+        let replaces = may_replace_record(why);
+        match replaces {
+            true => log::warn!("{} {why}; replacing it", Stored::Record),
+            false => log::warn!("not updating the record: {}", record::unreadable(self.cluster, why)),
+        }
+        replaces
     }
 
     /// Withdraws the timeline and oldest WAL that this node published as a primary.

@@ -15,9 +15,10 @@ use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::is_record_stale;
 use crate::policy::election::scores::Connected;
 use crate::policy::election::strike::{Plan, View, plan};
+use crate::policy::election::unreadable::may_replace_record;
 use crate::survey::primary::Primaries;
 use crate::sys::{Deadline, ms_since_boot, utc_now};
-use crate::types::{Gather, Lsn, NodeName, Position, Score, Timeline};
+use crate::types::{Gather, Lsn, NodeName, Position, Score, Stored, Timeline};
 
 /// How long one write may take.
 const WRITE: Duration = Duration::from_secs(2);
@@ -146,6 +147,9 @@ impl<'a> Strikes<'a> {
     }
 
     fn is_out_of_date(&self, durable: &Durable, own: &NodeName, timeline: Timeline, deadline: Deadline) -> bool {
+        if durable.why_unreadable(&Stored::Record).is_some_and(|why| !may_replace_record(why)) {
+            return false;
+        }
         let record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
         is_record_stale((own, timeline), record, || self.primaries.published(deadline).or_warn(None).is_some())
     }
