@@ -237,11 +237,11 @@ impl<'a> Monitor<'a> {
     /// Republishes this node's attributes. A probe that finds the instance running follows a restart of Pacemaker or of
     /// its controller. What was published before may be gone, and a failover needs the promotion scores first.
     fn show_again(&self, role: Role) {
-        self.notes.change(Notes::tell_all_again);
+        self.notes.change(Notes::publish_all_again);
         if !self.request.in_cluster() {
             return;
         }
-        if let Err(error) = attributes::resend_attributes(self.deadline.at_most(Duration::from_secs(2))) {
+        if let Err(error) = attributes::resend(self.deadline.at_most(Duration::from_secs(2))) {
             log::warn!("the node's attributes may be missing in the cluster configuration: {error}");
         }
         if role == Role::Primary {

@@ -1,8 +1,7 @@
 //! What one action leaves for the next on this node, until the node's next boot.
 //!
-//! Nothing that decides over data may depend on their being there: they only keep the agent from repeating a
-//! log line, from judging a standby by a single look, and from waiting for ever. Lost notes cost one
-//! repetition.
+//! No decision about data may depend on the notes. They only keep the agent from repeating a log line, from judging a
+//! standby by a single check, and from waiting for ever. Losing them costs one repetition.
 //!
 //! Notes without a `version` are in format 1; unknown fields are ignored, so a new field needs no new format. Notes in a newer
 //! format, or malformed ones, are dropped with a warning, except for the fields of [`Lasting`].
@@ -57,142 +56,151 @@ fn parse(text: &str) -> (Notes, Option<Unreadable>) {
     }
 }
 
-/// The notes of one resource on this node.
+/// The notes of one resource on this node. Times are milliseconds since boot; signed ones may lie before it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Notes {
     /// Always the current format, once they are loaded.
     pub version: Version,
-    /// Names of WAL receivers that are no cluster node, already mentioned in the log.
+    /// Names of WAL receivers that are not cluster nodes and have already been logged.
     pub ignored: Vec<String>,
-    /// Nodes that have voted for this primary, were the primary before it, or have followed it. One that is lost has no score.
+    /// Nodes that voted for this primary, were the primary before it, or have followed it. A lost node has no score to
+    /// show that.
     pub followers: Vec<String>,
-    /// Nodes that the primary's monitor does not find connected, with the time since boot in milliseconds
-    /// at which it first did not.
+    /// Nodes that the primary's monitor finds disconnected, with the time at which it first did.
     pub missing: BTreeMap<String, u64>,
-    /// The nodes of the cluster, and who of them is struck off.
+    /// The cluster's nodes, and which of them are disqualified.
     pub roster: Option<Roster>,
-    /// The promotion scores as the primary's monitor read them last.
+    /// The promotion scores as the primary's monitor last read them.
     pub scores: Option<ScoreMemory>,
-    /// The postmaster of the server that the agent has ordered to promote, as in [`PromotionNote`]: it is the primary for as long
-    /// as it lives.
+    /// The postmaster that the agent promoted, as in [`PromotionNote`]. It is the cluster's primary for as long as it
+    /// lives.
     pub promoted_server: Option<(i32, u64)>,
-    /// Why this primary is none of the cluster's, as its monitor has found.
+    /// The monitor has found that this primary was promoted manually.
     pub by_hand: bool,
-    /// When the election that is still undecided began, in milliseconds since boot.
+    /// When the election that is still undecided began.
     pub undecided_since_ms: Option<u64>,
-    /// When somebody was to be promoted the last time, in milliseconds since boot.
+    /// When Pacemaker last scheduled a promotion.
     pub undecided_seen_ms: Option<u64>,
-    /// Since when each node is to vote in it, in milliseconds since boot.
+    /// Since when each node's vote has been expected in that election.
     pub undecided_voters: BTreeMap<String, u64>,
-    /// Who was to be promoted the last time, if nothing was promoted since.
+    /// The candidate that Pacemaker last picked, if nobody has been promoted since.
     pub picked: Option<String>,
-    /// How often in a row.
+    /// How many times in a row it was picked.
     pub picked_times: u32,
-    /// The number that was reserved on this node when it was told of a promotion the last time.
+    /// The timeline that was reserved on this node when it was last notified of a promotion.
     pub reserved_timeline: Option<u32>,
-    /// This node was to be promoted, and nothing was promoted since.
+    /// This node was a candidate, and nobody has been promoted since.
     pub candidate: bool,
-    /// Whether the transition in which this instance is demoted stops it, too, as the notification before the demotion told.
+    /// Whether the transition that demotes this instance also stops it, according to the pre-demote notification.
     pub stop_planned: Option<bool>,
-    /// Whether the transition in which this instance is stopped starts it again, as the notification before the stop told.
+    /// Whether the transition that stops this instance starts it again, according to the pre-stop notification.
     pub start_planned: Option<bool>,
-    /// The standbys that had what this primary has, as its last monitor saw them.
+    /// The standbys that were level with this primary at its last monitor.
     pub close: Vec<String>,
-    /// Nodes that were struck off, and got all the rest in the clean shutdown of this primary's demotion.
+    /// Disqualified nodes that received all remaining WAL during the clean shutdown of this primary's demotion.
     pub handed_to: Vec<String>,
-    /// How much WAL this primary had on disk, as its last monitor saw it: the timeline, and the end. For a stop that cannot read it,
-    /// for which this is better than nothing.
+    /// The timeline and end of the WAL that this primary had flushed at its last monitor. It is the fallback for a stop
+    /// that cannot read the WAL.
     pub flushed: Option<(u32, u64)>,
-    /// The server that was told to promote, until it has done it.
+    /// The server that was asked to promote, until it has finished.
     pub promotion: Option<PromotionNote>,
-    /// How this standby had to be started anew in a promotion that has not succeeded yet.
+    /// How this standby had to be restarted during a promotion that has not succeeded yet.
     pub relaunch: Option<RelaunchNote>,
-    /// What the monitor has seen of WAL that does not get to disk: the server, the end on disk, and since when.
+    /// WAL that does not reach the disk: the server, the flushed end, and since when the monitor has seen it.
     pub unflushed: Option<(SeenWal, u64)>,
-    /// What the monitor has seen of a recovery that goes on.
+    /// What the monitor has seen of an ongoing recovery.
     pub recovery: Option<RecoveryNote>,
-    /// A standby is connected to this primary and does not get its first WAL.
+    /// A standby is connected to this primary and is not receiving its first WAL.
     pub waits_at_start: bool,
-    /// The role of this primary's monitor may not see how far the standbys are, and the log has that already.
+    /// The monitor's database role is not allowed to see the standbys' positions, and this has been logged.
     pub unseen: bool,
-    /// When this instance was stopped without quorum, in milliseconds since boot. It has neither followed nor served since.
+    /// When this instance was stopped without quorum. It has neither streamed nor been the primary since.
     pub cut_off_ms: Option<u64>,
-    /// The last primary's timeline when this node struck itself off for want of others. Once for each: a person may take that back.
+    /// The last primary's timeline when this node disqualified itself because too few nodes were present. It does so
+    /// once per timeline, so that an administrator can reinstate it.
     pub doubted_timeline: Option<u32>,
-    /// It is noted in the cluster that this node is in it, with an instance that follows or serves, and nothing is on record there
-    /// that it left when it was stopped.
+    /// This node has published that its instance is running in the cluster, and no final position of it is on record
+    /// any more.
     pub here: bool,
     /// The timeline that this node has published as a primary.
     pub published_timeline: Option<u32>,
-    /// The timeline with whose promotion all planted history files are archived, as far as they are to be.
-    pub planted_archived: Option<u32>,
-    /// When the last of them was given to the archiver, in milliseconds since boot.
-    pub planted_since_ms: Option<u64>,
-    /// The number whose file the archive has refused once while it took others.
-    pub planted_once_more: Option<u32>,
-    /// The oldest WAL of this primary, as it was published for a standby that may need it. Empty: something was, which the cluster
-    /// may have lost, and which is to be withdrawn.
+    /// The timeline for whose promotion all placeholder history files that need archiving have been archived.
+    #[serde(rename = "planted_archived")]
+    pub placeholders_archived: Option<u32>,
+    /// When the last placeholder was handed to the archiver.
+    #[serde(rename = "planted_since_ms")]
+    pub placeholder_since_ms: Option<u64>,
+    /// The timeline whose placeholder the archive refused once while it accepted other files.
+    #[serde(rename = "planted_once_more")]
+    pub placeholder_retried: Option<u32>,
+    /// This primary's oldest WAL, as published for a standby that may need it. Empty means that the cluster may have
+    /// lost the published value, which still has to be withdrawn.
     pub published_oldest: Option<String>,
-    /// The timeline that this standby follows, and was told to be the cluster's.
+    /// The timeline that this standby follows, confirmed as the cluster's.
     pub followed_timeline: Option<u32>,
-    /// When a monitor last found the instance at work, roughly, in milliseconds since boot, or before it.
+    /// Roughly when a monitor last found the instance running.
     pub watched_ms: Option<i64>,
-    /// This standby does not stream.
-    pub unfed: Option<UnfedNote>,
-    /// The process of this standby that is suspended, with the time since boot in milliseconds at which that was seen first.
+    /// Set while this standby is not streaming.
+    #[serde(rename = "unfed")]
+    pub not_streaming: Option<NotStreamingNote>,
+    /// The id of a suspended process of this standby, and when it was first seen suspended.
     pub suspended: Option<(i32, u64)>,
-    /// Until when it is believed that this standby, while it streams, does so from a primary of the cluster, in milliseconds since boot.
-    pub fed_until_ms: u64,
-    /// How many monitors in a row this standby did not stream.
+    /// Until when this standby's upstream is trusted to be the cluster's primary, as long as it keeps streaming.
+    #[serde(rename = "fed_until_ms")]
+    pub upstream_trusted_until_ms: u64,
+    /// How many monitors in a row found this standby not streaming.
     pub looks_without_stream: u32,
     /// It was cloned because it was too far behind, and has neither streamed nor been started by an action since.
     pub cloned_behind: bool,
-    /// Why this standby cannot follow and is not mended, as the log has it already.
+    /// Why this standby cannot follow and does not rejoin, as already logged.
     pub refused: Option<String>,
-    /// When this standby last asked the cluster whom to follow, in milliseconds since boot.
+    /// When this standby last asked the cluster whom to follow.
     pub asked_whom_to_follow_ms: Option<u64>,
-    /// What keeps this standby from following the promoted node, already mentioned in the log.
+    /// What keeps this standby from following the promoted node, as already logged.
     pub follow_problem: Option<String>,
-    /// Why the server does not let the agent in, as the log has it already.
-    pub shut_out: Option<String>,
+    /// Why the server refuses the agent's login, as already logged.
+    #[serde(rename = "shut_out")]
+    pub login_refused: Option<String>,
     /// The state that the last monitor saw.
     pub state_seen: Option<String>,
     /// The state that the node attribute shows.
     pub state_shown: Option<String>,
-    /// When it was last seen there, in milliseconds since boot.
+    /// When that attribute was last verified.
     pub state_checked_ms: u64,
-    /// It could not be shown, and the log has that already.
-    pub state_untold: bool,
+    /// Writing that attribute failed, and this has been logged.
+    #[serde(rename = "state_untold")]
+    pub report_failed: bool,
     /// Why the last monitor found the instance degraded.
     pub degraded_seen: Option<String>,
-    /// What the last monitor has told Pacemaker of it.
-    pub degraded_told: Option<String>,
-    /// The interval of the deep monitor that has answered last, in milliseconds.
+    /// What the last monitor reported to Pacemaker about that.
+    #[serde(rename = "degraded_told")]
+    pub degraded_reported: Option<String>,
+    /// The interval of the deep monitor that ran last, in milliseconds.
     pub deep_interval_ms: Option<u64>,
-    /// That was taken back, and the monitor that told it has not answered otherwise since. Pacemaker is told only of an
-    /// answer that differs from the one before.
+    /// That report was withdrawn, and the monitor that made it has not returned another result since. Pacemaker only
+    /// learns of a result that differs from the previous one.
     pub degraded_withdrawn: bool,
-    /// When such an answer was removed from the failed actions, in milliseconds since boot; 0 when that is due, and none
-    /// when there was no such answer.
+    /// When a degraded result was removed from the failed actions: 0 when that is due, `None` when there was no such
+    /// result.
     pub degraded_unlisted_ms: Option<u64>,
-    /// How far this standby was when its archive last brought something that the primary has no more.
+    /// How far this standby was when its archive last supplied WAL that the primary no longer has.
     pub archive: Option<ArchiveNote>,
     /// About the replication slots.
     pub slots: SlotNotes,
 }
 
-/// A promotion that was ordered. The server may be promoted at any moment, whatever became of the action that ordered it.
+/// A promotion that was requested. The server may complete it at any moment, whatever became of the requesting action.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct PromotionNote {
-    /// The postmaster's process id, and when it began by the kernel's count: an order goes with its server.
+    /// The postmaster's process id and its start time according to the kernel: the request applies to this server only.
     pub postmaster: (i32, u64),
-    /// The server got nowhere with it.
+    /// The promotion made no progress.
     pub hangs: bool,
 }
 
-/// How a server was started anew in a promotion.
+/// How a server was restarted during a promotion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct RelaunchNote {
@@ -200,17 +208,17 @@ pub(super) struct RelaunchNote {
     pub without_archive: bool,
     /// Its WAL receiver had hung.
     pub without_upstream: bool,
-    /// The timeline that it is to keep to.
+    /// The timeline that it must stay on.
     pub timeline: Option<u32>,
 }
 
-/// A standby that does not stream.
+/// A standby that is not streaming.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct UnfedNote {
-    /// When that was seen first, in milliseconds since boot.
+pub(super) struct NotStreamingNote {
+    /// When that was seen first.
     pub since_ms: u64,
-    /// What primaries that cannot see their standbys have said since, by their nodes.
+    /// The heartbeats seen since then from primaries that cannot see their standbys, by node.
     pub words: BTreeMap<String, String>,
 }
 
@@ -220,7 +228,7 @@ pub(super) struct UnfedNote {
 pub(super) struct ArchiveNote {
     /// How far it had replayed.
     pub replayed: u64,
-    /// When that was seen first, in milliseconds since boot.
+    /// When that was seen first.
     pub since_ms: i64,
 }
 
@@ -230,62 +238,62 @@ pub(super) struct ArchiveNote {
 pub(super) struct RecoveryNote {
     /// As in [`PromotionNote`].
     pub postmaster: (i32, u64),
-    /// When it was last seen to get somewhere, in milliseconds since boot.
+    /// When it was last seen making progress.
     pub worked_ms: u64,
 }
 
 /// Promotion scores as they were read from the cluster, so that not every monitor has to start a program for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ScoreMemory {
-    /// When they were read, in milliseconds since boot.
+    /// When they were read.
     pub read_ms: u64,
-    /// The processes that sent WAL then. A node that was away has another one.
+    /// The WAL senders at that time. A node that has reconnected has a different one.
     pub senders: String,
     /// The scores, as `srv1=1001 srv2=1000`.
     pub scores: String,
 }
 
 impl ScoreMemory {
-    /// How long scores are believed. Somebody who deletes one by hand waits that long for it.
-    const BELIEVED: Duration = Duration::from_secs(10);
+    /// How long the scores are trusted. A score that is deleted manually comes back after this time.
+    const TRUSTED: Duration = Duration::from_secs(10);
 
-    /// Whether the scores may be believed, given who receives WAL now.
+    /// Whether the scores can be trusted, given the current WAL senders.
     #[must_use]
     pub(crate) fn is_fresh(&self, senders: &str) -> bool {
         let age = Duration::from_millis(ms_since_boot().saturating_sub(self.read_ms));
-        age < Self::BELIEVED && self.senders == senders
+        age < Self::TRUSTED && self.senders == senders
     }
 }
 
 /// The nodes, as they were read from the cluster configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Roster {
-    /// When they were read, in milliseconds since boot.
+    /// When they were read.
     pub read_ms: u64,
     /// All of them.
     pub nodes: Vec<String>,
-    /// Those that are struck off.
-    pub struck: Vec<String>,
+    /// Those that are disqualified.
+    #[serde(rename = "struck")]
+    pub disqualified: Vec<String>,
 }
 
 impl Roster {
-    /// How long it is believed. Only the primary changes it, or a person.
-    const BELIEVED: Duration = Duration::from_secs(60);
+    /// How long it is trusted. Only the primary or an administrator changes it.
+    const TRUSTED: Duration = Duration::from_secs(60);
 
-    /// Whether it may be believed. What seems to come from the future was noted before a boot.
+    /// Whether it can be trusted. A time in the future is from before a boot, or set by [`Self::expire`].
     #[must_use]
     pub(crate) fn is_fresh(&self) -> bool {
-        ms_since_boot().checked_sub(self.read_ms).is_some_and(|ms| Duration::from_millis(ms) < Self::BELIEVED)
+        ms_since_boot().checked_sub(self.read_ms).is_some_and(|ms| Duration::from_millis(ms) < Self::TRUSTED)
     }
 
-    /// Has the next monitor read it anew.
+    /// Makes the next monitor read it again.
     pub(crate) fn expire(&mut self) {
         self.read_ms = u64::MAX;
     }
 }
 
-/// What one monitor leaves for the next about the replication slots. Times are milliseconds since boot; those with a sign
-/// may be from before it, for what happened long ago.
+/// What one monitor leaves for the next about the replication slots. Times are as in [`Notes`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct SlotNotes {
@@ -293,30 +301,31 @@ pub(super) struct SlotNotes {
     pub nodes: Vec<String>,
     /// Those that had an instance of the resource.
     pub instances: Vec<String>,
-    /// When the cluster was asked for its nodes; none when it has to be asked anew.
+    /// When the cluster was asked for its nodes; `None` when it must be asked again.
     pub nodes_asked_ms: Option<i64>,
-    /// Slots of nodes that the cluster did not know, with the time at which it first did not.
+    /// Slots of nodes that the cluster does not know, with the time at which that was first seen.
     pub left: BTreeMap<String, i64>,
-    /// What the primary has published last about the slots.
+    /// The hold that this primary last published.
     pub published: Option<String>,
-    /// When the primary's word about this node's own slot was asked for.
+    /// When the primary's hold was last read to decide about this node's own slot.
     pub name_asked_ms: Option<u64>,
-    /// The replay position at the last look at the primary's word.
+    /// The replay position when the primary's hold was last read.
     pub looked_at: Option<String>,
-    /// When such a look was in vain.
+    /// When reading it last found no usable hold.
     pub look_failed_ms: Option<u64>,
     /// Since when no WAL receiver is streaming.
-    pub unfed_since_ms: Option<i64>,
+    #[serde(rename = "unfed_since_ms")]
+    pub not_streaming_since_ms: Option<i64>,
     /// A value of `primary_slot_name` that was written, and the one that was in effect then and still is.
     pub written_name: Option<(String, String)>,
     /// What could not be done, with the time of the last try.
     pub refused: BTreeMap<String, u64>,
-    /// When a slot was given up for want of disk space.
+    /// When a slot was given up for lack of disk space.
     pub gave_up_ms: Option<u64>,
 }
 
 impl SlotNotes {
-    /// Something has changed in the cluster: what it said before is asked anew.
+    /// Makes the next monitor ask the cluster again, after something has changed there.
     pub(crate) fn forget_the_cluster(&mut self) {
         self.nodes_asked_ms = None;
         self.name_asked_ms = None;
@@ -325,24 +334,24 @@ impl SlotNotes {
 }
 
 impl Notes {
-    /// The cluster may have lost what this node has told it: all of it is told again.
-    pub(crate) fn tell_all_again(&mut self) {
+    /// Makes this node publish everything again, because the cluster may have lost it.
+    pub(crate) fn publish_all_again(&mut self) {
         self.published_timeline = None;
         self.published_oldest = self.published_oldest.take().map(|_| String::new());
         (self.state_shown, self.slots.published) = (None, None);
         (self.scores, self.roster) = (None, None);
-        (self.here, self.fed_until_ms) = (false, 0);
+        (self.here, self.upstream_trusted_until_ms) = (false, 0);
     }
 
-    /// Whatever was undecided is decided, or over.
+    /// Forgets the undecided election, which is decided or over.
     pub(crate) fn forget_election(&mut self) {
         (self.undecided_since_ms, self.undecided_seen_ms) = (None, None);
         self.undecided_voters.clear();
         (self.picked, self.candidate) = (None, false);
     }
 
-    /// What has changed the cluster may have come with a new DC, for which every node lists again what it remembers.
-    pub(crate) fn unlist_degraded_anew(&mut self) {
+    /// A change in the cluster may have brought a new DC, to which every node reports its remembered results again.
+    pub(crate) fn unlist_degraded_again(&mut self) {
         self.degraded_unlisted_ms = self.degraded_unlisted_ms.map(|_| 0);
     }
 }
@@ -360,7 +369,7 @@ impl Notebook {
 
     /// Reads the notes; missing ones are empty.
     pub(crate) fn load(&self) -> Notes {
-        // A monitor asks a dozen times.
+        // Cached, because a monitor loads the notes a dozen times.
         static LAST: Mutex<Option<(String, Notes)>> = Mutex::new(None);
         let text = read_text(&self.path).unwrap_or_default();
         let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
@@ -381,7 +390,7 @@ impl Notebook {
             return;
         }
         if let Err(cause) = self.write(notes) {
-            log::warn!("cannot write {}: {cause}; the agent goes on without it", self.path.display());
+            log::warn!("cannot write {}: {cause}; continuing without it", self.path.display());
         }
     }
 
@@ -393,7 +402,7 @@ impl Notebook {
         self.save(&notes, &before);
     }
 
-    /// Logs a warning, unless it is the one that was logged last in this way.
+    /// Logs a warning, unless it is the same as the last one logged by this method.
     pub(crate) fn warn_once(&self, why: &str) {
         if self.load().refused.as_deref() != Some(why) {
             log::warn!("{why}");
@@ -437,7 +446,7 @@ mod tests {
     #[test]
     fn what_is_told_again_is_still_to_be_withdrawn() {
         let mut notes = Notes { published_oldest: Some("0/1000000".to_owned()), ..Notes::default() };
-        notes.tell_all_again();
+        notes.publish_all_again();
         assert_eq!(notes.published_oldest.as_deref(), Some(""));
     }
 

@@ -97,7 +97,7 @@ impl<'a> Notify<'a> {
 
 /// Drops the notes that no longer hold after this operation completed somewhere in the cluster.
 fn outdate(notes: &mut Notes, done: Operation) {
-    notes.unlist_degraded_anew();
+    notes.unlist_degraded_again();
     if done != Operation::Demote {
         notes.slots.forget_the_cluster();
     }
@@ -112,7 +112,7 @@ fn outdate(notes: &mut Notes, done: Operation) {
             notes.roster = None;
         }
         // That node was, or may have been, the primary: its stream no longer proves that a primary is alive.
-        Operation::Demote => (notes.stop_planned, notes.fed_until_ms) = (None, 0),
-        Operation::Stop => notes.fed_until_ms = 0,
+        Operation::Demote => (notes.stop_planned, notes.upstream_trusted_until_ms) = (None, 0),
+        Operation::Stop => notes.upstream_trusted_until_ms = 0,
     }
 }

@@ -66,7 +66,8 @@ impl<'a> Start<'a> {
             (notes.state_seen, notes.state_shown, notes.looks_without_stream) = (None, None, 0);
             notes.handed_to.clear();
             notes.followed_timeline = None;
-            (notes.by_hand, notes.cloned_behind, notes.here, notes.fed_until_ms) = (false, false, false, 0);
+            (notes.by_hand, notes.cloned_behind, notes.here, notes.upstream_trusted_until_ms) =
+                (false, false, false, 0);
         });
         let stands = self.directory.has_instance();
         // The score is written while the server starts, so that Pacemaker replans once, when the starts have completed,

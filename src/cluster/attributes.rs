@@ -15,8 +15,8 @@ pub struct Entry {
     pub value: String,
 }
 
-/// Reads an attribute of all nodes. That nobody has it is an empty list.
-pub(super) fn read_attribute(name: &str, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
+/// Reads an attribute on all nodes. The list is empty if no node has it.
+pub(super) fn read(name: &str, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
     let output = Program::new("attrd_updater").args(["-n", name, "-Q", "-A"]).output(bounded(deadline))?;
     if output.status.success() {
         return Ok(entries(&output.stdout));
@@ -28,17 +28,17 @@ pub(super) fn read_attribute(name: &str, deadline: Deadline) -> Result<Vec<Entry
     Err(ClusterError::Output("attrd_updater -Q"))
 }
 
-/// Has the attribute daemon write all that it knows to the cluster configuration once more. A controller that died takes
-/// its node's attributes away there, and the daemon does not know of it (seen, 2.1.5).
+/// Makes the attribute daemon write all its attributes to the cluster configuration again. When a controller dies, its
+/// node's attributes are removed there without the daemon noticing (seen with 2.1.5).
 ///
 /// # Errors
 /// When the daemon does not answer.
-pub fn resend_attributes(deadline: Deadline) -> Result<(), ClusterError> {
+pub fn resend(deadline: Deadline) -> Result<(), ClusterError> {
     Ok(Program::new("attrd_updater").arg("-R").run(bounded(deadline)).map(drop)?)
 }
 
-/// Starts writing an attribute, of this node unless another is named. `None` removes it.
-pub(super) fn write_attribute(
+/// Starts writing an attribute of `node`, by default of this node. `None` removes it.
+pub(super) fn begin_writing(
     cluster: &Cluster,
     name: &str,
     value: Option<&str>,
@@ -59,7 +59,7 @@ pub(super) fn write_attribute(
     Ok(program.spawn()?)
 }
 
-/// Writes a private attribute of these nodes, all at the same time, and waits for each. `None` removes it.
+/// Writes a private attribute of these nodes in parallel, and waits for each write. `None` removes it.
 pub(super) fn write_private(
     cluster: &Cluster,
     name: &str,
@@ -67,12 +67,12 @@ pub(super) fn write_private(
     nodes: &[NodeName],
     deadline: Deadline,
 ) -> Vec<Result<(), ClusterError>> {
-    let started: Vec<_> = nodes.iter().map(|node| write_attribute(cluster, name, value, Some(node), true)).collect();
+    let started: Vec<_> = nodes.iter().map(|node| begin_writing(cluster, name, value, Some(node), true)).collect();
     started.into_iter().map(|running| complete(running, deadline)).collect()
 }
 
-/// Reads lines of the form `name="x" host="srv1" value="1"`. Others are left out: they may belong to a
-/// later version, and none of them may be mistaken for a value.
+/// Reads lines of the form `name="x" host="srv1" value="1"`. Other lines are ignored: a later Pacemaker may print them,
+/// and they must not be mistaken for values.
 fn entries(text: &str) -> Vec<Entry> {
     text.lines().filter_map(entry).collect()
 }

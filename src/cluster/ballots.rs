@@ -1,26 +1,26 @@
 //! The ballots of an election: the private attribute `pgbaton-<resource>` of every node.
 //!
-//! Private attributes never reach the cluster configuration, so writing them starts no transition, and
-//! every node can read them; they vanish with the node. A ballot is one of:
+//! Private attributes never reach the cluster configuration, so writing one starts no transition. Every node can read them,
+//! and they disappear when their node leaves. A ballot is one of:
 //!
 //! | text | meaning |
 //! |---|---|
-//! | `vote <node,node,...> <timeline> <lsn> [replay=<bytes>] [serves=no] [replaying=yes] [unfit=<why>]` | the position of this node, in an election among these nodes, what it has not replayed, whether others can fetch all of it, whether it is at replaying it, and why it should not be promoted itself |
-//! | `unknown <node,node,...> <timeline or -> <lsn or -> <why>` | the node cannot tell, and what it holds at least |
-//! | `unknown <node,node,...> <timeline> <lsn> final=yes <why>` | the node is not consistent, has no more than that, and nobody gets more from it: it is not to be waited for |
-//! | `primary <node,node,...>` | the node takes writes |
-//! | `void <node,node,...>` | the node is being rewound or cloned, and holds nothing that counts |
-//! | `fork <node,node,...> <timeline> <lsn>` | the node is on a timeline that a person made, and left the others' there |
-//! | `left <timeline> <lsn> [<system identifier>]` | where a primary's WAL ended when it was stopped cleanly, and of which database |
+//! | `vote <node,node,...> <timeline> <lsn> [replay=<bytes>] [serves=no] [replaying=yes] [unfit=<why>]` | this node's position in an election among these nodes, with the other fields of [`Reach`] |
+//! | `unknown <node,node,...> <timeline or -> <lsn or -> <why>` | the position is unknown; the values are a lower bound |
+//! | `unknown <node,node,...> <timeline> <lsn> final=yes <why>` | the instance is not consistent, and its WAL ends there; it is not waited for |
+//! | `primary <node,node,...>` | the node accepts writes |
+//! | `void <node,node,...>` | the node is being rewound or cloned, and its data does not count |
+//! | `fork <node,node,...> <timeline> <lsn>` | the node is on a manually created timeline, which forked off there |
+//! | `left <timeline> <lsn> [<system identifier>]` | the final position of a stopped instance, and its database |
 //!
-//! Nodes are upgraded one by one. Unknown words at the end of a ballot are passed over; new ones of a vote come before
-//! `unfit=`, which goes on to the end. A vote without such words is what versions before them wrote and read; they take
-//! one with such words for no answer, and wait for that node as they did for any that was replaying. For those that do not know
-//! `final=yes` it is part of the reason: they wait for that node in vain, and count what it has.
+//! Unknown words at the end of a ballot are ignored, so words can be added without a new [format](super::formats). In a vote they
+//! must come before `unfit=`, which extends to the end of the text. Agents from before the optional words treat a vote that has
+//! them as no answer, and wait for that node. Agents from before `final=yes` read it as part of the reason: they wait for that
+//! node in vain, and still count its lower bound.
 //!
-//! A vote is valid until the next promotion: without a primary no node's WAL grows. So the node that is
-//! promoted discards all votes first, and a vote that is there was given after the last promotion. Where a primary goes on
-//! after an election that was refused, each standby withdraws its own.
+//! A vote is valid until the next promotion, because no node's WAL grows without a primary. The node that is promoted therefore
+//! discards all votes first, so every existing vote is from after the last promotion. If an election is refused and the old
+//! primary continues, each standby withdraws its own vote.
 
 use std::fmt;
 use std::str::FromStr;
@@ -29,7 +29,7 @@ use super::{Cluster, ClusterError, attributes, complete, formats};
 use crate::sys::{Deadline, Running};
 use crate::types::{Ballot, NodeName, Position, Reach, Vote};
 
-/// What comes before the reason of a node that is not to be waited for.
+/// The prefix of the reason of a node that is not waited for.
 const FINAL: &str = "final=yes ";
 
 impl fmt::Display for Ballot {
@@ -58,7 +58,7 @@ impl fmt::Display for Ballot {
     }
 }
 
-/// What is zero, or goes without saying, is left out: so the usual vote is what every version reads.
+/// Default values are omitted, so that every version can read the usual vote.
 fn write_vote(f: &mut fmt::Formatter<'_>, among: &[NodeName], reach: &Reach) -> fmt::Result {
     let Reach { position, to_replay, serves, replaying, unfit } = reach;
     write!(f, "vote {} {} {}", listed(among), position.timeline, position.end)?;
@@ -74,7 +74,7 @@ fn write_vote(f: &mut fmt::Formatter<'_>, among: &[NodeName], reach: &Reach) -> 
     unfit.as_ref().map_or(Ok(()), |why| write!(f, " unfit={}", plain(why)))
 }
 
-/// A reason without what could break the ballot, or the tool's output.
+/// The reason without characters that could break the ballot or the tool's output.
 fn plain(why: &str) -> String {
     let plain: String = why.chars().filter(|c| c.is_ascii_graphic() || *c == ' ').take(200).collect();
     plain.replace('"', "'")
@@ -108,7 +108,7 @@ impl FromStr for Ballot {
     }
 }
 
-/// A number that cannot be read is as much as there can be: nobody is preferred for it.
+/// A `replay` that cannot be read counts as the maximum, so that it never makes this node preferable.
 fn reach(position: Position, words: &str) -> Reach {
     let (words, unfit) = match words.split_once("unfit=") {
         Some((words, why)) => (words, Some(why.to_owned())),
@@ -136,8 +136,8 @@ fn nodes(list: &str) -> Result<Vec<NodeName>, ()> {
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
-pub fn all(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Ballot)>, ClusterError> {
-    let entries = attributes::read_attribute(&ballot_name(cluster), deadline)?;
+pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Ballot)>, ClusterError> {
+    let entries = attributes::read(&name(cluster), deadline)?;
     Ok(entries.into_iter().map(|entry| (entry.node, read(&entry.value))).collect())
 }
 
@@ -148,53 +148,29 @@ fn read(text: &str) -> Ballot {
 /// Publishes this node's ballot.
 ///
 /// # Errors
-/// When the attribute daemon does not take it.
+/// When the attribute daemon does not accept it.
 pub fn publish(cluster: &Cluster, ballot: &Ballot, deadline: Deadline) -> Result<(), ClusterError> {
     complete(begin_publishing(cluster, Some(ballot)), deadline)
 }
 
-/// Starts publishing this node's ballot, or withdrawing it, for a caller that has something else to
-/// do meanwhile.
+/// Starts publishing this node's ballot, for a caller that has other work meanwhile. `None` withdraws it.
 ///
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_publishing(cluster: &Cluster, ballot: Option<&Ballot>) -> Result<Running, ClusterError> {
     let value = ballot.map(ToString::to_string);
-    attributes::write_attribute(cluster, &ballot_name(cluster), value.as_deref(), None, true)
+    attributes::begin_writing(cluster, &name(cluster), value.as_deref(), None, true)
 }
 
-/// Discards the votes of these nodes, all at the same time, before a promotion makes them old.
+/// Discards the ballots of these nodes in parallel, before a promotion makes them stale.
 ///
 /// # Errors
 /// When one of them cannot be discarded.
-pub fn discard_votes(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
-    attributes::write_private(cluster, &ballot_name(cluster), None, nodes, deadline).into_iter().collect()
+pub fn discard(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
+    attributes::write_private(cluster, &name(cluster), None, nodes, deadline).into_iter().collect()
 }
 
-/// The nodes whose instance was started before, or was seen to follow or serve, since the node is in the cluster: the
-/// private attribute `pgbaton-<resource>-here` goes when it leaves.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
-pub fn here(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
-    Ok(attributes::read_attribute(&here_name(cluster), deadline)?.into_iter().map(|entry| entry.node).collect())
-}
-
-/// Notes that this node's was.
-///
-/// # Errors
-/// When the attribute daemon does not take it.
-pub fn note_here(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
-    complete(attributes::write_attribute(cluster, &here_name(cluster), Some("1"), None, true), deadline)
-}
-
-fn here_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-here", cluster.resource)
-}
-
-/// The attribute's name.
-#[must_use]
-pub fn ballot_name(cluster: &Cluster) -> String {
+fn name(cluster: &Cluster) -> String {
     format!("pgbaton-{}", cluster.resource)
 }
 
@@ -262,7 +238,7 @@ mod tests {
         }
     }
 
-    /// Versions before the word take it for a part of the reason, and count what the node has.
+    /// Agents from before `final=yes` read it as part of the reason, and still count the position.
     #[test]
     fn who_is_not_to_be_waited_for_cannot_tell_its_position() {
         let among = vec!["a".parse().unwrap()];

@@ -6,18 +6,18 @@ use crate::types::{NodeName, Position, Stored};
 
 impl Commands for Cluster {
     fn give_up(&self, node: &NodeName, until: Position) -> String {
-        ledger::way_to_give_up(self, node, until)
+        ledger::give_up_command(self, node, until)
     }
 
     fn reinstate(&self, node: &NodeName) -> String {
-        ledger::way_to_take_back(self, node)
+        ledger::reinstate_command(self, node)
     }
 
     fn remove(&self, entry: &Stored) -> String {
-        ledger::way_to_remove(self, entry)
+        ledger::remove_command(self, entry)
     }
 
     fn remove_record(&self) -> String {
-        record::way_to_remove_record(self)
+        record::remove_command(self)
     }
 }

@@ -1,7 +1,7 @@
-//! What the primary tells about the members' slots: the private attribute `pgbaton-<resource>-hold`.
+//! The primary's published hold, which says how much WAL to keep for each member: the private attribute `pgbaton-<resource>-hold`.
 //!
-//! Only the primary has one. It withdraws it when it ceases to be the primary, and it goes with the node. While two
-//! nodes have one, one of them is out of date, and neither counts.
+//! Only the primary has one. It is withdrawn when the node ceases to be the primary, and disappears when the node leaves. If two
+//! nodes have one, one of them is stale, and neither counts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,30 +10,30 @@ use super::{Cluster, ClusterError, attributes, formats};
 use crate::sys::{Deadline, Running};
 use crate::types::{Gather, Hold, Lsn, NodeName, Versioned};
 
-/// The word of the primary, with which it tells of itself, too: it is near. `None` when no node has one, or more than one.
+/// The primary's hold, with the primary itself added as a member. `None` when no node has one, or more than one has.
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn of_primary(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Hold>>, ClusterError> {
-    let entries = attributes::read_attribute(&hold_name(cluster), deadline)?;
+    let entries = attributes::read(&name(cluster), deadline)?;
     let [entry] = entries.as_slice() else { return Ok(None) };
     let hold = formats::read(&entry.value, |text| text.parse::<Hold>().ok());
     Ok(Some(hold.map(|hold| hold.by(entry.node.clone()))))
 }
 
-/// Starts publishing this node's word as it is written, or withdrawing it.
+/// Starts publishing this node's hold, which is given as text. `None` withdraws it.
 ///
 /// # Errors
 /// When the tool cannot be started.
-pub fn begin_publishing_hold(cluster: &Cluster, word: Option<&str>) -> Result<Running, ClusterError> {
-    attributes::write_attribute(cluster, &hold_name(cluster), word, None, true)
+pub fn begin_publishing(cluster: &Cluster, hold: Option<&str>) -> Result<Running, ClusterError> {
+    attributes::begin_writing(cluster, &name(cluster), hold, None, true)
 }
 
-fn hold_name(cluster: &Cluster) -> String {
+fn name(cluster: &Cluster) -> String {
     format!("pgbaton-{}-hold", cluster.resource)
 }
 
-/// `none`, or `<node>=<lsn or ->` with blanks between. A node's name may have `=` in it, an LSN has not.
+/// `none`, or `<node>=<lsn or ->` separated by spaces. A node name may contain `=`; an LSN does not.
 impl fmt::Display for Hold {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let word = |(node, at): (&NodeName, &Option<Lsn>)| {

@@ -1,21 +1,22 @@
-//! What outlives every agent, every node and the whole cluster: the record of the last primary, and permanent node
-//! attributes. All of it is read in one call.
+//! What outlives every agent, every node and a restart of the whole cluster: the record of the last primary, and the permanent
+//! node attributes. One call reads all of it.
 //!
 //! | attribute of a node | text | meaning |
 //! |---|---|---|
-//! | `pgbaton-<resource>-left` | `1 <timeline> <lsn> <time> [<system identifier>]` | the node was stopped, and has the WAL that begins there |
-//! | the same | `1 <timeline> <lsn> given-up` | a person has given up what the node has, up to there |
-//! | `pgbaton-<resource>-lacks` | `1 <timeline or -> <lsn or -> <time> <why>` | the node lacks what was written after that |
+//! | `pgbaton-<resource>-left` | `1 <timeline> <lsn> <time> [<system identifier>]` | final position: the node was stopped, and has the WAL record that begins there |
+//! | the same | `1 <timeline> <lsn> given-up` | an administrator has given up the node's WAL up to there |
+//! | `pgbaton-<resource>-lacks` | `1 <timeline or -> <lsn or -> <time> <why>` | disqualification: the node lacks what was written after that position |
 //!
-//! In the property set of the record there may be `pgbaton-<resource>-announced`, as `1 <timeline>`: a promotion was about to make that
-//! one, and neither its own file nor another node could keep that. A primary removes it when the record has that timeline, or a
-//! later one: nobody asks for it then.
+//! The record's property set may also hold `pgbaton-<resource>-announced`, as `1 <timeline>`. A promotion writes it when neither
+//! its own file nor another node could store the number of the timeline that it was about to create. A primary removes it once
+//! the record has that timeline or a later one.
 //!
-//! A permanent attribute is part of the configuration: each change makes Pacemaker plan anew. So it is written and removed
-//! rarely, and never between a demotion and the promotion that follows it. The number in front is the version of the text; a
-//! later version may put more behind what is there. See [`super::formats`] for what cannot be read.
-//! A version that does not know the word `given-up` takes it for a time, and waits for that
-//! node as before: its own command, which removes the attribute, is enough for it.
+//! Permanent attributes are part of the configuration, so every change starts a new transition. They are therefore written and
+//! removed rarely, and never between a demotion and the promotion that follows it.
+//!
+//! The leading number is a revision: a later one may only append words, so any number is accepted. [`super::formats`] has the
+//! rules for texts that cannot be read. An agent from before `given-up` reads that word as a time and keeps waiting for the node;
+//! the command that it names, which removes the attribute, still works for it.
 
 use roxmltree::Document;
 
@@ -25,14 +26,14 @@ use crate::policy::election::durable::Durable;
 use crate::sys::{Deadline, Program, Running, utc_now};
 use crate::types::{NodeName, Position, Stored, SystemId, Timeline};
 
-/// In the place of the time.
+/// Stands in place of the time in a final position that was given up.
 const GIVEN_UP: &str = "given-up";
 
-/// Reads it. That nothing is there is no error.
+/// Reads the record and the permanent attributes. It is no error if there are none.
 ///
 /// # Errors
 /// When the cluster does not answer.
-pub fn query(cluster: &Cluster, deadline: Deadline) -> Result<Durable, ClusterError> {
+pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Durable, ClusterError> {
     let (record, announced) = (record::record_name(cluster), record::announced_name(cluster));
     let path = format!("/cib/configuration/nodes|//nvpair[@name='{record}' or @name='{announced}']");
     let text = Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))?;
@@ -45,14 +46,14 @@ fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
     for pair in document.descendants().filter(|element| element.has_tag_name("nvpair")) {
         let (name, value) = (pair.attribute("name").unwrap_or_default(), pair.attribute("value").unwrap_or_default());
         if name == record::record_name(cluster) {
-            durable.record = read(&mut durable, Stored::Record, value, |text| text.parse().ok());
+            durable.record = read_entry(&mut durable, Stored::Record, value, |text| text.parse().ok());
         } else if name == record::announced_name(cluster) {
-            durable.announced = read(&mut durable, Stored::Announced, value, announced);
+            durable.announced = read_entry(&mut durable, Stored::Announced, value, announced);
         }
         let holder = pair.ancestors().find(|element| element.has_tag_name("node"));
         let Some(node) = holder.and_then(|node| node.attribute("uname")?.parse::<NodeName>().ok()) else { continue };
         if name == left_name(cluster) {
-            match read(&mut durable, Stored::FinalPosition(node.clone()), value, position) {
+            match read_entry(&mut durable, Stored::FinalPosition(node.clone()), value, position) {
                 Some(at) if value.split_whitespace().nth(3) == Some(GIVEN_UP) => {
                     durable.given_up.insert(node, at);
                 }
@@ -68,18 +69,18 @@ fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
             durable.in_maintenance.push(node);
         }
     }
-    // Neither remote nodes nor guests count in a quorum: they have a type of their own.
+    // Remote and guest nodes do not count for quorum; they have a type of their own.
     let members = document.descendants().filter(|element| element.has_tag_name("node"));
     let members = members.filter(|node| node.attribute("type").is_none_or(|kind| kind == "member" || kind == "normal"));
     durable.nodes = members.filter_map(|node| node.attribute("uname")?.parse().ok()).collect();
     Ok(durable)
 }
 
-/// Starts putting on record what this node has of this database when it is stopped, or removing that.
+/// Starts recording the final position of a stopped node, with its database's system identifier. `None` removes it.
 ///
 /// # Errors
 /// When the tool cannot be started.
-pub fn begin_leaving(
+pub fn begin_writing_final_position(
     cluster: &Cluster,
     node: &NodeName,
     left: Option<(Position, Option<SystemId>)>,
@@ -91,19 +92,23 @@ pub fn begin_leaving(
     write_permanent(&left_name(cluster), node, value.as_deref())
 }
 
-/// The command for a person who gives up what a stopped node has, up to there. To remove what is on record would not be
-/// enough: the node's next start in vain would bring it back.
+/// The command by which an administrator gives up a stopped node's WAL up to its final position. Removing the attribute
+/// would not be enough: the node's next failed start would write it again.
 #[must_use]
-pub fn way_to_give_up(cluster: &Cluster, node: &NodeName, left: Position) -> String {
+pub fn give_up_command(cluster: &Cluster, node: &NodeName, left: Position) -> String {
     let (name, Position { timeline, end }) = (left_name(cluster), left);
     format!("crm_attribute --type nodes --node {node} --name {name} --update \"1 {timeline} {end} {GIVEN_UP}\"")
 }
 
-/// Starts striking off a node, or taking it back.
+/// Starts disqualifying a node from promotion. `None` reinstates it.
 ///
 /// # Errors
 /// When the tool cannot be started.
-pub fn begin_striking_off(cluster: &Cluster, node: &NodeName, lacks: Option<&Lacks>) -> Result<Running, ClusterError> {
+pub fn begin_writing_disqualification(
+    cluster: &Cluster,
+    node: &NodeName,
+    lacks: Option<&Lacks>,
+) -> Result<Running, ClusterError> {
     let value = lacks.map(|Lacks { from, since, why }| match from {
         Some(at) => format!("1 {} {} {since} {why}", at.timeline, at.end),
         None => format!("1 - - {since} {why}"),
@@ -111,18 +116,18 @@ pub fn begin_striking_off(cluster: &Cluster, node: &NodeName, lacks: Option<&Lac
     write_permanent(&lacks_name(cluster), node, value.as_deref())
 }
 
-/// The command for a person who gives up what a node lacks.
+/// The command by which an administrator reinstates a node, giving up the WAL that it lacks.
 #[must_use]
-pub fn way_to_take_back(cluster: &Cluster, node: &NodeName) -> String {
+pub fn reinstate_command(cluster: &Cluster, node: &NodeName) -> String {
     removal(&lacks_name(cluster), node)
 }
 
 /// The command that removes an entry.
 #[must_use]
-pub fn way_to_remove(cluster: &Cluster, entry: &Stored) -> String {
+pub fn remove_command(cluster: &Cluster, entry: &Stored) -> String {
     match entry {
-        Stored::Record => record::way_to_remove_record(cluster),
-        Stored::Announced => record::way_to_remove_announced(cluster),
+        Stored::Record => record::remove_command(cluster),
+        Stored::Announced => record::remove_announced_command(cluster),
         Stored::FinalPosition(node) => removal(&left_name(cluster), node),
     }
 }
@@ -149,7 +154,7 @@ fn left_name(cluster: &Cluster) -> String {
 }
 
 /// An empty value counts as none. One that cannot be read is entered in `durable`.
-fn read<T>(durable: &mut Durable, entry: Stored, value: &str, parse: fn(&str) -> Option<T>) -> Option<T> {
+fn read_entry<T>(durable: &mut Durable, entry: Stored, value: &str, parse: fn(&str) -> Option<T>) -> Option<T> {
     let value = Some(value.trim()).filter(|value| !value.is_empty())?;
     formats::read(value, parse).map_err(|why| durable.unreadable.push((entry, why))).ok()
 }
@@ -159,21 +164,21 @@ fn is_true(value: &str) -> bool {
     ["true", "on", "yes", "y", "1"].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
-/// `<version> <timeline> <lsn>`, and whatever follows.
+/// `<revision> <timeline> <lsn>`; the rest is ignored.
 fn position(text: &str) -> Option<Position> {
     let mut words = text.split_whitespace();
     words.next()?.parse::<u32>().ok()?;
     Some(Position { timeline: words.next()?.parse().ok()?, end: words.next()?.parse().ok()? })
 }
 
-/// `<version> <timeline>`, and whatever follows.
+/// `<revision> <timeline>`; the rest is ignored.
 fn announced(text: &str) -> Option<Timeline> {
     let mut words = text.split_whitespace();
     words.next()?.parse::<u32>().ok()?;
     words.next()?.parse().ok()
 }
 
-/// `<version> <timeline> <lsn> <time> <why>`.
+/// `<revision> <timeline> <lsn> <time> <why>`. Any other text disqualifies, too, and is quoted as the reason.
 fn lacks(text: &str) -> Lacks {
     let words: Vec<_> = text.trim().splitn(5, ' ').collect();
     let word = |number: usize| words.get(number).copied().filter(|word| !word.is_empty());
@@ -190,7 +195,7 @@ mod tests {
     use crate::types::{Lsn, Unreadable};
     use proptest::prelude::*;
 
-    /// From version 2.1.5; the order is the one in which it answers.
+    /// From Pacemaker 2.1.5, in the order of its answer.
     const ANSWER: &str = r#"<xpath-query>
   <nvpair id="pgbaton-pgsql-pgbaton-pgsql-record" name="pgbaton-pgsql-record" value="741 srv1 1@0/0"/>
   <nodes>
@@ -230,7 +235,7 @@ mod tests {
             durable(&format!("<nodes><node uname='srv2'>{pair}</node></nodes>")).unwrap()
         };
         let at = Position { timeline: Timeline(3), end: Lsn(0x500_0000) };
-        let command = way_to_give_up(&Cluster::new("pgsql"), &node, at);
+        let command = give_up_command(&Cluster::new("pgsql"), &node, at);
         let value = command.split('"').nth(1).unwrap();
         let given_up = read(value);
         assert_eq!((given_up.left.len(), given_up.given_up.get(&node)), (0, Some(&at)), "{command}");

@@ -1,4 +1,4 @@
-//! Nodes: this one's name, the cluster's, and which of them has the promoted instance.
+//! The nodes: this node's name, the cluster's members, and the role of each node's instance.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use super::{Cluster, ClusterError, bounded};
 use crate::sys::{Deadline, Program};
 use crate::types::{Gather, NodeName};
 
-/// This node's name: as Pacemaker gave it, else as the cluster knows it, else the host's.
+/// This node's name: as given by Pacemaker, else as reported by `crm_node`, else the host name.
 ///
 /// # Errors
 /// When none of these is a node name.
@@ -24,10 +24,10 @@ pub fn own_name(given: Option<&NodeName>, deadline: Deadline) -> Result<NodeName
     host.parse().map_err(|_| ClusterError::Name(host))
 }
 
-/// Where the nodes are, and which of them are promoted.
+/// The nodes' addresses, and which nodes are promoted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Addresses {
-    /// Nodes whose instance the cluster holds for promoted.
+    /// The nodes whose instance Pacemaker considers promoted.
     pub promoted: Vec<NodeName>,
     /// The values of the node attribute `pgbaton-<resource>-address`.
     pub of_nodes: BTreeMap<NodeName, String>,
@@ -42,9 +42,9 @@ pub fn nodes(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     Ok(text.lines().filter_map(|line| line.split_whitespace().nth(1)?.parse().ok()).collect())
 }
 
-/// The nodes that are in the cluster now, this one included. Corosync's members (`crm_node -p`) may be more: one whose
-/// Pacemaker does not run is pending, is neither fenced nor waited for (`determine_online_status_fencing` in unpack.c), and has
-/// brought no configuration.
+/// The nodes that are in the cluster now, including this one. Corosync (`crm_node -p`) may have more members: a node
+/// whose Pacemaker is not running is pending. It is neither fenced nor waited for (`determine_online_status_fencing` in
+/// unpack.c), and has not contributed its configuration.
 ///
 /// # Errors
 /// When the cluster does not answer.
@@ -52,12 +52,12 @@ pub fn present(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     Ok(present_in(&parsed(&status(deadline)?)?))
 }
 
-/// Whether the nodes that are here may decide for the cluster.
+/// Whether this partition has quorum.
 ///
 /// # Errors
 /// When the cluster does not answer.
 pub fn has_quorum(deadline: Deadline) -> Result<bool, ClusterError> {
-    // Up to version 2.1.6 the exit status says it, too: `CRM_EX_QUORUM`.
+    // Up to version 2.1.6 the exit status reports it, too: `CRM_EX_QUORUM`.
     match Program::new("crm_node").arg("-q").output(bounded(deadline))?.stdout.trim() {
         "0" => Ok(false),
         "1" => Ok(true),
@@ -65,7 +65,7 @@ pub fn has_quorum(deadline: Deadline) -> Result<bool, ClusterError> {
     }
 }
 
-/// The nodes that the cluster knows and has lost. One that it does not list, as a remote one, is none of them.
+/// The nodes that `crm_node -l` lists as lost. Nodes that it does not list, such as remote nodes, are never among them.
 ///
 /// # Errors
 /// When the cluster does not answer.
@@ -74,7 +74,7 @@ pub fn lost(deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
     Ok(lost_in(&text))
 }
 
-/// The nodes whose instance of this resource the cluster holds for promoted.
+/// The nodes where Pacemaker considers this resource's instance promoted.
 ///
 /// # Errors
 /// When the cluster does not answer.
@@ -82,7 +82,7 @@ pub fn promoted(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, 
     Ok(promoted_in(&parsed(&status(deadline)?)?, &cluster.resource))
 }
 
-/// The nodes whose instance of this resource the cluster holds for a standby.
+/// The nodes where Pacemaker considers this resource's instance unpromoted.
 ///
 /// # Errors
 /// When the cluster does not answer.
@@ -92,8 +92,8 @@ pub fn standbys(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, 
     }))
 }
 
-/// The nodes on which Pacemaker leaves the instance of this resource alone, and tells it nothing. With a node's maintenance
-/// mode the instances there count as unmanaged (`native_add_running` in Pacemaker).
+/// The nodes where this resource's instance is unmanaged, and so gets no notifications. Instances on a node in
+/// maintenance mode count as unmanaged (`native_add_running` in Pacemaker).
 ///
 /// # Errors
 /// When the cluster does not answer.
@@ -101,8 +101,8 @@ pub fn unmanaged(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>,
     Ok(hosts(&parsed(&status(deadline)?)?, &cluster.resource, is_unmanaged))
 }
 
-/// Whether Pacemaker leaves everything alone, or everything on this node, or this resource, or its primary: then nobody strikes
-/// off a node that misses something.
+/// Whether the cluster, this node, this resource or its primary is unmanaged or in maintenance mode. Nobody then
+/// disqualifies a node that misses WAL.
 ///
 /// # Errors
 /// When the cluster does not answer.
@@ -110,7 +110,7 @@ pub fn is_in_maintenance(cluster: &Cluster, own: &NodeName, deadline: Deadline) 
     Ok(shows_maintenance(&parsed(&status(deadline)?)?, &cluster.resource, own))
 }
 
-/// The promoted nodes and the addresses of nodes that have another one than their name, in one look.
+/// The promoted nodes, and the addresses that differ from their node's name, from one call of `crm_mon`.
 ///
 /// # Errors
 /// When the cluster does not answer.
@@ -121,7 +121,7 @@ pub fn addresses(cluster: &Cluster, deadline: Deadline) -> Result<Addresses, Clu
     Ok(Addresses { promoted: promoted_in(&document, &cluster.resource), of_nodes: values(&document, &attribute) })
 }
 
-/// The node attribute that says where a node is, when that is not its name.
+/// The node attribute that holds a node's address, where that differs from its name.
 #[must_use]
 pub fn address_name(cluster: &Cluster) -> String {
     format!("pgbaton-{}-address", cluster.resource)
@@ -133,8 +133,8 @@ fn lost_in(text: &str) -> Vec<NodeName> {
     words.filter_map(|words| matches!(words.as_slice(), [_, _, "lost"]).then(|| words[1].parse().ok())?).collect()
 }
 
-/// What `crm_mon` shows; as XML that is everything, the attributes of nodes that are online included, permanent and
-/// transient ones (`default_includes` in Pacemaker's `crm_mon.c`).
+/// The output of `crm_mon`. As XML it is complete, including the permanent and transient attributes of online nodes
+/// (`default_includes` in Pacemaker's `crm_mon.c`).
 fn status(deadline: Deadline) -> Result<String, ClusterError> {
     Ok(Program::new("crm_mon").args(["-1", "-r", "--output-as=xml"]).run(bounded(deadline))?)
 }
@@ -143,7 +143,7 @@ fn parsed(xml: &str) -> Result<Document<'_>, ClusterError> {
     Document::parse(xml).map_err(|_| ClusterError::Output("crm_mon"))
 }
 
-/// Remote nodes and guests have no configuration, and no vote.
+/// Remote and guest nodes have no copy of the configuration and no quorum vote.
 fn present_in(document: &Document<'_>) -> Vec<NodeName> {
     let lists = document.root_element().children().filter(|element| element.has_tag_name("nodes"));
     let has_joined = |node: &Node<'_, '_>| {
@@ -194,14 +194,14 @@ fn is_promoted(instance: &Node<'_, '_>) -> bool {
     matches!(instance.attribute("role"), Some("Promoted" | "Master"))
 }
 
-/// The instances of the resource, the stopped ones as well.
+/// The instances of the resource, including stopped ones.
 fn instances<'a>(document: &'a Document<'_>, resource: &'a str) -> impl Iterator<Item = Node<'a, 'a>> {
     let is_ours = move |id: &str| id.split_once(':').map_or(id, |(name, _)| name) == resource;
     let instances = document.descendants().filter(|node| node.has_tag_name("resource"));
     instances.filter(move |node| node.attribute("id").is_some_and(is_ours))
 }
 
-/// The nodes of the resource's instances that are of this kind.
+/// The nodes of those instances of the resource that match `is_meant`.
 fn hosts(document: &Document<'_>, resource: &str, is_meant: impl Fn(&Node<'_, '_>) -> bool) -> Vec<NodeName> {
     let ours = instances(document, resource).filter(|node| is_meant(node));
     let hosts = ours.flat_map(|instance| instance.children().filter(|child| child.has_tag_name("node")));

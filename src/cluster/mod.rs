@@ -1,13 +1,19 @@
-//! Pacemaker: nodes, attributes, scores, votes. It knows nothing of PostgreSQL.
+//! Pacemaker: nodes, attributes, scores and ballots. This module knows nothing of PostgreSQL.
+//!
+//! It owns the format of every text that agents exchange; [`formats`] lists them, with the rules for other versions.
 
 pub mod attributes;
 pub mod ballots;
+pub mod blind;
 pub mod commands;
 pub mod formats;
+pub mod here;
 pub mod hold;
 pub mod ledger;
 pub mod members;
+pub mod oldest;
 pub mod record;
+pub mod reserved;
 pub mod scores;
 pub mod state;
 
@@ -21,7 +27,7 @@ use roxmltree::Document;
 use crate::sys::{Deadline, Program, ProgramError, Running};
 use crate::types::{NodeName, Unreadable};
 
-/// What follows the resource in the names of its attributes.
+/// The suffixes of the resource's attribute names.
 const WORDS: [&str; 11] =
     ["address", "announced", "blind", "here", "hold", "lacks", "left", "oldest", "record", "reserved", "timeline"];
 
@@ -29,18 +35,19 @@ const WORDS: [&str; 11] =
 #[derive(Clone, Debug)]
 pub struct Cluster {
     resource: String,
-    /// This node, where Pacemaker has told: its tools know by themselves where they run, but for a remote node or a bundle.
+    /// This node's name, if Pacemaker has passed it. The tools find it themselves, except on a remote node or in a
+    /// bundle.
     own: Option<NodeName>,
 }
 
-/// Why the cluster's knowledge is not available.
+/// Why the cluster could not be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
     /// A tool failed or was too slow.
     #[error("the cluster did not answer: {0}")]
     Program(#[from] ProgramError),
     /// A tool printed something unexpected.
-    #[error("{0} printed something that is not understood")]
+    #[error("unexpected output from {0}")]
     Output(&'static str),
     /// An attribute or the record is in a format that this version cannot read.
     #[error("{what} {why}; upgrade pgbaton on this node, or remove it with: {command}")]
@@ -53,7 +60,7 @@ pub enum ClusterError {
         command: String,
     },
     /// This node's name is unknown.
-    #[error("the name of this node is not known: '{0}' cannot be one")]
+    #[error("cannot determine this node's name: '{0}' is not a valid node name")]
     Name(String),
 }
 
@@ -64,7 +71,7 @@ impl Cluster {
         Cluster { resource: resource.to_owned(), own: None }
     }
 
-    /// The same, seen from this node.
+    /// The same view, with this node's name as Pacemaker has passed it.
     #[must_use]
     pub fn seen_from(self, own: Option<NodeName>) -> Self {
         Cluster { own, ..self }
@@ -76,8 +83,8 @@ impl Cluster {
         self.own.as_ref()
     }
 
-    /// The names of this resource's attributes are `pgbaton-<resource>` and `pgbaton-<resource>-<word>`. The resource, if its own
-    /// name ends with such a word, that would take this one's first for its own.
+    /// The resource whose attribute names collide with this one's, if there is one. Names are `pgbaton-<resource>` and
+    /// `pgbaton-<resource>-<suffix>`, so the ballots of `pgsql-left` would be the final positions of `pgsql`.
     ///
     /// # Errors
     /// When the cluster does not answer.
@@ -90,8 +97,8 @@ impl Cluster {
         Ok(output.status.success().then(|| other.to_owned()))
     }
 
-    /// An order constraint for what comes after this resource's promotion that is symmetrical, which is the default: that is stopped first
-    /// then, before a demotion, and also before a primary that crashed is recovered.
+    /// The id of a symmetrical order constraint (the default) that starts something after this resource's promotion.
+    /// Pacemaker stops such a resource first: before a demotion, and also before it recovers a crashed primary.
     ///
     /// # Errors
     /// When the cluster does not answer.
@@ -109,17 +116,17 @@ impl Cluster {
     }
 }
 
-/// Waits for a tool that was started, if it was.
+/// Waits for a tool that was started, for no longer than one call may take; passes on a failure to start it.
 fn complete(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<(), ClusterError> {
     Ok(begun?.finish(bounded(deadline)).map(drop)?)
 }
 
-/// The longest that one call of a cluster tool may take: each needs about 10 ms when all is well.
+/// Limits one call of a cluster tool. Each normally takes about 10 ms.
 fn bounded(deadline: Deadline) -> Deadline {
     deadline.at_most(Duration::from_secs(5))
 }
 
-/// Waits for one of the cluster's tools that was started, if it was.
+/// Waits until the deadline for a tool that was started; passes on a failure to start it.
 pub fn finish(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<(), ClusterError> {
     Ok(begun?.finish(deadline).map(drop)?)
 }

@@ -1,21 +1,19 @@
-//! The record of the timelines: who wrote last, and which history that has.
+//! The record: the last primary and the history of its timeline, as `<system identifier> <node> <history>`.
 //!
-//! It is kept twice. Every promoted node publishes it as the private attribute `pgbaton-<resource>-timeline`,
-//! for as long as it is promoted: what is there is true of a node that is there. And it is written to the
-//! cluster configuration, in a property set of its own, where it survives all nodes. A change of the
-//! configuration makes Pacemaker plan anew, so that is done once after each promotion.
+//! It is kept in two places. A promoted node publishes it as the private attribute `pgbaton-<resource>-timeline` for as long as
+//! it is promoted, so that copy always belongs to a node that is present. It is also written to a property set of its own in the
+//! cluster configuration, where it outlives all nodes. Every change of the configuration starts a new transition, so that copy
+//! is written only once after each promotion.
 //!
-//! A third thing survives a primary that was lost before anybody received its new timeline: the highest number that a
-//! promotion was about to use. It is put as the private attribute `pgbaton-<resource>-reserved` on all nodes.
+//! The same property set holds the announced timeline, which [`super::ledger`] describes.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
 use super::formats::{self, unreadable_attribute};
 use super::{Cluster, ClusterError, Entry, attributes, bounded};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::{Gather, Lsn, NodeName, Record, Stored, Timeline, Unreadable, Versioned};
+use crate::types::{Record, Stored, Timeline, Unreadable, Versioned};
 
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -37,47 +35,47 @@ impl FromStr for Record {
     }
 }
 
-/// What the promoted nodes say of themselves.
+/// The records that promoted nodes have published about themselves.
 ///
 /// # Errors
 /// When the attribute daemon does not answer, or one of the attributes cannot be read.
-pub fn primaries(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Record>, ClusterError> {
-    let entries = attributes::read_attribute(&timeline_name(cluster), deadline)?;
-    let read = |entry: &Entry| {
+pub fn published(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Record>, ClusterError> {
+    let entries = attributes::read(&timeline_name(cluster), deadline)?;
+    let record_of = |entry: &Entry| {
         let parse = |text: &str| text.parse().ok().filter(|record: &Record| record.primary == entry.node);
         formats::read(&entry.value, parse).map_err(|why| unreadable_attribute(&timeline_name(cluster), entry, why))
     };
-    entries.iter().map(read).collect()
+    entries.iter().map(record_of).collect()
 }
 
-/// Starts publishing what this node is the primary of; `None` when it is none any more.
+/// Starts publishing this primary's record. `None` withdraws it.
 ///
 /// # Errors
 /// When the tool cannot be started.
-pub fn begin_publishing_primary(cluster: &Cluster, record: Option<&Record>) -> Result<Running, ClusterError> {
+pub fn begin_publishing(cluster: &Cluster, record: Option<&Record>) -> Result<Running, ClusterError> {
     let value = record.map(ToString::to_string);
-    attributes::write_attribute(cluster, &timeline_name(cluster), value.as_deref(), None, true)
+    attributes::begin_writing(cluster, &timeline_name(cluster), value.as_deref(), None, true)
 }
 
 /// The record in the cluster configuration, if there is one.
 ///
 /// # Errors
 /// When the cluster does not answer, or the record cannot be read.
-pub fn last_primary(cluster: &Cluster, deadline: Deadline) -> Result<Option<Record>, ClusterError> {
-    stored(cluster, deadline)?.transpose().map_err(|why| unreadable(cluster, why))
+pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Option<Record>, ClusterError> {
+    read_versioned(cluster, deadline)?.transpose().map_err(|why| unreadable(cluster, why))
 }
 
 /// The error for a record that cannot be read.
 #[must_use]
 pub fn unreadable(cluster: &Cluster, why: Unreadable) -> ClusterError {
-    ClusterError::Unreadable { what: Stored::Record.to_string(), why, command: way_to_remove_record(cluster) }
+    ClusterError::Unreadable { what: Stored::Record.to_string(), why, command: remove_command(cluster) }
 }
 
-/// Like [`last_primary`], for a caller that has its own rule for a record that cannot be read.
+/// Like [`read`], for a caller that has its own rule for a record that cannot be read.
 ///
 /// # Errors
 /// When the cluster does not answer.
-pub fn stored(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Record>>, ClusterError> {
+pub fn read_versioned(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Record>>, ClusterError> {
     let output = record_tool(cluster).args(["--query", "--quiet"]).output(bounded(deadline))?;
     // Exit status 105 (6 in 2.1.5 for some sections): there is none.
     if !output.status.success() {
@@ -90,46 +88,46 @@ pub fn stored(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<
 /// Writes the record to the cluster configuration.
 ///
 /// # Errors
-/// When it is not written.
-pub fn write_record(cluster: &Cluster, record: &Record, deadline: Deadline) -> Result<(), ClusterError> {
+/// When the write fails.
+pub fn write(cluster: &Cluster, record: &Record, deadline: Deadline) -> Result<(), ClusterError> {
     let tool = record_tool(cluster).args(["--update", &record.to_string()]);
     Ok(tool.run(bounded(deadline)).map(drop)?)
 }
 
-/// Puts on record that a promotion is about to make this timeline.
+/// Records in the cluster configuration that a promotion is about to create this timeline.
 ///
 /// # Errors
-/// When it is not written.
+/// When the write fails.
 pub fn announce(cluster: &Cluster, timeline: Timeline, deadline: Deadline) -> Result<(), ClusterError> {
     let words = property_words(cluster, &announced_name(cluster));
     let tool = Program::new(&words[0]).args(&words[1..]).args(["--update", &format!("1 {timeline}")]);
     Ok(tool.run(bounded(deadline)).map(drop)?)
 }
 
-/// Starts removing that, if it is still no higher than this: a later promotion may have announced another one.
+/// Starts removing the announced timeline, unless a later promotion has announced a higher one than this.
 ///
 /// # Errors
 /// When the tool cannot be started.
-pub fn begin_forgetting_announced(cluster: &Cluster, timeline: Timeline) -> Result<Running, ClusterError> {
+pub fn begin_removing_announced(cluster: &Cluster, timeline: Timeline) -> Result<Running, ClusterError> {
     let name = announced_name(cluster);
     let path = format!("//nvpair[@name='{name}'][substring-after(@value,' ') <= {timeline}]");
     Ok(Program::new("cibadmin").args(["--delete", "--xpath", &path]).spawn()?)
 }
 
-/// The command for a person who knows that the record is wrong.
+/// The command by which an administrator removes the record.
 #[must_use]
-pub fn way_to_remove_record(cluster: &Cluster) -> String {
+pub fn remove_command(cluster: &Cluster) -> String {
     format!("{} --delete", record_tool_words(cluster).join(" "))
 }
 
 /// The command that removes the announced timeline.
-pub(super) fn way_to_remove_announced(cluster: &Cluster) -> String {
+pub(super) fn remove_announced_command(cluster: &Cluster) -> String {
     format!("{} --delete", property_words(cluster, &announced_name(cluster)).join(" "))
 }
 
-/// The command for a person who knows that the last primary is to be another one.
+/// The command by which an administrator replaces the record with this one.
 #[must_use]
-pub fn way_to_write_record(cluster: &Cluster, record: &Record) -> String {
+pub fn write_command(cluster: &Cluster, record: &Record) -> String {
     format!("{} --update \"{record}\"", record_tool_words(cluster).join(" "))
 }
 
@@ -147,7 +145,7 @@ fn property_words(cluster: &Cluster, name: &str) -> [String; 7] {
     ["crm_attribute", "--type", "crm_config", "--set-name", &set, "--name", name].map(str::to_owned)
 }
 
-/// What a promotion was about to make, in the same set.
+/// The announced timeline's name in the property set.
 pub(super) fn announced_name(cluster: &Cluster) -> String {
     format!("pgbaton-{}-announced", cluster.resource)
 }
@@ -157,93 +155,8 @@ pub(super) fn record_name(cluster: &Cluster) -> String {
     format!("pgbaton-{}-record", cluster.resource)
 }
 
-/// The highest number of a timeline that a promotion was about to use.
-///
-/// # Errors
-/// When the attribute daemon does not answer, or one of the attributes cannot be read.
-pub fn reserved(cluster: &Cluster, deadline: Deadline) -> Result<Option<Timeline>, ClusterError> {
-    let (name, mut highest) = (reserved_name(cluster), None);
-    for entry in attributes::read_attribute(&name, deadline)? {
-        let timeline = formats::read(&entry.value, |text| text.parse().ok());
-        highest = highest.max(Some(timeline.map_err(|why| unreadable_attribute(&name, &entry, why))?));
-    }
-    Ok(highest)
-}
-
-/// The same, node by node.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
-pub fn witnessed(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Timeline>, ClusterError> {
-    let entries = attributes::read_attribute(&reserved_name(cluster), deadline)?;
-    Ok(entries.into_iter().filter_map(|entry| Some((entry.node, entry.value.parse().ok()?))).into_map())
-}
-
-/// Puts the number on these nodes, all at the same time. It is enough that one of them keeps it.
-///
-/// # Errors
-/// When there are some and it is on none of them.
-pub fn reserve(
-    cluster: &Cluster,
-    timeline: Timeline,
-    nodes: &[NodeName],
-    deadline: Deadline,
-) -> Result<(), ClusterError> {
-    let results =
-        attributes::write_private(cluster, &reserved_name(cluster), Some(&timeline.to_string()), nodes, deadline);
-    if results.iter().any(Result::is_ok) { Ok(()) } else { results.into_iter().collect() }
-}
-
-/// The oldest WAL that this primary has told of. What an earlier one told may not have been withdrawn.
-///
-/// # Errors
-/// When the attribute daemon does not answer, or the attribute cannot be read.
-pub fn oldest_wal(cluster: &Cluster, primary: &NodeName, deadline: Deadline) -> Result<Option<Lsn>, ClusterError> {
-    let entries = attributes::read_attribute(&oldest_name(cluster), deadline)?;
-    let Some(entry) = entries.iter().find(|entry| entry.node == *primary) else { return Ok(None) };
-    let oldest = formats::read(&entry.value, |text| text.parse().ok());
-    oldest.map(Some).map_err(|why| unreadable_attribute(&oldest_name(cluster), entry, why))
-}
-
-/// Starts publishing the oldest WAL of this primary, or withdrawing it.
-///
-/// # Errors
-/// When the tool cannot be started.
-pub fn begin_publishing_oldest(cluster: &Cluster, oldest: Option<&str>) -> Result<Running, ClusterError> {
-    attributes::write_attribute(cluster, &oldest_name(cluster), oldest, None, true)
-}
-
-/// What primaries say whose server refuses the agent: that they are alive, with another word each time.
-///
-/// # Errors
-/// When the attribute daemon does not answer.
-pub fn blind_primaries(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<String, String>, ClusterError> {
-    let entries = attributes::read_attribute(&blind_name(cluster), deadline)?;
-    Ok(entries.into_iter().map(|entry| (entry.node.to_string(), entry.value)).into_map())
-}
-
-/// Starts saying so of this node.
-///
-/// # Errors
-/// When the tool cannot be started.
-pub fn begin_telling_blind(cluster: &Cluster, word: &str) -> Result<Running, ClusterError> {
-    attributes::write_attribute(cluster, &blind_name(cluster), Some(word), None, true)
-}
-
-fn blind_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-blind", cluster.resource)
-}
-
-fn oldest_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-oldest", cluster.resource)
-}
-
 fn timeline_name(cluster: &Cluster) -> String {
     format!("pgbaton-{}-timeline", cluster.resource)
-}
-
-fn reserved_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-reserved", cluster.resource)
 }
 
 #[cfg(test)]

@@ -7,16 +7,16 @@ use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::sys::{Deadline, Pace, Program, Running};
 use crate::types::{Gather, NodeName, Score};
 
-/// The scores of all nodes. A value that is no number is as good as none.
+/// The scores of all nodes. A value that is not a number counts as no score.
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Score>, ClusterError> {
-    let entries = attributes::read_attribute(&score_name(cluster), deadline)?;
+    let entries = attributes::read(&score_name(cluster), deadline)?;
     Ok(entries.into_iter().filter_map(|entry| Some((entry.node, entry.value.parse().ok()?))).into_map())
 }
 
-/// Writes scores, all at the same time. A `None` removes one.
+/// Writes scores in parallel. `None` removes a score.
 ///
 /// # Errors
 /// When one of them cannot be written; the others are.
@@ -24,7 +24,7 @@ pub fn write(cluster: &Cluster, scores: &[(NodeName, Option<Score>)], deadline: 
     let name = score_name(cluster);
     let write = |(node, score): &(NodeName, Option<Score>)| {
         let value = score.map(|score| score.to_string());
-        attributes::write_attribute(cluster, &name, value.as_deref(), Some(node), false)
+        attributes::begin_writing(cluster, &name, value.as_deref(), Some(node), false)
     };
     let started: Vec<_> = scores.iter().map(write).collect();
     let results: Vec<Result<(), ClusterError>> =
@@ -37,12 +37,12 @@ pub fn write(cluster: &Cluster, scores: &[(NodeName, Option<Score>)], deadline: 
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_writing(cluster: &Cluster, node: &NodeName, score: Score) -> Result<Running, ClusterError> {
-    attributes::write_attribute(cluster, &score_name(cluster), Some(&score.to_string()), Some(node), false)
+    attributes::begin_writing(cluster, &score_name(cluster), Some(&score.to_string()), Some(node), false)
 }
 
-/// Waits until the cluster configuration shows these scores: Pacemaker plans by it, and the attribute
-/// daemon takes a score before it has written it there (seen, 2.1.5: a promotion began in between).
-/// False when it does not show them at the deadline.
+/// Waits until the cluster configuration shows these scores, and returns false if it does not by the deadline.
+/// Pacemaker schedules by the configuration, and the attribute daemon accepts a score before writing it there (seen
+/// with 2.1.5: a promotion began in between).
 fn await_scores(cluster: &Cluster, scores: &[(NodeName, Score)], deadline: Deadline) -> bool {
     let mut pace = Pace::up_to(Duration::from_millis(50));
     loop {
@@ -55,7 +55,7 @@ fn await_scores(cluster: &Cluster, scores: &[(NodeName, Score)], deadline: Deadl
     }
 }
 
-/// A node's name has no quote in it, so it cannot leave the expression.
+/// A node name contains no quote, so it cannot break out of the XPath expression.
 fn is_in_configuration(cluster: &Cluster, node: &NodeName, score: Score, deadline: Deadline) -> bool {
     let name = score_name(cluster);
     let path = format!("//node_state[@uname='{node}']/transient_attributes//nvpair[@name='{name}']");
@@ -68,9 +68,9 @@ fn score_name(cluster: &Cluster) -> String {
     format!("master-{}", cluster.resource)
 }
 
-/// What is planned begins when this notification ends, unless Pacemaker has noticed the new scores by then.
-/// That its controller has read them cannot be asked, hence the moment at the end. False when they are not even in the
-/// configuration.
+/// Gives Pacemaker time to notice new scores; otherwise the scheduled actions begin as soon as this notification ends.
+/// There is no way to ask whether the controller has read them, hence the short sleep. Returns false if they have not
+/// even reached the configuration.
 pub fn let_pacemaker_notice(cluster: &Cluster, scores: &[(NodeName, Score)], deadline: Deadline) -> bool {
     let are_there = await_scores(cluster, scores, deadline.at_most(Duration::from_secs(2)));
     if are_there {

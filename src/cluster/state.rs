@@ -1,4 +1,4 @@
-//! What Pacemaker shows of a node's instance: an attribute, and the answers of a degraded monitor.
+//! What Pacemaker shows about a node's instance: the attribute `<resource>-state`, and the results of a degraded monitor.
 
 use std::collections::BTreeMap;
 
@@ -6,37 +6,38 @@ use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::sys::{Deadline, Program, Running};
 use crate::types::{Gather, NodeName};
 
-/// Shows in few words what this node's instance is doing, as the public attribute `<resource>-state`, or nothing any more.
+/// Shows in a few words what this node's instance is doing, as the public attribute `<resource>-state`. `None` removes
+/// it.
 ///
 /// # Errors
-/// When it is not written.
-pub fn show_state(cluster: &Cluster, words: Option<&str>, deadline: Deadline) -> Result<(), ClusterError> {
-    complete(begin_showing_state(cluster, words), deadline)
+/// When the write fails.
+pub fn show(cluster: &Cluster, words: Option<&str>, deadline: Deadline) -> Result<(), ClusterError> {
+    complete(begin_showing(cluster, words), deadline)
 }
 
-/// What the nodes show.
+/// The state that each node shows.
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
-pub fn states(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
-    let entries = attributes::read_attribute(&state_name(cluster), deadline)?;
+pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
+    let entries = attributes::read(&state_name(cluster), deadline)?;
     Ok(entries.into_iter().map(|entry| (entry.node, entry.value)).into_map())
 }
 
-/// Starts showing the state.
+/// Starts [`show`] without waiting for it.
 ///
 /// # Errors
 /// When the tool cannot be started.
-pub fn begin_showing_state(cluster: &Cluster, words: Option<&str>) -> Result<Running, ClusterError> {
-    attributes::write_attribute(cluster, &state_name(cluster), words, None, false)
+pub fn begin_showing(cluster: &Cluster, words: Option<&str>) -> Result<Running, ClusterError> {
+    attributes::begin_writing(cluster, &state_name(cluster), words, None, false)
 }
 
 fn state_name(cluster: &Cluster) -> String {
     format!("{}-state", cluster.resource)
 }
 
-/// Removes the answers 190 and 191 of a monitor on that node from what `crm_mon` lists as failed actions. Real failures
-/// stay, and nothing is probed anew, as after `crm_resource --cleanup`.
+/// Removes that node's monitor results 190 and 191 from the failed actions in `crm_mon`. Unlike `crm_resource
+/// --cleanup`, this keeps real failures and causes no new probe.
 ///
 /// # Errors
 /// When the cluster does not answer.

@@ -84,7 +84,7 @@ impl<'a> Count<'a> {
 
     /// Whether this standby is streaming, and `node` publishes that it is a primary. A claim that cannot be read may be that node's.
     fn is_sending(&self, node: &NodeName) -> bool {
-        let says_so = || match record::primaries(self.cluster, self.deadline) {
+        let says_so = || match record::published(self.cluster, self.deadline) {
             Ok(primaries) => primaries.iter().any(|it| it.primary == *node),
             Err(error) => matches!(error, ClusterError::Unreadable { .. }),
         };

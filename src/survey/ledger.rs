@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::fact::{Fact, Unknown};
 use super::node::Node;
-use crate::cluster::{Cluster, ClusterError, ballots, ledger, members, record};
+use crate::cluster::{Cluster, ClusterError, ballots, here, ledger, members, reserved};
 use crate::policy::election::ballots::ballot_of;
 use crate::policy::election::ballots::{Told, as_final_position, last_primary_speaks};
 use crate::policy::election::candidacy::{OnRecord, struck_itself_off, takes_itself_back};
@@ -42,7 +42,7 @@ impl<'a> Ledger<'a> {
         let mut on_record = durable.on_record();
         let last = on_record.last.as_ref().map(|(_, timeline)| *timeline);
         if timelines.any(|timeline| Some(timeline) < last) {
-            on_record.witnessed = record::witnessed(self.cluster, self.deadline)?;
+            on_record.witnessed = reserved::by_node(self.cluster, self.deadline)?;
         }
         Ok(on_record)
     }
@@ -64,7 +64,7 @@ impl<'a> Ledger<'a> {
             return Ok(false);
         }
         let mut standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
-        let here = ballots::here(self.cluster, deadline).map_err(Failure::of)?;
+        let here = here::nodes(self.cluster, deadline).map_err(Failure::of)?;
         standbys.retain(|node| here.contains(node));
         Ok(takes_itself_back(own, &durable.nodes, &standbys, on_record))
     }
@@ -82,14 +82,14 @@ impl<'a> Ledger<'a> {
         if durable.record.is_none() {
             return Ok(false);
         }
-        let ballots = ballots::all(self.cluster, self.deadline).map_err(Failure::of)?;
+        let ballots = ballots::read_all(self.cluster, self.deadline).map_err(Failure::of)?;
         Ok(last_primary_speaks(own, among, &ballots, durable))
     }
 
     /// Runs `work` while another thread reads what is on record.
     pub fn while_reading_durable<T>(&self, work: impl FnOnce() -> T) -> (T, Result<Durable, Failure>) {
         let (done, durable) = std::thread::scope(|scope| {
-            let durable = scope.spawn(|| ledger::query(self.cluster, self.deadline));
+            let durable = scope.spawn(|| ledger::read(self.cluster, self.deadline));
             (work(), durable.join())
         });
         (done, durable.unwrap_or(Err(ClusterError::Output("cibadmin"))).map_err(Failure::of))
@@ -99,14 +99,14 @@ impl<'a> Ledger<'a> {
     /// not answer.
     pub fn told_and_on_record(&self, own: &NodeName) -> (Fact<Option<Told>>, Durable) {
         std::thread::scope(|scope| {
-            let durable = scope.spawn(|| ledger::query(self.cluster, self.deadline.at_most(STEP)));
+            let durable = scope.spawn(|| ledger::read(self.cluster, self.deadline.at_most(STEP)));
             (self.told(own), durable.join().ok().and_then(Result::ok).unwrap_or_default())
         })
     }
 
     /// The position that this node has published since the last promotion.
     pub fn told(&self, own: &NodeName) -> Fact<Option<Told>> {
-        let ballots = ballots::all(self.cluster, self.deadline.at_most(STEP));
+        let ballots = ballots::read_all(self.cluster, self.deadline.at_most(STEP));
         let ballots =
             ballots.map_err(|e| Unknown(format!("cannot read the position that this node has published: {e}")))?;
         Ok(ballot_of(own, &ballots).and_then(as_final_position))
@@ -114,7 +114,7 @@ impl<'a> Ledger<'a> {
 
     /// What is on record.
     pub fn durable(&self) -> Fact<Durable> {
-        let durable = ledger::query(self.cluster, self.deadline.at_most(Duration::from_secs(5)));
+        let durable = ledger::read(self.cluster, self.deadline.at_most(Duration::from_secs(5)));
         durable.map_err(|e| Unknown(format!("cannot read what is on record in the cluster configuration: {e}")))
     }
 }

@@ -30,7 +30,7 @@ impl<'a> Primaries<'a> {
     /// Whether another node publishes that it is a primary; false if unknown. A final position that is recorded
     /// permanently as a result blocks nothing, since a primary has more WAL.
     pub fn is_elsewhere(&self, own: &NodeName) -> bool {
-        let primaries = record::primaries(self.cluster, self.deadline.at_most(STEP));
+        let primaries = record::published(self.cluster, self.deadline.at_most(STEP));
         primaries.is_ok_and(|primaries| primaries.iter().any(|record| record.primary != *own))
     }
 
@@ -48,7 +48,7 @@ impl<'a> Primaries<'a> {
     pub fn published(&self, deadline: Deadline) -> Fact<Option<Record>> {
         let unknown = |why: String| Unknown(format!("cannot see who is the primary: {why}"));
         let own = self.node.name().map_err(|e| unknown(e.to_string()))?;
-        let records = record::primaries(self.cluster, deadline).map_err(|e| unknown(e.to_string()))?;
+        let records = record::published(self.cluster, deadline).map_err(|e| unknown(e.to_string()))?;
         let others = records.into_iter().filter(|record| record.primary != own);
         Ok(others.max_by_key(|record| record.history.last().timeline))
     }

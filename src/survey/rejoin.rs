@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::fact::{Fact, Unknown};
 use super::node::Node;
 use super::primary::Primaries;
-use crate::cluster::{Cluster, record};
+use crate::cluster::{Cluster, oldest, record};
 use crate::instance::files::{control, data_directory, promise, settings};
 use crate::instance::position::by_server;
 use crate::instance::rejoin::{Found, Marker, Task};
@@ -123,10 +123,8 @@ impl<'a> Comparison<'a> {
         let history = timelines::history_of(self.instance, control.timeline, control.segment_size, shortly).ok();
         let own = history.zip(self.node.name().ok());
         let own = own.map(|(history, primary)| Record { system: control.system, primary, history });
-        let cure = own.map_or_else(
-            || record::way_to_remove_record(self.cluster),
-            |own| record::way_to_write_record(self.cluster, &own),
-        );
+        let cure =
+            own.map_or_else(|| record::remove_command(self.cluster), |own| record::write_command(self.cluster, &own));
         Some(Failure::generic(format!(
             "{foreign}; correct pgdata or datadir, or, if this is the database to keep, declare it: {cure}"
         )))
@@ -206,7 +204,7 @@ impl<'a> Comparison<'a> {
     /// # Errors
     /// When that attribute cannot be read.
     pub fn too_far_behind(&self, primary: &NodeName, end: Lsn, deadline: Deadline) -> Result<Option<Trouble>, Failure> {
-        let oldest = record::oldest_wal(self.cluster, primary, deadline).map_err(Failure::of)?;
+        let oldest = oldest::of_primary(self.cluster, primary, deadline).map_err(Failure::of)?;
         Ok(oldest.filter(|oldest| end < *oldest).map(|oldest| Trouble::TooFarBehind { end, oldest }))
     }
 }

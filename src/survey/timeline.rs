@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::fact::{Fact, Unknown};
 use super::node::Node;
-use crate::cluster::{Cluster, ledger, record};
+use crate::cluster::{Cluster, ledger, reserved};
 use crate::instance::Instance;
 use crate::instance::files::{control, promise};
 use crate::instance::wal::timelines;
@@ -41,7 +41,7 @@ impl<'a> Timelines<'a> {
     /// Whether an administrator ran the last primary's database while the cluster was stopped.
     pub fn goes_on_from_stop(&self, timeline: Timeline, deadline: Deadline) -> bool {
         let (Ok(durable), Ok(own)) =
-            (ledger::query(self.cluster, deadline), timelines::lineage_of(self.instance, timeline))
+            (ledger::read(self.cluster, deadline), timelines::lineage_of(self.instance, timeline))
         else {
             return false;
         };
@@ -76,7 +76,7 @@ impl<'a> Timelines<'a> {
         if promise::promised_timeline(self.instance).max(durable.announced) >= Some(timeline) {
             return Ok(true);
         }
-        let reserved = record::reserved(self.cluster, self.deadline.at_most(QUESTIONS));
+        let reserved = reserved::highest(self.cluster, self.deadline.at_most(QUESTIONS));
         Ok(reserved.map_err(|e| Unknown(format!("cannot see which timelines are reserved: {e}")))? >= Some(timeline))
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::lsn::Lsn;
 use super::node::NodeName;
 
-/// The members that have a slot on the primary, with the position at which their WAL is to be held, if it is.
+/// The members that have a slot on the primary, each with the LSN from which WAL is kept for it, if any.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Hold(pub BTreeMap<NodeName, Option<Lsn>>);
 
@@ -16,14 +16,14 @@ impl Hold {
         self.0.contains_key(node)
     }
 
-    /// The same with the node whose word it is.
+    /// Adds the primary that published this hold as a member.
     #[must_use]
     pub fn by(mut self, primary: NodeName) -> Hold {
         self.0.entry(primary).or_insert(None);
         self
     }
 
-    /// The nodes whose WAL is to be held, and from where on.
+    /// The nodes for which WAL is kept, each with the LSN from which it is kept.
     pub fn held(&self) -> impl Iterator<Item = (&NodeName, Lsn)> {
         self.0.iter().filter_map(|(node, at)| Some((node, (*at)?)))
     }

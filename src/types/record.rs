@@ -5,10 +5,10 @@ use std::fmt;
 use super::history::{History, SystemId};
 use super::node::NodeName;
 
-/// What a primary says of itself, as `<system identifier> <node> <history>`.
+/// What a primary publishes about itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// The cluster of databases.
+    /// The database cluster's system identifier.
     pub system: SystemId,
     /// The primary.
     pub primary: NodeName,

@@ -1,23 +1,24 @@
-//! What a node says of itself before a promotion.
+//! What a node reports about itself before a promotion.
 
 use super::history::SystemId;
 use super::lsn::{Lsn, Position};
 use super::node::NodeName;
 use super::version::Unreadable;
 
-/// How far a node's WAL reaches, and what speaks against promoting that very node.
+/// How far a node's WAL reaches, and what speaks against promoting this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reach {
     /// Where its WAL ends.
     pub position: Position,
-    /// How many bytes of it are not replayed yet: the node has to do that before it takes writes.
+    /// How many bytes of it are not replayed yet. The node must replay them before it accepts writes.
     pub to_replay: u64,
-    /// Whether another node could fetch all of it now. A standby sends what it has replayed, or has received since its
-    /// start (`GetStandbyFlushRecPtr` in PostgreSQL's walsender.c), and not what lies in its files beyond that.
+    /// Whether another node could fetch all of it now. A standby sends what it has replayed, or has received since it
+    /// started (`GetStandbyFlushRecPtr` in PostgreSQL's walsender.c), but not further WAL in its files.
     pub serves: bool,
-    /// Whether it was seen at work on its recovery, and will be at it for longer than a promotion should take, which would only wait for that.
+    /// Whether its recovery is making progress and will take longer than a promotion should, so that a promotion would
+    /// only wait for it.
     pub replaying: bool,
-    /// Why it should not be promoted itself, where there is a reason.
+    /// Why this node should not be promoted itself, if there is a reason.
     pub unfit: Option<String>,
 }
 
@@ -36,38 +37,38 @@ impl Reach {
     }
 }
 
-/// What a present node says about itself.
+/// What a present node reports about its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Vote {
     /// Its WAL ends here.
     At(Reach),
-    /// It cannot tell, with the reason and what it holds at least.
+    /// Its position is unknown.
     Unknown {
-        /// Why.
+        /// The reason.
         why: String,
-        /// What it certainly has, where it knows that.
+        /// A lower bound for its position, if there is one.
         at_least: Option<Position>,
     },
-    /// It cannot be promoted before it gets WAL that it does not have, and is not consistent before that. That it waits for this
-    /// tells it no more.
+    /// It is not consistent, and cannot be promoted until it gets WAL that it lacks. Waiting for it would reveal
+    /// nothing more.
     Incomplete {
-        /// Why.
+        /// The reason.
         why: String,
         /// Where the WAL that it has ends.
         until: Position,
     },
-    /// It takes writes.
+    /// It accepts writes.
     Primary,
     /// It has not voted.
     Silent,
-    /// It holds nothing that counts: it is being made a copy of a primary, or waits for that.
+    /// Its data does not count: it is being rewound or cloned, or is waiting for that.
     Void,
-    /// It is on a timeline that nobody but a person made, which counts up to where it forked off.
+    /// It is on a manually created timeline. Its WAL counts up to the position where that forked off.
     Fork(Position),
 }
 
 impl Vote {
-    /// The end of its WAL, where it knows that.
+    /// The end of its WAL, if known.
     #[must_use]
     pub fn reach(&self) -> Option<&Reach> {
         match self {
@@ -81,13 +82,13 @@ impl Vote {
         }
     }
 
-    /// Whether another look may tell more.
+    /// Whether asking again may give a better answer.
     #[must_use]
     pub fn may_change(&self) -> bool {
         matches!(self, Vote::Unknown { .. } | Vote::Silent)
     }
 
-    /// What it certainly has.
+    /// A lower bound for its position.
     #[must_use]
     pub fn at_least(&self) -> Option<Position> {
         match self {
@@ -104,7 +105,7 @@ impl Vote {
 pub enum Ballot {
     /// Its vote, and the nodes among which the election is held.
     Vote(Vec<NodeName>, Vote),
-    /// The last position of a primary that was stopped cleanly.
+    /// The final position of a stopped instance, and its database's system identifier if known.
     Final(Position, Option<SystemId>),
     /// Something that this version cannot read. It may be a vote or a final position.
     Unreadable(Unreadable),

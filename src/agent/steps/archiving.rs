@@ -34,7 +34,7 @@ impl<'a> Archiving<'a> {
     /// Archives the placeholder history files of this primary's promotion, one per monitor.
     pub(crate) fn archive_planted(&self, session: &Session) {
         let notes = self.notes.load();
-        if notes.published_timeline.is_some() && notes.planted_archived != notes.published_timeline {
+        if notes.published_timeline.is_some() && notes.placeholders_archived != notes.published_timeline {
             self.archive_next(session, Role::Primary);
         }
     }
@@ -53,7 +53,7 @@ impl<'a> Archiving<'a> {
 
     /// Keeps placeholders from blocking this standby's archiver, which runs with `archive_mode=always`.
     pub(crate) fn archive_past_planted(&self, session: &Session, fails_with_history: bool) {
-        if fails_with_history || self.notes.load().planted_since_ms.is_some() {
+        if fails_with_history || self.notes.load().placeholder_since_ms.is_some() {
             self.archive_next(session, Role::Standby);
         }
     }
@@ -81,8 +81,8 @@ impl<'a> Archiving<'a> {
         let mut notes = before.clone();
         match self.next_planted(session, role, &mut notes) {
             Ok(Step::Nothing) => {
-                notes.planted_archived = before.published_timeline;
-                (notes.planted_since_ms, notes.planted_once_more) = (None, None);
+                notes.placeholders_archived = before.published_timeline;
+                (notes.placeholder_since_ms, notes.placeholder_retried) = (None, None);
             }
             Ok(_) => {}
             Err(why) => {
@@ -103,14 +103,14 @@ impl<'a> Archiving<'a> {
         if !archiving.is_on {
             return Ok(Step::Nothing);
         }
-        let since = *notes.planted_since_ms.get_or_insert(ms_since_boot());
+        let since = *notes.placeholder_since_ms.get_or_insert(ms_since_boot());
         let for_long = Duration::from_millis(ms_since_boot().saturating_sub(since)) >= REFUSED;
-        let (is_primary, once_more) = (role == Role::Primary, notes.planted_once_more);
+        let (is_primary, once_more) = (role == Role::Primary, notes.placeholder_retried);
         let step = next(&Facts { files: &files, is_primary, last: archiving.last, for_long, once_more });
         match step {
             Step::Archive(number) | Step::ArchiveOnceMore(number) => {
-                notes.planted_since_ms = Some(ms_since_boot());
-                notes.planted_once_more = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
+                notes.placeholder_since_ms = Some(ms_since_boot());
+                notes.placeholder_retried = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
                 placeholder::archive_history(self.instance, number, deadline).map_err(|e| e.to_string())?;
                 log::info!(
                     "timeline {number} was skipped: archiving its history file, so that a restore finds later timelines"

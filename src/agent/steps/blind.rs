@@ -12,7 +12,7 @@ use super::primary::strikes::{Look, Strikes, away_for};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
-use crate::cluster::{Cluster, finish, members, record, scores};
+use crate::cluster::{Cluster, blind, finish, members, scores};
 use crate::instance::Instance;
 use crate::instance::process::progress;
 use crate::policy::condition::Condition;
@@ -76,8 +76,7 @@ impl<'a> Blind<'a> {
         if before.promoted_server.is_none() || before.promoted_server != progress::postmaster_identity(self.instance) {
             return Ok(());
         }
-        finish(record::begin_telling_blind(self.cluster, &ms_since_boot().to_string()), deadline)
-            .map_err(Failure::of)?;
+        finish(blind::begin_publishing(self.cluster, &ms_since_boot().to_string()), deadline).map_err(Failure::of)?;
         self.keep_own_score(&own, deadline)?;
         let mut notes = before.clone();
         let read = self.strikes.refresh_roster_and_update_ledger(&own, None, &mut notes, deadline);

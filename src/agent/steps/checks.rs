@@ -75,7 +75,7 @@ impl<'a> Checks<'a> {
     /// no reason to do without the node.
     fn has_lost_its_primary(&self) -> bool {
         let deadline = self.deadline.at_most(ONE_LOOK);
-        let has_had_one = || record::last_primary(self.cluster, deadline).is_ok_and(|last| last.is_some());
+        let has_had_one = || record::read(self.cluster, deadline).is_ok_and(|last| last.is_some());
         self.request.in_cluster()
             && has_had_one()
             && members::promoted(self.cluster, deadline).is_ok_and(|promoted| promoted.is_empty())

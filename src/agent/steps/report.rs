@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
-use crate::cluster::{Cluster, ballots, state};
+use crate::cluster::{Cluster, here, state};
 use crate::ocf::Request;
 use crate::policy::condition::{Condition, Showing, showing};
 use crate::policy::degraded::{Memory, Step, step};
@@ -60,8 +60,8 @@ impl<'a> Report<'a> {
         let refused = found.map(|(_, why)| why.to_owned());
         let mut is_new = false;
         self.notes.change(|notes| {
-            is_new = refused.is_some() && notes.shut_out != refused;
-            notes.shut_out = refused;
+            is_new = refused.is_some() && notes.login_refused != refused;
+            notes.login_refused = refused;
         });
         let (role, why) = found?;
         if is_new {
@@ -107,14 +107,14 @@ impl<'a> Report<'a> {
         match showing(was_seen, was_published, || self.notice_lost_state(notes)) {
             Showing::Remember => notes.state_seen = Some(words.to_owned()),
             Showing::Keep => {}
-            Showing::Publish => match state::show_state(self.cluster, Some(words), self.deadline.at_most(CALL)) {
+            Showing::Publish => match state::show(self.cluster, Some(words), self.deadline.at_most(CALL)) {
                 Ok(()) => {
-                    (notes.state_shown, notes.state_untold) = (Some(words.to_owned()), false);
+                    (notes.state_shown, notes.report_failed) = (Some(words.to_owned()), false);
                     notes.state_checked_ms = ms_since_boot();
                 }
-                Err(error) if !notes.state_untold => {
+                Err(error) if !notes.report_failed => {
                     log::warn!("cannot show the state '{words}' as a node attribute: {error}");
-                    notes.state_untold = true;
+                    notes.report_failed = true;
                 }
                 Err(_) => {}
             },
@@ -129,13 +129,12 @@ impl<'a> Report<'a> {
             return false;
         }
         notes.state_checked_ms = now;
-        let shown = self.node.name().ok().zip(state::states(self.cluster, self.deadline.at_most(CALL)).ok());
+        let shown = self.node.name().ok().zip(state::read_all(self.cluster, self.deadline.at_most(CALL)).ok());
         let is_lost = shown.is_some_and(|(own, shown)| !shown.contains_key(&own));
         // Everything else this node published vanished with it, including its score.
         if is_lost {
-            notes.fed_until_ms = 0;
-            let reported =
-                if notes.here { ballots::note_here(self.cluster, self.deadline.at_most(CALL)) } else { Ok(()) };
+            notes.upstream_trusted_until_ms = 0;
+            let reported = if notes.here { here::publish(self.cluster, self.deadline.at_most(CALL)) } else { Ok(()) };
             reported
                 .unwrap_or_else(|error| log::warn!("cannot republish that this node has been in the cluster: {error}"));
         }
@@ -146,10 +145,10 @@ impl<'a> Report<'a> {
     /// Every monitor withdraws a report that no longer applies.
     fn report_if_degraded(&self, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
         let reason = condition.degraded.clone().filter(|_| self.reports_degraded());
-        let (seen, reported) = (notes.degraded_seen.take(), notes.degraded_told.take());
+        let (seen, reported) = (notes.degraded_seen.take(), notes.degraded_reported.take());
         let before = Memory { seen, reported, withdrawn: notes.degraded_withdrawn };
         let Step { withdraws, reports, memory } = step(&before, reason, self.request.meta.deep);
-        (notes.degraded_seen, notes.degraded_told, notes.degraded_withdrawn) =
+        (notes.degraded_seen, notes.degraded_reported, notes.degraded_withdrawn) =
             (memory.seen, memory.reported, memory.withdrawn);
         if withdraws {
             self.unlist_degraded(notes);
@@ -201,10 +200,10 @@ impl<'a> Report<'a> {
             return;
         }
         let shortly = self.deadline.at_most(Duration::from_secs(1));
-        let hiding = if restarts { None } else { state::begin_showing_state(self.cluster, None).ok() };
+        let hiding = if restarts { None } else { state::begin_showing(self.cluster, None).ok() };
         let mut notes = Notes { state_seen: None, state_shown: None, degraded_seen: None, ..before.clone() };
         notes.deep_interval_ms = None;
-        if notes.degraded_told.take().is_some() {
+        if notes.degraded_reported.take().is_some() {
             notes.degraded_unlisted_ms = Some(0);
             self.unlist_degraded(&mut notes);
         }

@@ -6,7 +6,7 @@ use super::exclusion::{Exclusion, QUESTIONS};
 use super::final_position::FinalPositions;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
-use crate::cluster::{Cluster, ballots, ledger, members, scores};
+use crate::cluster::{Cluster, here, ledger, members, scores};
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::position::by_files;
@@ -92,7 +92,7 @@ impl<'a> Candidacy<'a> {
         }
         // A node is not back until it has an instance (see `takes_itself_back`) and has checked the record.
         let has_come = durable.is_some() && has_instance;
-        let noted = if has_come { ballots::note_here(self.cluster, deadline).map_err(Failure::of) } else { Ok(()) };
+        let noted = if has_come { here::publish(self.cluster, deadline).map_err(Failure::of) } else { Ok(()) };
         let wanted = score_at_start(scores.get(&own).copied(), may_stand).map(|score| (own, Some(score)));
         scores::write(self.cluster, wanted.as_slice(), deadline).map_err(Failure::of).and(noted)
     }
@@ -104,7 +104,7 @@ impl<'a> Candidacy<'a> {
         if self.notes.load().here {
             return;
         }
-        if let Err(error) = ballots::note_here(self.cluster, self.deadline.at_most(QUESTIONS / 4)) {
+        if let Err(error) = here::publish(self.cluster, self.deadline.at_most(QUESTIONS / 4)) {
             return log::warn!("cannot mark this node as established in the cluster: {error}");
         }
         match self.final_position.withdraw(role, timeline) {
@@ -127,7 +127,7 @@ impl<'a> Candidacy<'a> {
     /// promotion score need not check, since it can be promoted as it is. In doubt, a primary is assumed to exist.
     pub(crate) fn check_and_note_primary(&self) -> bool {
         let now = ms_since_boot();
-        if now < self.notes.load().fed_until_ms {
+        if now < self.notes.load().upstream_trusted_until_ms {
             return true;
         }
         let (own, deadline) = (self.node.name(), self.deadline.at_most(QUESTIONS / 4));
@@ -144,7 +144,7 @@ impl<'a> Candidacy<'a> {
         } else {
             u64::MAX
         };
-        self.notes.change(|notes| notes.fed_until_ms = until);
+        self.notes.change(|notes| notes.upstream_trusted_until_ms = until);
         true
     }
 
@@ -201,7 +201,7 @@ impl<'a> Candidacy<'a> {
         if !stands_again(now, promoted.iter().any(|node| *node != own), false) || !is_ready() {
             return Ok(Standing::NotNow);
         }
-        let durable = ledger::query(self.cluster, deadline).map_err(Failure::of)?;
+        let durable = ledger::read(self.cluster, deadline).map_err(Failure::of)?;
         let why = match self.exclusion.settle_objection(&own, &durable, deadline)? {
             None => "no objection to this node is on record",
             Some(found) if self.exclusion.may_fetch(&own, &found, &durable, deadline)? => {
@@ -221,9 +221,16 @@ impl<'a> Candidacy<'a> {
         let refused = before.refused.clone().filter(|_| !streams);
         let cloned_behind = before.cloned_behind && !streams;
         let relaunch = before.relaunch.clone().filter(|_| !streams);
-        let fed_until_ms = if streams { before.fed_until_ms } else { 0 };
+        let upstream_trusted_until_ms = if streams { before.upstream_trusted_until_ms } else { 0 };
         self.notes.save(
-            &Notes { looks_without_stream: looks, refused, cloned_behind, relaunch, fed_until_ms, ..before.clone() },
+            &Notes {
+                looks_without_stream: looks,
+                refused,
+                cloned_behind,
+                relaunch,
+                upstream_trusted_until_ms,
+                ..before.clone()
+            },
             &before,
         );
         stream::is_lost(looks)

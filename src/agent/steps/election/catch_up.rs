@@ -145,7 +145,7 @@ impl<'a> CatchUp<'a> {
 
     /// Whether the node's vote is still published: a ballot disappears with its node.
     fn is_still_there(&self, node: &NodeName, deadline: Deadline) -> bool {
-        let ballots = ballots::all(self.cluster, deadline.at_most(BETWEEN_LOOKS));
+        let ballots = ballots::read_all(self.cluster, deadline.at_most(BETWEEN_LOOKS));
         ballots.map_or(true, |ballots| {
             ballots.iter().any(|(from, ballot)| from == node && matches!(ballot, Ballot::Vote(..)))
         })

@@ -10,7 +10,7 @@ use super::reservation::{Reservation, Reserved};
 use super::voter::Voter;
 use crate::agent::context::Context;
 use crate::agent::notes::Notebook;
-use crate::cluster::{Cluster, ballots, members, record};
+use crate::cluster::{Cluster, ballots, members, reserved};
 use crate::instance::files::promise;
 use crate::instance::wal::gap;
 use crate::instance::{Instance, Session};
@@ -93,7 +93,7 @@ impl<'a> Confirmation<'a> {
         before: &'b mut Option<Elected>,
     ) -> Result<(&'b [NodeName], Reserved), Failure> {
         let (elected, reserved) = std::thread::scope(|scope| {
-            let reserved = scope.spawn(|| record::reserved(self.cluster, self.deadline));
+            let reserved = scope.spawn(|| reserved::highest(self.cluster, self.deadline));
             (before.take().map_or_else(|| self.catch_up_until_elected(session), Ok), reserved.join())
         });
         let Elected { timeline: own, voters, stand_ins, on_record } = before.insert(elected?);
@@ -104,8 +104,7 @@ impl<'a> Confirmation<'a> {
             .max(*on_record)
             .max(promise::promised_timeline(self.instance));
         let (discarded, reserved) = std::thread::scope(|scope| {
-            let discarding =
-                scope.spawn(|| ballots::discard_votes(self.cluster, voters, self.deadline).map_err(Failure::of));
+            let discarding = scope.spawn(|| ballots::discard(self.cluster, voters, self.deadline).map_err(Failure::of));
             let reserved = self.reservation.reserve_timeline(*own, used, voters);
             (discarding.join().unwrap_or(Ok(())), reserved)
         });
@@ -122,7 +121,8 @@ impl<'a> Confirmation<'a> {
         let mut hidden = None;
         let (mut waiting, mut replaying) = (None, None);
         loop {
-            let (ballots, durable) = self.ledger.while_reading_durable(|| ballots::all(self.cluster, self.deadline));
+            let (ballots, durable) =
+                self.ledger.while_reading_durable(|| ballots::read_all(self.cluster, self.deadline));
             let ballots = ballots.map_err(Failure::of)?;
             let Some(Ballot::Vote(voted_among, _)) = ballot_of(&own, &ballots) else {
                 let notify =
@@ -249,7 +249,7 @@ impl<'a> Confirmation<'a> {
     /// The nodes that could be promoted instead of this one, by the current votes; none if this node's position is
     /// unknown.
     pub(crate) fn stand_ins_by_votes(&self) -> Vec<NodeName> {
-        let (Ok(own), Ok(ballots)) = (self.node.name(), ballots::all(self.cluster, self.deadline)) else {
+        let (Ok(own), Ok(ballots)) = (self.node.name(), ballots::read_all(self.cluster, self.deadline)) else {
             return Vec::new();
         };
         match ballot_of(&own, &ballots) {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::lineage::Lineage;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::{Notebook, UnfedNote, time_since};
-use crate::cluster::{Cluster, ballots, finish, ledger, members, record, scores};
+use crate::agent::notes::{NotStreamingNote, Notebook, time_since};
+use crate::cluster::{Cluster, blind, finish, here, ledger, members, scores};
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::files::promise;
@@ -61,20 +61,20 @@ impl<'a> Exclusion<'a> {
     /// Tracks how long this standby has not been streaming, and disqualifies it if a primary that cannot see its
     /// standbys has carried on meanwhile. `streams` is `None` if unknown.
     pub(crate) fn track_stream_or_disqualify(&self, streams: Option<bool>) {
-        let before = self.notes.load().unfed;
+        let before = self.notes.load().not_streaming;
         let now = ms_since_boot();
         // A time in the future was noted before a reboot.
         let noted = before.clone().filter(|note| note.since_ms <= now);
-        let note = noted.unwrap_or_else(|| UnfedNote { since_ms: now, ..UnfedNote::default() });
+        let note = noted.unwrap_or_else(|| NotStreamingNote { since_ms: now, ..NotStreamingNote::default() });
         let away = Duration::from_millis(now - note.since_ms);
         let asks = streams == Some(false) && away >= GRACE;
-        let said = if asks { record::blind_primaries(self.cluster, self.deadline.at_most(TIME)).ok() } else { None };
+        let said = if asks { blind::heartbeats(self.cluster, self.deadline.at_most(TIME)).ok() } else { None };
         let said = said.unwrap_or_else(|| note.words.clone());
         let after = match step(streams, away, &note.words, &said) {
             Step::Anew => None,
             Step::Wait if streams.is_none() => before.clone(),
             Step::Wait => Some(note),
-            Step::Remember => Some(UnfedNote { words: said, ..note }),
+            Step::Remember => Some(NotStreamingNote { words: said, ..note }),
             Step::StrikeOff(primary) => {
                 let s = GRACE.as_secs();
                 let why = format!(
@@ -87,19 +87,20 @@ impl<'a> Exclusion<'a> {
             }
         };
         if after != before {
-            self.notes.change(|notes| notes.unfed = after);
+            self.notes.change(|notes| notes.not_streaming = after);
         }
     }
 
     /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
     pub(crate) fn strike_off_self(&self, why: String, deadline: Deadline) -> Result<(), Failure> {
         let own = self.node.name()?;
-        if ledger::query(self.cluster, deadline).map_err(Failure::of)?.lacks.contains_key(&own) {
+        if ledger::read(self.cluster, deadline).map_err(Failure::of)?.lacks.contains_key(&own) {
             return Ok(());
         }
         let lacks = Lacks { from: None, since: utc_now(), why };
         log::warn!("{own} is not to be promoted: {lacks}");
-        finish(ledger::begin_striking_off(self.cluster, &own, Some(&lacks)), deadline).map_err(Failure::of)?;
+        finish(ledger::begin_writing_disqualification(self.cluster, &own, Some(&lacks)), deadline)
+            .map_err(Failure::of)?;
         scores::write(self.cluster, &[(own, Some(Score::NEVER))], deadline).map_err(Failure::of)
     }
 
@@ -117,10 +118,10 @@ impl<'a> Exclusion<'a> {
         if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
             let lacks = self.strike_itself_off(own, came_back(own, &on_record), &on_record, deadline)?;
             // Only once, so that an administrator can reinstate the node.
-            ballots::note_here(self.cluster, deadline).map_err(Failure::of)?;
+            here::publish(self.cluster, deadline).map_err(Failure::of)?;
             on_record.lacks.insert(own.clone(), lacks);
         } else if self.ledger.nobody_is_away(own, durable, &on_record, deadline)? {
-            finish(ledger::begin_striking_off(self.cluster, own, None), deadline).map_err(Failure::of)?;
+            finish(ledger::begin_writing_disqualification(self.cluster, own, None), deadline).map_err(Failure::of)?;
             log::info!(
                 "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
             );
@@ -158,7 +159,7 @@ impl<'a> Exclusion<'a> {
         let notes = self.notes.load();
         // The attribute is also lost when its daemon restarts; the note is cleared by the probe or start with which a
         // node comes back.
-        let is_established = || Ok(notes.here || ballots::here(self.cluster, deadline)?.contains(own));
+        let is_established = || Ok(notes.here || here::nodes(self.cluster, deadline)?.contains(own));
         let facts = Facts { own, nodes: &durable.nodes, on_record };
         doubts_on_return(facts, notes.cut_off_ms.map(time_since), is_established, || members::present(deadline))
             .map_err(Failure::of)
@@ -191,7 +192,8 @@ impl<'a> Exclusion<'a> {
         deadline: Deadline,
     ) -> Result<Lacks, Failure> {
         let lacks = Lacks { from: None, since: utc_now(), why };
-        finish(ledger::begin_striking_off(self.cluster, own, Some(&lacks)), deadline).map_err(Failure::of)?;
+        finish(ledger::begin_writing_disqualification(self.cluster, own, Some(&lacks)), deadline)
+            .map_err(Failure::of)?;
         self.notes.change(|notes| notes.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
         Ok(lacks)
     }

@@ -148,7 +148,7 @@ impl<'a> FinalPositions<'a> {
 
     /// Withdraws this node's vote. Otherwise other nodes would wait for its next ballot, and try to fetch WAL from it.
     pub(crate) fn withdraw_vote(&self, own: &NodeName) {
-        let ballots = ballots::all(self.cluster, self.deadline.at_most(STEP)).unwrap_or_default();
+        let ballots = ballots::read_all(self.cluster, self.deadline.at_most(STEP)).unwrap_or_default();
         if ballots.iter().any(|(node, ballot)| node == own && matches!(ballot, Ballot::Vote(..))) {
             let withdrawn = finish(ballots::begin_publishing(self.cluster, None), self.deadline.at_most(STEP));
             withdrawn.unwrap_or_else(|error| log::warn!("cannot withdraw this node's vote: {error}"));
@@ -277,7 +277,10 @@ impl<'a> FinalPositions<'a> {
     /// Puts the position on record. The permanent attribute replaces the private one, so that a single command can
     /// discard it.
     fn leave_permanently(&self, own: &NodeName, at: Position, system: Option<SystemId>) {
-        match finish(ledger::begin_leaving(self.cluster, own, Some((at, system))), self.deadline.at_most(2 * STEP)) {
+        match finish(
+            ledger::begin_writing_final_position(self.cluster, own, Some((at, system))),
+            self.deadline.at_most(2 * STEP),
+        ) {
             Ok(()) => {
                 log::info!("final position recorded: this node has WAL up to {at}");
                 self.strikes.take_back_handed(self.deadline);
@@ -313,15 +316,15 @@ impl<'a> FinalPositions<'a> {
     pub(crate) fn withdraw(&self, role: Role, timeline: Option<Timeline>) -> Result<bool, Failure> {
         let (own, shortly) = (self.node.name()?, self.deadline.at_most(3 * STEP));
         let (ballots, durable) = std::thread::scope(|scope| {
-            let durable = scope.spawn(|| ledger::query(self.cluster, shortly));
-            (ballots::all(self.cluster, shortly), durable.join().unwrap_or(Err(ClusterError::Output("cibadmin"))))
+            let durable = scope.spawn(|| ledger::read(self.cluster, shortly));
+            (ballots::read_all(self.cluster, shortly), durable.join().unwrap_or(Err(ClusterError::Output("cibadmin"))))
         });
         let (ballots, durable) = (ballots.map_err(Failure::of)?, durable.map_err(Failure::of)?);
         let is_private = ballots.iter().any(|(node, ballot)| *node == own && matches!(ballot, Ballot::Final(..)));
         if !is_private && !durable.tells_of(&own) {
             return Ok(true);
         }
-        let there = record::primaries(self.cluster, shortly).map_err(Failure::of)?;
+        let there = record::published(self.cluster, shortly).map_err(Failure::of)?;
         let there: Vec<_> =
             there.iter().map(|record| (record.primary.clone(), record.history.last().timeline)).collect();
         let on_record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
@@ -333,7 +336,7 @@ impl<'a> FinalPositions<'a> {
         }
         if durable.tells_of(&own) {
             warn_if_unreadable(&own, &durable);
-            finish(ledger::begin_leaving(self.cluster, &own, None), shortly).map_err(Failure::of)?;
+            finish(ledger::begin_writing_final_position(self.cluster, &own, None), shortly).map_err(Failure::of)?;
         }
         Ok(true)
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
-use crate::cluster::{Cluster, record};
+use crate::cluster::{Cluster, reserved};
 use crate::instance::Instance;
 use crate::instance::files::promise;
 use crate::policy::election::durable::Durable;
@@ -102,7 +102,7 @@ impl<'a> Lineage<'a> {
     /// After another node's promotion: writes the timeline number that it reserved on this node to the file, and
     /// returns it.
     pub(crate) fn promise_what_is_reserved(&self) -> Result<Option<Timeline>, Failure> {
-        let witnessed = record::witnessed(self.cluster, self.deadline.at_most(QUESTIONS)).map_err(Failure::of)?;
+        let witnessed = reserved::by_node(self.cluster, self.deadline.at_most(QUESTIONS)).map_err(Failure::of)?;
         let reserved = witnessed.get(&self.node.name()?).copied();
         if let Some(timeline) = reserved.filter(|timeline| promise::promised_timeline(self.instance) < Some(*timeline))
         {

@@ -77,7 +77,7 @@ impl<'a> Election<'a> {
         let picked = self.note_election(candidate, own == *candidate, &among);
         let scores = if picked > 1 { self.scores_before() } else { Scores::new() };
         let durable = self.voter.cast_vote(&own, &among)?;
-        let ballots = ballots::all(self.cluster, self.deadline).map_err(Failure::of)?;
+        let ballots = ballots::read_all(self.cluster, self.deadline).map_err(Failure::of)?;
         if !is_complete(candidate, &among, &ballots) {
             return Ok(());
         }
@@ -90,7 +90,7 @@ impl<'a> Election<'a> {
                 return self.carry_out(&verdict, candidate, &scores);
             }
         }
-        let durable = durable.unwrap_or_else(|| ledger::query(self.cluster, self.deadline).map_err(Failure::of))?;
+        let durable = durable.unwrap_or_else(|| ledger::read(self.cluster, self.deadline).map_err(Failure::of))?;
         let round = Round { durable: &durable, ..round };
         let mut verdict = self.judge_and_note_voters(round)?;
         if let Verdict::Yield { theirs, ours, .. } = &verdict {

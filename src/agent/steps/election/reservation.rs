@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::lineage::Lineage;
 use crate::agent::context::Context;
-use crate::cluster::{Cluster, record};
+use crate::cluster::{Cluster, record, reserved};
 use crate::instance::server::standbys;
 use crate::instance::wal::placeholder;
 use crate::instance::{Instance, Session};
@@ -88,7 +88,7 @@ impl<'a> Reservation<'a> {
     fn keep_number(&self, timeline: Timeline, keepers: &[NodeName]) -> Result<bool, Failure> {
         let (promised, reserved) = std::thread::scope(|scope| {
             let promised = scope.spawn(|| self.lineage.promise_own(timeline));
-            let reserved = record::reserve(self.cluster, timeline, keepers, self.deadline).map_err(Failure::of);
+            let reserved = reserved::publish(self.cluster, timeline, keepers, self.deadline).map_err(Failure::of);
             (promised.join().unwrap_or(false), reserved)
         });
         reserved?;

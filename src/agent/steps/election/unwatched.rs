@@ -94,7 +94,7 @@ impl<'a> Unwatched<'a> {
     /// Records the last primary's final position. Pacemaker promotes another node as soon as it learns that this server
     /// is down, and runs no action here until the maintenance ends.
     fn leave_in_maintenance(&self, deadline: Deadline) {
-        let record = record::last_primary(self.cluster, deadline).ok().flatten();
+        let record = record::read(self.cluster, deadline).ok().flatten();
         if record.is_some_and(|record| self.node.name().is_ok_and(|own| own == record.primary)) {
             self.final_position.record_unstopped();
         }
@@ -102,9 +102,7 @@ impl<'a> Unwatched<'a> {
 
     fn strike_off_unwatched(&self) -> Result<(), Failure> {
         let (own, deadline) = (self.node.name()?, self.deadline.at_most(TIME));
-        let Some(last) =
-            record::last_primary(self.cluster, deadline).map_err(Failure::of)?.map(|record| record.primary)
-        else {
+        let Some(last) = record::read(self.cluster, deadline).map_err(Failure::of)?.map(|record| record.primary) else {
             return Ok(());
         };
         if last == own {

@@ -84,7 +84,7 @@ impl<'a> Voter<'a> {
     /// A vote replaces this node's previous ballot, so an unknown position keeps the published one as a lower bound.
     fn with_published_minimum(&self, vote: Vote, own: &NodeName, durable: Option<&Durable>) -> Result<Vote, Failure> {
         let Vote::Unknown { why, at_least } = vote else { return Ok(vote) };
-        let ballots = ballots::all(self.cluster, self.deadline).map_err(Failure::of)?;
+        let ballots = ballots::read_all(self.cluster, self.deadline).map_err(Failure::of)?;
         Ok(Vote::Unknown { why, at_least: at_least.max(published_minimum(own, &ballots, durable)) })
     }
 

@@ -55,8 +55,8 @@ impl<'a> Provenance<'a> {
         }
         let own = self.node.name()?;
         let timeline = standbys::sending(session, deadline).map_err(Failure::of)?.timeline;
-        let record = record::last_primary(self.cluster, deadline).map_err(Failure::of)?;
-        let primaries = record::primaries(self.cluster, deadline).map_err(Failure::of)?;
+        let record = record::read(self.cluster, deadline).map_err(Failure::of)?;
+        let primaries = record::published(self.cluster, deadline).map_err(Failure::of)?;
         let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
         let primary_elsewhere = primaries.iter().any(|record| record.primary != own);
         let by_hand = promise::timeline_by_hand(self.instance).is_some_and(|noted| noted.timeline == timeline);
@@ -134,7 +134,7 @@ impl<'a> Provenance<'a> {
             "this instance accepts writes but Pacemaker has not promoted it: it was promoted or started manually; it \
              sets no promotion scores and is to be demoted, and what it wrote is kept aside when it is rewound; to \
              keep it instead, if no other node is the primary, remove the record of the last primary: {}",
-            record::way_to_remove_record(self.cluster)
+            record::remove_command(self.cluster)
         )
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
 use crate::agent::steps::checks::Checks;
-use crate::cluster::{Cluster, finish, record};
+use crate::cluster::{Cluster, finish, oldest, record};
 use crate::instance::files::control;
 use crate::instance::server::{archiver, standbys};
 use crate::instance::wal::timelines;
@@ -70,7 +70,7 @@ impl<'a> Publisher<'a> {
             timelines::history_of(self.instance, timeline, control.segment_size, deadline).map_err(Failure::of)?;
         let stored = match read {
             Some(read) => read.why_unreadable(&Stored::Record).map(Err).or(read.record.map(Ok)),
-            None => record::stored(self.cluster, deadline).map_err(Failure::of)?,
+            None => record::read_versioned(self.cluster, deadline).map_err(Failure::of)?,
         };
         let (written, may_write) = match stored.transpose() {
             Ok(written) => (written, true),
@@ -81,10 +81,10 @@ impl<'a> Publisher<'a> {
         let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
         let history = timelines::with_ids_since(self.instance, history, since, control.segment_size, deadline);
         let record = Record { system: control.system, primary: self.node.name()?, history };
-        let publishing = record::begin_publishing_primary(self.cluster, Some(&record)).map_err(Failure::of)?;
+        let publishing = record::begin_publishing(self.cluster, Some(&record)).map_err(Failure::of)?;
         if may_write && written.as_ref() != Some(&record) {
             log::info!("the record in the cluster configuration: {record}");
-            record::write_record(self.cluster, &record, deadline).map_err(Failure::of)?;
+            record::write(self.cluster, &record, deadline).map_err(Failure::of)?;
         }
         publishing.finish(deadline).map(drop).map_err(Failure::of)
     }
@@ -103,7 +103,7 @@ impl<'a> Publisher<'a> {
     pub(crate) fn withdraw(&self) {
         let has_oldest = self.request.in_cluster() && self.notes.load().published_oldest.is_some();
         let mut started = self.begin_withdrawing();
-        started.extend(has_oldest.then(|| record::begin_publishing_oldest(self.cluster, None).ok()).flatten());
+        started.extend(has_oldest.then(|| oldest::begin_publishing(self.cluster, None).ok()).flatten());
         self.finish_withdrawing(started);
         self.notes.change(|notes| notes.published_oldest = None);
     }
@@ -115,7 +115,7 @@ impl<'a> Publisher<'a> {
             return Vec::new();
         }
         let published = self.notes.load().published_timeline;
-        published.and_then(|_| record::begin_publishing_primary(self.cluster, None).ok()).into_iter().collect()
+        published.and_then(|_| record::begin_publishing(self.cluster, None).ok()).into_iter().collect()
     }
 
     /// Waits briefly for the withdrawal; a failure is a warning. If the action is killed first, the notes remain for
@@ -147,7 +147,7 @@ impl<'a> Publisher<'a> {
         if before.published_oldest.as_deref() == Some(oldest.as_str()) {
             return;
         }
-        match finish(record::begin_publishing_oldest(self.cluster, Some(&oldest)), deadline) {
+        match finish(oldest::begin_publishing(self.cluster, Some(&oldest)), deadline) {
             Ok(()) => self.notes.save(&Notes { published_oldest: Some(oldest), ..before.clone() }, &before),
             Err(error) => log::warn!("the oldest WAL was not published: {error}"),
         }

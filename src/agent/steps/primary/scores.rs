@@ -167,7 +167,7 @@ impl<'a> Scoring<'a> {
         }
         let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
         if !scores.contains_key(own) {
-            notes.tell_all_again();
+            notes.publish_all_again();
         }
         notes.scores = Some(memory_of(&scores, senders));
         self.judge_by(scores, own, sending, notes, deadline)
@@ -225,7 +225,7 @@ impl<'a> Scoring<'a> {
         if self.scores_of_new_daemon(deadline)?.contains_key(own) {
             return Ok(false);
         }
-        self.notes.change(Notes::tell_all_again);
+        self.notes.change(Notes::publish_all_again);
         scores::write(self.cluster, &[(own.clone(), Some(Score::PRIMARY))], deadline)?;
         let restored = scores::let_pacemaker_notice(self.cluster, &[(own.clone(), Score::PRIMARY)], self.deadline);
         let outcome = match restored {

@@ -57,7 +57,7 @@ impl<'a> Strikes<'a> {
     /// Which nodes to disqualify and to reinstate, and the resulting set of disqualified nodes.
     pub(crate) fn judge_strikes(&self, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
         let roster = notes.roster.clone().unwrap_or_default();
-        let mut struck: BTreeSet<NodeName> = parsed(&roster.struck);
+        let mut struck: BTreeSet<NodeName> = parsed(&roster.disqualified);
         let nodes: BTreeSet<_> = parsed(&roster.nodes).into_iter().chain(look.scores.keys().cloned()).into_set();
         let Look { own, connected, maxlag, away_for, .. } = *look;
         let end = look.at.map_or(Lsn(0), |at| at.end);
@@ -80,7 +80,7 @@ impl<'a> Strikes<'a> {
         let since = |node: &NodeName| notes.missing.get(node.as_str()).copied().unwrap_or(now);
         notes.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).into_map();
         let Some(roster) = notes.roster.as_mut() else { return };
-        let mut struck = parsed(&roster.struck);
+        let mut struck = parsed(&roster.disqualified);
         for (node, is_struck) in self.write_lacks(look, plan.strike, &plan.take_back, deadline) {
             if is_struck {
                 // Makes the next monitor read the record and find the disqualification unconfirmed.
@@ -90,7 +90,7 @@ impl<'a> Strikes<'a> {
                 struck.remove(&node)
             };
         }
-        roster.struck = names(&struck);
+        roster.disqualified = names(&struck);
     }
 
     /// Reads the nodes and their disqualifications again unless the notes are fresh, since an administrator may
@@ -107,7 +107,7 @@ impl<'a> Strikes<'a> {
         if notes.roster.as_ref().is_some_and(Roster::is_fresh) {
             return None;
         }
-        let durable = ledger::query(self.cluster, deadline);
+        let durable = ledger::read(self.cluster, deadline);
         let durable = durable.map_err(|error| log::warn!("cannot see which nodes are disqualified: {error}")).ok()?;
         let is_old = |timeline| self.is_out_of_date(&durable, own, timeline, deadline);
         if notes.published_timeline.is_some() && timeline.is_some_and(is_old) {
@@ -118,7 +118,7 @@ impl<'a> Strikes<'a> {
         self.confirm_strikes(&durable, deadline);
         let struck = durable.lacks.keys().map(ToString::to_string).collect();
         let nodes = durable.nodes.iter().map(ToString::to_string).collect();
-        notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, struck });
+        notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified: struck });
         Some(durable)
     }
 
@@ -130,9 +130,10 @@ impl<'a> Strikes<'a> {
             return;
         }
         for (node, lacks) in strikes {
-            if let Err(error) =
-                finish(ledger::begin_striking_off(self.cluster, node, Some(&lacks)), deadline.at_most(WRITE))
-            {
+            if let Err(error) = finish(
+                ledger::begin_writing_disqualification(self.cluster, node, Some(&lacks)),
+                deadline.at_most(WRITE),
+            ) {
                 return log::warn!("cannot confirm the disqualification of {node} yet: {error}");
             }
         }
@@ -140,7 +141,7 @@ impl<'a> Strikes<'a> {
 
     fn forget_announced(&self, durable: &Durable, deadline: Deadline) {
         let Some(timeline) = durable.announced.filter(|_| durable.announced_is_on_record()) else { return };
-        match finish(record::begin_forgetting_announced(self.cluster, timeline), deadline.at_most(WRITE)) {
+        match finish(record::begin_removing_announced(self.cluster, timeline), deadline.at_most(WRITE)) {
             Ok(()) => log::info!("timeline {timeline}, which a promotion had announced, is on record"),
             Err(error) => log::warn!("cannot remove the announcement of timeline {timeline}: {error}"),
         }
@@ -156,7 +157,7 @@ impl<'a> Strikes<'a> {
 
     /// The disqualified nodes that are streaming now. This primary's monitor would reinstate them shortly.
     pub(crate) fn struck_and_connected(&self, session: &Session) -> Vec<String> {
-        let struck = self.notes.load().roster.unwrap_or_default().struck;
+        let struck = self.notes.load().roster.unwrap_or_default().disqualified;
         if struck.is_empty() {
             return struck;
         }
@@ -170,7 +171,7 @@ impl<'a> Strikes<'a> {
     /// record. The cluster continues with them, and this node must know that if it comes back alone.
     pub(crate) fn take_back_handed(&self, deadline: Deadline) {
         for node in parsed(&self.notes.load().handed_to) {
-            match finish(ledger::begin_striking_off(self.cluster, &node, None), deadline.at_most(WRITE)) {
+            match finish(ledger::begin_writing_disqualification(self.cluster, &node, None), deadline.at_most(WRITE)) {
                 Ok(()) => log::info!("{node} received all of this primary's WAL: it may be promoted again"),
                 Err(error) => {
                     log::warn!("{node} stays disqualified although it received all of this primary's WAL: {error}")
@@ -196,7 +197,7 @@ impl<'a> Strikes<'a> {
                     Some(lacks) => log::warn!("{node} is not to be promoted: {lacks}"),
                     None => log::info!("{node} has caught up with this primary: it may be promoted again"),
                 }
-                let writing = ledger::begin_striking_off(self.cluster, &node, lacks.as_ref());
+                let writing = ledger::begin_writing_disqualification(self.cluster, &node, lacks.as_ref());
                 (node, lacks.is_some(), writing)
             })
             .collect();

@@ -101,10 +101,10 @@ pub(super) fn check_volume(instance: &Instance, notes: &mut SlotNotes) -> Option
 /// How long no WAL receiver has been streaming. Updates the notes.
 pub(super) fn track_stream(keeper: &mut Keeper<'_>) -> Duration {
     if keeper.facts.streaming {
-        keeper.notes.unfed_since_ms = None;
+        keeper.notes.not_streaming_since_ms = None;
         return Duration::ZERO;
     }
-    time_since(*keeper.notes.unfed_since_ms.get_or_insert_with(now))
+    time_since(*keeper.notes.not_streaming_since_ms.get_or_insert_with(now))
 }
 
 /// The replay position at the previous check, if the slots are due for a check against the primary's published hold.

@@ -171,7 +171,7 @@ pub(super) fn publish(keeper: &mut Keeper<'_>, word: Option<String>) {
         return;
     }
     let deadline = keeper.deadline.at_most(QUESTION);
-    let published = hold::begin_publishing_hold(keeper.cluster, word.as_deref());
+    let published = hold::begin_publishing(keeper.cluster, word.as_deref());
     let published = crate::cluster::finish(published, deadline);
     match published {
         Ok(()) => {

@@ -89,7 +89,7 @@ impl<'a> Slots<'a> {
     /// Starts withdrawing the hold that this node published as the primary.
     pub(crate) fn begin_withdrawing_hold(&self) -> Option<Running> {
         self.notes.load().slots.published?;
-        let begun = hold::begin_publishing_hold(self.cluster, None);
+        let begun = hold::begin_publishing(self.cluster, None);
         begun.map_err(|e| log::warn!("cannot withdraw what this node published about slots: {e}")).ok()
     }
 

@@ -1,0 +1,30 @@
+//! The oldest WAL that the primary still has: the private attribute `pgbaton-<resource>-oldest`.
+
+use super::formats::{self, unreadable_attribute};
+use super::{Cluster, ClusterError, attributes};
+use crate::sys::{Deadline, Running};
+use crate::types::{Lsn, NodeName};
+
+/// The oldest WAL that this primary has published. Other nodes' values are ignored: a former primary may not have
+/// withdrawn its own.
+///
+/// # Errors
+/// When the attribute daemon does not answer, or the attribute cannot be read.
+pub fn of_primary(cluster: &Cluster, primary: &NodeName, deadline: Deadline) -> Result<Option<Lsn>, ClusterError> {
+    let entries = attributes::read(&name(cluster), deadline)?;
+    let Some(entry) = entries.iter().find(|entry| entry.node == *primary) else { return Ok(None) };
+    let oldest = formats::read(&entry.value, |text| text.parse().ok());
+    oldest.map(Some).map_err(|why| unreadable_attribute(&name(cluster), entry, why))
+}
+
+/// Starts publishing this primary's oldest WAL. `None` withdraws it.
+///
+/// # Errors
+/// When the tool cannot be started.
+pub fn begin_publishing(cluster: &Cluster, oldest: Option<&str>) -> Result<Running, ClusterError> {
+    attributes::begin_writing(cluster, &name(cluster), oldest, None, true)
+}
+
+fn name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-oldest", cluster.resource)
+}
