@@ -1,8 +1,85 @@
 //! pgbaton: PostgreSQL high availability under Pacemaker.
 //!
-//! One action is a small loop: facts, policy, one step, facts again. [`policy`] decides and does
-//! nothing else; [`instance`] knows the local PostgreSQL, [`cluster`] knows Pacemaker, [`action`] is
-//! the only place that sees all three.
+//! Pacemaker runs one executable for each action. An action is a small loop under one deadline: gather facts, ask a
+//! policy, take one step, gather facts again. Whatever matters is read again by the next action, so one that was killed
+//! halfway does no harm. Quorum, fencing, membership and the virtual address stay with Pacemaker and Corosync.
+//!
+//! # The rooms
+//!
+//! ```text
+//!         Pacemaker                            an administrator
+//!             |                                       |
+//!   +---------v-------------------+      +------------v------+
+//!   | agent                       |      | operator          |    act, and log
+//!   | one file per action; steps/ |      | one per command   |
+//!   +----+-------------------+----+      +---------+---------+
+//!        |                   |                     |
+//!   +----v----+     +--------v---------------------v---------+
+//!   | ocf     |     | survey                                 |    gathers facts
+//!   +----+----+     +--------+---------------------+---------+
+//!        |                   |                     |
+//!        |          +--------v--------+   +--------v---------+
+//!        |          | instance        |   | cluster          |    do the I/O
+//!        |          | PostgreSQL      |   | Pacemaker        |
+//!        |          +---+---------+---+   +---+----------+---+
+//!        |              |         +-----------|------+   |
+//!        |          +---v---------------------v--+ +-v---v---+
+//!        |          | policy                     | | sys     |    policy decides
+//!        |          +-------------+--------------+ +---------+
+//!   +----v------------------------v--------------+
+//!   | parameters, and below them types           |                values
+//!   +--------------------------------------------+
+//! ```
+//!
+//! A room may import every room that its arrows lead to, directly or further down; `operator` may use `ocf` too.
+//!
+//! | Room | What is there |
+//! |---|---|
+//! | [`types`] | Values: positions, histories, votes, scores, exit codes. |
+//! | [`parameters`] | One table. The meta-data, README's table and the manual page are made from it. |
+//! | [`policy`] | The decisions: facts in, verdict out. Each file opens with its rules and has the tests that prove them. |
+//! | [`sys`] | Programs, privileges, deadlines, the log. The only `unsafe`. |
+//! | [`instance`] | The local PostgreSQL, as modules of functions. It knows nothing of Pacemaker. |
+//! | [`cluster`] | Pacemaker's tools, and the formats of all that agents exchange ([`cluster::formats`]). |
+//! | [`survey`] | Facts from both. It changes nothing; a missing fact is a value, which the caller logs. |
+//! | [`ocf`] | The protocol: request, notification, exit reason, meta-data. |
+//! | [`agent`] | Each action's story in its `run`. A subject in `steps/` is a struct whose fields name all that it needs. |
+//! | [`operator`] | Commands for people. |
+//!
+//! `tests/sources` holds these imports. It also fails on a circle of files, on a clock or I/O in `types`, `parameters`
+//! or `policy`, on logging in `survey`, on a type with more than 25 methods, and on an unlisted long file or function.
+//!
+//! # Why was this node promoted?
+//!
+//! Pacemaker picks the candidate by its promotion score. The election then confirms that choice or overrules it.
+//!
+//! 1. `agent/steps/election/poll.rs`: before the promotion every node publishes its WAL position as a vote. The node
+//!    that finds the votes complete asks for a verdict, and corrects the scores if the candidate must not be promoted.
+//!    `promote` asks once more.
+//! 2. [`policy/election/rules.rs`](policy::election::rules): the eight rules that give the verdict. `Promote` carries
+//!    its grounds: the candidate's position, every other node's, and why a missing node was not waited for.
+//! 3. [`policy/election/words.rs`](policy::election::words): the verdict as the log line `election of NODE: ...`.
+//!
+//! # What happens to a returning node?
+//!
+//! 1. `agent/steps/rejoin/entry.rs`: before `start` launches the server, the instance is compared with the primary.
+//! 2. [`survey/rejoin.rs`](survey::rejoin): the facts of that comparison, from the control file and the WAL.
+//! 3. [`policy/rejoin/standing.rs`](policy::rejoin::standing): follow, rewind, clone or refuse.
+//! 4. `agent/steps/rejoin/plan.rs`: the plan is written to a marker beside the data directory, and a worker is started.
+//!    It may outlast the action; `monitor` then reports its progress, and launches the server when it is done.
+//! 5. [`instance/rejoin/worker.rs`](instance::rejoin::worker): the worker rewinds, or clones where a rewind cannot work
+//!    and `rejoin=clone` allows it.
+//! 6. [`instance/rejoin/rewind/mod.rs`](instance::rejoin::rewind): what only this node has is kept aside, and only then
+//!    `pg_rewind` runs. For a clone, [`basebackup.rs`](instance::rejoin::basebackup) takes this file's place.
+//!
+//! # Where a change goes
+//!
+//! | To add | Edit |
+//! |---|---|
+//! | a parameter | `parameters/table.rs` and the file that uses it; `make docs` then regenerates the documents |
+//! | an OCF action | `ocf/request.rs` for its word, a new file in `agent/`, and `agent/mod.rs` to call it |
+//! | a fact from PostgreSQL | its query in `instance/server/`, and the file that uses it |
+//! | a rule of the election | `policy/election/rules.rs`, which has its tests too; only a new kind of verdict needs more |
 
 pub mod agent;
 pub mod cluster;

@@ -6,8 +6,8 @@ use super::context::{Context, Outcome, out_of_time};
 use super::notes::Notebook;
 use super::steps::election::final_position::FinalPositions;
 use super::steps::elsewhere::Elsewhere;
+use super::steps::primary::disqualifications::Disqualifications;
 use super::steps::primary::record::Publisher;
-use super::steps::primary::strikes::Strikes;
 use super::steps::server::give_way::Check;
 use super::steps::server::launch::Launch;
 use super::steps::server::relaunch::{Launching, Relaunch};
@@ -55,7 +55,7 @@ pub(super) struct Demote<'a> {
     relaunch: Relaunch<'a>,
     shutdown: Shutdown<'a>,
     slots: Slots<'a>,
-    strikes: Strikes<'a>,
+    disqualifications: Disqualifications<'a>,
     transition: Transition<'a>,
 }
 
@@ -76,7 +76,7 @@ impl<'a> Demote<'a> {
             relaunch: Relaunch::new(context),
             shutdown: Shutdown::new(context),
             slots: Slots::new(context),
-            strikes: Strikes::new(context),
+            disqualifications: Disqualifications::new(context),
             transition: Transition::new(context),
         }
     }
@@ -99,11 +99,13 @@ impl<'a> Demote<'a> {
             };
             match step {
                 Step::Done => return Ok(ExitCode::Success),
-                Step::Gone | Step::RefuseAbsent(_) if self.directory.is_on_its_way() => return Ok(ExitCode::Success),
+                Step::Gone | Step::RefuseAbsent(_) if self.directory.is_being_rebuilt() => {
+                    return Ok(ExitCode::Success);
+                }
                 Step::Gone => return self.step_down_without_server(),
                 Step::Restart(Manner::Fast) => return self.restart_as_standby(found.session.as_ref()),
                 Step::Restart(Manner::Force) => return self.restart_what_is_stuck(),
-                Step::EndOrphans => {
+                Step::TerminateOrphans => {
                     // They may be blocked on a disk. The stop that follows decides how long to tolerate that.
                     let ended = shutdown::terminate_orphans(self.instance, self.deadline.at_most(STALLED));
                     ended.map_err(Failure::of)?;
@@ -115,7 +117,7 @@ impl<'a> Demote<'a> {
                         shutdown::stop(self.instance, budget(time), &[], &|| self.elsewhere.successor(None).is_some());
                     ended.map_err(Failure::of)?;
                 }
-                Step::EndShutdown => self.shutdown.end_shutdown()?,
+                Step::FinishShutdown => self.shutdown.finish_shutdown()?,
                 Step::RefuseAbsent(what) => return Err(Failure::new(ExitCode::NotInstalled, what)),
                 Step::Recovering | Step::Wait if pace.step(self.deadline) => {}
                 Step::Recovering | Step::Wait => {
@@ -152,7 +154,8 @@ impl<'a> Demote<'a> {
         let time = self.deadline.remaining() * 6 / 10;
         let close = session.map(|session| self.peers.close_standbys(session, CLOSE));
         let is_elsewhere = || self.elsewhere.successor(close.as_deref()).is_some();
-        let handed = session.map(|session| self.strikes.struck_and_connected(session)).unwrap_or_default();
+        let handed =
+            session.map(|session| self.disqualifications.disqualified_but_streaming(session)).unwrap_or_default();
         let decoding = session.and_then(|session| standbys::decoding(session, self.deadline.at_most(ONE_LOOK)).ok());
         let is_last = self.is_the_clusters_primary();
         let withdrawing = self.begin_stepping_down();
@@ -201,7 +204,7 @@ impl<'a> Demote<'a> {
         }
         let left = self.final_position.record_checkpoint(ending);
         let started = self.launch.launch_standby(Check::Nothing, launching);
-        self.final_position.finish_leaving(left);
+        self.final_position.finish_publishing(left);
         self.publisher.finish_withdrawing(withdrawing.published);
         self.slots.finish_withdrawing_hold(withdrawing.hold);
         started.map(|()| ExitCode::Success)

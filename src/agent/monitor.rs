@@ -8,13 +8,13 @@ use super::steps::archiving::Archiving;
 use super::steps::blind::Blind;
 use super::steps::election::candidacy::Candidacy;
 use super::steps::election::final_position::FinalPositions;
-use super::steps::election::unwatched::Unwatched;
+use super::steps::election::unmonitored::Unmonitored;
 use super::steps::elsewhere::Elsewhere;
 use super::steps::follow::Follower;
 use super::steps::primary::origin::Provenance;
 use super::steps::primary::scores::Scoring;
-use super::steps::rejoin::mending::Mending;
 use super::steps::rejoin::monitor::RejoinMonitor;
+use super::steps::rejoin::repair::Repair;
 use super::steps::report::{Report, healthy};
 use super::steps::server::recovery::CrashRecovery;
 use super::steps::server::unarchived::Unarchived;
@@ -58,7 +58,7 @@ pub(super) struct Monitor<'a> {
     elsewhere: Elsewhere<'a>,
     final_position: FinalPositions<'a>,
     follow: Follower<'a>,
-    mending: Mending<'a>,
+    repair: Repair<'a>,
     provenance: Provenance<'a>,
     recovery: CrashRecovery<'a>,
     rejoin: RejoinMonitor<'a>,
@@ -67,7 +67,7 @@ pub(super) struct Monitor<'a> {
     slots: Slots<'a>,
     standby: Standby<'a>,
     unarchived: Unarchived<'a>,
-    unwatched: Unwatched<'a>,
+    unmonitored: Unmonitored<'a>,
 }
 
 impl<'a> Monitor<'a> {
@@ -83,7 +83,7 @@ impl<'a> Monitor<'a> {
             elsewhere: Elsewhere::new(context),
             final_position: FinalPositions::new(context),
             follow: Follower::new(context),
-            mending: Mending::new(context),
+            repair: Repair::new(context),
             provenance: Provenance::new(context),
             recovery: CrashRecovery::new(context),
             rejoin: RejoinMonitor::new(context),
@@ -92,7 +92,7 @@ impl<'a> Monitor<'a> {
             slots: Slots::new(context),
             standby: Standby::new(context),
             unarchived: Unarchived::new(context),
-            unwatched: Unwatched::new(context),
+            unmonitored: Unmonitored::new(context),
         }
     }
 
@@ -119,7 +119,7 @@ impl<'a> Monitor<'a> {
                 if role == Role::Standby {
                     self.fail_when_suspended()?;
                 }
-                let shut_out = self.report.note_shut_out(refused.as_deref().map(|why| (role, why)));
+                let login_refused = self.report.note_login_refused(refused.as_deref().map(|why| (role, why)));
                 if refused.is_none() {
                     self.warn_of_renamed();
                 }
@@ -139,15 +139,15 @@ impl<'a> Monitor<'a> {
                         (Role::Standby, Some(session)) => self.look_after_standby(session),
                         (_, None) => self.blind.look_after(role),
                     };
-                    condition.or(shut_out).map_or(healthy(role), |condition| self.report.publish(&condition))
+                    condition.or(login_refused).map_or(healthy(role), |condition| self.report.publish(&condition))
                 }
             }
         };
         if probe && code == ExitCode::NotRunning {
             self.final_position.record_after_probe();
-            self.unwatched.record_down_in_maintenance();
+            self.unmonitored.record_down_in_maintenance();
         } else if !probe && code != ExitCode::NotRunning {
-            self.unwatched.note_watched();
+            self.unmonitored.note_monitored();
         }
         Ok(code)
     }
@@ -172,11 +172,11 @@ impl<'a> Monitor<'a> {
             };
             let is_recovering = found.state == State::Starting;
             // There is no need to wait for a standby that makes progress: it serves no clients yet.
-            let is_on_its_way = is_recovering && {
+            let is_being_rebuilt = is_recovering && {
                 let watch = recovery.get_or_insert_with(|| progress::watch_recovery(self.instance));
-                signal_file::has_standby_signal(self.instance) && self.recovery.gets_somewhere(watch)
+                signal_file::has_standby_signal(self.instance) && self.recovery.makes_progress(watch)
             };
-            if is_on_its_way || !pace.step(patience) {
+            if is_being_rebuilt || !pace.step(patience) {
                 return recovery.filter(|_| is_recovering).map(Found::Recovering).ok_or(failure);
             }
         }
@@ -223,7 +223,7 @@ impl<'a> Monitor<'a> {
             Answer::Failed(code, why) => Err(Failure::new(code, why)),
             _ if self.request.meta.probe || !self.request.in_cluster() => Ok(healthy(role)),
             _ => {
-                if let Some(condition) = self.mending.end_makeshift_of_shut()? {
+                if let Some(condition) = self.repair.drop_overrides_if_closed()? {
                     return Ok(self.report.publish(&condition));
                 }
                 let why_not = if role == Role::Standby { self.candidacy.stand_while_recovering() } else { None };
@@ -263,7 +263,7 @@ impl<'a> Monitor<'a> {
         self.candidacy.note_here(Role::Primary, published.map(Timeline));
         self.slots.maintain(Role::Primary, session);
         self.archiving.archive_past_partial(session);
-        self.archiving.archive_planted(session);
+        self.archiving.archive_placeholders(session);
         self.unarchived.look_after(session, Role::Primary, false);
         Ok(condition)
     }

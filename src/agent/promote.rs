@@ -15,7 +15,7 @@ use crate::instance::server::observe;
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
 use crate::policy::election::origin::Origin;
-use crate::policy::lifecycle::makeshift::Archive;
+use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::{Step, next};
 use crate::policy::lifecycle::start::{self, RECOVERY};
@@ -68,11 +68,11 @@ impl<'a> Promote<'a> {
         let (mut look, mut answered) = (Instant::now() + RECOVERY, Instant::now());
         loop {
             let found = observe::observe(self.instance, self.deadline.at_most(Duration::from_secs(2)));
-            self.give_way.bear_silence(&found.state, &mut answered, Check::Nothing)?;
+            self.give_way.fail_if_unresponsive(&found.state, &mut answered, Check::Nothing)?;
             let mut step = next(&found.state);
             if found.state == State::Starting && Instant::now() >= look {
                 look = Instant::now() + BETWEEN_LOOKS;
-                if self.positions.is_done_but_shut() {
+                if self.positions.is_replayed_but_closed() {
                     log::warn!("the server has replayed its WAL but accepts no connections yet; promoting it anyway");
                     step = Step::Elect;
                 }

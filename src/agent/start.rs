@@ -7,7 +7,7 @@ use super::fallback::Fallback;
 use super::notes::Notebook;
 use super::steps::checks::Checks;
 use super::steps::election::candidacy::Candidacy;
-use super::steps::election::unwatched::Unwatched;
+use super::steps::election::unmonitored::Unmonitored;
 use super::steps::follow::Follower;
 use super::steps::server::give_way::Check;
 use super::steps::server::launch::Launch;
@@ -33,7 +33,7 @@ pub(super) struct Start<'a> {
     follow: Follower<'a>,
     launch: Launch<'a>,
     ledger: Ledger<'a>,
-    unwatched: Unwatched<'a>,
+    unmonitored: Unmonitored<'a>,
 }
 
 impl<'a> Start<'a> {
@@ -50,7 +50,7 @@ impl<'a> Start<'a> {
             follow: Follower::new(context),
             launch: Launch::new(context),
             ledger: Ledger::new(&context.node),
-            unwatched: Unwatched::new(context),
+            unmonitored: Unmonitored::new(context),
         }
     }
 
@@ -61,7 +61,7 @@ impl<'a> Start<'a> {
         if !self.request.in_cluster() {
             return self.launch.become_standby(Check::Configuration).map(|()| ExitCode::Success);
         }
-        self.unwatched.strike_off_if_unwatched();
+        self.unmonitored.disqualify_if_unmonitored();
         self.notes.change(|notes| {
             (notes.state_seen, notes.state_shown, notes.looks_without_stream) = (None, None, 0);
             notes.handed_to.clear();
@@ -83,7 +83,7 @@ impl<'a> Start<'a> {
             let durable = durable.join().unwrap_or_default();
             let last_primary = durable.as_ref().and_then(|durable| durable.record.as_ref());
             self.checks
-                .stop_for(last_primary.and_then(|last| self.comparison.complaint_of_foreign(last)).as_slice())?;
+                .stop_for(last_primary.and_then(|last| self.comparison.foreign_system_error(last)).as_slice())?;
             self.follow.follow_after_start();
             Ok(ExitCode::Success)
         })

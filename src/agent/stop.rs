@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::context::{Context, Outcome};
 use super::notes::Notebook;
 use super::steps::election::final_position::{Ended, FinalPositions};
-use super::steps::election::unwatched::Unwatched;
+use super::steps::election::unmonitored::Unmonitored;
 use super::steps::elsewhere::Elsewhere;
 use super::steps::primary::record::Publisher;
 use super::steps::report::Report;
@@ -35,7 +35,7 @@ pub(super) struct Stop<'a> {
     report: Report<'a>,
     shutdown: Shutdown<'a>,
     slots: Slots<'a>,
-    unwatched: Unwatched<'a>,
+    unmonitored: Unmonitored<'a>,
 }
 
 impl<'a> Stop<'a> {
@@ -51,7 +51,7 @@ impl<'a> Stop<'a> {
             report: Report::new(context),
             shutdown: Shutdown::new(context),
             slots: Slots::new(context),
-            unwatched: Unwatched::new(context),
+            unmonitored: Unmonitored::new(context),
         }
     }
 
@@ -62,7 +62,7 @@ impl<'a> Stop<'a> {
         supervisor::end_worker(self.instance, self.deadline)?;
         let withdrawing = self.slots.begin_withdrawing_hold();
         if self.request.in_cluster() {
-            self.unwatched.strike_off_if_unwatched();
+            self.unmonitored.disqualify_if_unmonitored();
         }
         let restarts = self.begin_stop();
         let ended = match processes::is_running(self.instance) {
@@ -70,7 +70,7 @@ impl<'a> Stop<'a> {
                 let ended = self
                     .shutdown
                     .end(for_shutdown(self.deadline.remaining()), &[], &|| self.elsewhere.successor(None).is_some());
-                ended.inspect_err(|_| self.leave_before_fencing())?.into()
+                ended.inspect_err(|_| self.record_before_fencing())?.into()
             }
             false => Ended::Before,
         };
@@ -83,7 +83,7 @@ impl<'a> Stop<'a> {
 
     /// Publishes the final position of a standby that cannot be stopped: fencing follows and wipes the node's
     /// attributes. A fenced primary counts as lost, so WAL that only it had blocks no election.
-    fn leave_before_fencing(&self) {
+    fn record_before_fencing(&self) {
         if self.final_position.seen_as_primary().is_none() {
             self.final_position.record(Ended::Never, false);
         }

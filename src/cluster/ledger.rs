@@ -21,7 +21,7 @@
 use roxmltree::Document;
 
 use super::{Cluster, ClusterError, bounded, formats, record};
-use crate::policy::election::candidacy::Lacks;
+use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::durable::Durable;
 use crate::sys::{Deadline, Program, Running, utc_now};
 use crate::types::{NodeName, Position, Stored, SystemId, Timeline};
@@ -107,9 +107,9 @@ pub fn give_up_command(cluster: &Cluster, node: &NodeName, left: Position) -> St
 pub fn begin_writing_disqualification(
     cluster: &Cluster,
     node: &NodeName,
-    lacks: Option<&Lacks>,
+    lacks: Option<&Disqualification>,
 ) -> Result<Running, ClusterError> {
-    let value = lacks.map(|Lacks { from, since, why }| match from {
+    let value = lacks.map(|Disqualification { from, since, why }| match from {
         Some(at) => format!("1 {} {} {since} {why}", at.timeline, at.end),
         None => format!("1 - - {since} {why}"),
     });
@@ -179,10 +179,10 @@ fn announced(text: &str) -> Option<Timeline> {
 }
 
 /// `<revision> <timeline> <lsn> <time> <why>`. Any other text disqualifies, too, and is quoted as the reason.
-fn lacks(text: &str) -> Lacks {
+fn lacks(text: &str) -> Disqualification {
     let words: Vec<_> = text.trim().splitn(5, ' ').collect();
     let word = |number: usize| words.get(number).copied().filter(|word| !word.is_empty());
-    Lacks {
+    Disqualification {
         from: position(text),
         since: word(3).unwrap_or("an unknown time").to_owned(),
         why: word(4).map_or_else(|| format!("'{text}'"), str::to_owned),
@@ -239,7 +239,7 @@ mod tests {
         let value = command.split('"').nth(1).unwrap();
         let given_up = read(value);
         assert_eq!((given_up.left.len(), given_up.given_up.get(&node)), (0, Some(&at)), "{command}");
-        assert!(given_up.tells_of(&node) && given_up.is_given_up(&node, at));
+        assert!(given_up.has_final_position(&node) && given_up.is_given_up(&node, at));
         for (value, binds) in [
             ("1 3 0/5000000", 1),
             ("1 3 0/5000000 20261124T080000Z given-up", 1),

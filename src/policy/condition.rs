@@ -158,7 +158,7 @@ impl Condition {
 
     /// An instance that is alive and refuses the agent's login.
     #[must_use]
-    pub fn shut_out(role: Role, why: &str) -> Self {
+    pub fn login_refused(role: Role, why: &str) -> Self {
         let degraded = format!("the server refuses the agent, which cannot check it: {why}");
         Condition { role, words: "refuses the agent".to_owned(), degraded: Some(degraded) }
     }

@@ -36,7 +36,7 @@ impl<'a> Directory<'a> {
     }
 
     /// Whether a rewind or clone is pending, running or interrupted. `monitor` reports such an instance as a standby.
-    pub fn is_on_its_way(&self) -> bool {
+    pub fn is_being_rebuilt(&self) -> bool {
         use Rejoining::{Interrupted, UnderWay, Waiting};
         matches!(supervisor::rejoining(self.instance), Ok(Waiting(_) | UnderWay(_) | Interrupted(_)))
     }

@@ -6,8 +6,8 @@ use super::fact::{Fact, Unknown};
 use super::node::Node;
 use crate::cluster::{Cluster, ClusterError, ballots, here, ledger, members, reserved};
 use crate::policy::election::ballots::ballot_of;
-use crate::policy::election::ballots::{Told, as_final_position, last_primary_speaks};
-use crate::policy::election::candidacy::{OnRecord, struck_itself_off, takes_itself_back};
+use crate::policy::election::ballots::{Reported, as_final_position, last_primary_covers_absent};
+use crate::policy::election::candidacy::{OnRecord, disqualified_itself, reinstates_itself};
 use crate::policy::election::durable::Durable;
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Position, Timeline};
@@ -53,27 +53,27 @@ impl<'a> Ledger<'a> {
     /// # Errors
     /// When the running standbys or their attributes cannot be read. They are read only if the first two conditions
     /// hold.
-    pub fn nobody_is_away(
+    pub fn may_reinstate_itself(
         &self,
         own: &NodeName,
         durable: &Durable,
         on_record: &OnRecord,
         deadline: Deadline,
     ) -> Result<bool, Failure> {
-        if !struck_itself_off(own, on_record) {
+        if !disqualified_itself(own, on_record) {
             return Ok(false);
         }
         let mut standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
         let here = here::nodes(self.cluster, deadline).map_err(Failure::of)?;
         standbys.retain(|node| here.contains(node));
-        Ok(takes_itself_back(own, &durable.nodes, &standbys, on_record))
+        Ok(reinstates_itself(own, &durable.nodes, &standbys, on_record))
     }
 
     /// Whether the last primary has reported, or may still report, a position that covers the absent standbys.
     ///
     /// # Errors
     /// When the ballots cannot be read.
-    pub fn last_primary_speaks(
+    pub fn last_primary_covers_absent(
         &self,
         own: (&NodeName, Option<Position>),
         among: &[NodeName],
@@ -83,7 +83,7 @@ impl<'a> Ledger<'a> {
             return Ok(false);
         }
         let ballots = ballots::read_all(self.cluster, self.deadline).map_err(Failure::of)?;
-        Ok(last_primary_speaks(own, among, &ballots, durable))
+        Ok(last_primary_covers_absent(own, among, &ballots, durable))
     }
 
     /// Runs `work` while another thread reads what is on record.
@@ -97,15 +97,15 @@ impl<'a> Ledger<'a> {
 
     /// This node's published position and what is on record, read concurrently. The latter is empty if the cluster does
     /// not answer.
-    pub fn told_and_on_record(&self, own: &NodeName) -> (Fact<Option<Told>>, Durable) {
+    pub fn published_and_on_record(&self, own: &NodeName) -> (Fact<Option<Reported>>, Durable) {
         std::thread::scope(|scope| {
             let durable = scope.spawn(|| ledger::read(self.cluster, self.deadline.at_most(STEP)));
-            (self.told(own), durable.join().ok().and_then(Result::ok).unwrap_or_default())
+            (self.reported(own), durable.join().ok().and_then(Result::ok).unwrap_or_default())
         })
     }
 
     /// The position that this node has published since the last promotion.
-    pub fn told(&self, own: &NodeName) -> Fact<Option<Told>> {
+    pub fn reported(&self, own: &NodeName) -> Fact<Option<Reported>> {
         let ballots = ballots::read_all(self.cluster, self.deadline.at_most(STEP));
         let ballots =
             ballots.map_err(|e| Unknown(format!("cannot read the position that this node has published: {e}")))?;

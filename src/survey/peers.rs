@@ -42,7 +42,7 @@ impl<'a> Peers<'a> {
 
     /// Whether another running node could take over; false if unknown. It has its own time limit because the action's
     /// may have expired: some time is always kept for the answer.
-    pub fn can_another_go_on(&self) -> bool {
+    pub fn can_another_take_over(&self) -> bool {
         let deadline = Deadline::after(self.deadline.remaining().clamp(ONE_LOOK / 2, 2 * ONE_LOOK));
         let running = [members::standbys(self.cluster, deadline), members::promoted(self.cluster, deadline)];
         let running: Vec<_> = running.into_iter().flatten().flatten().collect();

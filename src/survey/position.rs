@@ -39,7 +39,7 @@ impl<'a> Positions<'a> {
     }
 
     /// Marks the vote as unfit if the node lacks the free space for a promotion, or a volume accepts no writes.
-    pub fn with_room(&self, vote: Vote) -> Vote {
+    pub fn with_fitness(&self, vote: Vote) -> Vote {
         match vote {
             Vote::At(reach) if reach.unfit.is_none() => {
                 let unfit = volume::lack_of_space_to_promote(self.instance, self.deadline.at_most(ONE_ATTEMPT));
@@ -51,7 +51,7 @@ impl<'a> Positions<'a> {
     }
 
     /// Whether this server has replayed its WAL although it accepts no connections.
-    pub fn is_done_but_shut(&self) -> bool {
+    pub fn is_replayed_but_closed(&self) -> bool {
         let control = control::read(self.instance, self.deadline);
         let follows =
             reach::recovers_as_standby(self.instance) && control.is_ok_and(|control| control.is_in_archive_recovery());
@@ -110,7 +110,7 @@ impl<'a> Positions<'a> {
     }
 
     /// The timeline and WAL position of this running standby, if they can be determined.
-    pub fn whereabouts(&self, session: &Session) -> Option<Position> {
+    pub fn current_position(&self, session: &Session) -> Option<Position> {
         by_server::end_of_wal(self.instance, session, self.deadline.at_most(ONE_LOOK))
     }
 }

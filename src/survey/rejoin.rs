@@ -11,7 +11,7 @@ use crate::instance::position::by_server;
 use crate::instance::rejoin::{Found, Marker, Task};
 use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Instance, Session};
-use crate::policy::rejoin::attempt::{Facts, Progress, Source, is_in_vain};
+use crate::policy::rejoin::attempt::{Facts, Progress, Source, is_futile};
 use crate::policy::rejoin::diagnosis::diagnose;
 use crate::policy::rejoin::retry::{Attempted, FirstRewind, may_be_behind, source};
 use crate::policy::rejoin::standing::Reference;
@@ -44,7 +44,7 @@ impl<'a> Comparison<'a> {
 
     /// Whether a rewound instance can never become consistent with the current primary. If so, returns the history of
     /// the source it was rewound from, and how far it may have replayed.
-    pub fn is_in_vain(&self, done: &Marker) -> Fact<Option<(History, Lsn)>> {
+    pub fn is_futile(&self, done: &Marker) -> Fact<Option<(History, Lsn)>> {
         let primary = if done.task == Task::Rewind { self.primaries.promoted()? } else { None };
         let Some(primary) = primary else { return Ok(None) };
         let judged = || {
@@ -56,8 +56,8 @@ impl<'a> Comparison<'a> {
             let source = OwnWal { system: control.system, history, end: Some(needed.end) };
             // Its server keeps connecting to the node named in its configuration.
             let asks_another = done.host.is_some() && done.primary != primary.primary.as_str();
-            let in_vain = is_in_vain(end, &source, asks_another, &Reference::of(&primary));
-            Ok::<_, String>(in_vain.then_some((source.history, end.unwrap_or(needed.end))))
+            let futile = is_futile(end, &source, asks_another, &Reference::of(&primary));
+            Ok::<_, String>(futile.then_some((source.history, end.unwrap_or(needed.end))))
         };
         judged().map_err(|why| Unknown(format!("cannot compare this rewound instance with {}: {why}", primary.primary)))
     }
@@ -96,7 +96,7 @@ impl<'a> Comparison<'a> {
             self.too_far_behind(&primary.primary, end, deadline).ok().flatten()
         };
         // A rewound instance contains changes from WAL that it has yet to receive, so it looks diverged: see
-        // [`Self::is_in_vain`].
+        // [`Self::is_futile`].
         let was_done = old.done_before().is_some();
         let trouble = if was_done { Ok(None) } else { self.of_stopped(primary) };
         let facts = Attempted {
@@ -111,7 +111,7 @@ impl<'a> Comparison<'a> {
 
     /// Why this instance must not stand for election, if its system identifier differs from the last primary's. One
     /// that has merely diverged may be all that is left of the data, so the election compares it with the others.
-    pub fn complaint_of_foreign(&self, last: &Record) -> Option<Failure> {
+    pub fn foreign_system_error(&self, last: &Record) -> Option<Failure> {
         let shortly = self.deadline.at_most(Duration::from_secs(5));
         let control = control::read(self.instance, shortly).ok()?;
         if control.system == last.system {

@@ -39,7 +39,7 @@ impl<'a> Timelines<'a> {
     }
 
     /// Whether an administrator ran the last primary's database while the cluster was stopped.
-    pub fn goes_on_from_stop(&self, timeline: Timeline, deadline: Deadline) -> bool {
+    pub fn continues_from_stop(&self, timeline: Timeline, deadline: Deadline) -> bool {
         let (Ok(durable), Ok(own)) =
             (ledger::read(self.cluster, deadline), timelines::lineage_of(self.instance, timeline))
         else {

@@ -71,8 +71,8 @@ fn leave_terminal() {
 
 fn answer_of(child: Pid, mut here: UnixStream, patience: Duration) -> Result<i32, String> {
     let mut code = [0; 4];
-    let told = here.set_read_timeout(Some(patience)).and_then(|()| here.read_exact(&mut code));
-    match told {
+    let reported = here.set_read_timeout(Some(patience)).and_then(|()| here.read_exact(&mut code));
+    match reported {
         Ok(()) => {
             reap(child, ENDS);
             Ok(i32::from_le_bytes(code))

@@ -32,4 +32,4 @@ pub use program::{Output, Program, ProgramError, Running};
 pub use small_file::read_text;
 pub use terminal::for_terminal;
 pub use utc::utc_now;
-pub use volume::{sync_filesystem_of, sync_tells_errors};
+pub use volume::{sync_filesystem_of, sync_reports_errors};

@@ -9,7 +9,7 @@ use nix::unistd::syncfs;
 /// Syncs the file system of this path. One wait is much faster than syncing thousands of files one by one.
 ///
 /// # Errors
-/// When the path cannot be opened, or a write fails. Only kernels for which [`sync_tells_errors`] holds report the
+/// When the path cannot be opened, or a write fails. Only kernels for which [`sync_reports_errors`] holds report the
 /// latter.
 pub fn sync_filesystem_of(path: &Path) -> io::Result<()> {
     syncfs(File::open(path)?).map_err(io::Error::from)
@@ -17,7 +17,7 @@ pub fn sync_filesystem_of(path: &Path) -> io::Result<()> {
 
 /// Whether the kernel reports write errors from syncing a file system: since Linux 5.8 (syncfs(2)).
 #[must_use]
-pub fn sync_tells_errors() -> bool {
+pub fn sync_reports_errors() -> bool {
     fs::read_to_string("/proc/sys/kernel/osrelease").is_ok_and(|release| is_since_5_8(&release))
 }
 
@@ -32,7 +32,7 @@ mod tests {
 
     #[test]
     fn kernels_are_told_apart_by_their_release() {
-        for (release, tells) in [
+        for (release, reports) in [
             ("6.1.0-18-amd64\n", true),
             ("5.14.0-427.el9.x86_64", true),
             ("5.8-rc1", true),
@@ -43,7 +43,7 @@ mod tests {
             ("", false),
             ("unknown", false),
         ] {
-            assert_eq!(is_since_5_8(release), tells, "{release}");
+            assert_eq!(is_since_5_8(release), reports, "{release}");
         }
     }
 

@@ -8,7 +8,7 @@ use crate::agent::notes::{Notebook, Notes};
 use crate::instance::server::archiver;
 use crate::instance::wal::{partial, placeholder};
 use crate::instance::{Instance, Session};
-use crate::policy::election::planted::{Facts, Step, in_doubt, next};
+use crate::policy::election::placeholders::{Facts, Step, in_doubt, next};
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::Role;
 
@@ -32,7 +32,7 @@ impl<'a> Archiving<'a> {
     }
 
     /// Archives the placeholder history files of this primary's promotion, one per monitor.
-    pub(crate) fn archive_planted(&self, session: &Session) {
+    pub(crate) fn archive_placeholders(&self, session: &Session) {
         let notes = self.notes.load();
         if notes.published_timeline.is_some() && notes.placeholders_archived != notes.published_timeline {
             self.archive_next(session, Role::Primary);
@@ -41,7 +41,7 @@ impl<'a> Archiving<'a> {
 
     /// Right after a promotion: marks the placeholders that the previous primary may not have archived, for the monitor
     /// to archive too.
-    pub(crate) fn doubt_planted(&self) {
+    pub(crate) fn doubt_placeholders(&self) {
         let deadline = self.deadline.at_most(LOOK);
         let files = placeholder::history_files(self.instance).unwrap_or_default();
         let doubted = in_doubt(&files)
@@ -52,7 +52,7 @@ impl<'a> Archiving<'a> {
     }
 
     /// Keeps placeholders from blocking this standby's archiver, which runs with `archive_mode=always`.
-    pub(crate) fn archive_past_planted(&self, session: &Session, fails_with_history: bool) {
+    pub(crate) fn archive_past_placeholders(&self, session: &Session, fails_with_history: bool) {
         if fails_with_history || self.notes.load().placeholder_since_ms.is_some() {
             self.archive_next(session, Role::Standby);
         }
@@ -79,7 +79,7 @@ impl<'a> Archiving<'a> {
     fn archive_next(&self, session: &Session, role: Role) {
         let before = self.notes.load();
         let mut notes = before.clone();
-        match self.next_planted(session, role, &mut notes) {
+        match self.next_placeholder(session, role, &mut notes) {
             Ok(Step::Nothing) => {
                 notes.placeholders_archived = before.published_timeline;
                 (notes.placeholder_since_ms, notes.placeholder_retried) = (None, None);
@@ -93,9 +93,9 @@ impl<'a> Archiving<'a> {
         self.notes.save(&notes, &before);
     }
 
-    fn next_planted(&self, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
+    fn next_placeholder(&self, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
         let files = placeholder::history_files(self.instance).map_err(|e| format!("cannot read pg_wal: {e}"))?;
-        if !files.iter().any(|file| file.is_planted) {
+        if !files.iter().any(|file| file.is_placeholder) {
             return Ok(Step::Nothing);
         }
         let deadline = self.deadline.at_most(LOOK);

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use super::election::candidacy::Candidacy;
 use super::election::exclusion::{Exclusion, TIME};
+use super::primary::disqualifications::{Disqualifications, Look, away_for};
 use super::primary::record::Publisher;
-use super::primary::strikes::{Look, Strikes, away_for};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
@@ -32,7 +32,7 @@ pub(crate) struct Blind<'a> {
     candidacy: Candidacy<'a>,
     exclusion: Exclusion<'a>,
     publisher: Publisher<'a>,
-    strikes: Strikes<'a>,
+    disqualifications: Disqualifications<'a>,
     timelines: Timelines<'a>,
 }
 
@@ -47,7 +47,7 @@ impl<'a> Blind<'a> {
             candidacy: Candidacy::new(context),
             exclusion: Exclusion::new(context),
             publisher: Publisher::new(context),
-            strikes: Strikes::new(context),
+            disqualifications: Disqualifications::new(context),
             timelines: Timelines::new(&context.node),
         }
     }
@@ -79,7 +79,7 @@ impl<'a> Blind<'a> {
         finish(blind::begin_publishing(self.cluster, &ms_since_boot().to_string()), deadline).map_err(Failure::of)?;
         self.keep_own_score(&own, deadline)?;
         let mut notes = before.clone();
-        let read = self.strikes.refresh_roster_and_update_ledger(&own, None, &mut notes, deadline);
+        let read = self.disqualifications.refresh_roster_and_update_ledger(&own, None, &mut notes, deadline);
         // Any member with a running instance may be connected.
         let mut present = members::present(deadline).map_err(Failure::of)?;
         let standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
@@ -88,8 +88,8 @@ impl<'a> Blind<'a> {
         let (away_for, scores) = (away_for(&notes), BTreeMap::new());
         let (own, away_for) = (&own, &away_for);
         let look = Look { own, at: None, connected: &connected, scores: &scores, maxlag: None, away_for };
-        let (strikes, _) = self.strikes.judge_strikes(&look, &notes);
-        self.strikes.write_strikes(&look, strikes, &mut notes, deadline);
+        let (disqualifications, _) = self.disqualifications.plan_disqualifications(&look, &notes);
+        self.disqualifications.write_disqualifications(&look, disqualifications, &mut notes, deadline);
         self.notes.save(&notes, &before);
         if let Some(timeline) =
             notes.published_timeline.is_none().then(|| self.timelines.own_timeline(deadline).known()).flatten()

@@ -56,7 +56,7 @@ impl<'a> Report<'a> {
     }
 
     /// Logs a refused login once, until it changes or goes away, and returns the condition to report for it.
-    pub(crate) fn note_shut_out(&self, found: Option<(Role, &str)>) -> Option<Condition> {
+    pub(crate) fn note_login_refused(&self, found: Option<(Role, &str)>) -> Option<Condition> {
         let refused = found.map(|(_, why)| why.to_owned());
         let mut is_new = false;
         self.notes.change(|notes| {
@@ -67,7 +67,7 @@ impl<'a> Report<'a> {
         if is_new {
             log::warn!("the server is alive and refuses the agent: {why}; it is a {role} by its files");
         }
-        Some(Condition::shut_out(role, why))
+        Some(Condition::login_refused(role, why))
     }
 
     /// Notes a deep monitor, and returns whether this is its first run in the current role. That run must return a

@@ -5,7 +5,7 @@ use super::election::candidacy::Candidacy;
 use super::election::exclusion::Exclusion;
 use super::election::final_position::FinalPositions;
 use super::election::lineage::Lineage;
-use super::rejoin::mending::Mending;
+use super::rejoin::repair::Repair;
 use super::report::CALL;
 use super::server::overrides::Overrides;
 use super::server::unarchived::Unarchived;
@@ -32,7 +32,7 @@ pub(crate) struct Standby<'a> {
     exclusion: Exclusion<'a>,
     final_position: FinalPositions<'a>,
     lineage: Lineage<'a>,
-    mending: Mending<'a>,
+    repair: Repair<'a>,
     overrides: Overrides<'a>,
     unarchived: Unarchived<'a>,
 }
@@ -50,7 +50,7 @@ impl<'a> Standby<'a> {
             exclusion: Exclusion::new(context),
             final_position: FinalPositions::new(context),
             lineage: Lineage::new(context),
-            mending: Mending::new(context),
+            repair: Repair::new(context),
             overrides: Overrides::new(context),
             unarchived: Unarchived::new(context),
         }
@@ -66,7 +66,7 @@ impl<'a> Standby<'a> {
                 return None;
             }
         };
-        self.archiving.archive_past_planted(session, following.fails_with_history);
+        self.archiving.archive_past_placeholders(session, following.fails_with_history);
         let streams = following.streams && !following.from_itself;
         self.unarchived.look_after(session, Role::Standby, streams);
         let condition = self.condition_of(&following, session, deadline);
@@ -85,9 +85,9 @@ impl<'a> Standby<'a> {
         if !self.candidacy.note_stream(streams && self.candidacy.check_and_note_primary()) {
             return Some(condition);
         }
-        match self.mending.mend_running(session) {
+        match self.repair.repair_running(session) {
             Ok(None) => Some(self.stand_or_report_why_not(condition)),
-            Ok(mending) => mending,
+            Ok(repair) => repair,
             Err(failure) => {
                 log::warn!("this standby does not stream: {failure}");
                 Some(condition)

@@ -131,7 +131,7 @@ impl ControlData {
     /// Where a primary's WAL ended when it was stopped cleanly: its shutdown checkpoint. `None` for a
     /// standby, and for an instance that was not stopped cleanly.
     #[must_use]
-    pub fn left_by_primary(&self) -> Option<Position> {
+    pub fn shutdown_checkpoint(&self) -> Option<Position> {
         let position = Position { timeline: self.timeline, end: self.checkpoint };
         (self.state == ControlState::ShutDown).then_some(position)
     }
@@ -193,7 +193,7 @@ mod tests {
     fn what_version_15_prints() {
         let data = ControlData::parse(&printed("shut down")).unwrap();
         assert_eq!((data.checkpoint, data.timeline), (Lsn(0x532_8398), Timeline(3)));
-        assert_eq!(data.left_by_primary(), Some(Position { timeline: Timeline(3), end: Lsn(0x532_8398) }));
+        assert_eq!(data.shutdown_checkpoint(), Some(Position { timeline: Timeline(3), end: Lsn(0x532_8398) }));
     }
 
     #[test]
@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn only_a_clean_primary_leaves_a_position() {
         for state in ["in production", "shutting down", "shut down in recovery", "in archive recovery"] {
-            assert_eq!(ControlData::parse(&printed(state)).unwrap().left_by_primary(), None, "{state}");
+            assert_eq!(ControlData::parse(&printed(state)).unwrap().shutdown_checkpoint(), None, "{state}");
         }
     }
 

@@ -4,13 +4,13 @@ use std::fs;
 
 use super::processes;
 use crate::instance::Instance;
-use crate::policy::lifecycle::makeshift::Makeshift;
+use crate::policy::lifecycle::overrides::Override;
 use crate::types::Timeline;
 
 /// The configuration overrides that the server runs with; `None` also when no postmaster is alive.
 #[must_use]
-pub fn overrides(instance: &Instance) -> Option<Makeshift> {
-    Makeshift::of(&arguments(instance)?)
+pub fn overrides(instance: &Instance) -> Option<Override> {
+    Override::of(&arguments(instance)?)
 }
 
 /// Whether the running server is pinned to this timeline instead of following the latest.

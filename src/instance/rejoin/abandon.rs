@@ -171,8 +171,8 @@ mod tests {
             ("nonsense".to_owned(), false, "kept-*"),
         ] {
             let (_home, data) = scene(&marker);
-            let told = abandon(&data).unwrap();
-            assert!(told.contains(words), "{marker}: {told}");
+            let reported = abandon(&data).unwrap();
+            assert!(reported.contains(words), "{marker}: {reported}");
             assert_eq!((data.join(VERSION).exists(), was_abandoned(&data)), (startable, !startable), "{marker}");
             assert!(Marker::read(&data).unwrap().is_none());
             // Nothing is gone.
@@ -195,8 +195,8 @@ mod tests {
         let planned =
             marker("Clone", "Planned").replace(r#""kept":"/k""#, r#""kept":null,"kept_before":"/b","touched":true"#);
         let (_home, data) = scene(&planned);
-        let told = abandon(&data).unwrap();
-        assert!(told.contains("is half rewound") && told.contains("kept in /b"), "{told}");
+        let reported = abandon(&data).unwrap();
+        assert!(reported.contains("is half rewound") && reported.contains("kept in /b"), "{reported}");
     }
 
     #[test]
@@ -204,8 +204,8 @@ mod tests {
         let empty = marker("Clone", "Kept").replace(r#""kept":"/k""#, r#""kept":null,"was_empty":true"#);
         let (_home, data) = scene(&empty);
         fs::remove_file(data.join(VERSION)).unwrap();
-        let told = abandon(&data).unwrap();
-        assert!(told.contains("it was empty before"), "{told}");
+        let reported = abandon(&data).unwrap();
+        assert!(reported.contains("it was empty before"), "{reported}");
     }
 
     /// The directory that it moved aside is not an instance that could be restored.
@@ -215,8 +215,11 @@ mod tests {
             marker("Clone", "Kept").replace(r#""kept":"/k""#, r#""kept":"/k","kept_before":"/b","touched":true"#);
         let (_home, data) = scene(&moved);
         fs::remove_file(data.join(VERSION)).unwrap();
-        let told = abandon(&data).unwrap();
-        assert!(told.contains("neither can /k, which is half rewound") && told.contains("kept in /b"), "{told}");
+        let reported = abandon(&data).unwrap();
+        assert!(
+            reported.contains("neither can /k, which is half rewound") && reported.contains("kept in /b"),
+            "{reported}"
+        );
     }
 
     /// It may need WAL that no longer exists, and only the marker tells the agent so.

@@ -387,14 +387,17 @@ fn places(marker: &Marker, staging: &Staging, spaces: &[(String, PathBuf)]) -> V
     let wal = copy_of(Path::new("pg_wal")).map(|copy| format!("--waldir={}", copy.display()));
     let escaped = |path: &Path| path.to_string_lossy().replace('=', "\\=");
     let mapping = |theirs: &Path, ours: PathBuf| format!("--tablespace-mapping={}={}", escaped(theirs), escaped(&ours));
-    let told = spaces.iter().filter_map(|(oid, theirs)| {
+    let reported = spaces.iter().filter_map(|(oid, theirs)| {
         let ours = copy_of(&Path::new("pg_tblspc").join(oid))?;
         Some(mapping(theirs, ours))
     });
     // If the role may not query the locations, they are most likely the same as here.
-    let is_told = |outside: &Outside| spaces.iter().any(|(oid, _)| outside.tablespace() == Some(oid));
-    let here = marker.outside.0.iter().filter(|outside| outside.tablespace().is_some() && !is_told(outside));
-    wal.into_iter().chain(told).chain(here.map(|outside| mapping(&outside.place, staging.of(&outside.place)))).collect()
+    let is_reported = |outside: &Outside| spaces.iter().any(|(oid, _)| outside.tablespace() == Some(oid));
+    let here = marker.outside.0.iter().filter(|outside| outside.tablespace().is_some() && !is_reported(outside));
+    wal.into_iter()
+        .chain(reported)
+        .chain(here.map(|outside| mapping(&outside.place, staging.of(&outside.place))))
+        .collect()
 }
 
 /// The cause of a failure of `pg_basebackup`: its first error, or else its last line. After an error it goes on to

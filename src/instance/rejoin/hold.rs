@@ -4,7 +4,7 @@
 //! outlast many checkpoints. A temporary replication slot retains the WAL from the source's last checkpoint on, and is
 //! dropped with its connection. TCP keepalives make the source close that connection soon after this node is lost; the
 //! default is two hours (`tcp_keepalive_time` in tcp(7)). The agent on the source closes it when the volume there is
-//! nearly full ([`crate::policy::slots::plan::held_for_returns`]). If the role may not create a slot, or none is free,
+//! nearly full ([`crate::policy::slots::plan::held_for_rejoins`]). If the role may not create a slot, or none is free,
 //! the rejoin runs without: a rewind checks its WAL afterwards, and a copy that lacks WAL fails.
 
 use std::fs;
@@ -22,7 +22,7 @@ use crate::instance::process::{processes, progress};
 use crate::instance::server::error::SqlError;
 use crate::instance::server::{connect, following};
 use crate::instance::wal::segments::parse_segment_name;
-use crate::policy::slots::plan::OF_RETURNS;
+use crate::policy::slots::plan::REJOIN_PREFIX;
 use crate::sys::{Deadline, Owner, Pace};
 use crate::types::Lsn;
 
@@ -70,7 +70,7 @@ impl Hold {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let psql = lock.without(|| command.spawn());
         let psql = psql.map_err(|e| log::info!("no slot holds the source's WAL: {e}")).ok()?;
-        let mut hold = Hold { psql, slot: format!("{OF_RETURNS}{ticket}"), from: Lsn(0) };
+        let mut hold = Hold { psql, slot: format!("{REJOIN_PREFIX}{ticket}"), from: Lsn(0) };
         // The first command fails before version 14, which is harmless: psql continues with the next.
         hold.order(&format!(
             "set idle_session_timeout = 0;\n{ENDS_SOON}\n\

@@ -210,7 +210,7 @@ fn end_working(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
     let data = instance.data_directory();
     let foreign_holder_wait = deadline.at_most(FOREIGN_HOLDER_WAIT.min(deadline.remaining() / 4));
     let mut pace = Pace::up_to(Duration::from_millis(50));
-    let mut told = false;
+    let mut reported = false;
     // Another user may run these programs too; those processes are not terminated.
     let owner = instance.owner().ok();
     let is_worker = |pid: &i32| {
@@ -218,9 +218,9 @@ fn end_working(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
         is_owners && lock::is_ours(*pid, &instance.parameters.bindir)
     };
     while lock::worker(data).is_some() {
-        if !told {
+        if !reported {
             log::warn!("terminating the worker of {}; its work resumes later", data.display());
-            told = true;
+            reported = true;
         }
         let holders = lock::holders(data);
         kill_holders(instance, &holders, deadline);

@@ -3,7 +3,7 @@
 use super::error::SqlError;
 use super::session::Session;
 use crate::instance::wal::placeholder::number_of;
-use crate::policy::election::planted::Last;
+use crate::policy::election::placeholders::Last;
 use crate::sys::Deadline;
 
 /// The state of the archiver.

@@ -135,7 +135,7 @@ impl Login {
             let text = server.message().to_owned();
             return match meaning(server.code().code()) {
                 Meaning::NotNow => SqlError::NotNow(text),
-                Meaning::ShutOut => SqlError::Refused(text),
+                Meaning::LoginRefused => SqlError::Refused(text),
                 Meaning::Failing => SqlError::Failing(text),
             };
         }

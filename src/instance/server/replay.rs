@@ -16,8 +16,8 @@ pub fn target_in_effect(instance: &Instance, session: Option<&Session>, deadline
     if arguments(instance).is_some_and(|arguments| is_without_targets(&arguments)) {
         return None;
     }
-    let told = session.and_then(|session| session.settings(&RECOVERY_TARGETS, deadline).ok());
-    recovery_target(&told.or_else(|| settings::read(instance, &RECOVERY_TARGETS, deadline).ok())?)
+    let reported = session.and_then(|session| session.settings(&RECOVERY_TARGETS, deadline).ok());
+    recovery_target(&reported.or_else(|| settings::read(instance, &RECOVERY_TARGETS, deadline).ok())?)
 }
 
 /// Whether the startup process makes progress before the deadline. A deliberately delayed replay does not count, since

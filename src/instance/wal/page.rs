@@ -55,9 +55,9 @@ impl Page {
         let info = u16::from_ne_bytes(at(&bytes, 2)?);
         let timeline = Timeline(u32::from_ne_bytes(at(&bytes, 4)?));
         let fits = u64::from_ne_bytes(at(&bytes, 8)?) == address && info & !ALL_FLAGS == 0;
-        let in_line = timeline >= Timeline(1) && timeline <= youngest;
+        let limit_to_cluster_history = timeline >= Timeline(1) && timeline <= youngest;
         let begins_segment = address % kind.segment_size.max(PAGE) == 0;
-        if !fits || !in_line || begins_segment != (info & LONG_HEADER != 0) {
+        if !fits || !limit_to_cluster_history || begins_segment != (info & LONG_HEADER != 0) {
             return None;
         }
         if begins_segment && !is_of(&bytes, kind)? {

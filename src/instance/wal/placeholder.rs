@@ -5,7 +5,7 @@
 //! from starting, so a start removes them ([`super::misleading`]).
 //!
 //! A promotion archives only its own history file, so the agent has the placeholders archived:
-//! [`crate::policy::election::planted`] decides when. An empty file in `archive_status` marks a file for archiving
+//! [`crate::policy::election::placeholders`] decides when. An empty file in `archive_status` marks a file for archiving
 //! (pgarch.c).
 
 use std::fs::{self, OpenOptions};
@@ -16,7 +16,7 @@ use std::path::Path;
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::read_small;
-use crate::policy::election::planted::{HistoryFile, Status};
+use crate::policy::election::placeholders::{HistoryFile, Status};
 use crate::sys::Deadline;
 use crate::types::Timeline;
 
@@ -108,7 +108,7 @@ fn history_file(wal: &Path, name: &str, number: u32) -> HistoryFile {
     let has = |what: &str| wal.join("archive_status").join(format!("{name}.{what}")).exists();
     let known = [("done", Status::Done), ("ready", Status::Ready), ("aside", Status::Aside)];
     let status = known.into_iter().find(|(what, _)| has(what)).map_or(Status::Unknown, |(_, status)| status);
-    HistoryFile { number, is_planted: is_placeholder(&wal.join(name)), status }
+    HistoryFile { number, is_placeholder: is_placeholder(&wal.join(name)), status }
 }
 
 /// Whether a history file is a placeholder, possibly half-written.

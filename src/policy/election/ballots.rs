@@ -9,7 +9,7 @@
 //! | has neither, reports that it is a primary, and this standby streams | nobody is promoted: it takes writes |
 //! | takes part, or has a final position that covers this node's WAL | it stands for the standbys that are away |
 
-use super::candidacy::{Objection, speaks_for_absent};
+use super::candidacy::{Objection, covers_absent};
 use super::durable::Durable;
 use super::final_position::{end_after, last_before};
 use super::rules::Verdict;
@@ -58,11 +58,11 @@ pub fn is_complete(candidate: &NodeName, among: &[NodeName], ballots: &Ballots) 
 }
 
 /// A final position, with the system identifier of its database if known.
-pub type Told = (Position, Option<SystemId>);
+pub type Reported = (Position, Option<SystemId>);
 
 /// The lower bound for the final position of a node with this ballot.
 #[must_use]
-pub fn as_final_position(ballot: &Ballot) -> Option<Told> {
+pub fn as_final_position(ballot: &Ballot) -> Option<Reported> {
     match ballot {
         Ballot::Final(position, system) => Some((*position, *system)),
         Ballot::Vote(_, Vote::Fork(until)) => Some((last_before(*until), None)),
@@ -110,16 +110,16 @@ pub fn unheard_primary(
 ) -> Option<Verdict> {
     let last = durable.record.as_ref().map(|record| &record.primary);
     let is_unheard = |node| matches!(ballot_of(node, ballots), None | Some(Ballot::Unreadable(_)));
-    let node = last.filter(|last| is_unheard(last) && !durable.tells_of(last))?.clone();
+    let node = last.filter(|last| is_unheard(last) && !durable.has_final_position(last))?.clone();
     if durable.in_maintenance.contains(&node) {
         return Some(Verdict::Barred { objection: Objection::InMaintenance { primary: node } });
     }
     is_sending(&node).then_some(Verdict::AnotherPrimary { node })
 }
 
-/// Whether the last primary stands for the standbys that are away ([`speaks_for_absent`]), or may yet.
+/// Whether the last primary stands for the standbys that are away ([`covers_absent`]), or may yet.
 #[must_use]
-pub fn last_primary_speaks(
+pub fn last_primary_covers_absent(
     (own, ours): (&NodeName, Option<Position>),
     among: &[NodeName],
     ballots: &Ballots,
@@ -131,10 +131,10 @@ pub fn last_primary_speaks(
     let left = durable.left.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
     match ballot_of(last, ballots) {
         _ if last == own => true,
-        Some(Ballot::Vote(_, vote)) => speaks_for_absent(Some(vote), left, ours),
+        Some(Ballot::Vote(_, vote)) => covers_absent(Some(vote), left, ours),
         _ if among.contains(last) => true,
-        Some(Ballot::Final(at, _)) => speaks_for_absent(None, left.max(Some(*at)), ours),
-        Some(Ballot::Unreadable(_)) | None => speaks_for_absent(None, left, ours),
+        Some(Ballot::Final(at, _)) => covers_absent(None, left.max(Some(*at)), ours),
+        Some(Ballot::Unreadable(_)) | None => covers_absent(None, left, ours),
     }
 }
 
@@ -245,11 +245,11 @@ mod tests {
             (Some(Ballot::Final(at(5000), None)), false, true),
             (Some(Ballot::Final(at(1000), None)), false, false),
         ];
-        for (ballot, takes_part, speaks) in rows {
+        for (ballot, takes_part, covers_them) in rows {
             let (among, ballots) = (if takes_part { vec![name("old")] } else { Vec::new() }, of_old(ballot));
             assert_eq!(
-                last_primary_speaks((&name("own"), Some(at(5000))), &among, &ballots, &durable()),
-                speaks,
+                last_primary_covers_absent((&name("own"), Some(at(5000))), &among, &ballots, &durable()),
+                covers_them,
                 "{ballots:?}"
             );
         }

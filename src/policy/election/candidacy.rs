@@ -30,7 +30,7 @@ use crate::types::{NodeName, Position, Score, Stored, Timeline, Unreadable, Vote
 
 /// A disqualification: since when, and from which position, a node lacks the last primary's WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lacks {
+pub struct Disqualification {
     /// The end of the primary's WAL at that time, if known.
     pub from: Option<Position>,
     /// The time, for display.
@@ -42,25 +42,25 @@ pub struct Lacks {
 /// Ends the reason of a disqualification that may not have reached the node itself.
 const UNCONFIRMED: &str = " (unconfirmed)";
 
-impl Lacks {
+impl Disqualification {
     /// A disqualification by a primary that may be cut off without knowing it yet. In that case only the primary's own
     /// copy of the configuration has it, and the node is promoted regardless.
     #[must_use]
-    pub fn unconfirmed(from: Option<Position>, since: String, why: &str) -> Lacks {
-        Lacks { from, since, why: format!("{why}{UNCONFIRMED}") }
+    pub fn unconfirmed(from: Option<Position>, since: String, why: &str) -> Disqualification {
+        Disqualification { from, since, why: format!("{why}{UNCONFIRMED}") }
     }
 
     /// The confirmed form of an unconfirmed disqualification. It applies once a primary has had quorum after writing
     /// it: the node then either has it too, or is in the losing partition.
     #[must_use]
-    pub fn confirmed(&self) -> Option<Lacks> {
-        self.why.strip_suffix(UNCONFIRMED).map(|why| Lacks { why: why.to_owned(), ..self.clone() })
+    pub fn confirmed(&self) -> Option<Disqualification> {
+        self.why.strip_suffix(UNCONFIRMED).map(|why| Disqualification { why: why.to_owned(), ..self.clone() })
     }
 }
 
-impl fmt::Display for Lacks {
+impl fmt::Display for Disqualification {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Lacks { from, since, why } = self;
+        let Disqualification { from, since, why } = self;
         match from {
             Some(from) => write!(f, "it lacks what was written after {from}, since {since}: {why}"),
             None => write!(f, "it may lack what was written since before {since}: {why}"),
@@ -72,7 +72,7 @@ impl fmt::Display for Lacks {
 #[derive(Clone, Debug, Default)]
 pub struct OnRecord {
     /// The nodes that were disqualified.
-    pub lacks: BTreeMap<NodeName, Lacks>,
+    pub lacks: BTreeMap<NodeName, Disqualification>,
     /// The last primary and the timeline that it created.
     pub last: Option<(NodeName, Timeline)>,
     /// For each node, the newest timeline whose election it took part in. The entry disappears when the node leaves.
@@ -83,7 +83,7 @@ pub struct OnRecord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Objection {
     /// It was disqualified.
-    StruckOff(Lacks),
+    Disqualified(Disqualification),
     /// It lacks the timeline of the last primary.
     LacksTimeline {
         /// The node's timeline.
@@ -116,7 +116,7 @@ pub enum Objection {
 #[must_use]
 pub fn objection(node: &NodeName, timeline: Option<Timeline>, on_record: &OnRecord) -> Option<Objection> {
     if let Some(lacks) = on_record.lacks.get(node) {
-        return Some(Objection::StruckOff(lacks.clone()));
+        return Some(Objection::Disqualified(lacks.clone()));
     }
     let ((primary, theirs), ours) = (on_record.last.as_ref()?, timeline?);
     let witnessed = on_record.witnessed.get(node).is_some_and(|witnessed| witnessed >= theirs);
@@ -144,11 +144,11 @@ pub fn confirm(
 /// it; the election enforces that ([`confirm`]).
 #[must_use]
 pub fn may_fetch(node: &NodeName, against: &Objection, on_record: &OnRecord, standbys: &[NodeName]) -> bool {
-    // The last primary itself waits for all nodes: see [`takes_itself_back`].
+    // The last primary itself waits for all nodes: see [`reinstates_itself`].
     let Some((last, timeline)) = on_record.last.as_ref().filter(|(last, _)| last != node) else { return false };
     let mut others = standbys.iter().filter(|other| *other != node && !on_record.lacks.contains_key(other));
     match against {
-        Objection::StruckOff(_) => others.next().is_some(),
+        Objection::Disqualified(_) => others.next().is_some(),
         // Otherwise nodes that were both away would qualify each other.
         Objection::LacksTimeline { .. } => {
             others.any(|other| other == last || on_record.witnessed.get(other) >= Some(timeline))
@@ -191,18 +191,18 @@ pub fn are_too_few(nodes: &[NodeName], present: &[NodeName], on_record: &OnRecor
 /// Whether the last primary's vote and final position cover the absent standbys. It has all their WAL unless it came
 /// back without its data or its WAL, in which case it reports less than this node has.
 #[must_use]
-pub fn speaks_for_absent(vote: Option<&Vote>, left: Option<Position>, ours: Option<Position>) -> bool {
+pub fn covers_absent(vote: Option<&Vote>, left: Option<Position>, ours: Option<Position>) -> bool {
     if let Some(Vote::At(_) | Vote::Primary | Vote::Fork(_)) = vote {
         return true;
     }
-    let told = vote.and_then(Vote::at_least).max(left);
-    told.is_some_and(|told| ours.is_none_or(|ours| covers(told, ours)))
+    let reported = vote.and_then(Vote::at_least).max(left);
+    reported.is_some_and(|reported| ours.is_none_or(|ours| covers(reported, ours)))
 }
 
 /// Whether the last primary, which disqualified itself because it came back alone, may reinstate itself.
 #[must_use]
-pub fn takes_itself_back(own: &NodeName, nodes: &[NodeName], standbys: &[NodeName], on_record: &OnRecord) -> bool {
-    struck_itself_off(own, on_record) && nodes.iter().all(|node| node == own || standbys.contains(node))
+pub fn reinstates_itself(own: &NodeName, nodes: &[NodeName], standbys: &[NodeName], on_record: &OnRecord) -> bool {
+    disqualified_itself(own, on_record) && nodes.iter().all(|node| node == own || standbys.contains(node))
 }
 
 /// The reason that a node records when it disqualifies itself for coming back alone.
@@ -210,7 +210,7 @@ pub const CAME_BACK_ALONE: &str = "came back alone, and another node may have be
 
 /// Whether this node is the last primary and has disqualified itself for coming back alone.
 #[must_use]
-pub fn struck_itself_off(own: &NodeName, on_record: &OnRecord) -> bool {
+pub fn disqualified_itself(own: &NodeName, on_record: &OnRecord) -> bool {
     let is_last = on_record.last.as_ref().is_some_and(|(last, _)| last == own);
     is_last && on_record.lacks.get(own).is_some_and(|lacks| lacks.why.ends_with(CAME_BACK_ALONE))
 }
@@ -248,26 +248,30 @@ mod tests {
         Position { timeline: Timeline(timeline), end: Lsn(end) }
     }
 
-    fn lacks() -> Lacks {
-        Lacks { from: Some(at(1, 50)), since: "20261124T080000Z".to_owned(), why: "it was not connected".to_owned() }
+    fn lacks() -> Disqualification {
+        Disqualification {
+            from: Some(at(1, 50)),
+            since: "20261124T080000Z".to_owned(),
+            why: "it was not connected".to_owned(),
+        }
     }
 
     #[test]
     fn the_last_primary_takes_itself_back_when_nobody_is_away() {
         let nodes = ["srv1", "srv2", "srv3"].map(node);
-        let unknown = Lacks { from: None, why: format!("srv1 {CAME_BACK_ALONE}"), ..lacks() };
+        let unknown = Disqualification { from: None, why: format!("srv1 {CAME_BACK_ALONE}"), ..lacks() };
         for (own, lacks, standbys, expected) in [
             ("srv1", Some(unknown.clone()), &nodes[..], true),
             ("srv1", Some(unknown.clone()), &nodes[1..], true),
             ("srv1", Some(unknown.clone()), &nodes[..2], false),
             ("srv1", Some(lacks()), &nodes[..], false),
-            ("srv1", Some(Lacks { from: None, ..lacks() }), &nodes[..], false),
+            ("srv1", Some(Disqualification { from: None, ..lacks() }), &nodes[..], false),
             ("srv1", None, &nodes[..], false),
             ("srv2", Some(unknown), &nodes[..], false),
         ] {
             let on_record =
                 OnRecord { lacks: lacks.map(|it| (node(own), it)).into_iter().collect(), ..on_record(&[], &[]) };
-            assert_eq!(takes_itself_back(&node(own), &nodes, standbys, &on_record), expected, "{own} {on_record:?}");
+            assert_eq!(reinstates_itself(&node(own), &nodes, standbys, &on_record), expected, "{own} {on_record:?}");
         }
     }
 
@@ -287,14 +291,14 @@ mod tests {
             (None, Some(at(2, 4000)), false),
             (None, Some(at(1, 6000)), false),
         ] {
-            assert_eq!(speaks_for_absent(vote.as_ref(), left, Some(at(2, 5000))), expected, "{vote:?} {left:?}");
+            assert_eq!(covers_absent(vote.as_ref(), left, Some(at(2, 5000))), expected, "{vote:?} {left:?}");
         }
     }
 
     /// srv1 was the last primary, on timeline 2.
-    fn on_record(struck: &[&str], witnesses: &[&str]) -> OnRecord {
+    fn on_record(disqualified: &[&str], witnesses: &[&str]) -> OnRecord {
         OnRecord {
-            lacks: struck.iter().map(|name| (node(name), lacks())).collect(),
+            lacks: disqualified.iter().map(|name| (node(name), lacks())).collect(),
             last: Some((node("srv1"), Timeline(2))),
             witnessed: witnesses.iter().map(|name| (node(name), Timeline(2))).collect(),
         }
@@ -302,7 +306,7 @@ mod tests {
 
     #[test]
     fn what_speaks_against_a_node() {
-        for (struck, witnesses, timeline, expected) in [
+        for (disqualified, witnesses, timeline, expected) in [
             (&[][..], &[][..], Some(2), ""),
             (&[], &[], Some(3), ""),
             (&[], &[], None, ""),
@@ -314,34 +318,34 @@ mod tests {
             (&[], &["srv2"], Some(1), ""),
             (&["srv2"], &["srv2"], Some(1), "struck off"),
         ] {
-            let found = match objection(&node("srv2"), timeline.map(Timeline), &on_record(struck, witnesses)) {
+            let found = match objection(&node("srv2"), timeline.map(Timeline), &on_record(disqualified, witnesses)) {
                 None => "",
-                Some(Objection::StruckOff(_)) => "struck off",
+                Some(Objection::Disqualified(_)) => "struck off",
                 Some(Objection::LacksTimeline { .. }) => "timeline",
                 Some(Objection::MadeByHand { .. } | Objection::InMaintenance { .. } | Objection::Unreadable { .. }) => {
                     "another"
                 }
             };
-            assert_eq!(found, expected, "{struck:?} {witnesses:?} {timeline:?}");
+            assert_eq!(found, expected, "{disqualified:?} {witnesses:?} {timeline:?}");
         }
         assert_eq!(objection(&node("srv2"), Some(Timeline(1)), &OnRecord::default()), None);
     }
 
     #[test]
     fn the_comparison_with_a_node_against_which_nothing_speaks_says_all() {
-        let allowed = |ours: Position, others: &[(&str, Vote)], struck: &[&str]| {
+        let allowed = |ours: Position, others: &[(&str, Vote)], disqualified: &[&str]| {
             let others: Vec<_> = others.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
-            confirm(&node("srv2"), ours, &others, &on_record(struck, &[])).is_ok()
+            confirm(&node("srv2"), ours, &others, &on_record(disqualified, &[])).is_ok()
         };
-        let told = |timeline, end| Vote::At(at(timeline, end).into());
+        let reported = |timeline, end| Vote::At(at(timeline, end).into());
         // The last primary itself, with as much or less.
-        assert!(allowed(at(2, 50), &[("srv1", told(2, 50))], &["srv2"]));
-        assert!(allowed(at(2, 50), &[("srv1", told(2, 40))], &["srv2"]));
+        assert!(allowed(at(2, 50), &[("srv1", reported(2, 50))], &["srv2"]));
+        assert!(allowed(at(2, 50), &[("srv1", reported(2, 40))], &["srv2"]));
         // Neither of two disqualified nodes proves anything about what was lost.
-        assert!(!allowed(at(2, 50), &[("srv3", told(2, 40))], &["srv2", "srv3"]));
-        assert!(allowed(at(2, 50), &[("srv3", told(2, 40))], &["srv2"]));
+        assert!(!allowed(at(2, 50), &[("srv3", reported(2, 40))], &["srv2", "srv3"]));
+        assert!(allowed(at(2, 50), &[("srv3", reported(2, 40))], &["srv2"]));
         // One that lacks the last timeline, too.
-        assert!(!allowed(at(1, 90), &[("srv3", told(1, 40))], &[]));
+        assert!(!allowed(at(1, 90), &[("srv3", reported(1, 40))], &[]));
         for silent in [Vote::Silent, Vote::Void, Vote::Unknown { why: String::new(), at_least: Some(at(2, 1)) }] {
             assert!(!allowed(at(2, 50), &[("srv1", silent)], &["srv2"]));
         }
@@ -352,9 +356,9 @@ mod tests {
     #[test]
     fn who_can_fetch_what_it_lacks_stands() {
         let lacks_timeline = Objection::LacksTimeline { ours: Timeline(1), theirs: Timeline(2), primary: node("srv1") };
-        let struck_off = Objection::StruckOff(lacks());
+        let struck_off = Objection::Disqualified(lacks());
         let by_hand = Objection::MadeByHand { until: at(1, 50) };
-        for (own, against, struck, standbys, expected) in [
+        for (own, against, disqualified, standbys, expected) in [
             ("srv2", &struck_off, &["srv2"][..], &["srv1", "srv2"][..], true),
             ("srv2", &lacks_timeline, &[], &["srv1", "srv2"], true),
             ("srv2", &by_hand, &[], &["srv1", "srv2"], false),
@@ -370,21 +374,21 @@ mod tests {
             ("srv1", &struck_off, &["srv1"], &["srv1", "srv2"], false),
         ] {
             let standbys: Vec<_> = standbys.iter().map(|name| node(name)).collect();
-            let may = may_fetch(&node(own), against, &on_record(struck, &["srv3"]), &standbys);
-            assert_eq!(may, expected, "{own} {against:?} {struck:?} {standbys:?}");
+            let may = may_fetch(&node(own), against, &on_record(disqualified, &["srv3"]), &standbys);
+            assert_eq!(may, expected, "{own} {against:?} {disqualified:?} {standbys:?}");
         }
         assert!(!may_fetch(&node("srv2"), &struck_off, &OnRecord::default(), &[node("srv1"), node("srv2")]));
     }
 
     #[test]
     fn who_comes_back_alone_may_have_been_passed_over() {
-        let passed_over = |own: &str, nodes: &[&str], present: &[&str], struck: &[&str]| {
+        let passed_over = |own: &str, nodes: &[&str], present: &[&str], disqualified: &[&str]| {
             let nodes: Vec<_> = nodes.iter().map(|name| node(name)).collect();
             let present: Vec<_> = present.iter().map(|name| node(name)).collect();
-            may_have_been_passed_over(&node(own), &nodes, &present, &on_record(struck, &[]))
+            may_have_been_passed_over(&node(own), &nodes, &present, &on_record(disqualified, &[]))
         };
         let (two, three) = (["srv1", "srv2"], ["srv1", "srv2", "srv3"]);
-        for (own, nodes, present, struck, expected) in [
+        for (own, nodes, present, disqualified, expected) in [
             ("srv2", &two[..], &["srv2"][..], &[][..], true),
             ("srv2", &two, &["srv1", "srv2"], &[], false),
             // The last primary itself: whoever was there could have taken its place.
@@ -403,9 +407,9 @@ mod tests {
             ("srv3", &["srv1", "srv2", "srv3", "srv4"], &["srv1", "srv3"], &["srv2", "srv4"], false),
         ] {
             assert_eq!(
-                passed_over(own, nodes, present, struck),
+                passed_over(own, nodes, present, disqualified),
                 expected,
-                "{own} of {nodes:?} with {present:?}, {struck:?}"
+                "{own} of {nodes:?} with {present:?}, {disqualified:?}"
             );
         }
         assert!(!may_have_been_passed_over(&node("srv2"), &[node("srv1"), node("srv2")], &[], &OnRecord::default()));
@@ -414,7 +418,7 @@ mod tests {
     #[test]
     fn a_strike_shows_that_nobody_went_on_only_when_it_is_confirmed() {
         let (nodes, first) =
-            (["srv1", "srv2"].map(node), Lacks::unconfirmed(lacks().from, lacks().since, &lacks().why));
+            (["srv1", "srv2"].map(node), Disqualification::unconfirmed(lacks().from, lacks().since, &lacks().why));
         assert_eq!((first.confirmed(), lacks().confirmed()), (Some(lacks()), None));
         let on_record = OnRecord { lacks: [(node("srv2"), first)].into(), ..on_record(&[], &[]) };
         assert!(may_have_been_passed_over(&nodes[0], &nodes, &nodes[..1], &on_record));
@@ -424,7 +428,7 @@ mod tests {
     #[test]
     fn a_minority_may_lack_what_a_standby_has_that_is_away() {
         let nodes = ["srv1", "srv2", "srv3", "srv4", "srv5"].map(node);
-        for (count, present, struck, expected) in [
+        for (count, present, disqualified, expected) in [
             (2, &["srv2"][..], &[][..], false),
             (3, &["srv2"], &[], true),
             (3, &["srv2"], &["srv3"], false),
@@ -435,8 +439,8 @@ mod tests {
             (5, &["srv1", "srv3"], &[], false),
         ] {
             let present: Vec<_> = present.iter().map(|name| node(name)).collect();
-            let found = are_too_few(&nodes[..count], &present, &on_record(struck, &[]));
-            assert_eq!(found, expected, "{present:?} of {count}, {struck:?}");
+            let found = are_too_few(&nodes[..count], &present, &on_record(disqualified, &[]));
+            assert_eq!(found, expected, "{present:?} of {count}, {disqualified:?}");
         }
     }
 
@@ -462,10 +466,10 @@ mod tests {
         /// A node promoted despite an objection has at least as much as some node without one.
         #[test]
         fn nobody_with_an_objection_is_promoted_by_itself(
-            ours in (1_u32..4, 0_u64..5), theirs in (1_u32..4, 0_u64..5), struck: (bool, bool), witness: bool,
+            ours in (1_u32..4, 0_u64..5), theirs in (1_u32..4, 0_u64..5), disqualified: (bool, bool), witness: bool,
         ) {
-            let all = [("srv2", struck.0), ("srv3", struck.1)];
-            let names: Vec<_> = all.iter().filter(|(_, struck)| *struck).map(|(name, _)| *name).collect();
+            let all = [("srv2", disqualified.0), ("srv3", disqualified.1)];
+            let names: Vec<_> = all.iter().filter(|(_, disqualified)| *disqualified).map(|(name, _)| *name).collect();
             let record = on_record(&names, if witness { &["srv3"] } else { &[] });
             let (ours, theirs) = (at(ours.0, ours.1), at(theirs.0, theirs.1));
             let others = [(node("srv3"), Vote::At(theirs.into()))];

@@ -60,7 +60,7 @@ pub fn doubts_in_minority<E>(
     Facts { own, nodes, on_record }: Facts<'_>,
     among: &[NodeName],
     doubted: impl FnOnce() -> Option<Timeline>,
-    last_primary_speaks: impl FnOnce() -> Result<bool, E>,
+    last_primary_covers_absent: impl FnOnce() -> Result<bool, E>,
     present: impl FnOnce() -> Result<Vec<NodeName>, E>,
 ) -> Result<bool, E> {
     let Some((last, timeline)) = &on_record.last else { return Ok(false) };
@@ -71,21 +71,21 @@ pub fn doubts_in_minority<E>(
     if !too_few(among, false) || on_record.lacks.contains_key(own) || doubted() == Some(*timeline) {
         return Ok(false);
     }
-    let speaks = last_primary_speaks()?;
-    Ok(too_few(among, speaks) && too_few(&present()?, speaks))
+    let covers_them = last_primary_covers_absent()?;
+    Ok(too_few(among, covers_them) && too_few(&present()?, covers_them))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::election::candidacy::Lacks;
+    use crate::policy::election::candidacy::Disqualification;
 
     fn names(text: &str) -> Vec<NodeName> {
         text.split_whitespace().map(|name| name.parse().unwrap()).collect()
     }
 
     fn on_record(last: &str, disqualified: &str) -> OnRecord {
-        let lacks = Lacks { from: None, since: String::new(), why: String::new() };
+        let lacks = Disqualification { from: None, since: String::new(), why: String::new() };
         let lacks = names(disqualified).into_iter().map(|node| (node, lacks.clone())).collect();
         OnRecord { last: names(last).pop().map(|last| (last, Timeline(2))), lacks, ..OnRecord::default() }
     }
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn every_minority() {
         let nodes = names("a b c");
-        for (last, disqualified, among, doubted, speaks, present, expected) in [
+        for (last, disqualified, among, doubted, covers_them, present, expected) in [
             ("", "", "a", None, None, None, Ok(false)),
             ("b", "", "a c", None, None, None, Ok(false)),
             ("b", "a", "a", None, None, None, Ok(false)),
@@ -129,8 +129,8 @@ mod tests {
         ] {
             let facts = Facts { own: &nodes[0], nodes: &nodes, on_record: &on_record(last, disqualified) };
             let (voters, there) = (names(among), || present.map(names).ok_or(()));
-            let found = doubts_in_minority(facts, &voters, || doubted.map(Timeline), || speaks.ok_or(()), there);
-            assert_eq!(found, expected, "{last} {disqualified} {among} {doubted:?} {speaks:?} {present:?}");
+            let found = doubts_in_minority(facts, &voters, || doubted.map(Timeline), || covers_them.ok_or(()), there);
+            assert_eq!(found, expected, "{last} {disqualified} {among} {doubted:?} {covers_them:?} {present:?}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::candidacy::Lacks;
+use super::candidacy::Disqualification;
 use super::candidacy::OnRecord;
 use super::final_position::{before_fork, is_given_up};
 use crate::types::{NodeName, Position, Record, Stored, SystemId, Timeline, Unreadable};
@@ -19,7 +19,7 @@ pub struct Durable {
     /// Up to which position an administrator has given up each node's WAL.
     pub given_up: BTreeMap<NodeName, Position>,
     /// The nodes that were disqualified.
-    pub lacks: BTreeMap<NodeName, Lacks>,
+    pub lacks: BTreeMap<NodeName, Disqualification>,
     /// All nodes of the cluster, present or not.
     pub nodes: Vec<NodeName>,
     /// The nodes that are individually in maintenance.
@@ -65,7 +65,7 @@ impl Durable {
 
     /// Whether a final position of this node is on record, given up or not.
     #[must_use]
-    pub fn tells_of(&self, node: &NodeName) -> bool {
+    pub fn has_final_position(&self, node: &NodeName) -> bool {
         self.given_up.contains_key(node)
             || self.left.iter().any(|(of, ..)| of == node)
             || self.why_unreadable(&Stored::FinalPosition(node.clone())).is_some()

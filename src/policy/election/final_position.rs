@@ -43,7 +43,7 @@ pub struct Facts {
     /// The shutdown checkpoint of a primary that shut down cleanly.
     pub checkpoint: Option<Position>,
     /// What this node has published itself since the last promotion: when it was demoted, or as its vote.
-    pub told: Option<Position>,
+    pub reported: Option<Position>,
     /// Another node is a primary.
     pub primary_elsewhere: bool,
     /// The data directory does not count: it is half rewound or cloned, or another cluster's.
@@ -65,10 +65,10 @@ pub enum FinalPosition {
 #[must_use]
 pub fn final_position(facts: &Facts) -> FinalPosition {
     match facts.checkpoint {
-        _ if facts.is_void => facts.told.map_or(FinalPosition::Nothing, FinalPosition::At),
+        _ if facts.is_void => facts.reported.map_or(FinalPosition::Nothing, FinalPosition::At),
         // A demotion may have reported more, and been followed by a recovery.
-        Some(checkpoint) => FinalPosition::At(facts.told.map_or(checkpoint, |told| told.max(checkpoint))),
-        None => FinalPosition::EndOfWal(facts.told),
+        Some(checkpoint) => FinalPosition::At(facts.reported.map_or(checkpoint, |reported| reported.max(checkpoint))),
+        None => FinalPosition::EndOfWal(facts.reported),
     }
 }
 
@@ -145,7 +145,7 @@ mod tests {
     #[test]
     fn every_stop() {
         let (low, high) = (Some(at(80)), Some(at(90)));
-        for (checkpoint, told, is_void, expected) in [
+        for (checkpoint, reported, is_void, expected) in [
             (high, None, false, FinalPosition::At(at(90))),
             (high, low, false, FinalPosition::At(at(90))),
             (low, high, false, FinalPosition::At(at(90))),
@@ -156,7 +156,7 @@ mod tests {
             (high, low, true, FinalPosition::At(at(80))),
         ] {
             for (role, primary_elsewhere) in [Role::Primary, Role::Standby].into_iter().zip([false, true]) {
-                let facts = Facts { role, checkpoint, told, primary_elsewhere, is_void };
+                let facts = Facts { role, checkpoint, reported, primary_elsewhere, is_void };
                 assert_eq!(final_position(&facts), expected, "{facts:?}");
             }
         }
@@ -173,7 +173,7 @@ mod tests {
             (Primary, false, true, false),
             (Standby, false, true, false),
         ] {
-            let facts = Facts { role, checkpoint: None, told: None, primary_elsewhere, is_void: false };
+            let facts = Facts { role, checkpoint: None, reported: None, primary_elsewhere, is_void: false };
             assert_eq!(is_permanent(&facts, restarts), expected, "{facts:?}");
         }
     }

@@ -49,13 +49,13 @@ pub enum Origin {
 }
 
 /// Decides who promoted a server that the agent is not known to have promoted.
-pub fn origin(facts: &Facts<'_>, goes_on_from_stop: impl FnOnce() -> bool) -> Origin {
+pub fn origin(facts: &Facts<'_>, continues_from_stop: impl FnOnce() -> bool) -> Origin {
     let is_ours = match facts.record {
         Some((primary, timeline)) if timeline == facts.timeline => primary == facts.own,
         Some((_, timeline)) => facts.was_ordered && timeline < facts.timeline && !facts.primary_elsewhere,
         None => !facts.primary_elsewhere,
     };
-    let is_adopted = || !facts.by_hand && !facts.primary_elsewhere && goes_on_from_stop();
+    let is_adopted = || !facts.by_hand && !facts.primary_elsewhere && continues_from_stop();
     if is_ours || is_adopted() { Origin::Ours } else { Origin::ByHand }
 }
 

@@ -240,7 +240,7 @@ fn compare(poll: &Poll<'_>) -> Verdict {
     if let Some((node, theirs)) = forked_beyond(ours.position, poll.votes) {
         return Verdict::DataInFork { node: node.clone(), theirs, ours: ours.position };
     }
-    if let Some((node, theirs)) = furthest_left_behind(poll.left, ours.position) {
+    if let Some((node, theirs)) = furthest_final_position(poll.left, ours.position) {
         return Verdict::DataElsewhere { node, theirs, ours: ours.position };
     }
     if let Some((node, theirs)) = better_suited(ours, poll) {
@@ -380,7 +380,7 @@ fn without_position(votes: &[(NodeName, Vote)]) -> Vec<(NodeName, Vote)> {
 
 /// A primary's final position is the *start* of its shutdown checkpoint record: a standby that received the record ends
 /// beyond it (seen with 15: checkpoint at 0/5328398, standby's end 0/5328410).
-fn furthest_left_behind(left: &[(NodeName, Position)], ours: Position) -> Option<(NodeName, Position)> {
+fn furthest_final_position(left: &[(NodeName, Position)], ours: Position) -> Option<(NodeName, Position)> {
     let lacking = left.iter().filter(|(_, theirs)| *theirs >= ours);
     lacking.max_by(|a, b| a.1.cmp(&b.1).then_with(|| b.0.cmp(&a.0))).cloned()
 }
@@ -394,9 +394,9 @@ pub fn binding(
     candidate: &NodeName,
     votes: &[(NodeName, Vote)],
 ) -> Vec<(NodeName, Position)> {
-    let tells = |vote: &Vote| matches!(vote, Vote::At(_) | Vote::Primary | Vote::Fork(_));
-    let has_told = |node: &NodeName| votes.iter().any(|(n, vote)| n == node && tells(vote));
-    left.iter().filter(|(node, _)| node != candidate && !has_told(node)).cloned().collect()
+    let reports = |vote: &Vote| matches!(vote, Vote::At(_) | Vote::Primary | Vote::Fork(_));
+    let has_reported = |node: &NodeName| votes.iter().any(|(n, vote)| n == node && reports(vote));
+    left.iter().filter(|(node, _)| node != candidate && !has_reported(node)).cloned().collect()
 }
 
 /// The voters for the final check of a promotion: every node that any vote since the last promotion lists. The
@@ -825,7 +825,11 @@ mod tests {
 
     #[test]
     fn what_is_on_record_is_asked_last() {
-        let lacks = crate::policy::election::candidacy::Lacks { from: None, since: String::new(), why: String::new() };
+        let lacks = crate::policy::election::candidacy::Disqualification {
+            from: None,
+            since: String::new(),
+            why: String::new(),
+        };
         let record = OnRecord { lacks: [(node("c"), lacks)].into(), ..OnRecord::default() };
         let of = |own: &Vote, votes: &[(&str, Vote)], insists: bool| {
             let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();

@@ -3,7 +3,7 @@
 //! | the node | score |
 //! |---|---|
 //! | the primary itself | above all |
-//! | is disqualified ([`super::strike`]) | minus infinity |
+//! | is disqualified ([`super::disqualify`]) | minus infinity |
 //! | connected, position known, within `maxlag` | 1000, 990, 980 ... by position, less what it has yet to replay |
 //! | not ranked yet, and not connected or with more than [`REPLAY_TOLERANCE`] to replay | 500, so that a location preference of up to 500 does not demote the primary yet |
 //! | state `startup` or `backup`, position unknown, or beyond `maxlag` | minus infinity |
@@ -60,7 +60,7 @@ pub struct View<'a> {
     pub missing_for: &'a BTreeMap<NodeName, Duration>,
     /// Bytes of lag that exclude a standby.
     pub maxlag: Option<u64>,
-    /// Nodes that are disqualified ([`super::strike`]): being connected is not enough for these.
+    /// Nodes that are disqualified ([`super::disqualify`]): being connected is not enough for these.
     pub barred: &'a BTreeSet<NodeName>,
 }
 

@@ -14,7 +14,7 @@
 //! | found the end | there, or the last checkpoint if that is later |
 //! | did not find it | the latest of: how far it got, the last checkpoint, what the last monitor of the primary saw |
 
-use super::ballots::Told;
+use super::ballots::Reported;
 use super::durable::Durable;
 use super::final_position::last_before;
 use crate::types::{NodeName, Position, Stored, SystemId, Vote};
@@ -45,7 +45,7 @@ pub fn data(system: Option<SystemId>, durable: &Durable, holds_nothing: impl FnO
 #[must_use]
 pub fn lower_bound(
     (own, system): (&NodeName, Option<SystemId>),
-    published: Option<Told>,
+    published: Option<Reported>,
     data: Data,
     durable: &Durable,
 ) -> Option<Position> {
@@ -113,8 +113,8 @@ mod tests {
             (None, Data::Void, Some(("c", 99)), Some(99)),
         ] {
             let left = on_record.iter().map(|(node, end)| (node.parse().unwrap(), at(*end), None)).collect();
-            let (own, told) = ("a".parse().unwrap(), published.map(|(end, of)| (at(end), of.map(SystemId))));
-            let found = lower_bound((&own, Some(SystemId(7))), told, data, &Durable { left, ..durable() });
+            let (own, reported) = ("a".parse().unwrap(), published.map(|(end, of)| (at(end), of.map(SystemId))));
+            let found = lower_bound((&own, Some(SystemId(7))), reported, data, &Durable { left, ..durable() });
             assert_eq!(found, expected.map(at), "{published:?} {data:?} {on_record:?}");
         }
     }

@@ -115,7 +115,7 @@ fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u6
 #[must_use]
 pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Commands) -> String {
     match found {
-        Objection::StruckOff(lacks) => format!(
+        Objection::Disqualified(lacks) => format!(
             "{node} is not promoted: {lacks}; start the node that has it (once that is given up, only together with \
              {node}), or give it up with: {}",
             commands.reinstate(node)

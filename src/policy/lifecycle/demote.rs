@@ -62,11 +62,11 @@ pub enum Step {
     /// It is recovering as a primary: [`recovering`] decides how long to wait.
     Recovering,
     /// Terminate server processes without a postmaster; nothing is left to demote then.
-    EndOrphans,
+    TerminateOrphans,
     /// Stop the server, in the end by force; nothing is left to demote then.
     StopSilent,
     /// Complete a shutdown that somebody else began; nothing is left to demote then.
-    EndShutdown,
+    FinishShutdown,
     /// Look again in a moment.
     Wait,
     /// Something is missing on this node.
@@ -79,10 +79,10 @@ pub fn next(state: &State, is_standby: bool, promotion: Promotion) -> Step {
     match state {
         State::Absent(what) => Step::RefuseAbsent(what.clone()),
         State::Stopped => Step::Gone,
-        State::Orphaned { .. } => Step::EndOrphans,
+        State::Orphaned { .. } => Step::TerminateOrphans,
         State::Starting if is_standby => standby(promotion),
         State::Starting => Step::Recovering,
-        State::Stopping => Step::EndShutdown,
+        State::Stopping => Step::FinishShutdown,
         State::Silent { .. } => Step::StopSilent,
         State::Running(Role::Standby) | State::Restricted { role: Role::Standby, .. } => standby(promotion),
         State::Running(Role::Primary) | State::Restricted { role: Role::Primary, .. } => Step::Restart(Manner::Fast),
@@ -157,9 +157,9 @@ mod tests {
         let restricted = |role| State::Restricted { role, why: "too many clients".to_owned() };
         assert_eq!(next(&State::Absent("x".to_owned())), Step::RefuseAbsent("x".to_owned()));
         assert_eq!(next(&State::Stopped), Step::Gone);
-        assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::EndOrphans);
+        assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::TerminateOrphans);
         assert_eq!(next(&State::Starting), Step::Recovering);
-        assert_eq!(next(&State::Stopping), Step::EndShutdown);
+        assert_eq!(next(&State::Stopping), Step::FinishShutdown);
         assert_eq!(next(&State::Silent { was: Role::Primary, why: String::new() }), Step::StopSilent);
         assert_eq!(next(&State::Running(Role::Standby)), Step::Done);
         assert_eq!(next(&State::Running(Role::Primary)), Step::Restart(Manner::Fast));

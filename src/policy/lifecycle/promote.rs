@@ -94,7 +94,7 @@ pub enum Prospect<'a> {
     /// It gives up in favour of this node.
     Yields(&'a NodeName),
     /// It gives up to be restarted.
-    StartsAnew,
+    Restarts,
 }
 
 /// Decides by how long the startup process has been idle, and whether it or the receiver is suspended.
@@ -103,7 +103,7 @@ pub fn prospect(idle: Duration, stand_ins: &[NodeName], is_suspended: bool) -> P
     match stand_ins.iter().min() {
         _ if idle < STALLED => Prospect::Waits,
         Some(other) => Prospect::Yields(other),
-        None if is_suspended => Prospect::StartsAnew,
+        None if is_suspended => Prospect::Restarts,
         None => Prospect::Waits,
     }
 }
@@ -169,7 +169,7 @@ mod tests {
             (STALLED, &nodes, true, Prospect::Yields(&nodes[1])),
             (short, &nodes, true, Prospect::Waits),
             (hour, &[], false, Prospect::Waits),
-            (STALLED, &[], true, Prospect::StartsAnew),
+            (STALLED, &[], true, Prospect::Restarts),
             (short, &[], true, Prospect::Waits),
         ] {
             assert_eq!(prospect(idle, others, is_suspended), expected, "{idle:?} {others:?} {is_suspended}");
@@ -185,8 +185,8 @@ mod tests {
         assert_eq!(next(&State::Running(Role::Standby)), Step::Elect);
         assert_eq!(next(&restricted(Role::Standby)), Step::Elect);
         assert_eq!(next(&State::Stopped), Step::Start(start::Step::Launch));
-        assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::Start(start::Step::EndOrphans));
-        assert_eq!(next(&State::Stopping), Step::Start(start::Step::EndShutdown));
+        assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::Start(start::Step::TerminateOrphans));
+        assert_eq!(next(&State::Stopping), Step::Start(start::Step::FinishShutdown));
         for state in [State::Starting, silent] {
             assert!(matches!(next(&state), Step::Start(start::Step::Wait(_))), "{state:?}");
         }

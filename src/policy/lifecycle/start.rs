@@ -18,7 +18,7 @@
 //! |---|---|
 //! | for less than [`RECOVERY`] | wait |
 //! | for longer | done: it is a recovering standby, and monitor watches its progress |
-//! | for longer, and does nothing but wait for its archive | wait: [`super::makeshift`] says when that hangs |
+//! | for longer, and does nothing but wait for its archive | wait: [`super::overrides`] says when that hangs |
 //! | in any way, and most of the action's time is over | done |
 //!
 //! For the same reason a start fails early if its server or disk does not answer and another node can take over
@@ -29,7 +29,7 @@
 //! | its settings | step |
 //! |---|---|
 //! | are lower than the primary's, and were not raised to these values yet | raise them: see [`super::raised`] |
-//! | otherwise, and there was no second try | one more, if [`super::makeshift::second_try`] has overrides for it |
+//! | otherwise, and there was no second try | one more, if [`super::overrides::second_try`] has overrides for it |
 //! | otherwise | fail |
 
 use std::collections::BTreeMap;
@@ -46,9 +46,9 @@ pub enum Step {
     /// Make `standby.signal` and start the server.
     Launch,
     /// Terminate server processes without a postmaster.
-    EndOrphans,
+    TerminateOrphans,
     /// Complete a shutdown that somebody else began.
-    EndShutdown,
+    FinishShutdown,
     /// Look again in a moment. The text says what is waited for.
     Wait(String),
     /// The instance is a primary.
@@ -63,9 +63,9 @@ pub fn next(state: &State) -> Step {
     match state {
         State::Absent(what) => Step::RefuseAbsent(what.clone()),
         State::Stopped => Step::Launch,
-        State::Orphaned { .. } => Step::EndOrphans,
+        State::Orphaned { .. } => Step::TerminateOrphans,
         State::Starting => Step::Wait("the server is still starting or recovering".to_owned()),
-        State::Stopping => Step::EndShutdown,
+        State::Stopping => Step::FinishShutdown,
         State::Silent { why, .. } => Step::Wait(format!("the server is alive and does not answer: {why}")),
         State::Running(Role::Standby) | State::Restricted { role: Role::Standby, .. } => Step::Done,
         State::Running(Role::Primary) | State::Restricted { role: Role::Primary, .. } => Step::RefusePrimary,
@@ -175,9 +175,9 @@ mod tests {
         let wait = |state: &State| matches!(next(state), Step::Wait(_));
         assert_eq!(next(&State::Absent("x".to_owned())), Step::RefuseAbsent("x".to_owned()));
         assert_eq!(next(&State::Stopped), Step::Launch);
-        assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::EndOrphans);
+        assert_eq!(next(&State::Orphaned { was: Role::Primary }), Step::TerminateOrphans);
         assert!(wait(&State::Starting));
-        assert_eq!(next(&State::Stopping), Step::EndShutdown);
+        assert_eq!(next(&State::Stopping), Step::FinishShutdown);
         assert!(wait(&State::Silent { was: Role::Standby, why: String::new() }));
         assert_eq!(next(&State::Running(Role::Standby)), Step::Done);
         assert_eq!(next(&State::Running(Role::Primary)), Step::RefusePrimary);

@@ -19,7 +19,7 @@ pub enum Meaning {
     /// It accepts no connections at this moment.
     NotNow,
     /// It is alive and refuses the agent's login or request.
-    ShutOut,
+    LoginRefused,
     /// It cannot do its work.
     Failing,
 }
@@ -31,7 +31,7 @@ pub fn meaning(sqlstate: &str) -> Meaning {
         "57P01" | "57P02" | "57P03" => Meaning::NotNow,
         "58000" | "58030" => Meaning::Failing,
         code if code.starts_with("XX") => Meaning::Failing,
-        _ => Meaning::ShutOut,
+        _ => Meaning::LoginRefused,
     }
 }
 
@@ -50,15 +50,15 @@ mod tests {
         for (codes, expected) in [
             ("57P01 57P02 57P03", Meaning::NotNow),
             ("58000 58030 XX000 XX001 XX002", Meaning::Failing),
-            ("58P01 58P02 53100 53200 53300 53400", Meaning::ShutOut),
-            ("28000 28P01 3D000 42501 55000 57014 25001 22023 08P01 0A000 42704 57P04 P0001", Meaning::ShutOut),
-            ("00000", Meaning::ShutOut),
+            ("58P01 58P02 53100 53200 53300 53400", Meaning::LoginRefused),
+            ("28000 28P01 3D000 42501 55000 57014 25001 22023 08P01 0A000 42704 57P04 P0001", Meaning::LoginRefused),
+            ("00000", Meaning::LoginRefused),
         ] {
             for code in codes.split(' ') {
                 assert_eq!(meaning(code), expected, "{code}");
             }
         }
-        assert_eq!(meaning(""), Meaning::ShutOut);
+        assert_eq!(meaning(""), Meaning::LoginRefused);
     }
 
     #[test]

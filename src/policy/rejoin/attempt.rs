@@ -63,9 +63,9 @@ pub enum Source {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Attempt {
     /// Forget the plan and look at the instance.
-    Anew,
+    Replan,
     /// Continue, with the current primary as the source.
-    GoOn,
+    Resume,
     /// Clone instead.
     Clone,
     /// Nothing, until there is a primary.
@@ -94,8 +94,8 @@ pub fn next(facts: &Facts) -> Attempt {
         "set rejoin=clone to clone it from the primary, or give up with 'pgbaton abandon <data directory>'";
     let refuse = |why: &str| Attempt::Refuse(format!("{why}; {CLONE}"));
     let half = match facts.progress {
-        Progress::Untouched => return Attempt::Anew,
-        Progress::Copied => return Attempt::GoOn,
+        Progress::Untouched => return Attempt::Replan,
+        Progress::Copied => return Attempt::Resume,
         Progress::Missing => {
             return Attempt::Refuse(
                 "the half rewound directory is missing: mount its volume; if it is gone for good, remove the file \
@@ -119,13 +119,13 @@ pub fn next(facts: &Facts) -> Attempt {
         (_, Source::Foreign, _, _) => {
             Attempt::Refuse(format!("{half}, and the primary belongs to another cluster; correct pgdata or datadir"))
         }
-        (Progress::HalfCloned, _, Rejoin::Clone, _) => Attempt::GoOn,
+        (Progress::HalfCloned, _, Rejoin::Clone, _) => Attempt::Resume,
         (Progress::HalfCloned, _, other, _) => refuse(&format!("{half}, and rejoin={}", word(other))),
         (_, _, Rejoin::None, _) => Attempt::Refuse(format!(
             "{half}, and rejoin=none; set rejoin=rewind to finish the rewind, or give up with 'pgbaton abandon \
              <data directory>'"
         )),
-        (_, Source::Fit, _, None) => Attempt::GoOn,
+        (_, Source::Fit, _, None) => Attempt::Resume,
         (_, Source::Fit | Source::Unfit(_), Rejoin::Clone, _) => Attempt::Clone,
         (_, Source::Unfit(why), Rejoin::Rewind, _) | (_, Source::Fit, Rejoin::Rewind, Some(why)) => {
             refuse(&format!("{half}, and that cannot be finished: {why}"))
@@ -151,7 +151,7 @@ fn word(rejoin: Rejoin) -> &'static str {
 /// its own WAL ends before that, and the primary either forked off before that too or is not the node that it streams
 /// from.
 #[must_use]
-pub fn is_in_vain(end: Option<Lsn>, needed: &OwnWal, asks_another: bool, primary: &Reference) -> bool {
+pub fn is_futile(end: Option<Lsn>, needed: &OwnWal, asks_another: bool, primary: &Reference) -> bool {
     end < needed.end && (asks_another || matches!(standing(needed, primary), Standing::Diverged(_)))
 }
 
@@ -225,8 +225,8 @@ mod tests {
                 let hopeless = word.ends_with('?').then(|| "no way".to_owned());
                 let facts = Facts { progress, source: source(word.trim_end_matches('?')), rejoin, hopeless };
                 let matches = match next(&facts) {
-                    Attempt::Anew => expected == "anew",
-                    Attempt::GoOn => expected == "go on",
+                    Attempt::Replan => expected == "anew",
+                    Attempt::Resume => expected == "go on",
                     Attempt::Clone => expected == "clone",
                     Attempt::Wait => expected == "wait",
                     Attempt::Refuse(why) => why.contains(expected) && why.contains([';', ':']),
@@ -268,7 +268,7 @@ mod tests {
     /// It was rewound to timeline 2, from 0/500 on, and needs that up to 0/900.
     #[test]
     fn a_rewound_instance_may_need_what_only_a_lost_source_had() {
-        for (end, primary, in_vain) in [
+        for (end, primary, futile) in [
             (Some(0x600), "1@0/0 2@0/500", false),
             (Some(0x600), "1@0/0 2@0/500 3@0/900", false),
             (Some(0x600), "1@0/0 2@0/500 3@0/700", true),
@@ -278,12 +278,12 @@ mod tests {
             (Some(0x900), "1@0/0 2@0/500 3@0/700", false),
         ] {
             let reference = Reference { system: SystemId(7), history: primary.parse().unwrap() };
-            let is_in_vain = |asks_another| is_in_vain(end.map(Lsn), &of_source(0x900), asks_another, &reference);
-            assert_eq!(is_in_vain(false), in_vain, "{end:?} {primary}");
-            assert_eq!(is_in_vain(true), end < Some(0x900), "{end:?} {primary}");
+            let is_futile = |asks_another| is_futile(end.map(Lsn), &of_source(0x900), asks_another, &reference);
+            assert_eq!(is_futile(false), futile, "{end:?} {primary}");
+            assert_eq!(is_futile(true), end < Some(0x900), "{end:?} {primary}");
         }
         let foreign = Reference { system: SystemId(8), history: "1@0/0".parse().unwrap() };
-        assert!(!is_in_vain(None, &of_source(0x900), false, &foreign));
+        assert!(!is_futile(None, &of_source(0x900), false, &foreign));
     }
 
     #[test]

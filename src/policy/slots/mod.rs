@@ -4,6 +4,6 @@ pub mod hold;
 pub mod members;
 pub mod plan;
 pub mod primary_slot;
+pub mod rejoin_slot;
 pub mod rejoining;
-pub mod return_slot;
 pub mod view;

@@ -3,7 +3,7 @@
 //! | the slot | step |
 //! |---|---|
 //! | is not the agent's: another name, logical, or temporary | never touched |
-//! | temporary, of a node that rejoins ([`OF_RETURNS`]), the WAL volume nearly full | its process is terminated |
+//! | temporary, of a node that rejoins ([`REJOIN_PREFIX`]), the WAL volume nearly full | its process is terminated |
 //! | slots are not used | removed, unless it is active |
 //! | the WAL volume nearly full, and it is the one that retains most | given up, and the primary's own with it; nothing else happens then |
 //! | would be given up or removed, and `synchronized_standby_slots` names it (17 and newer) | kept: logical decoding waits for a slot that is named there and missing |
@@ -12,7 +12,7 @@
 //! | on a standby, not active, its node not held by the primary, and holding back VACUUM since this node was the primary | recreated: nothing advances its xmin, and the standby's feedback applies it to all nodes |
 //! | of a node that left the cluster [`GRACE`] ago, not active | removed |
 //! | of a member with an instance, missing | created if there is free space; if bounded, also if that is unknown |
-//! | of the primary itself | as a member's; see [`super::return_slot`] |
+//! | of the primary itself | as a member's; see [`super::rejoin_slot`] |
 //! | on the primary, of a standby that streams without it | moved to what the standby has flushed |
 //! | on a standby | moved to where the primary and the standby's own replay allow, never back |
 //!
@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use super::return_slot::return_position;
+use super::rejoin_slot::rejoin_position;
 use super::view::{Look, OwnSlot, View, Volume, own_slots};
 use crate::types::{Gather, Lsn, Members, NodeName, Role, Slot, SlotName, UseSlots};
 
@@ -49,7 +49,7 @@ pub const DISTANCE: u64 = 2;
 pub const LOOK_BEYOND: u64 = 4;
 
 /// The name prefix of the temporary slots with which a node holds the WAL that it needs while it is rewound or cloned.
-pub const OF_RETURNS: &str = "rewind_";
+pub const REJOIN_PREFIX: &str = "rewind_";
 
 /// Why a slot is removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ pub enum Why {
     /// Its node is not in the cluster any more.
     Left,
     /// The WAL volume is nearly full.
-    NoRoom,
+    NoSpace,
 }
 
 /// One thing to do with one slot of the agent.
@@ -122,8 +122,8 @@ pub fn advice(wish: UseSlots, version: u32, bounded: bool) -> Option<String> {
 /// The agent's slots of nodes that the cluster does not know, or of this very node, unless that is the primary.
 #[must_use]
 pub fn left_behind(slots: &[Slot], members: &Members, own: &NodeName, role: Role) -> BTreeSet<SlotName> {
-    let (kept, for_return) = (members.others(own), SlotName::of(own));
-    let is_kept = |name: &SlotName| kept.contains_key(name) || (role == Role::Primary && *name == for_return);
+    let (kept, for_rejoin) = (members.others(own), SlotName::of(own));
+    let is_kept = |name: &SlotName| kept.contains_key(name) || (role == Role::Primary && *name == for_rejoin);
     own_slots(slots).into_iter().map(|slot| slot.name).filter(|name| !is_kept(name)).into_set()
 }
 
@@ -136,18 +136,18 @@ pub fn needs_look(slots: &[Slot], replayed: Lsn, looked_at: Lsn, segment: u64) -
 }
 
 /// The temporary slots of rejoining nodes.
-pub fn of_returns(slots: &[Slot]) -> impl Iterator<Item = &Slot> {
+pub fn of_rejoins(slots: &[Slot]) -> impl Iterator<Item = &Slot> {
     slots.iter().filter(|slot| {
-        let number = slot.name.strip_prefix(OF_RETURNS).unwrap_or_default();
+        let number = slot.name.strip_prefix(REJOIN_PREFIX).unwrap_or_default();
         !slot.lasting_physical && !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
     })
 }
 
 /// The slots of rejoining nodes that retain at least `least` bytes, with their processes.
 #[must_use]
-pub fn held_for_returns(slots: &[Slot], end: Lsn, least: u64) -> Vec<(&str, i32)> {
+pub fn held_for_rejoins(slots: &[Slot], end: Lsn, least: u64) -> Vec<(&str, i32)> {
     let holds = |slot: &&Slot| slot.restart.is_some_and(|from| end.bytes_beyond(from) >= least);
-    of_returns(slots).filter(holds).filter_map(|slot| Some((slot.name.as_str(), slot.user?))).collect()
+    of_rejoins(slots).filter(holds).filter_map(|slot| Some((slot.name.as_str(), slot.user?))).collect()
 }
 
 /// The steps that bring the slots up to date.
@@ -159,7 +159,7 @@ pub fn plan(view: &View<'_>) -> Vec<Step> {
         return idle.map(|own| unless_named(view, Step::Drop(own.name.clone(), Why::Unused))).collect();
     }
     let (named, free): (Vec<_>, Vec<_>) = slots.iter().cloned().partition(|own| view.names(&own.name));
-    if let Some(steps) = room_made(view, free) {
+    if let Some(steps) = space_freed(view, free) {
         return steps;
     }
     let kept = given_up(view, &named).map(|step| unless_named(view, step));
@@ -176,19 +176,19 @@ pub fn plan(view: &View<'_>) -> Vec<Step> {
 }
 
 /// The steps that free space. The primary's own slot goes first: no node needs its WAL yet.
-fn room_made(view: &View<'_>, slots: Vec<OwnSlot<'_>>) -> Option<Vec<Step>> {
+fn space_freed(view: &View<'_>, slots: Vec<OwnSlot<'_>>) -> Option<Vec<Step>> {
     let own = SlotName::of(view.own);
-    let (for_return, others): (Vec<_>, Vec<_>) = slots.into_iter().partition(|slot| slot.name == own);
-    let Some(step) = given_up(view, &others) else { return given_up(view, &for_return).map(|step| vec![step]) };
-    let idle = for_return.into_iter().filter(|slot| slot.slot.user.is_none());
-    let dropped = idle.map(|slot| Step::Drop(slot.name, Why::NoRoom));
+    let (for_rejoin, others): (Vec<_>, Vec<_>) = slots.into_iter().partition(|slot| slot.name == own);
+    let Some(step) = given_up(view, &others) else { return given_up(view, &for_rejoin).map(|step| vec![step]) };
+    let idle = for_rejoin.into_iter().filter(|slot| slot.slot.user.is_none());
+    let dropped = idle.map(|slot| Step::Drop(slot.name, Why::NoSpace));
     Some(dropped.chain([step]).collect())
 }
 
 /// A slot in `synchronized_standby_slots` is recreated when invalidated, but never just dropped.
 fn unless_named(view: &View<'_>, step: Step) -> Step {
     match step {
-        Step::Drop(name, Why::Unused | Why::Left | Why::NoRoom) | Step::GiveUp { name, .. } if view.names(&name) => {
+        Step::Drop(name, Why::Unused | Why::Left | Why::NoSpace) | Step::GiveUp { name, .. } if view.names(&name) => {
             Step::Keep(name)
         }
         step => step,
@@ -219,7 +219,7 @@ fn dropped(view: &View<'_>, slots: &[OwnSlot<'_>]) -> Vec<(SlotName, Why)> {
     let why = |own: &OwnSlot<'_>| match () {
         () if left.contains(&own.name) => long_ago(&own.name).then_some(Why::Left),
         () if own.slot.lost => (!is_left_idle(view, own)).then_some(Why::Lost),
-        () => (own.slot.holds_rows && view.role == Role::Standby && has_room(view)).then_some(Why::HoldsRows),
+        () => (own.slot.holds_rows && view.role == Role::Standby && has_space(view)).then_some(Why::HoldsRows),
     };
     let idle = slots.iter().filter(|own| own.slot.user.is_none());
     idle.filter_map(|own| Some((own.name.clone(), why(own)?))).collect()
@@ -232,13 +232,13 @@ fn is_left_idle(view: &View<'_>, own: &OwnSlot<'_>) -> bool {
 }
 
 /// Whether there is free space for another slot.
-fn has_room(view: &View<'_>) -> bool {
+fn has_space(view: &View<'_>) -> bool {
     let roomy = |volume: Volume| volume.free > 2 * volume.limit(view.segment, view.bound);
     view.volume.map_or(view.bound.is_some(), roomy)
 }
 
 fn created(view: &View<'_>, staying: &[OwnSlot<'_>]) -> Vec<Step> {
-    if !has_room(view) {
+    if !has_space(view) {
         return Vec::new();
     }
     let keeps_own = view.role == Role::Primary && view.checkpoint.is_some();
@@ -251,7 +251,7 @@ fn created(view: &View<'_>, staying: &[OwnSlot<'_>]) -> Vec<Step> {
 fn advanced(view: &View<'_>, staying: &[OwnSlot<'_>]) -> Vec<Step> {
     let targets = match view.role {
         Role::Primary => {
-            let own = return_position(view, staying).map(|at| (SlotName::of(view.own), at));
+            let own = rejoin_position(view, staying).map(|at| (SlotName::of(view.own), at));
             view.flushed.iter().map(|(node, at)| (SlotName::of(node), *at)).chain(own).into_map()
         }
         Role::Standby => view.look.map(|look| allowed(&look, staying, view.segment)).unwrap_or_default(),
@@ -301,7 +301,7 @@ impl fmt::Display for Step {
                 )
             }
             Step::Drop(name, Why::Left) => write!(f, "drop the replication slot {name}: it belongs to no other node"),
-            Step::Drop(name, Why::NoRoom) => {
+            Step::Drop(name, Why::NoSpace) => {
                 write!(f, "drop the replication slot {name}: the volume of pg_wal is nearly full")
             }
             Step::Keep(name) => write!(f, "remove the replication slot {name}"),

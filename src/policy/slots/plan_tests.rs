@@ -108,7 +108,7 @@ fn what_is_held_for_a_return_is_known_by_its_name_and_kind() {
         ("rewind_a", false, Some(5), SEGMENT, None),
     ] {
         let slot = Slot { name: name.to_owned(), lasting_physical, user, ..slot("srv2", GB - held) };
-        let found = held_for_returns(std::slice::from_ref(&slot), Lsn(GB), SEGMENT);
+        let found = held_for_rejoins(std::slice::from_ref(&slot), Lsn(GB), SEGMENT);
         assert_eq!(found.first().map(|(_, user)| *user), expected, "{slot:?}");
     }
 }
@@ -160,13 +160,13 @@ fn auto_needs_a_bound() {
 
 #[test]
 fn where_nothing_bounds_a_slot_the_administrator_is_told() {
-    let told = |wish, version, bounded| advice(wish, version, bounded).unwrap_or_default();
-    assert!(told(UseSlots::Auto, 15, false).contains("max_slot_wal_keep_size is -1"));
-    assert!(told(UseSlots::Auto, 12, false).contains("slots=yes"));
-    assert!(told(UseSlots::Yes, 12, false).contains("given up"));
-    assert_eq!(told(UseSlots::Auto, 13, true), "");
-    assert_eq!(told(UseSlots::Yes, 13, true), "");
-    assert_eq!(told(UseSlots::No, 13, false), "");
+    let reported = |wish, version, bounded| advice(wish, version, bounded).unwrap_or_default();
+    assert!(reported(UseSlots::Auto, 15, false).contains("max_slot_wal_keep_size is -1"));
+    assert!(reported(UseSlots::Auto, 12, false).contains("slots=yes"));
+    assert!(reported(UseSlots::Yes, 12, false).contains("given up"));
+    assert_eq!(reported(UseSlots::Auto, 13, true), "");
+    assert_eq!(reported(UseSlots::Yes, 13, true), "");
+    assert_eq!(reported(UseSlots::No, 13, false), "");
 }
 
 #[test]
@@ -308,7 +308,7 @@ fn a_slot_is_given_up_before_the_volume_is_full() {
 fn what_a_primary_keeps_for_its_return_is_given_up_first() {
     let (own, away) = (slot("srv1", 7 * GB), slot("srv2", 9 * GB));
     let both = Case::unbounded(Role::Primary, GB, &[own.clone(), away, active(slot("srv3", 10 * GB))]).plan();
-    assert_eq!(both[0], Step::Drop(name("srv1"), Why::NoRoom));
+    assert_eq!(both[0], Step::Drop(name("srv1"), Why::NoSpace));
     assert!(matches!(&both[1..], [Step::GiveUp { name: given_up, .. }] if *given_up == name("srv2")), "{both:?}");
     let alone = Case::unbounded(Role::Primary, GB, &[own]).plan();
     assert!(matches!(&alone[..], [Step::GiveUp { name: given_up, .. }] if *given_up == name("srv1")), "{alone:?}");

@@ -30,7 +30,7 @@ pub struct View<'a> {
     /// Whether slots are used.
     pub used: bool,
     /// How long no WAL receiver has been streaming.
-    pub unfed_for: Duration,
+    pub not_streaming_for: Duration,
 }
 
 /// What is done with `primary_slot_name`.
@@ -46,7 +46,7 @@ pub enum Step {
 
 /// Whether the step depends on the primary's published hold.
 #[must_use]
-pub fn needs_the_primarys_word(view: &View<'_>) -> bool {
+pub fn needs_published_hold(view: &View<'_>) -> bool {
     next(view, Some(true)) != next(view, Some(false))
 }
 
@@ -63,7 +63,7 @@ pub fn next(view: &View<'_>, provided: Option<bool>) -> Step {
                 Step::Keep
             }
         }
-        Some(false) if view.value == view.own.as_str() && view.unfed_for >= PATIENCE => Step::Reset,
+        Some(false) if view.value == view.own.as_str() && view.not_streaming_for >= PATIENCE => Step::Reset,
         _ if view.value == view.own.as_str() => Step::Keep,
         Some(true) => Step::Set,
         Some(false) | None if is_the_agents => Step::Reset,
@@ -78,24 +78,24 @@ mod tests {
 
     const NOT_LONG: Duration = Duration::from_secs(19);
 
-    fn steps(value: &str, used: bool, unfed_for: Duration) -> [Step; 3] {
+    fn steps(value: &str, used: bool, not_streaming_for: Duration) -> [Step; 3] {
         let own = SlotName::of(&"srv1".parse().unwrap());
-        let view = View { value, own: &own, used, unfed_for };
+        let view = View { value, own: &own, used, not_streaming_for };
         let steps = [Some(true), Some(false), None].map(|provided| next(&view, provided));
-        assert_eq!(needs_the_primarys_word(&view), steps[0] != steps[1]);
+        assert_eq!(needs_published_hold(&view), steps[0] != steps[1]);
         steps
     }
 
     #[test]
     fn every_value_has_its_step() {
-        for unfed_for in [NOT_LONG, PATIENCE] {
-            assert_eq!(steps("", true, unfed_for), [Set, Keep, Keep]);
-            assert_eq!(steps("pgbaton_srv2", true, unfed_for), [Set, Reset, Reset]);
-            assert_eq!(steps("mine", true, unfed_for), [Keep; 3]);
-            assert_eq!(steps("", false, unfed_for), [Keep; 3]);
-            assert_eq!(steps("mine", false, unfed_for), [Keep; 3]);
-            assert_eq!(steps("pgbaton_srv1", false, unfed_for), [Reset; 3]);
-            assert_eq!(steps("pgbaton_srv2", false, unfed_for), [Reset; 3]);
+        for not_streaming_for in [NOT_LONG, PATIENCE] {
+            assert_eq!(steps("", true, not_streaming_for), [Set, Keep, Keep]);
+            assert_eq!(steps("pgbaton_srv2", true, not_streaming_for), [Set, Reset, Reset]);
+            assert_eq!(steps("mine", true, not_streaming_for), [Keep; 3]);
+            assert_eq!(steps("", false, not_streaming_for), [Keep; 3]);
+            assert_eq!(steps("mine", false, not_streaming_for), [Keep; 3]);
+            assert_eq!(steps("pgbaton_srv1", false, not_streaming_for), [Reset; 3]);
+            assert_eq!(steps("pgbaton_srv2", false, not_streaming_for), [Reset; 3]);
         }
         assert_eq!(steps("pgbaton_srv1", true, NOT_LONG), [Keep; 3]);
         assert_eq!(steps("pgbaton_srv1", true, PATIENCE), [Keep, Reset, Keep]);

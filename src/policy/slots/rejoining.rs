@@ -6,7 +6,7 @@
 //! | one does | unknown, or at least [`Volume::limit`] | none |
 //! | one does | less | those that retain at least [`Volume::worth_ending`] |
 
-use super::plan::held_for_returns;
+use super::plan::held_for_rejoins;
 use super::view::Volume;
 use crate::types::{Lsn, Slot};
 
@@ -19,24 +19,24 @@ pub fn to_give_up(
     bound: Option<u64>,
     volume: impl FnOnce() -> Option<Volume>,
 ) -> Option<(Vec<(&str, i32)>, u64)> {
-    if held_for_returns(slots, end, segment).is_empty() {
+    if held_for_rejoins(slots, end, segment).is_empty() {
         return None;
     }
     let volume = volume().filter(|volume| volume.free < volume.limit(segment, bound))?;
-    let held = held_for_returns(slots, end, volume.worth_ending(segment));
+    let held = held_for_rejoins(slots, end, volume.worth_ending(segment));
     (!held.is_empty()).then_some((held, volume.free))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::slots::plan::OF_RETURNS;
+    use crate::policy::slots::plan::REJOIN_PREFIX;
 
     #[test]
     fn a_rejoin_is_aborted_only_if_space_runs_out_and_that_helps() {
         let given_up = |retained: u64, volume: &dyn Fn() -> Option<Volume>| {
             let slot = Slot {
-                name: format!("{OF_RETURNS}7"),
+                name: format!("{REJOIN_PREFIX}7"),
                 lasting_physical: false,
                 user: Some(7),
                 restart: Some(Lsn(1000 - retained)),

@@ -7,7 +7,7 @@
 use crate::engine::{Model, Report, Violation};
 use crate::model::Cluster;
 use crate::set::IndexSet;
-use crate::state::{Instance, Lacks, Packed, Paper, State};
+use crate::state::{Disqualification, Instance, Packed, Paper, State};
 use crate::steps::{Demotion, Notice, Promotion, Step};
 
 /// More steps than any way to a primary takes.
@@ -188,7 +188,7 @@ fn is_for_a_person(cluster: &Cluster, state: &State) -> bool {
     let up = state.nodes_where(|node| node.up).count();
     let standbys: Vec<_> = state.nodes_where(|node| node.up && node.instance == Instance::Standby).collect();
     let has_left = |node: u8| matches!(state.node(node).paper, Paper::Left(_)) || state.node(node).left.is_some();
-    let may_be_promoted = |node: &u8| state.node(*node).lacks != Lacks::Known && !state.node(*node).banned;
+    let may_be_promoted = |node: &u8| state.node(*node).lacks != Disqualification::Known && !state.node(*node).banned;
     up < usize::from(cluster.settings.quorum)
         || !standbys.iter().any(may_be_promoted)
         || (0..state.count).any(has_left)

@@ -1,6 +1,6 @@
 //! Was it right? By the truth, which no rule sees.
 
-use crate::state::{Instance, Lacks, State};
+use crate::state::{Disqualification, Instance, State};
 use crate::wal::{At, Kind};
 use crate::words::node as name;
 
@@ -59,9 +59,10 @@ fn known_to_lack(state: &State, candidate: u8) -> Result<(), String> {
     let node = state.node(candidate);
     // One that was never seen to be away has no more: it might be promoted itself, and would lack the same and more.
     let mut others = state.nodes_where(|other| other.up && other.instance == Instance::Standby);
-    let is_no_worse =
-        others.any(|other| state.node(other).lacks != Lacks::Known && state.wal.has(node.tip, state.node(other).tip));
-    if node.lacks != Lacks::Known || is_no_worse {
+    let is_no_worse = others.any(|other| {
+        state.node(other).lacks != Disqualification::Known && state.wal.has(node.tip, state.node(other).tip)
+    });
+    if node.lacks != Disqualification::Known || is_no_worse {
         return Ok(());
     }
     let rows = (0..state.count)

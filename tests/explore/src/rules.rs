@@ -1,10 +1,10 @@
 //! The rules that are explored: the agent's own functions, and any of them may be replaced, to show that it is missed.
 
 use pgbaton::policy::election::candidacy::{self, Objection, OnRecord};
+use pgbaton::policy::election::disqualification;
 use pgbaton::policy::election::final_position;
 use pgbaton::policy::election::rules::{self as election, Poll, Verdict};
 use pgbaton::policy::election::scores::{self, Plan, View};
-use pgbaton::policy::election::strike;
 use pgbaton::policy::election::{correction, origin};
 use pgbaton::policy::rejoin::standing::{self as rejoin, OwnWal, Reference, Remedy, Standing, Trouble};
 use pgbaton::types::{NodeName, Position, Rejoin, Role, Score, Timeline, Vote};
@@ -39,13 +39,13 @@ pub struct Rules {
     /// The scores that a primary gives.
     pub plan: fn(&View<'_>) -> Plan,
     /// Whom a primary strikes off.
-    pub strike: fn(&strike::View<'_>) -> strike::Plan,
+    pub disqualify: fn(&disqualification::View<'_>) -> disqualification::Plan,
     /// What on record speaks against a node.
     pub objection: fn(&NodeName, Option<Timeline>, &OnRecord) -> Option<Objection>,
     /// Whether a node that comes back may have been passed over.
     pub passed_over: fn(&NodeName, &[NodeName], &[NodeName], &OnRecord) -> bool,
     /// Whether the last primary, which struck itself off, takes that back.
-    pub takes_itself_back: fn(&NodeName, &[NodeName], &[NodeName], &OnRecord) -> bool,
+    pub reinstates_itself: fn(&NodeName, &[NodeName], &[NodeName], &OnRecord) -> bool,
     /// Whether a node against which something speaks stands for election all the same.
     pub may_fetch: fn(&NodeName, &Objection, &OnRecord, &[NodeName]) -> bool,
     /// The score that a start gives its node; none when it leaves it.
@@ -81,10 +81,10 @@ impl Default for Rules {
             judge: election::judge,
             correct: |about| correction::correct(about.verdict, about.candidate, about.corrected),
             plan: scores::plan,
-            strike: strike::plan,
+            disqualify: disqualification::plan,
             objection: candidacy::objection,
             passed_over: candidacy::may_have_been_passed_over,
-            takes_itself_back: candidacy::takes_itself_back,
+            reinstates_itself: candidacy::reinstates_itself,
             may_fetch: candidacy::may_fetch,
             score_at_start: candidacy::score_at_start,
             stands_again: candidacy::stands_again,

@@ -109,7 +109,7 @@ pub enum Away {
 
 /// Whether a node lacks what a primary has written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Lacks {
+pub enum Disqualification {
     /// It does not, or not for long.
     #[default]
     No,
@@ -165,7 +165,7 @@ pub struct Node {
     /// A return that was begun.
     pub marker: Marker,
     /// The truth, and nothing that anybody remembers: whether it has been away from a primary for long.
-    pub lacks: Lacks,
+    pub lacks: Disqualification,
 }
 
 /// What is on record for as long as the cluster configuration is there.
@@ -174,7 +174,7 @@ pub struct Configuration {
     /// The record: the timeline, and the node that wrote it.
     pub record: Option<(At, u8)>,
     /// Who is struck off, a bit for each.
-    pub struck: u8,
+    pub disqualified: u8,
 }
 
 /// A promotion that Pacemaker has planned, before it begins.
@@ -365,7 +365,8 @@ fn unpack_node(from: &mut Reader<'_>) -> Node {
         picked: from.take(3),
         away: std::array::from_fn(|_| [Away::No, Away::Short, Away::Long][usize::from(from.take(2))]),
         marker: [Marker::None, Marker::Rewind, Marker::Clone, Marker::Kept][usize::from(from.take(2))],
-        lacks: [Lacks::No, Lacks::Seen, Lacks::Overdue, Lacks::Known][usize::from(from.take(2))],
+        lacks: [Disqualification::No, Disqualification::Seen, Disqualification::Overdue, Disqualification::Known]
+            [usize::from(from.take(2))],
         configuration: unpack_configuration(from),
     }
 }
@@ -373,12 +374,12 @@ fn unpack_node(from: &mut Reader<'_>) -> Node {
 fn pack_configuration(configuration: &Configuration, to: &mut Writer) {
     maybe(to, configuration.record.map(|(at, _)| at));
     to.put(u64::from(configuration.record.map_or(0, |(_, node)| node)), 2);
-    to.put(u64::from(configuration.struck), 4);
+    to.put(u64::from(configuration.disqualified), 4);
 }
 
 fn unpack_configuration(from: &mut Reader<'_>) -> Configuration {
     let (record, by) = (from.maybe(), from.take(2));
-    Configuration { record: record.map(|at| (at, by)), struck: from.take(4) }
+    Configuration { record: record.map(|at| (at, by)), disqualified: from.take(4) }
 }
 
 const INSTANCES: [Instance; 6] =
@@ -453,11 +454,11 @@ mod tests {
         state.wal.acknowledge(row);
         let begin = state.wal.append(row, Kind::Promotion, 14).unwrap();
         state.wal.note_hand_made(begin);
-        state.configuration = Configuration { record: Some((begin, 3)), struck: 9 };
+        state.configuration = Configuration { record: Some((begin, 3)), disqualified: 9 };
         state.plan = Some(Plan { candidate: 3, among: 15, notified: 9 });
         state.nodes[3] = Node {
             up: true,
-            lacks: Lacks::Known,
+            lacks: Disqualification::Known,
             instance: Instance::Void,
             tip: begin,
             score: Level::Elected,

@@ -5,11 +5,11 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use pgbaton::policy::election::candidacy::{CAME_BACK_ALONE, Lacks, Objection, OnRecord};
+use pgbaton::policy::election::candidacy::{CAME_BACK_ALONE, Disqualification, Objection, OnRecord};
+use pgbaton::policy::election::disqualification;
 use pgbaton::policy::election::final_position::{Facts, FinalPosition, last_before};
 use pgbaton::policy::election::rules::{Poll, Verdict, insists};
 use pgbaton::policy::election::scores::{Connected, GRACE, View};
-use pgbaton::policy::election::strike;
 use pgbaton::policy::rejoin::standing::{OwnWal, Reference, Remedy, Standing, Trouble};
 use pgbaton::types::{
     History, Lsn, NodeName, Position, Reach, Rejoin, Role, Score, SenderState, SystemId, Timeline, Vote,
@@ -87,7 +87,7 @@ pub struct Judgement {
     /// Who is away, a bit for each.
     pub away: u8,
     /// Who is struck off then, a bit for each.
-    pub struck: u8,
+    pub disqualified: u8,
 }
 
 /// Scores, a node each; none where it stays.
@@ -100,9 +100,9 @@ fn remembered<V: Copy>(memory: &Memory<V>, key: Key, tell: impl FnOnce() -> V) -
     if let Some(known) = memory.borrow().get(&key.0) {
         return *known;
     }
-    let told = tell();
-    memory.borrow_mut().insert(key.0, told);
-    told
+    let reported = tell();
+    memory.borrow_mut().insert(key.0, reported);
+    reported
 }
 
 /// The rules, and what they have said so far.
@@ -174,12 +174,12 @@ impl Advisor {
         pick: Pick,
     ) -> (Decision, Changes) {
         let is_among = |node: &u8| among >> node & 1 != 0;
-        let told = |node: u8, paper| with_fitness(vote(&state.wal, paper), state.node(node).unfit);
+        let reported = |node: u8, paper| with_fitness(vote(&state.wal, paper), state.node(node).unfit);
         let others = (0..state.count).filter(|node| *node != candidate && is_among(node));
-        let votes: Vec<_> = others.map(|node| (self.name(node), told(node, state.node(node).paper))).collect();
+        let votes: Vec<_> = others.map(|node| (self.name(node), reported(node, state.node(node).paper))).collect();
         let left: Vec<_> = (0..state.count).flat_map(|node| self.left_by(state, node)).collect();
         let left = (self.rules.binding)(&left, &self.name(candidate), &votes);
-        let own = told(candidate, own);
+        let own = reported(candidate, own);
         let (name, on_record) = (self.name(candidate), self.on_record(state));
         let judge = |insists| {
             let poll = Poll { own: &own, votes: &votes, left: &left, absent: &[], timed_out, insists, can_fetch: true };
@@ -241,7 +241,7 @@ impl Advisor {
     #[must_use]
     pub fn left(&self, state: &State, number: u8, stopped: Stopped) -> Option<(At, bool)> {
         let node = state.node(number);
-        let told = match node.paper {
+        let reported = match node.paper {
             Paper::Left(at) | Paper::At(at) if stopped.was_told => Some(at),
             _ => None,
         };
@@ -249,13 +249,13 @@ impl Advisor {
         let facts = Facts {
             role: stopped.role,
             checkpoint: stopped.is_clean.then(|| somewhere(2)),
-            told: told.map(|_| somewhere(1)),
+            reported: reported.map(|_| somewhere(1)),
             primary_elsewhere: state.nodes_where(|node| node.up && node.published.is_some()).any(|node| node != number),
             is_void: node.marker == Marker::Kept,
         };
         let at = match (self.rules.left)(&facts) {
             FinalPosition::Nothing => return None,
-            FinalPosition::At(position) if Some(position) == facts.told => told?,
+            FinalPosition::At(position) if Some(position) == facts.reported => reported?,
             FinalPosition::At(_) | FinalPosition::EndOfWal(_) => node.tip,
         };
         Some((at, (self.rules.is_permanent)(&facts, stopped.restarts)))
@@ -295,7 +295,7 @@ impl Advisor {
     pub fn plan(&self, state: &State, primary: u8, connected: u8) -> Judgement {
         let mut key = Key::new();
         key.put(primary, 2)
-            .put(state.configuration.struck, 4)
+            .put(state.configuration.disqualified, 4)
             .put(connected, 4)
             .put(state.wal.depth(state.node(primary).tip), 5);
         for node in 0..state.count {
@@ -321,21 +321,21 @@ impl Advisor {
         });
         let (own, scores, missing_for) = (self.name(primary), self.scores(state), missing_for.collect());
         let end = end(&state.wal, state.node(primary).tip);
-        let struck = self.set(state, state.configuration.struck);
+        let disqualified = self.set(state, state.configuration.disqualified);
         let nodes = self.set(state, u8::MAX);
-        let strikes = (self.rules.strike)(&strike::View {
+        let strikes = (self.rules.disqualify)(&disqualification::View {
             own: &own,
             end,
             begin: Lsn(0),
             connected: &receivers,
             maxlag: None,
             nodes: &nodes,
-            struck: &struck,
+            disqualified: &disqualified,
             away_for: &missing_for,
         });
-        let new = strikes.strike.iter().map(|(node, _)| node);
+        let new = strikes.disqualify.iter().map(|(node, _)| node);
         let barred: BTreeSet<_> =
-            struck.iter().chain(new).filter(|node| !strikes.take_back.contains(node)).cloned().collect();
+            disqualified.iter().chain(new).filter(|node| !strikes.reinstate.contains(node)).cloned().collect();
         let plan = (self.rules.plan)(&View {
             own: &own,
             end,
@@ -345,7 +345,11 @@ impl Advisor {
             maxlag: None,
             barred: &barred,
         });
-        Judgement { changes: self.changes(plan.changes), away: self.bits(&strikes.away), struck: self.bits(&barred) }
+        Judgement {
+            changes: self.changes(plan.changes),
+            away: self.bits(&strikes.away),
+            disqualified: self.bits(&barred),
+        }
     }
 
     fn bits<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeName>) -> u8 {
@@ -357,11 +361,11 @@ impl Advisor {
     }
 
     fn on_record(&self, state: &State) -> OnRecord {
-        let lacks = || Lacks { from: None, since: String::new(), why: CAME_BACK_ALONE.to_owned() };
+        let lacks = || Disqualification { from: None, since: String::new(), why: CAME_BACK_ALONE.to_owned() };
         let timeline = |number: u8| Timeline(u32::from(number));
         let reserved = state.nodes_where(|node| node.up && node.reserved > 0);
         OnRecord {
-            lacks: self.set(state, state.configuration.struck).into_iter().map(|node| (node, lacks())).collect(),
+            lacks: self.set(state, state.configuration.disqualified).into_iter().map(|node| (node, lacks())).collect(),
             last: state.configuration.record.map(|(at, by)| (self.name(by), timeline(state.wal.timeline(at)))),
             witnessed: reserved.map(|node| (self.name(node), timeline(state.node(node).reserved))).collect(),
         }
@@ -390,9 +394,9 @@ impl Advisor {
 
     /// Whether this node, which came back alone, stands again. Nobody else strikes off the last primary.
     #[must_use]
-    pub fn takes_itself_back(&self, state: &State, node: u8) -> bool {
+    pub fn reinstates_itself(&self, state: &State, node: u8) -> bool {
         let nodes: Vec<_> = (0..state.count).map(|node| self.name(node)).collect();
-        (self.rules.takes_itself_back)(&self.name(node), &nodes, &self.standbys(state), &self.on_record(state))
+        (self.rules.reinstates_itself)(&self.name(node), &nodes, &self.standbys(state), &self.on_record(state))
     }
 
     /// Whether this node, which comes back, may have been passed over.
@@ -470,7 +474,7 @@ impl Key {
 }
 
 fn put_configuration(key: &mut Key, wal: &Tree, configuration: &Configuration) {
-    key.put(configuration.struck, 4).put(configuration.record.map_or(0, |(_, by)| by), 2);
+    key.put(configuration.disqualified, 4).put(configuration.record.map_or(0, |(_, by)| by), 2);
     put_at(key, wal, configuration.record.map(|(at, _)| at));
 }
 

@@ -1,6 +1,6 @@
 //! States and nodes in words.
 
-use crate::state::{Configuration, Instance, Lacks, Level, Marker, Node, Paper, State, Undecided};
+use crate::state::{Configuration, Disqualification, Instance, Level, Marker, Node, Paper, State, Undecided};
 use crate::wal::{At, Kind, Tree};
 
 /// The name of a node.
@@ -29,9 +29,10 @@ pub fn state(state: &State) -> String {
 
 fn configuration(state: &State, of: &Configuration) -> Option<String> {
     let (at, by) = of.record?;
-    let struck: Vec<_> = (0..state.count).filter(|node| of.struck >> node & 1 != 0).collect();
-    let struck = if struck.is_empty() { String::new() } else { format!(", struck off: {}", nodes(&struck)) };
-    Some(format!("record: {} by {}{struck}", position(&state.wal, at), node(by)))
+    let disqualified: Vec<_> = (0..state.count).filter(|node| of.disqualified >> node & 1 != 0).collect();
+    let disqualified =
+        if disqualified.is_empty() { String::new() } else { format!(", struck off: {}", nodes(&disqualified)) };
+    Some(format!("record: {} by {}{disqualified}", position(&state.wal, at), node(by)))
 }
 
 fn of_node(state: &State, node: &Node) -> String {
@@ -58,7 +59,7 @@ fn of_node(state: &State, node: &Node) -> String {
         (node.banned, ", banned"),
         (node.unfit, ", unfit"),
         (node.undecided == Undecided::TooLong, ", timed out"),
-        (node.lacks == Lacks::Known, ", known to lack rows"),
+        (node.lacks == Disqualification::Known, ", known to lack rows"),
     ] {
         words += if is_so { word } else { "" };
     }

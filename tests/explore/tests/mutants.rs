@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use pgbaton::policy::election::candidacy::{self, OnRecord};
+use pgbaton::policy::election::disqualification;
 use pgbaton::policy::election::final_position::{self, FinalPosition};
 use pgbaton::policy::election::grounds::Grounds;
 use pgbaton::policy::election::rules::{self as election, Poll, Verdict};
-use pgbaton::policy::election::strike;
 use pgbaton::types::{NodeName, Role, Timeline, Vote};
 use pgbaton_explore::engine::{Limit, Violation, explore};
 use pgbaton_explore::fair::{Absent, all_end_well};
@@ -52,8 +52,8 @@ fn the_votes_of_the_others() {
 #[test]
 fn the_wait_for_who_cannot_tell() {
     let judge = |candidate: &NodeName, poll: &Poll<'_>, record: &OnRecord| {
-        let told: Vec<_> = poll.votes.iter().filter(|(_, vote)| vote.reach().is_some()).cloned().collect();
-        judged(candidate, &Poll { votes: &told, ..poll.clone() }, record)
+        let reported: Vec<_> = poll.votes.iter().filter(|(_, vote)| vote.reach().is_some()).cloned().collect();
+        judged(candidate, &Poll { votes: &reported, ..poll.clone() }, record)
     };
     missed(Settings { lapses: 1, ..ONE_FAULT }, Rules { judge, ..Rules::default() }, "which is there");
 }
@@ -136,8 +136,8 @@ fn the_record_of_who_was_struck_off() {
 
 #[test]
 fn whom_a_primary_strikes_off() {
-    let strike = |_: &strike::View<'_>| strike::Plan::default();
-    missed(Settings { rows: 1, ..Settings::THREE }, Rules { strike, ..Rules::default() }, "to be away for long");
+    let disqualify = |_: &disqualification::View<'_>| disqualification::Plan::default();
+    missed(Settings { rows: 1, ..Settings::THREE }, Rules { disqualify, ..Rules::default() }, "to be away for long");
 }
 
 #[test]

@@ -90,7 +90,7 @@ impl<'a> Candidacy<'a> {
                 may_stand = false;
             }
         }
-        // A node is not back until it has an instance (see `takes_itself_back`) and has checked the record.
+        // A node is not back until it has an instance (see `reinstates_itself`) and has checked the record.
         let has_come = durable.is_some() && has_instance;
         let noted = if has_come { here::publish(self.cluster, deadline).map_err(Failure::of) } else { Ok(()) };
         let wanted = score_at_start(scores.get(&own).copied(), may_stand).map(|score| (own, Some(score)));
@@ -152,8 +152,8 @@ impl<'a> Candidacy<'a> {
     /// primary's transaction. It stands like any other standby once little is left to replay. Returns the objection, if
     /// any.
     pub(crate) fn stand_while_recovering(&self) -> Option<String> {
-        let is_fed = progress::streams_by_title(self.instance) == Some(true) && self.check_and_note_primary();
-        let is_away = self.note_stream(is_fed);
+        let is_streaming = progress::streams_by_title(self.instance) == Some(true) && self.check_and_note_primary();
+        let is_away = self.note_stream(is_streaming);
         if !is_away && !self.notes.load().candidate {
             return None;
         }

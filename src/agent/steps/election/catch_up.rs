@@ -94,7 +94,7 @@ impl<'a> CatchUp<'a> {
         deadline: Deadline,
     ) -> Result<bool, Problem> {
         let mut pace = Pace::up_to(Duration::from_millis(50));
-        let (mut looked, mut told, mut held_up) = (Instant::now(), Instant::now(), Instant::now());
+        let (mut looked, mut reported, mut held_up) = (Instant::now(), Instant::now(), Instant::now());
         let (mut end, mut replayed, mut moved) = (Lsn(0), Lsn(0), Instant::now());
         let mut watch = progress::watch_startup(self.instance);
         loop {
@@ -115,12 +115,12 @@ impl<'a> CatchUp<'a> {
                     return Ok(false);
                 }
             }
-            if told.elapsed() >= BETWEEN_REPORTS {
-                told = Instant::now();
+            if reported.elapsed() >= BETWEEN_REPORTS {
+                reported = Instant::now();
                 log::info!("fetching from {from}: at {end} of {}", theirs.end);
             }
             // A startup process that waits for a query does not pick up the new upstream.
-            self.recovery.end_queries_in_the_way(session, watch.idle_for(), &mut held_up);
+            self.recovery.terminate_blocking_clients(session, watch.idle_for(), &mut held_up);
             if asked.duration_since(moved) >= STALLED || !pace.step(deadline) {
                 return Err(self.why_nothing_comes(from, host, end, session, deadline));
             }

@@ -132,8 +132,8 @@ impl<'a> Confirmation<'a> {
             let mut among = electorate(ballots.iter().filter_map(electors));
             among.retain(|node| !lost.contains(node));
             let durable = durable?;
-            let vote = self.lineage.in_line(self.voter.await_own_position(session)?, &durable);
-            let durable = self.exclusion.strike_off_in_minority((&own, &vote), &among, durable)?;
+            let vote = self.lineage.limit_to_cluster_history(self.voter.await_own_position(session)?, &durable);
+            let durable = self.exclusion.disqualify_if_in_minority((&own, &vote), &among, durable)?;
             // However this action ends, the next node to be promoted must have the WAL that was fetched.
             if std::mem::take(&mut has_fetched) {
                 let ballot = Ballot::Vote(voted_among.clone(), vote.clone());

@@ -11,11 +11,11 @@ use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::files::promise;
 use crate::policy::election::absence::came_back;
-use crate::policy::election::candidacy::{Lacks, Objection, OnRecord, may_fetch, objection};
+use crate::policy::election::candidacy::{Disqualification, Objection, OnRecord, may_fetch, objection};
 use crate::policy::election::doubt::{Facts, doubts_in_minority, doubts_on_return};
 use crate::policy::election::durable::Durable;
+use crate::policy::election::not_streaming::{Step, step};
 use crate::policy::election::scores::GRACE;
-use crate::policy::election::unfed::{Step, step};
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
@@ -71,16 +71,16 @@ impl<'a> Exclusion<'a> {
         let said = if asks { blind::heartbeats(self.cluster, self.deadline.at_most(TIME)).ok() } else { None };
         let said = said.unwrap_or_else(|| note.words.clone());
         let after = match step(streams, away, &note.words, &said) {
-            Step::Anew => None,
+            Step::Reset => None,
             Step::Wait if streams.is_none() => before.clone(),
             Step::Wait => Some(note),
             Step::Remember => Some(NotStreamingNote { words: said, ..note }),
-            Step::StrikeOff(primary) => {
+            Step::Disqualify(primary) => {
                 let s = GRACE.as_secs();
                 let why = format!(
                     "it had not streamed for {s} s, while {primary} continued as the primary and could not see that"
                 );
-                if let Err(failure) = self.strike_off_self(why, self.deadline.at_most(TIME)) {
+                if let Err(failure) = self.disqualify_self(why, self.deadline.at_most(TIME)) {
                     log::warn!("cannot record yet that this standby may lack WAL: {failure}");
                 }
                 Some(note)
@@ -92,12 +92,12 @@ impl<'a> Exclusion<'a> {
     }
 
     /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
-    pub(crate) fn strike_off_self(&self, why: String, deadline: Deadline) -> Result<(), Failure> {
+    pub(crate) fn disqualify_self(&self, why: String, deadline: Deadline) -> Result<(), Failure> {
         let own = self.node.name()?;
         if ledger::read(self.cluster, deadline).map_err(Failure::of)?.lacks.contains_key(&own) {
             return Ok(());
         }
-        let lacks = Lacks { from: None, since: utc_now(), why };
+        let lacks = Disqualification { from: None, since: utc_now(), why };
         log::warn!("{own} is not to be promoted: {lacks}");
         finish(ledger::begin_writing_disqualification(self.cluster, &own, Some(&lacks)), deadline)
             .map_err(Failure::of)?;
@@ -116,11 +116,11 @@ impl<'a> Exclusion<'a> {
         let mut on_record = self.ledger.on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
         let is_judged = !on_record.lacks.contains_key(own);
         if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
-            let lacks = self.strike_itself_off(own, came_back(own, &on_record), &on_record, deadline)?;
+            let lacks = self.record_doubt(own, came_back(own, &on_record), &on_record, deadline)?;
             // Only once, so that an administrator can reinstate the node.
             here::publish(self.cluster, deadline).map_err(Failure::of)?;
             on_record.lacks.insert(own.clone(), lacks);
-        } else if self.ledger.nobody_is_away(own, durable, &on_record, deadline)? {
+        } else if self.ledger.may_reinstate_itself(own, durable, &on_record, deadline)? {
             finish(ledger::begin_writing_disqualification(self.cluster, own, None), deadline).map_err(Failure::of)?;
             log::info!(
                 "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
@@ -166,7 +166,7 @@ impl<'a> Exclusion<'a> {
     }
 
     /// Disqualifies this node if too few nodes vote with it: see [`doubts_in_minority`]. Returns `durable`, updated.
-    pub(crate) fn strike_off_in_minority(
+    pub(crate) fn disqualify_if_in_minority(
         &self,
         (own, vote): (&NodeName, &Vote),
         among: &[NodeName],
@@ -174,24 +174,24 @@ impl<'a> Exclusion<'a> {
     ) -> Result<Durable, Failure> {
         let on_record = durable.on_record();
         let doubted = || self.notes.load().doubted_timeline.map(Timeline);
-        let speaks = || self.ledger.last_primary_speaks((own, vote.at_least()), among, &durable);
+        let covers_them = || self.ledger.last_primary_covers_absent((own, vote.at_least()), among, &durable);
         let present = || members::present(self.deadline).map_err(Failure::of);
         let facts = Facts { own, nodes: &durable.nodes, on_record: &on_record };
-        if doubts_in_minority(facts, among, doubted, speaks, present)? {
+        if doubts_in_minority(facts, among, doubted, covers_them, present)? {
             let why = format!("{own} is among fewer than half of the nodes, and an absent standby may have more WAL");
-            durable.lacks.insert(own.clone(), self.strike_itself_off(own, why, &on_record, self.deadline)?);
+            durable.lacks.insert(own.clone(), self.record_doubt(own, why, &on_record, self.deadline)?);
         }
         Ok(durable)
     }
 
-    fn strike_itself_off(
+    fn record_doubt(
         &self,
         own: &NodeName,
         why: String,
         on_record: &OnRecord,
         deadline: Deadline,
-    ) -> Result<Lacks, Failure> {
-        let lacks = Lacks { from: None, since: utc_now(), why };
+    ) -> Result<Disqualification, Failure> {
+        let lacks = Disqualification { from: None, since: utc_now(), why };
         finish(ledger::begin_writing_disqualification(self.cluster, own, Some(&lacks)), deadline)
             .map_err(Failure::of)?;
         self.notes.change(|notes| notes.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));

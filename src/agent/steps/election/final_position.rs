@@ -8,7 +8,7 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::elsewhere::Elsewhere;
-use crate::agent::steps::primary::strikes::Strikes;
+use crate::agent::steps::primary::disqualifications::Disqualifications;
 use crate::agent::steps::server::shutdown::Shutdown;
 use crate::cluster::{Cluster, ClusterError, ballots, finish, ledger, record, scores};
 use crate::instance::files::{control, data_directory};
@@ -29,7 +29,7 @@ use crate::sys::{Deadline, Running};
 use crate::types::{Ballot, Failure, Lsn, NodeName, Position, Role, Score, Stored, SystemId, Timeline, Vote};
 
 /// A final position, and the running command that publishes it.
-pub(super) type Leaving = (Position, Running);
+pub(super) type Publishing = (Position, Running);
 
 /// The minimum time allowed for finding the end of the WAL on disk. A disk that crashed the server may be slow, and WAL
 /// that is not found is not put on record, so the search gets all remaining time except [`REST`].
@@ -74,7 +74,7 @@ pub(crate) struct FinalPositions<'a> {
     lineage: Lineage<'a>,
     primaries: Primaries<'a>,
     shutdown: Shutdown<'a>,
-    strikes: Strikes<'a>,
+    disqualifications: Disqualifications<'a>,
 }
 
 impl<'a> FinalPositions<'a> {
@@ -92,7 +92,7 @@ impl<'a> FinalPositions<'a> {
             lineage: Lineage::new(context),
             primaries: Primaries::new(&context.node),
             shutdown: Shutdown::new(context),
-            strikes: Strikes::new(context),
+            disqualifications: Disqualifications::new(context),
         }
     }
 
@@ -110,8 +110,8 @@ impl<'a> FinalPositions<'a> {
         let excluding = if restarts { None } else { self.begin_lowering_score(&own) };
         let system = control.map(|control| control.system);
         match left {
-            Some((at, true)) => self.leave_permanently(&own, at, system),
-            Some((at, false)) => self.finish_leaving(self.begin_leaving(at, system)),
+            Some((at, true)) => self.record_permanently(&own, at, system),
+            Some((at, false)) => self.finish_publishing(self.begin_publishing(at, system)),
             None => self.withdraw_vote(&own),
         }
         if let Some(Err(error)) = excluding.map(|running| running.finish(self.deadline.at_most(STEP))) {
@@ -124,7 +124,7 @@ impl<'a> FinalPositions<'a> {
     pub(crate) fn record_unstopped(&self) {
         let (Ok(own), control) = (self.node.name(), self.control_of_stopped(Ended::Before, true)) else { return };
         if let Some((at, _)) = self.find(Ended::Before, control.as_ref(), &own, false) {
-            self.leave_permanently(&own, at, control.map(|control| control.system));
+            self.record_permanently(&own, at, control.map(|control| control.system));
         }
     }
 
@@ -142,7 +142,7 @@ impl<'a> FinalPositions<'a> {
             Err(error) => return log::warn!("{error}; elections ignore this instance's WAL until it is started"),
         };
         if let Some((at, _)) = self.find(Ended::Before, Some(&control), &own, true) {
-            self.finish_leaving(self.begin_leaving(at, Some(control.system)));
+            self.finish_publishing(self.begin_publishing(at, Some(control.system)));
         }
     }
 
@@ -210,7 +210,7 @@ impl<'a> FinalPositions<'a> {
     ) -> Option<(Position, bool)> {
         let seen = self.seen_as_primary();
         let role = control.map_or(if seen.is_some() { Role::Primary } else { Role::Standby }, ControlData::role);
-        let checkpoint = control.and_then(ControlData::left_by_primary);
+        let checkpoint = control.and_then(ControlData::shutdown_checkpoint);
         // WAL written by a manually promoted primary binds no election.
         if role == Role::Primary && self.shutdown.was_promoted_by_hand() {
             return None;
@@ -218,15 +218,16 @@ impl<'a> FinalPositions<'a> {
         // Clients are waiting during a switchover, so it makes no queries. An instance that no monitor saw as a primary
         // may not be the cluster's.
         let asks = ended != Ended::Fast || checkpoint.is_none() || seen.is_none();
-        let (told, durable) = if asks { self.ledger.told_and_on_record(own) } else { (Ok(None), Durable::default()) };
-        let told = told.or_warn(None);
+        let (reported, durable) =
+            if asks { self.ledger.published_and_on_record(own) } else { (Ok(None), Durable::default()) };
+        let reported = reported.or_warn(None);
         let fork = checkpoint.and_then(|checkpoint| self.lineage.fork_of(checkpoint.timeline, &durable));
         let checkpoint = fork.map(last_before).or(checkpoint);
         let system = control.map(|control| control.system);
         let data = data(system, &durable, || ended == Ended::Before && self.directory.holds_nothing());
-        let told = lower_bound((own, system), told, data, &durable);
+        let reported = lower_bound((own, system), reported, data, &durable);
         let primary_elsewhere = role == Role::Standby && !restarts && self.primaries.is_elsewhere(own);
-        let facts = Facts { role, checkpoint, told, primary_elsewhere, is_void: data != Data::Counts };
+        let facts = Facts { role, checkpoint, reported, primary_elsewhere, is_void: data != Data::Counts };
         let position = match final_position(&facts) {
             FinalPosition::Nothing => return None,
             FinalPosition::At(position) => position,
@@ -250,7 +251,7 @@ impl<'a> FinalPositions<'a> {
     /// seen.
     fn end_of_stopped(&self, control: &ControlData, seen: Option<Position>, durable: &Durable) -> Position {
         let found = by_files::vote(self.instance, self.deadline.at_most(self.time_for_wal()));
-        let found = self.lineage.in_line(found, durable);
+        let found = self.lineage.limit_to_cluster_history(found, durable);
         if let Vote::Unknown { why, .. } | Vote::Incomplete { why, .. } = &found {
             log::warn!(
                 "the end of this instance's WAL is not known: {why}; recording a lower bound as the final position"
@@ -260,14 +261,15 @@ impl<'a> FinalPositions<'a> {
     }
 
     /// For a demotion: starts publishing the last position written by a primary that was stopped cleanly.
-    pub(crate) fn record_checkpoint(&self, ending: Ending) -> Option<Leaving> {
+    pub(crate) fn record_checkpoint(&self, ending: Ending) -> Option<Publishing> {
         let control = self.control_of_stopped(ending.into(), false)?;
-        let position =
-            control.left_by_primary().filter(|_| self.request.in_cluster() && !self.shutdown.was_promoted_by_hand())?;
-        self.begin_leaving(position, Some(control.system))
+        let position = control
+            .shutdown_checkpoint()
+            .filter(|_| self.request.in_cluster() && !self.shutdown.was_promoted_by_hand())?;
+        self.begin_publishing(position, Some(control.system))
     }
 
-    fn begin_leaving(&self, position: Position, system: Option<SystemId>) -> Option<Leaving> {
+    fn begin_publishing(&self, position: Position, system: Option<SystemId>) -> Option<Publishing> {
         let publishing = ballots::begin_publishing(self.cluster, Some(&Ballot::Final(position, system)));
         let publishing =
             publishing.map_err(|e| log::warn!("cannot publish the final position {position}: {e}")).ok()?;
@@ -276,29 +278,29 @@ impl<'a> FinalPositions<'a> {
 
     /// Puts the position on record. The permanent attribute replaces the private one, so that a single command can
     /// discard it.
-    fn leave_permanently(&self, own: &NodeName, at: Position, system: Option<SystemId>) {
+    fn record_permanently(&self, own: &NodeName, at: Position, system: Option<SystemId>) {
         match finish(
             ledger::begin_writing_final_position(self.cluster, own, Some((at, system))),
             self.deadline.at_most(2 * STEP),
         ) {
             Ok(()) => {
                 log::info!("final position recorded: this node has WAL up to {at}");
-                self.strikes.take_back_handed(self.deadline);
+                self.disqualifications.reinstate_after_handover(self.deadline);
                 let _ = finish(ballots::begin_publishing(self.cluster, None), self.deadline.at_most(STEP));
             }
             Err(error) => {
                 log::warn!("cannot record that this node has WAL up to {at}: {error}");
-                self.finish_leaving(self.begin_leaving(at, system));
+                self.finish_publishing(self.begin_publishing(at, system));
             }
         }
     }
 
     /// Puts the published position on record when the data directory is gone. The node's next ballot will say that it
     /// has no data, and would overwrite that position.
-    pub(crate) fn keep_told_on_record(&self) {
+    pub(crate) fn record_published_position(&self) {
         let Ok(own) = self.node.name() else { return };
-        if let Some((at, system)) = self.ledger.told(&own).or_warn(None) {
-            self.leave_permanently(&own, at, system);
+        if let Some((at, system)) = self.ledger.reported(&own).or_warn(None) {
+            self.record_permanently(&own, at, system);
         }
     }
 
@@ -321,7 +323,7 @@ impl<'a> FinalPositions<'a> {
         });
         let (ballots, durable) = (ballots.map_err(Failure::of)?, durable.map_err(Failure::of)?);
         let is_private = ballots.iter().any(|(node, ballot)| *node == own && matches!(ballot, Ballot::Final(..)));
-        if !is_private && !durable.tells_of(&own) {
+        if !is_private && !durable.has_final_position(&own) {
             return Ok(true);
         }
         let there = record::published(self.cluster, shortly).map_err(Failure::of)?;
@@ -334,7 +336,7 @@ impl<'a> FinalPositions<'a> {
         if is_private {
             finish(ballots::begin_publishing(self.cluster, None), shortly).map_err(Failure::of)?;
         }
-        if durable.tells_of(&own) {
+        if durable.has_final_position(&own) {
             warn_if_unreadable(&own, &durable);
             finish(ledger::begin_writing_final_position(self.cluster, &own, None), shortly).map_err(Failure::of)?;
         }
@@ -342,7 +344,7 @@ impl<'a> FinalPositions<'a> {
     }
 
     /// Waits briefly until the position is published. A failure is a warning.
-    pub(crate) fn finish_leaving(&self, leaving: Option<Leaving>) {
+    pub(crate) fn finish_publishing(&self, leaving: Option<Publishing>) {
         let Some((position, publishing)) = leaving else { return };
         if let Err(error) = publishing.finish(self.deadline.at_most(STEP)) {
             log::warn!("cannot publish the final position {position} as an attribute: {error}");

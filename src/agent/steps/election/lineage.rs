@@ -56,14 +56,14 @@ impl<'a> Lineage<'a> {
     }
 
     /// This node's vote, cut back to the fork point if its timeline is not one of the cluster's.
-    pub(crate) fn in_line(&self, vote: Vote, durable: &Durable) -> Vote {
+    pub(crate) fn limit_to_cluster_history(&self, vote: Vote, durable: &Durable) -> Vote {
         let timeline = vote.reach().map(|reach| reach.position.timeline);
         timeline.and_then(|timeline| self.fork_of(timeline, durable)).map_or(vote, Vote::Fork)
     }
 
     /// The timeline that this node knows to be the cluster's without any query: it created or followed it, and has seen
     /// no manual intervention.
-    pub(crate) fn timeline_in_line(&self) -> Option<Timeline> {
+    pub(crate) fn known_cluster_timeline(&self) -> Option<Timeline> {
         let followed = self.notes.load().followed_timeline.map(Timeline);
         let is_untouched =
             promise::timeline_by_hand(self.instance).is_none() && promise::wrote_on(self.instance).is_none();

@@ -8,5 +8,5 @@ pub(crate) mod final_position;
 pub(crate) mod lineage;
 pub(crate) mod poll;
 pub(crate) mod reservation;
-pub(crate) mod unwatched;
+pub(crate) mod unmonitored;
 pub(crate) mod voter;

@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use super::unwatched::Unwatched;
+use super::unmonitored::Unmonitored;
 use super::voter::Voter;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
@@ -37,7 +37,7 @@ pub(crate) struct Election<'a> {
     notes: &'a Notebook,
     deadline: Deadline,
     count: Count<'a>,
-    unwatched: Unwatched<'a>,
+    unmonitored: Unmonitored<'a>,
     voter: Voter<'a>,
 }
 
@@ -50,7 +50,7 @@ impl<'a> Election<'a> {
             notes: &context.notes,
             deadline: context.node.deadline,
             count: Count::new(&context.node),
-            unwatched: Unwatched::new(context),
+            unmonitored: Unmonitored::new(context),
             voter: Voter::new(context),
         }
     }
@@ -73,7 +73,7 @@ impl<'a> Election<'a> {
         if !among.contains(&own) {
             return Ok(());
         }
-        self.unwatched.strike_off_if_unwatched();
+        self.unmonitored.disqualify_if_unmonitored();
         let picked = self.note_election(candidate, own == *candidate, &among);
         let scores = if picked > 1 { self.scores_before() } else { Scores::new() };
         let durable = self.voter.cast_vote(&own, &among)?;

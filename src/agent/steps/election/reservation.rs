@@ -79,8 +79,8 @@ impl<'a> Reservation<'a> {
         if let Some(used) = skipped.last() {
             log::info!("timeline {used} was used by a primary unknown to this instance; skipping to {next}");
         }
-        let planted = placeholder::write(self.instance, &skipped, self.deadline);
-        planted.map_err(|e| Failure::generic(format!("cannot skip the numbers of used timelines: {e}")))?;
+        let placeholders = placeholder::write(self.instance, &skipped, self.deadline);
+        placeholders.map_err(|e| Failure::generic(format!("cannot skip the numbers of used timelines: {e}")))?;
         Ok(Reserved { timeline: next, keepers, promised })
     }
 
@@ -121,8 +121,8 @@ impl<'a> Reservation<'a> {
             "the server chose timeline {taken}: its archive has a history file for timeline {}",
             reserved.timeline
         );
-        let planted = placeholder::write(self.instance, &skipped, deadline).map_err(Failure::of);
-        if let Err(why) = self.keep_number(taken, &reserved.keepers).and(planted.map(|()| true)) {
+        let placeholders = placeholder::write(self.instance, &skipped, deadline).map_err(Failure::of);
+        if let Err(why) = self.keep_number(taken, &reserved.keepers).and(placeholders.map(|()| true)) {
             log::warn!("timeline {taken} is not reserved until this primary's first monitor: {why}");
         }
     }

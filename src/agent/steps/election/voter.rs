@@ -66,7 +66,7 @@ impl<'a> Voter<'a> {
             ballots::publish(self.cluster, &Ballot::Vote(among.to_vec(), vote), self.deadline).map_err(Failure::of)
         };
         let is_handed_over = self.request.notification.demote.iter().any(|primary| among.contains(primary));
-        let (vote, durable) = match is_handed_over.then(|| self.lineage.timeline_in_line()).flatten() {
+        let (vote, durable) = match is_handed_over.then(|| self.lineage.known_cluster_timeline()).flatten() {
             None => self.ledger.while_reading_durable(|| self.await_own_vote()),
             Some(timeline) => match self.await_own_vote() {
                 Vote::At(reach) if reach.position.timeline == timeline => {
@@ -75,8 +75,10 @@ impl<'a> Voter<'a> {
                 vote => self.ledger.while_reading_durable(|| vote),
             },
         };
-        let durable = durable.and_then(|durable| self.exclusion.strike_off_in_minority((own, &vote), among, durable));
-        let vote = durable.as_ref().map_or(vote.clone(), |durable| self.lineage.in_line(vote, durable));
+        let durable =
+            durable.and_then(|durable| self.exclusion.disqualify_if_in_minority((own, &vote), among, durable));
+        let vote =
+            durable.as_ref().map_or(vote.clone(), |durable| self.lineage.limit_to_cluster_history(vote, durable));
         publish(self.with_published_minimum(vote, own, durable.as_ref().ok())?)?;
         Ok(Some(durable))
     }
@@ -101,7 +103,7 @@ impl<'a> Voter<'a> {
             if !may_change || !pace.step(deadline) {
                 let look_again = || self.positions.own_vote(&mut None).0;
                 let vote = if session.is_none() { self.with_slow_start(vote) } else { vote };
-                return self.positions.with_room(self.unblock_and_time_replay(vote, session.as_ref(), look_again));
+                return self.positions.with_fitness(self.unblock_and_time_replay(vote, session.as_ref(), look_again));
             }
         }
     }
@@ -115,7 +117,7 @@ impl<'a> Voter<'a> {
             self.await_short_start();
         }
         let is_long = progress::starts_for(self.instance).is_some_and(|time| time >= LONG_START)
-            && !self.positions.is_done_but_shut();
+            && !self.positions.is_replayed_but_closed();
         let replaying = is_long && replay::is_replaying(self.instance, None, self.deadline.at_most(REPLAY));
         Vote::At(Reach { replaying, ..reach })
     }

@@ -62,7 +62,7 @@ impl<'a> Provenance<'a> {
         let by_hand = promise::timeline_by_hand(self.instance).is_some_and(|noted| noted.timeline == timeline);
         let was_ordered = !by_hand && promise::own_timeline(self.instance) == Some(timeline);
         let facts = Facts { own: &own, timeline, record: last, was_ordered, by_hand, primary_elsewhere };
-        let found = origin(&facts, || self.timelines.goes_on_from_stop(timeline, deadline));
+        let found = origin(&facts, || self.timelines.continues_from_stop(timeline, deadline));
         self.notes.change(|notes| match found {
             Origin::Ours => (notes.promoted_server, notes.by_hand) = (server, false),
             Origin::ByHand => notes.by_hand = true,

@@ -8,17 +8,17 @@ use crate::agent::steps::archiving::Archiving;
 use crate::agent::steps::election::confirmation::{Confirmation, Elected, PROMOTION};
 use crate::agent::steps::election::poll::Election;
 use crate::agent::steps::election::reservation::Reservation;
-use crate::agent::steps::server::heading::Heading;
 use crate::agent::steps::server::overrides::Overrides;
 use crate::agent::steps::server::recovery::{CrashRecovery, HELD_UP};
 use crate::agent::steps::server::relaunch::{Launching, Relaunch};
+use crate::agent::steps::server::target_timeline::TargetTimeline;
 use crate::instance::files::{data_directory, volume};
 use crate::instance::process::{pg_ctl, progress};
 use crate::instance::server::{replay, sizes};
 use crate::instance::wal::archive;
 use crate::instance::{Instance, Session, Watch};
 use crate::ocf::Request;
-use crate::policy::lifecycle::makeshift::{Archive, holds_up_promotion};
+use crate::policy::lifecycle::overrides::{Archive, holds_up_promotion};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::{Followers, Prospect, Step, next, prospect, waits_for_receiver};
 use crate::policy::lifecycle::raised::Lower;
@@ -39,7 +39,7 @@ enum Ordered {
     /// The server waits for its WAL receiver, which does not exit.
     ReceiverHangs,
     /// The server is on this timeline, but its recovery targets an abandoned one.
-    HeadsElsewhere(Timeline),
+    TargetsAbandoned(Timeline),
     /// Replay has reached a change of the primary's settings, and cannot continue with this server's lower values.
     Lower(Vec<Lower>),
 }
@@ -54,7 +54,7 @@ pub(crate) struct Promoter<'a> {
     archiving: Archiving<'a>,
     confirmation: Confirmation<'a>,
     election: Election<'a>,
-    heading: Heading<'a>,
+    target_timeline: TargetTimeline<'a>,
     overrides: Overrides<'a>,
     positions: Positions<'a>,
     recovery: CrashRecovery<'a>,
@@ -73,7 +73,7 @@ impl<'a> Promoter<'a> {
             archiving: Archiving::new(context),
             confirmation: Confirmation::new(context),
             election: Election::new(context),
-            heading: Heading::new(context),
+            target_timeline: TargetTimeline::new(context),
             overrides: Overrides::new(context),
             positions: Positions::new(&context.node),
             recovery: CrashRecovery::new(context),
@@ -97,10 +97,10 @@ impl<'a> Promoter<'a> {
         };
         match ordered {
             Ordered::Promoted => return Ok(true),
-            Ordered::GivesUpWal => self.relaunch.start_anew(launched)?,
+            Ordered::GivesUpWal => self.relaunch.stop_for_relaunch(launched)?,
             Ordered::ArchiveHangs => self.relaunch.leave_archive(launched)?,
             Ordered::ReceiverHangs => self.relaunch.leave_upstream(launched)?,
-            Ordered::HeadsElsewhere(own) => self.relaunch.keep_to(launched, own)?,
+            Ordered::TargetsAbandoned(own) => self.relaunch.keep_to(launched, own)?,
             Ordered::Lower(lower) => self.relaunch.raise(launched, lower)?,
         }
         self.relaunch.note_relaunch(launched);
@@ -122,7 +122,7 @@ impl<'a> Promoter<'a> {
     /// Whether the server was started without its archive, and the archive now works and has WAL that the server lacks.
     fn would_leave_archived(&self, session: Option<&Session>) -> bool {
         let session = session.filter(|_| self.overrides.runs_without_archive());
-        let Some(own) = session.and_then(|session| self.positions.whereabouts(session)) else { return false };
+        let Some(own) = session.and_then(|session| self.positions.current_position(session)) else { return false };
         let has_more = archive::has_more_in_archive(self.instance, own, self.deadline);
         if has_more {
             log::warn!(
@@ -150,8 +150,8 @@ impl<'a> Promoter<'a> {
                 (&[][..], None)
             }
         };
-        if let Some(own) = session.and_then(|session| self.heading.heads_elsewhere(session)) {
-            return Ok(Ordered::HeadsElsewhere(own));
+        if let Some(own) = session.and_then(|session| self.target_timeline.targets_abandoned(session)) {
+            return Ok(Ordered::TargetsAbandoned(own));
         }
         // Noted before the request: however this action ends, a demotion has to know about it.
         self.note_order_to_promote();
@@ -170,7 +170,7 @@ impl<'a> Promoter<'a> {
         if let Some(reserved) = reserved {
             self.reservation.reserve_what_was_taken(session, &reserved);
             self.reservation.announce_what_is_not_noted(&reserved);
-            self.archiving.doubt_planted();
+            self.archiving.doubt_placeholders();
         }
         self.notes.change(|notes| (notes.promotion, notes.relaunch) = (None, None));
         log::info!("promoted, the server accepts writes");
@@ -230,14 +230,14 @@ impl<'a> Promoter<'a> {
     fn await_free_space(&self) -> Result<(), Failure> {
         let mut pace = Pace::up_to(Duration::from_millis(500));
         let patience = self.deadline.at_most(self.deadline.remaining().saturating_sub(PROMOTION));
-        let mut told = false;
+        let mut reported = false;
         while let Some(lack) = volume::lack_of_space_to_promote(self.instance, self.deadline) {
             if !pace.step(patience) {
                 return Err(Failure::generic(lack));
             }
-            if !told {
+            if !reported {
                 log::warn!("waiting for free space: {lack}");
-                told = true;
+                reported = true;
             }
         }
         Ok(())
@@ -267,7 +267,7 @@ impl<'a> Promoter<'a> {
                     return Ok(Ordered::Lower(lower));
                 }
             }
-            self.recovery.end_queries_in_the_way(session, watch.idle_for(), &mut looked);
+            self.recovery.terminate_blocking_clients(session, watch.idle_for(), &mut looked);
             let fetches = || progress::fetches_for(self.instance);
             if holds_up_promotion(ordered_at.elapsed(), time, fetches) && self.overrides.gives_up_archive() {
                 return Ok(Ordered::ArchiveHangs);

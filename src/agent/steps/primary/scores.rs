@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::disqualifications::{Disqualifications, Look, away_for};
 use super::record::Publisher;
-use super::strikes::{Look, Strikes, away_for};
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes, ScoreMemory};
 use crate::agent::steps::elsewhere::Elsewhere;
@@ -14,11 +14,11 @@ use crate::instance::server::standbys;
 use crate::instance::{Instance, Receiver, Sending, Session};
 use crate::ocf::Request;
 use crate::policy::condition::Condition;
+use crate::policy::election::disqualification;
 use crate::policy::election::followers::{
     count_streaming, expected, is_starting, publishes_oldest_wal, switches_segment,
 };
 use crate::policy::election::scores::{Connected, Plan, View, plan};
-use crate::policy::election::strike;
 use crate::policy::lifecycle::elsewhere::{ALL, CLOSE};
 use crate::policy::lifecycle::flush::{HANGS, Seen, since};
 use crate::survey::node::Node;
@@ -40,13 +40,15 @@ struct Judgement {
     connected: Vec<Connected>,
     maxlag: Option<u64>,
     away_for: BTreeMap<NodeName, Duration>,
-    strikes: strike::Plan,
+    disqualifications: disqualification::Plan,
     plan: Plan,
 }
 
 impl Judgement {
     fn has_nothing_to_do(&self) -> bool {
-        self.plan == Plan::default() && self.strikes.strike.is_empty() && self.strikes.take_back.is_empty()
+        self.plan == Plan::default()
+            && self.disqualifications.disqualify.is_empty()
+            && self.disqualifications.reinstate.is_empty()
     }
 }
 
@@ -61,7 +63,7 @@ pub(crate) struct Scoring<'a> {
     elsewhere: Elsewhere<'a>,
     peers: Peers<'a>,
     publisher: Publisher<'a>,
-    strikes: Strikes<'a>,
+    disqualifications: Disqualifications<'a>,
 }
 
 impl<'a> Scoring<'a> {
@@ -76,7 +78,7 @@ impl<'a> Scoring<'a> {
             elsewhere: Elsewhere::new(context),
             peers: Peers::new(&context.node),
             publisher: Publisher::new(context),
-            strikes: Strikes::new(context),
+            disqualifications: Disqualifications::new(context),
         }
     }
 
@@ -94,8 +96,9 @@ impl<'a> Scoring<'a> {
         let mut notes = before.clone();
         notes.unflushed = self.unflushed(&sending, before.unflushed);
         notes.forget_election();
-        let read = self.strikes.refresh_roster_and_update_ledger(&own, Some(sending.timeline), &mut notes, deadline);
-        let Judgement { scores, connected, maxlag, away_for, strikes, plan } =
+        let read =
+            self.disqualifications.refresh_roster_and_update_ledger(&own, Some(sending.timeline), &mut notes, deadline);
+        let Judgement { scores, connected, maxlag, away_for, disqualifications, plan } =
             self.look_at(&own, &sending, &mut notes, deadline)?;
         notes.scores = notes.scores.filter(|_| plan.changes.is_empty());
         notes.close = names_of_close(&connected, sending.end, CLOSE);
@@ -105,7 +108,7 @@ impl<'a> Scoring<'a> {
         // Record first, then the score: a disqualified node must not look like one that was merely absent.
         let at = Some(position_of(&sending));
         let look = Look { own: &own, at, connected: &connected, scores: &scores, maxlag, away_for: &away_for };
-        self.strikes.write_strikes(&look, strikes, &mut notes, deadline);
+        self.disqualifications.write_disqualifications(&look, disqualifications, &mut notes, deadline);
         let others: Vec<_> = scores.keys().filter(|node| **node != own).collect();
         let expected = note_followers(&others, &connected, &mut notes);
         notes.waits_at_start = connected.iter().any(is_starting);
@@ -190,7 +193,7 @@ impl<'a> Scoring<'a> {
         });
         let at = Some(position_of(sending));
         let look = Look { own, at, connected: &connected, scores: &scores, maxlag, away_for: &away_for };
-        let (strikes, barred) = self.strikes.judge_strikes(&look, notes);
+        let (disqualifications, barred) = self.disqualifications.plan_disqualifications(&look, notes);
         let (connected_now, end) = (&connected, sending.end);
         let view = View {
             own,
@@ -202,7 +205,7 @@ impl<'a> Scoring<'a> {
             barred: &barred,
         };
         let plan = plan(&view);
-        Ok(Judgement { scores, connected, maxlag, away_for, strikes, plan })
+        Ok(Judgement { scores, connected, maxlag, away_for, disqualifications, plan })
     }
 
     /// Restores this primary's promotion score if the attribute daemon has lost it, which would explain why Pacemaker
@@ -298,9 +301,9 @@ fn position_of(sending: &Sending) -> Position {
 }
 
 /// Returns whether the agent's role cannot see the standbys' positions, and warns about that once.
-fn warn_if_hidden(connected: &[Connected], told: bool) -> bool {
+fn warn_if_hidden(connected: &[Connected], reported: bool) -> bool {
     let hidden = connected.iter().any(Connected::is_hidden);
-    if hidden && !told {
+    if hidden && !reported {
         log::warn!(
             "the agent's role cannot see the standbys' positions; grant it pg_monitor; until then connected standbys \
              keep their promotion scores, and one that was absent for 20 s stays disqualified after it reconnects"

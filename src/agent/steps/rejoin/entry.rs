@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::plan::{Planner, WayIn};
+use super::plan::{Planner, Preparation};
 use super::stage::{change_of, stage_of};
 use super::words::{WAITING, in_words};
 use crate::agent::context::Context;
@@ -62,25 +62,25 @@ impl<'a> Entry<'a> {
     }
 
     /// Resumes an interrupted rejoin. The current state of the cluster decides, whatever was planned.
-    fn resume(&self, marker: &Marker) -> Result<WayIn, Failure> {
+    fn resume(&self, marker: &Marker) -> Result<Preparation, Failure> {
         let primary = self.primaries.promoted().or_warn(None);
         match attempt::next(&self.comparison.attempt_facts(marker, primary.as_ref())?) {
-            Attempt::Anew if self.request.in_cluster() => self.prepare_stopped(Some(marker)),
-            Attempt::Anew => self.planner.end_of_rejoin(),
+            Attempt::Replan if self.request.in_cluster() => self.prepare_stopped(Some(marker)),
+            Attempt::Replan => self.planner.remove_marker(),
             Attempt::Wait => {
                 log::warn!("{} cannot continue: there is no primary", in_words(marker));
-                Ok(WayIn::UnderWay)
+                Ok(Preparation::UnderWay)
             }
             Attempt::Refuse(why) => Err(Failure::generic(why)),
-            going @ (Attempt::GoOn | Attempt::Clone) => {
+            going @ (Attempt::Resume | Attempt::Clone) => {
                 log::info!("resuming the interrupted rejoin: {}", marker.why);
-                self.planner.set_to_work(&self.planner.going_on(&going, marker, primary.as_ref())?)
+                self.planner.run_worker(&self.planner.next_marker(&going, marker, primary.as_ref())?)
             }
         }
     }
 
     /// Prepares a stopped instance for its start: begins or resumes a rewind or clone if one is needed.
-    pub(crate) fn prepare(&self) -> Result<WayIn, Failure> {
+    pub(crate) fn prepare(&self) -> Result<Preparation, Failure> {
         let rejoining = supervisor::rejoining(self.instance)?;
         let is_empty = || data_directory::is_empty(self.instance);
         match at_start(stage_of(&rejoining), is_empty, |marker| change_of(self.instance, marker)) {
@@ -94,9 +94,9 @@ impl<'a> Entry<'a> {
             AtStart::AwaitWorker(marker) => self.planner.await_worker(marker),
             AtStart::Resume(marker) => self.resume(&self.planner.renew_marker(marker)?),
             // The marker stays until the server answers: its recovery may outlast this action.
-            AtStart::Launch(marker) => match self.planner.replan_if_in_vain(marker)? {
+            AtStart::Launch(marker) => match self.planner.replan_if_futile(marker)? {
                 Some(again) => self.resume(&again),
-                None => Ok(WayIn::Launch(None)),
+                None => Ok(Preparation::Launch(None)),
             },
         }
     }
@@ -108,12 +108,12 @@ impl<'a> Entry<'a> {
         removed.map_err(|e| Failure::generic(format!("cannot remove the copy from {data}: {e}")))
     }
 
-    fn end_and_prepare(&self) -> Result<WayIn, Failure> {
-        self.planner.end_of_rejoin().and_then(|_| self.prepare_without_marker())
+    fn end_and_prepare(&self) -> Result<Preparation, Failure> {
+        self.planner.remove_marker().and_then(|_| self.prepare_without_marker())
     }
 
-    fn prepare_without_marker(&self) -> Result<WayIn, Failure> {
-        if self.request.in_cluster() { self.prepare_stopped(None) } else { Ok(WayIn::Launch(None)) }
+    fn prepare_without_marker(&self) -> Result<Preparation, Failure> {
+        if self.request.in_cluster() { self.prepare_stopped(None) } else { Ok(Preparation::Launch(None)) }
     }
 
     /// Fails for a half rewound or half cloned directory, which must never be started.
@@ -134,21 +134,21 @@ impl<'a> Entry<'a> {
     }
 
     /// Prepares an instance with no rejoin in progress. `old` is the marker of an attempt that changed nothing.
-    fn prepare_stopped(&self, old: Option<&Marker>) -> Result<WayIn, Failure> {
+    fn prepare_stopped(&self, old: Option<&Marker>) -> Result<Preparation, Failure> {
         if self.directory.may_wait_for_primary()? {
             return self.clone_or_wait();
         }
-        let makeshift = match self.compare_with_primary(old)? {
-            Compared::Trouble(trouble, primary) => return self.planner.mend(&trouble, &primary, old),
+        let overrides = match self.compare_with_primary(old)? {
+            Compared::Trouble(trouble, primary) => return self.planner.repair(&trouble, &primary, old),
             Compared::NoPrimary if old.is_some_and(|old| old.done_before().is_some()) => None,
             Compared::NoPrimary => self.overrides.prepare_start_without_primary(false),
             Compared::CanFollow => None,
         };
         if old.is_some() {
             log::info!("this instance can be started now; cancelling the planned rejoin");
-            self.planner.end_of_rejoin()?;
+            self.planner.remove_marker()?;
         }
-        Ok(WayIn::Launch(makeshift))
+        Ok(Preparation::Launch(overrides))
     }
 
     /// What keeps this stopped instance from following the primary.
@@ -168,15 +168,15 @@ impl<'a> Entry<'a> {
 
     /// Clones into an empty directory, or waits for a primary. If the cluster does not answer now, a later monitor asks
     /// again.
-    fn clone_or_wait(&self) -> Result<WayIn, Failure> {
+    fn clone_or_wait(&self) -> Result<Preparation, Failure> {
         if let Some(primary) = self.primaries.promoted().or_warn(None) {
-            return self.planner.mend(&Trouble::Empty, &primary, None);
+            return self.planner.repair(&Trouble::Empty, &primary, None);
         }
-        self.final_position.keep_told_on_record();
+        self.final_position.record_published_position();
         let marker = self.planner.new_marker(Task::Clone, &Trouble::Empty)?;
         supervisor::plan_rejoin(self.instance, marker, self.deadline)?;
         let data = self.instance.data_directory().display();
         log::warn!("{data} is empty and there is no primary: {WAITING}; this node does not vote until then");
-        Ok(WayIn::UnderWay)
+        Ok(Preparation::UnderWay)
     }
 }

@@ -2,9 +2,9 @@
 
 pub(crate) mod archive;
 pub(crate) mod entry;
-pub(crate) mod mending;
 pub(crate) mod monitor;
 pub(crate) mod plan;
+pub(crate) mod repair;
 mod stage;
 pub(crate) mod waiting;
 pub(crate) mod words;

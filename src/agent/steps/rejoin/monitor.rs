@@ -1,8 +1,8 @@
 //! `monitor` while an instance is being rewound or cloned, or waits for that. Every retry begins with the current state
 //! of the cluster.
 
-use super::mending::Mending;
 use super::plan::Planner;
+use super::repair::Repair;
 use super::stage::{change_of, stage_of};
 use super::waiting::Waiting;
 use crate::agent::context::Context;
@@ -38,7 +38,7 @@ pub(crate) struct RejoinMonitor<'a> {
     deadline: Deadline,
     comparison: Comparison<'a>,
     launch: Launch<'a>,
-    mending: Mending<'a>,
+    repair: Repair<'a>,
     planner: Planner<'a>,
     primaries: Primaries<'a>,
     report: Report<'a>,
@@ -55,7 +55,7 @@ impl<'a> RejoinMonitor<'a> {
             deadline: context.node.deadline,
             comparison: Comparison::new(&context.node),
             launch: Launch::new(context),
-            mending: Mending::new(context),
+            repair: Repair::new(context),
             planner: Planner::new(context),
             primaries: Primaries::new(&context.node),
             report: Report::new(context),
@@ -74,13 +74,13 @@ impl<'a> RejoinMonitor<'a> {
                 return Ok(self.report.publish(&Condition::standby(NO_SOURCE, Some(NO_SOURCE_REASON.to_owned()))));
             }
             Attempt::Refuse(why) => Err(Failure::generic(why)),
-            going @ (Attempt::GoOn | Attempt::Clone) => self.planner.going_on(&going, marker, primary.as_ref()),
-            Attempt::Anew => {
+            going @ (Attempt::Resume | Attempt::Clone) => self.planner.next_marker(&going, marker, primary.as_ref()),
+            Attempt::Replan => {
                 match primary
                     .and_then(|primary| Some((self.comparison.after_attempt(marker, &primary).or_warn(None)?, primary)))
                 {
                     None => return self.rejoin_done(),
-                    Some((trouble, primary)) => self.planner.plan_mending(&trouble, &primary, Some(marker)),
+                    Some((trouble, primary)) => self.planner.plan_repair(&trouble, &primary, Some(marker)),
                 }
             }
         };
@@ -117,12 +117,12 @@ impl<'a> RejoinMonitor<'a> {
             },
             AtMonitor::WatchRecovery(marker) => Ok(self.monitor_recovery(marker)?),
             AtMonitor::StartedByHand(marker) => Err(self.refuse_started_by_hand(marker)?),
-            AtMonitor::CloneOrWait(marker) => self.waiting.clone_or_go_on_waiting(marker),
+            AtMonitor::CloneOrWait(marker) => self.waiting.clone_or_keep_waiting(marker),
             AtMonitor::ReportChange => Ok(self.waiting.report_filled()),
             AtMonitor::Retry(marker) => {
                 self.planner.renew_marker(marker).and_then(|marker| self.monitor_interrupted(&marker))
             }
-            AtMonitor::Launch(marker) => match self.planner.replan_if_in_vain(marker) {
+            AtMonitor::Launch(marker) => match self.planner.replan_if_futile(marker) {
                 Ok(Some(again)) => self.monitor_interrupted(&again),
                 Ok(None) => self.rejoin_done(),
                 Err(failure) => Err(failure),
@@ -150,11 +150,11 @@ impl<'a> RejoinMonitor<'a> {
         match self.node.state() {
             State::Starting if self.request.meta.probe => Some(ExitCode::Success),
             State::Starting => {
-                let mending = self.mending.mend_recovering(marker).unwrap_or_else(|failure| {
+                let repair = self.repair.repair_recovering(marker).unwrap_or_else(|failure| {
                     log::warn!("cannot check or repair this recovering instance: {failure}");
                     None
                 });
-                Some(self.report.publish(&mending.unwrap_or_else(recovering)))
+                Some(self.report.publish(&repair.unwrap_or_else(recovering)))
             }
             State::Running(_) | State::Restricted { .. } => {
                 self.planner.forget_rejoin();

@@ -14,7 +14,7 @@ use crate::instance::rejoin::{Marker, Phase, Task};
 use crate::instance::wal::reach;
 use crate::ocf::Request;
 use crate::policy::follow::address;
-use crate::policy::lifecycle::makeshift::Makeshift;
+use crate::policy::lifecycle::overrides::Override;
 use crate::policy::lifecycle::start::RETURN;
 use crate::policy::rejoin::attempt::Attempt;
 use crate::policy::rejoin::diagnosis::after_attempt;
@@ -32,9 +32,9 @@ const WORKER_ENDS: Duration = Duration::from_secs(5);
 
 /// What a start has to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum WayIn {
+pub(crate) enum Preparation {
     /// Launch the server, with these overrides if any.
-    Launch(Option<Makeshift>),
+    Launch(Option<Override>),
     /// Nothing more: the instance is being rewound or cloned, and joins when that is done.
     UnderWay,
 }
@@ -67,8 +67,8 @@ impl<'a> Planner<'a> {
 
     /// Reopens a completed rewind whose source was lost too early, by rewriting its marker as interrupted. No worker
     /// and no server may be running.
-    pub(crate) fn replan_if_in_vain(&self, done: &Marker) -> Result<Option<Marker>, Failure> {
-        let Some((source, end)) = self.comparison.is_in_vain(done).or_warn(None) else { return Ok(None) };
+    pub(crate) fn replan_if_futile(&self, done: &Marker) -> Result<Option<Marker>, Failure> {
+        let Some((source, end)) = self.comparison.is_futile(done).or_warn(None) else { return Ok(None) };
         let again = done.clone().again(reach::has_begun_to_recover(self.instance).then_some((&source, end)));
         log::warn!(
             "this instance was rewound to {}, which is lost, and needs WAL that only that node could send, so it is \
@@ -81,12 +81,12 @@ impl<'a> Planner<'a> {
 
     /// The marker in effect. A refused plan for a rewound instance is dropped if that rewind turns out to be in vain.
     pub(crate) fn renew_marker(&self, marker: &Marker) -> Result<Marker, Failure> {
-        let again = marker.done_before().map(|done| self.replan_if_in_vain(done)).transpose()?.flatten();
+        let again = marker.done_before().map(|done| self.replan_if_futile(done)).transpose()?.flatten();
         Ok(again.unwrap_or_else(|| marker.clone()))
     }
 
     /// The marker for the next attempt, with the current parameters.
-    pub(crate) fn going_on(
+    pub(crate) fn next_marker(
         &self,
         attempt: &Attempt,
         marker: &Marker,
@@ -119,16 +119,16 @@ impl<'a> Planner<'a> {
             self.notes.change(|notes| notes.cloned_behind = true);
         }
         self.lineage.forget_timeline_by_hand();
-        if let Err(failure) = self.end_of_rejoin() {
+        if let Err(failure) = self.remove_marker() {
             log::warn!("{failure}");
         }
     }
 
     /// Removes the marker, so that the server can be launched.
-    pub(crate) fn end_of_rejoin(&self) -> Result<WayIn, Failure> {
+    pub(crate) fn remove_marker(&self) -> Result<Preparation, Failure> {
         let removed = supervisor::finish_rejoin(self.instance, self.deadline);
         removed.map_err(|e| Failure::generic(format!("cannot remove the marker of the rejoin: {e}")))?;
-        Ok(WayIn::Launch(None))
+        Ok(Preparation::Launch(None))
     }
 
     /// Terminates a worker that has changed nothing if its source is no longer promoted. It could hang for hours on a
@@ -157,16 +157,21 @@ impl<'a> Planner<'a> {
     }
 
     /// Rewinds or clones an instance that cannot follow, if the parameter `rejoin` allows it.
-    pub(crate) fn mend(&self, trouble: &Trouble, primary: &Record, old: Option<&Marker>) -> Result<WayIn, Failure> {
-        let marker = self.plan_mending(trouble, primary, old)?;
-        self.set_to_work(&marker)
+    pub(crate) fn repair(
+        &self,
+        trouble: &Trouble,
+        primary: &Record,
+        old: Option<&Marker>,
+    ) -> Result<Preparation, Failure> {
+        let marker = self.plan_repair(trouble, primary, old)?;
+        self.run_worker(&marker)
     }
 
     /// Chooses between rewind and clone, and writes the marker.
     ///
     /// `old` is the marker of an earlier attempt that changed nothing, whose findings and failure count carry over, or
     /// of a completed rejoin whose server has not answered yet, whose kept-aside data carries over.
-    pub(crate) fn plan_mending(
+    pub(crate) fn plan_repair(
         &self,
         trouble: &Trouble,
         primary: &Record,
@@ -247,7 +252,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Starts the worker and waits a while for it to finish.
-    pub(crate) fn set_to_work(&self, marker: &Marker) -> Result<WayIn, Failure> {
+    pub(crate) fn run_worker(&self, marker: &Marker) -> Result<Preparation, Failure> {
         self.start_worker(marker)?;
         let begins = self.deadline.at_most(WORKER_BEGINS);
         let mut pace = Pace::up_to(Duration::from_millis(50));
@@ -261,22 +266,22 @@ impl<'a> Planner<'a> {
     }
 
     /// Waits a while for the worker, leaving some time for the start of the server.
-    pub(crate) fn await_worker(&self, marker: &Marker) -> Result<WayIn, Failure> {
+    pub(crate) fn await_worker(&self, marker: &Marker) -> Result<Preparation, Failure> {
         let patience = self.deadline.at_most(RETURN.min(self.deadline.remaining() * 2 / 3));
         let mut pace = Pace::up_to(Duration::from_millis(100));
         loop {
             match supervisor::rejoining(self.instance)? {
-                Rejoining::Done(_) | Rejoining::No => return Ok(WayIn::Launch(None)),
-                Rejoining::Waiting(_) => return Ok(WayIn::UnderWay),
+                Rejoining::Done(_) | Rejoining::No => return Ok(Preparation::Launch(None)),
+                Rejoining::Waiting(_) => return Ok(Preparation::UnderWay),
                 Rejoining::UnderWay(_) if pace.step(patience) => {}
                 Rejoining::UnderWay(now) => {
                     log::info!("{} continues in the background; the instance joins when it is done", in_words(&now));
-                    return Ok(WayIn::UnderWay);
+                    return Ok(Preparation::UnderWay);
                 }
                 Rejoining::Interrupted(now) => {
                     let why = now.last_failure.unwrap_or_else(|| marker.why.clone());
                     log::warn!("{} failed and will be retried: {why}", doing(now.task));
-                    return Ok(WayIn::UnderWay);
+                    return Ok(Preparation::UnderWay);
                 }
             }
         }

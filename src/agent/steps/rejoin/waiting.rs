@@ -51,13 +51,13 @@ impl<'a> Waiting<'a> {
 
     /// Begins the clone once there is a primary. The monitor reports "running" in any case: a recovery would change
     /// nothing.
-    pub(crate) fn clone_or_go_on_waiting(&self, marker: &Marker) -> Result<ExitCode, Failure> {
+    pub(crate) fn clone_or_keep_waiting(&self, marker: &Marker) -> Result<ExitCode, Failure> {
         let is_empty = data_directory::is_empty(self.instance);
         let primary = if is_empty { self.primaries.promoted().or_warn(None) } else { None };
         let found = prospect(is_empty, primary.is_some(), self.peers.other_candidates().or_warn(1));
         let (words, why) = match (found, primary) {
             (Prospect::Clone, Some(primary)) => {
-                let planned = self.planner.plan_mending(&Trouble::Empty, &primary, None)?;
+                let planned = self.planner.plan_repair(&Trouble::Empty, &primary, None)?;
                 self.planner.start_worker(&planned)?;
                 return Ok(self.report_progress(&planned));
             }

@@ -41,7 +41,12 @@ impl<'a> GiveWay<'a> {
 
     /// Gives way if the server has been unresponsive for too long. Called in every round of a wait; `answered` is when
     /// the server last responded.
-    pub(crate) fn bear_silence(&self, state: &State, answered: &mut Instant, check: Check) -> Result<(), Failure> {
+    pub(crate) fn fail_if_unresponsive(
+        &self,
+        state: &State,
+        answered: &mut Instant,
+        check: Check,
+    ) -> Result<(), Failure> {
         match state {
             State::Silent { .. } if answered.elapsed() < STALLED => return Ok(()),
             State::Silent { why, .. } => self.fail_for_another(check, &format!("the server is unresponsive: {why}"))?,
@@ -72,7 +77,7 @@ impl<'a> GiveWay<'a> {
     /// Fails if another node can take over. A start fails with a hard error: Pacemaker would retry any other up to
     /// `migration-threshold` times.
     pub(crate) fn fail_for_another(&self, check: Check, why: &str) -> Result<(), Failure> {
-        if !self.request.in_cluster() || !self.peers.can_another_go_on() {
+        if !self.request.in_cluster() || !self.peers.can_another_take_over() {
             return Ok(());
         }
         let why = format!(

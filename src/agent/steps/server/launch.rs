@@ -13,14 +13,14 @@ use crate::agent::context::{Context, out_of_time};
 use crate::agent::notes::Notebook;
 use crate::agent::steps::checks::Checks;
 use crate::agent::steps::rejoin::entry::Entry;
-use crate::agent::steps::rejoin::plan::{Planner, WayIn};
+use crate::agent::steps::rejoin::plan::{Planner, Preparation};
 use crate::instance::files::{control, data_directory, signal_file};
 use crate::instance::process::{launch, progress, shutdown, stale_pid};
 use crate::instance::server::{observe, sizes};
 use crate::instance::wal::{first_segment, misleading};
 use crate::instance::{ControlData, Instance};
 use crate::ocf::Request;
-use crate::policy::lifecycle::makeshift::Archive;
+use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
 use crate::survey::node::ONE_LOOK;
@@ -84,8 +84,8 @@ impl<'a> Launch<'a> {
                 self.give_way.await_volumes(check)?;
                 self.refuse_unfinished_restore(check)?;
                 match self.entry.prepare()? {
-                    WayIn::UnderWay => return Ok(()),
-                    WayIn::Launch(makeshift) => launched.makeshift = launched.makeshift.or(makeshift),
+                    Preparation::UnderWay => return Ok(()),
+                    Preparation::Launch(overrides) => launched.overrides = launched.overrides.or(overrides),
                 }
                 // An empty directory may have been filled.
                 if matches!(step, Step::RefuseAbsent(_)) && data_directory::missing(self.instance).is_none() {
@@ -96,12 +96,12 @@ impl<'a> Launch<'a> {
                 self.planner.forget_rejoin();
                 self.notes.change(|notes| notes.flushed = None);
                 let as_configured =
-                    launched.server.is_some() && launched.makeshift().is_none() && !launched.without_upstream;
+                    launched.server.is_some() && launched.overrides().is_none() && !launched.without_upstream;
                 let unchecked = check == Check::Configuration && as_configured;
                 return if unchecked { self.checks.stop_if_misconfigured(found.session.as_ref()) } else { Ok(()) };
             }
             let waits_for = self.take_step(step, check, &mut launched)?;
-            self.give_way.bear_silence(&found.state, &mut answered, check)?;
+            self.give_way.fail_if_unresponsive(&found.state, &mut answered, check)?;
             if !hot_standby_asked && launched.server.is_some() && begin.elapsed() > ONE_LOOK {
                 hot_standby_asked = true;
                 self.checks.stop_if_not_hot_standby()?;
@@ -158,11 +158,11 @@ impl<'a> Launch<'a> {
                 "the instance already runs as a primary, and start only makes standbys; stop it, then let the \
                  cluster start it",
             )),
-            Step::EndOrphans => {
+            Step::TerminateOrphans => {
                 shutdown::terminate_orphans(self.instance, self.deadline).map_err(Failure::of)?;
                 Ok("terminating the processes of a dead postmaster".to_owned())
             }
-            Step::EndShutdown => self.shutdown.end_shutdown().map(|()| "the server was shutting down".to_owned()),
+            Step::FinishShutdown => self.shutdown.finish_shutdown().map(|()| "the server was shutting down".to_owned()),
             Step::Launch => self.launch_once(check, launched),
         }
     }
@@ -212,12 +212,12 @@ impl<'a> Launch<'a> {
                 launched.note_raised(lower);
                 return Ok(());
             }
-            AfterExit::SecondTry => self.overrides.makeshift_after_end(launched.makeshift, words),
+            AfterExit::SecondTry => self.overrides.overrides_after_exit(launched.overrides, words),
             AfterExit::Fail => None,
         };
         let log = self.instance.log_file().display();
         let ended = || Failure::generic(format!("the server exited during startup ({status}): {words}; see {log}"));
-        (launched.makeshift, launched.again) = (again.ok_or_else(ended)?, true);
+        (launched.overrides, launched.again) = (again.ok_or_else(ended)?, true);
         Ok(())
     }
 

@@ -12,8 +12,8 @@ use crate::instance::process::{options, progress};
 use crate::instance::wal::timelines;
 use crate::policy::election::candidacy::{Objection, objection};
 use crate::policy::election::durable::Durable;
-use crate::policy::lifecycle::makeshift::{
-    Archive, COMMANDS, Makeshift, Stopped, archive, may_give_up_archive, misleading, second_try, without_primary,
+use crate::policy::lifecycle::overrides::{
+    Archive, COMMANDS, Override, Stopped, archive, may_give_up_archive, misleading, second_try, without_primary,
 };
 use crate::policy::lifecycle::progress::STALLED;
 use crate::survey::ledger::Ledger;
@@ -53,7 +53,7 @@ impl<'a> Overrides<'a> {
 
     /// The overrides for a stopped instance while there is no primary. One that `is_elected` is about to be promoted;
     /// any other may first disqualify itself for having been absent.
-    pub(crate) fn prepare_start_without_primary(&self, is_elected: bool) -> Option<Makeshift> {
+    pub(crate) fn prepare_start_without_primary(&self, is_elected: bool) -> Option<Override> {
         let deadline = self.deadline.at_most(QUESTIONS);
         let control = control::read(self.instance, deadline).map_err(|e| log::warn!("{e}")).ok()?;
         let own = timelines::youngest_timeline(self.instance, &control);
@@ -64,7 +64,7 @@ impl<'a> Overrides<'a> {
         let leads_on = last.map(|last| self.comparison.of_stopped(last).or_warn(None).is_none() && may_restore());
         let fork = durable.as_ref().and_then(|durable| self.lineage.fork_of(own, durable));
         let stopped = Stopped { is_fork: fork.is_some(), clean: control.was_stopped_cleanly(), leads_on, own };
-        let makeshift = without_primary(stopped, || self.restores_to_latest(deadline));
+        let overrides = without_primary(stopped, || self.restores_to_latest(deadline));
         if let Some(fork) = fork {
             log::warn!(
                 "this instance left the cluster's timelines at {} for one that Pacemaker did not create; starting it \
@@ -72,7 +72,7 @@ impl<'a> Overrides<'a> {
                 fork.end
             );
         }
-        makeshift
+        overrides
     }
 
     /// Puts on record that this instance was absent during the last primary's timeline; returns `false` if that fails.
@@ -86,7 +86,7 @@ impl<'a> Overrides<'a> {
                     let why = format!(
                         "{primary} was the primary on timeline {theirs} then, and the archive may lack the end of that"
                     );
-                    self.exclusion.strike_off_self(why, deadline)
+                    self.exclusion.disqualify_self(why, deadline)
                 }
                 _ => Ok(()),
             }
@@ -97,7 +97,7 @@ impl<'a> Overrides<'a> {
 
     /// The overrides for a second attempt after the server exited during startup; `None` if there is to be no second
     /// attempt.
-    pub(crate) fn makeshift_after_end(&self, first: Option<Makeshift>, words: &str) -> Option<Option<Makeshift>> {
+    pub(crate) fn overrides_after_exit(&self, first: Option<Override>, words: &str) -> Option<Option<Override>> {
         let deadline = self.deadline.at_most(QUESTIONS);
         let second = second_try(first, words, self.timelines.own_timeline(deadline).known()?, || {
             self.restores_to_latest(deadline)
@@ -140,6 +140,6 @@ impl<'a> Overrides<'a> {
 
     /// Whether the running server was started without its archive.
     pub(crate) fn runs_without_archive(&self) -> bool {
-        matches!(options::overrides(self.instance), Some(Makeshift::WithoutArchive(_)))
+        matches!(options::overrides(self.instance), Some(Override::WithoutArchive(_)))
     }
 }

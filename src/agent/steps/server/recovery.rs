@@ -27,7 +27,7 @@ impl<'a> CrashRecovery<'a> {
 
     /// Whether the recovery makes progress. Streaming counts: a standby is idle while its primary writes nothing, and
     /// may accept no connections until a transaction with many subtransactions ends there.
-    pub(crate) fn gets_somewhere(&self, watch: &mut Watch) -> bool {
+    pub(crate) fn makes_progress(&self, watch: &mut Watch) -> bool {
         watch.has_worked() || progress::streams_by_title(self.instance) == Some(true)
     }
 
@@ -36,7 +36,7 @@ impl<'a> CrashRecovery<'a> {
         let noted = self.notes.load().recovery;
         let now = progress::postmaster_identity(self.instance);
         match noted.filter(|note| Some(note.postmaster) == now) {
-            Some(note) if !self.gets_somewhere(watch) => {
+            Some(note) if !self.makes_progress(watch) => {
                 Duration::from_millis(ms_since_boot().saturating_sub(note.worked_ms))
             }
             _ => {
@@ -68,7 +68,7 @@ impl<'a> CrashRecovery<'a> {
     }
 
     /// Terminates clients whose queries block replay. Queries survive a promotion, but it must not wait for them.
-    pub(crate) fn end_queries_in_the_way(&self, session: Option<&Session>, idle: Duration, looked: &mut Instant) {
+    pub(crate) fn terminate_blocking_clients(&self, session: Option<&Session>, idle: Duration, looked: &mut Instant) {
         if idle < HELD_UP || looked.elapsed() < HELD_UP {
             return;
         }

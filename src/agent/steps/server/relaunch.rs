@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, members};
 use crate::instance::process::shutdown;
 use crate::instance::{Instance, Launched};
 use crate::ocf::Request;
-use crate::policy::lifecycle::makeshift::{Makeshift, without_upstream};
+use crate::policy::lifecycle::overrides::{Override, without_upstream};
 use crate::policy::lifecycle::raised::{self, Lower, in_words};
 use crate::policy::lifecycle::stop::budget;
 use crate::survey::node::ONE_LOOK;
@@ -21,7 +21,7 @@ use crate::types::{Failure, Timeline};
 #[derive(Debug, Default)]
 pub(crate) struct Launching {
     pub(super) server: Option<Launched>,
-    pub(super) makeshift: Option<Makeshift>,
+    pub(super) overrides: Option<Override>,
     /// It has already exited once.
     pub(super) again: bool,
     /// Its archive hangs.
@@ -57,14 +57,14 @@ impl Launching {
 
     /// The command-line options for all overrides.
     pub(super) fn options(&self) -> Vec<String> {
-        let makeshift = self.makeshift().map(Makeshift::options).unwrap_or_default();
+        let overrides = self.overrides().map(Override::options).unwrap_or_default();
         let upstream = if self.without_upstream { without_upstream() } else { Vec::new() };
-        [makeshift, upstream, raised::options(&self.raised)].concat()
+        [overrides, upstream, raised::options(&self.raised)].concat()
     }
 
     /// The overrides, including that of a hanging archive.
-    pub(super) fn makeshift(&self) -> Option<Makeshift> {
-        if self.without_archive { Some(Makeshift::without_archive(self.makeshift)) } else { self.makeshift }
+    pub(super) fn overrides(&self) -> Option<Override> {
+        if self.without_archive { Some(Override::without_archive(self.overrides)) } else { self.overrides }
     }
 }
 
@@ -97,14 +97,14 @@ impl<'a> Relaunch<'a> {
     /// Chooses the overrides for a start within a promotion, which has no primary to compare with.
     pub(crate) fn begin_without_primary(&self, launching: &mut Launching) {
         if launching.server.is_none() && self.request.in_cluster() {
-            launching.makeshift = launching.makeshift.or_else(|| self.overrides.prepare_start_without_primary(true));
+            launching.overrides = launching.overrides.or_else(|| self.overrides.prepare_start_without_primary(true));
         }
     }
 
     /// Stops a server that targets an abandoned timeline, to be restarted with `timeline` as its target.
     pub(crate) fn keep_to(&self, launching: &mut Launching, timeline: Timeline) -> Result<(), Failure> {
-        launching.makeshift = Some(Makeshift::OnTimeline(timeline));
-        self.start_anew(launching)
+        launching.overrides = Some(Override::OnTimeline(timeline));
+        self.stop_for_relaunch(launching)
     }
 
     /// The options with which a failed promotion had to start the server, as long as no node is promoted. Replay may
@@ -119,7 +119,7 @@ impl<'a> Relaunch<'a> {
             self.timelines.own_timeline(self.deadline.at_most(ONE_LOOK)).known() == Some(*timeline)
         };
         Launching {
-            makeshift: note.timeline.map(Timeline).filter(is_there).map(Makeshift::OnTimeline),
+            overrides: note.timeline.map(Timeline).filter(is_there).map(Override::OnTimeline),
             without_archive: note.without_archive,
             without_upstream: note.without_upstream,
             ..Launching::default()
@@ -128,8 +128,8 @@ impl<'a> Relaunch<'a> {
 
     /// Notes the options for the next action, in case this promotion does not complete.
     pub(crate) fn note_relaunch(&self, launching: &Launching) {
-        let timeline = match launching.makeshift {
-            Some(Makeshift::OnTimeline(timeline)) => Some(timeline.0),
+        let timeline = match launching.overrides {
+            Some(Override::OnTimeline(timeline)) => Some(timeline.0),
             _ => None,
         };
         let (without_archive, without_upstream) = (launching.without_archive, launching.without_upstream);
@@ -141,7 +141,7 @@ impl<'a> Relaunch<'a> {
     /// Stops a server whose archive hangs, to be restarted without the archive.
     pub(crate) fn leave_archive(&self, launching: &mut Launching) -> Result<(), Failure> {
         launching.without_archive = true;
-        self.start_anew(launching)
+        self.stop_for_relaunch(launching)
     }
 
     /// Forces down a server whose WAL receiver hangs, to be restarted without an upstream. A fast shutdown would wait
@@ -154,8 +154,8 @@ impl<'a> Relaunch<'a> {
     }
 
     /// Stops the server, so that the caller's next step launches it again.
-    pub(crate) fn start_anew(&self, launching: &mut Launching) -> Result<(), Failure> {
-        self.shutdown.end_for_mending()?;
+    pub(crate) fn stop_for_relaunch(&self, launching: &mut Launching) -> Result<(), Failure> {
+        self.shutdown.stop_for_restart()?;
         launching.server = None;
         Ok(())
     }
@@ -163,6 +163,6 @@ impl<'a> Relaunch<'a> {
     /// Stops a server whose settings are too low to continue replay, to be restarted with the primary's values.
     pub(crate) fn raise(&self, launching: &mut Launching, lower: Vec<Lower>) -> Result<(), Failure> {
         launching.note_raised(lower);
-        self.start_anew(launching)
+        self.stop_for_relaunch(launching)
     }
 }

@@ -35,7 +35,7 @@ impl<'a> Shutdown<'a> {
     }
 
     /// Stops the server in half of the remaining time: the action has more to do afterwards.
-    pub(crate) fn end_for_mending(&self) -> Result<(), Failure> {
+    pub(crate) fn stop_for_restart(&self) -> Result<(), Failure> {
         let ended = shutdown::stop(self.instance, budget(self.deadline.remaining() / 2), &[], &|| false);
         ended.map(drop).map_err(Failure::of)
     }
@@ -56,7 +56,7 @@ impl<'a> Shutdown<'a> {
     }
 
     /// Turns a shutdown that somebody else began into a fast one, leaving some time for the rest of the action.
-    pub(crate) fn end_shutdown(&self) -> Result<(), Failure> {
+    pub(crate) fn finish_shutdown(&self) -> Result<(), Failure> {
         log::warn!("the server is already shutting down; not waiting for its clients");
         self.end(self.deadline.remaining() * 6 / 10, &[], &|| self.elsewhere.successor(None).is_some()).map(drop)
     }

@@ -43,13 +43,13 @@ pub(super) enum Connection {
 }
 
 /// Logs a failure unless it is remembered, and remembers it.
-pub(super) fn tell_once(notes: &mut SlotNotes, what: &str, why: &str) {
+pub(super) fn warn_once(notes: &mut SlotNotes, what: &str, why: &str) {
     if notes.refused.insert(what.to_owned(), ms_since_boot()).is_none() {
         log::warn!("cannot {what}: {why}");
     }
 }
 
-/// Like [`tell_once`], for an error of the cluster's tools.
-pub(super) fn tell_of_cluster(notes: &mut SlotNotes, what: &str, why: &ClusterError) {
-    tell_once(notes, what, &why.to_string());
+/// Like [`warn_once`], for an error of the cluster's tools.
+pub(super) fn warn_of_cluster(notes: &mut SlotNotes, what: &str, why: &ClusterError) {
+    warn_once(notes, what, &why.to_string());
 }

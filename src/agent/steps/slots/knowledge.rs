@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::keeper::{Keeper, QUESTION, RETRY, Surroundings, tell_of_cluster, tell_once};
+use super::keeper::{Keeper, QUESTION, RETRY, Surroundings, warn_of_cluster, warn_once};
 use crate::agent::notes::{SlotNotes, now, time_since};
 use crate::cluster::{ClusterError, hold, members, scores};
 use crate::instance::files::volume;
@@ -12,7 +12,7 @@ use crate::instance::server::standbys;
 use crate::instance::{Instance, Receiver, SqlError};
 use crate::policy::slots::members::{Known, asks_again};
 use crate::policy::slots::plan::{left_behind, needs_look};
-use crate::policy::slots::primary_slot::{View, needs_the_primarys_word};
+use crate::policy::slots::primary_slot::{View, needs_published_hold};
 use crate::policy::slots::view::Volume;
 use crate::sys::ms_since_boot;
 use crate::types::{Gather, Hold, Lsn, Members, NodeName, Role, SlotName, Versioned};
@@ -56,7 +56,7 @@ fn refresh_members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Me
     if asks_again(known) && !failed_lately(keeper, READ_NODES) {
         match ask_for_members(keeper) {
             Ok(members) => note(keeper, &members),
-            Err(error) => tell_of_cluster(&mut keeper.notes, READ_NODES, &error),
+            Err(error) => warn_of_cluster(&mut keeper.notes, READ_NODES, &error),
         }
     }
     let nodes = |names: &[String]| names.iter().filter_map(|name| name.parse().ok()).into_set();
@@ -95,7 +95,7 @@ fn track_departures(keeper: &mut Keeper<'_>, role: Role, members: Option<&Member
 /// The volume that holds the WAL. A failure is logged once, and noted for that.
 pub(super) fn check_volume(instance: &Instance, notes: &mut SlotNotes) -> Option<Volume> {
     let found = volume::wal_volume(instance);
-    found.map_err(|cause| tell_once(notes, "check the volume of pg_wal", &cause.to_string())).ok()
+    found.map_err(|cause| warn_once(notes, "check the volume of pg_wal", &cause.to_string())).ok()
 }
 
 /// How long no WAL receiver has been streaming. Updates the notes.
@@ -122,13 +122,17 @@ pub(super) fn schedule_check(keeper: &mut Keeper<'_>) -> Option<Lsn> {
 
 /// The primary's published hold, if there is reason to read it. The outer `None` means that it was not read or the
 /// cluster did not answer, the inner one that there is none. Notes when it was read.
-pub(super) fn refresh_hold(keeper: &mut Keeper<'_>, unfed_for: Duration, for_slots: bool) -> Option<Option<Hold>> {
-    let for_name = wants_hold_for_name(keeper, unfed_for);
+pub(super) fn refresh_hold(
+    keeper: &mut Keeper<'_>,
+    not_streaming_for: Duration,
+    for_slots: bool,
+) -> Option<Option<Hold>> {
+    let for_name = wants_hold_for_name(keeper, not_streaming_for);
     if !(for_slots || for_name) || failed_lately(keeper, READ_HOLD) {
         return None;
     }
     let word = hold::of_primary(keeper.cluster, keeper.deadline.at_most(QUESTION));
-    let word = word.map_err(|error| tell_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
+    let word = word.map_err(|error| warn_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
     keeper.notes.refused.remove(READ_HOLD);
     let word = word.and_then(|hold| readable(keeper, hold));
     if for_name {
@@ -146,14 +150,14 @@ fn readable(keeper: &mut Keeper<'_>, hold: Versioned<Hold>) -> Option<Hold> {
     const MOVE: &str = "advance the replication slots";
     match &hold {
         Ok(_) => drop(keeper.notes.refused.remove(MOVE)),
-        Err(why) => tell_once(&mut keeper.notes, MOVE, &format!("the primary's published hold {why}")),
+        Err(why) => warn_once(&mut keeper.notes, MOVE, &format!("the primary's published hold {why}")),
     }
     hold.ok()
 }
 
-fn wants_hold_for_name(keeper: &Keeper<'_>, unfed_for: Duration) -> bool {
+fn wants_hold_for_name(keeper: &Keeper<'_>, not_streaming_for: Duration) -> bool {
     let own = SlotName::of(&keeper.own);
-    let view = View { value: &keeper.facts.primary_slot_name, own: &own, used: true, unfed_for };
+    let view = View { value: &keeper.facts.primary_slot_name, own: &own, used: true, not_streaming_for };
     let asked_lately = keeper.notes.name_asked_ms.is_some_and(|asked| time_since(asked) < BETWEEN_HOLD_READS);
-    needs_the_primarys_word(&view) && keeper.notes.written_name.is_none() && !asked_lately
+    needs_published_hold(&view) && keeper.notes.written_name.is_none() && !asked_lately
 }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::keeper::{Connection, Keeper, QUESTION, tell_of_cluster, tell_once};
+use super::keeper::{Connection, Keeper, QUESTION, warn_of_cluster, warn_once};
 use super::knowledge;
 use crate::cluster::hold;
 use crate::instance::process::processes;
 use crate::instance::server::{connect, slots, standbys};
 use crate::instance::{Instance, Session, SqlError};
-use crate::policy::slots::plan::{BOUNDED_FROM, Step, of_returns};
+use crate::policy::slots::plan::{BOUNDED_FROM, Step, of_rejoins};
 use crate::policy::slots::rejoining::to_give_up;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::SlotName;
@@ -29,7 +29,7 @@ pub(super) fn take(keeper: &mut Keeper<'_>, steps: Vec<Step>) -> Result<Connecti
     for step in steps {
         let what = step.to_string();
         if matches!(step, Step::Keep(_)) {
-            tell_once(&mut keeper.notes, &what, NAMED);
+            warn_once(&mut keeper.notes, &what, NAMED);
             continue;
         }
         let is_last = matches!(step, Step::GiveUp { .. });
@@ -41,7 +41,7 @@ pub(super) fn take(keeper: &mut Keeper<'_>, steps: Vec<Step>) -> Result<Connecti
         match order(keeper, &step) {
             Ok(()) => drop(keeper.notes.refused.remove(&what)),
             Err(SqlError::Refused(words)) => {
-                tell_once(&mut keeper.notes, &what, &format!("{words}; {}", cure(&step)));
+                warn_once(&mut keeper.notes, &what, &format!("{words}; {}", cure(&step)));
             }
             Err(error) => return Err(error),
         }
@@ -102,16 +102,16 @@ fn give_up(
 
 /// Serves rejoining nodes, and drops their slots if space runs out. A checkpoint is requested only while they hold the
 /// WAL: with PostgreSQL's default `wal_keep_size` it removes what any other absent standby needs next.
-pub(super) fn serve_returns(keeper: &mut Keeper<'_>) -> Connection {
-    if of_returns(&keeper.facts.slots).next().is_some() {
+pub(super) fn serve_rejoins(keeper: &mut Keeper<'_>) -> Connection {
+    if of_rejoins(&keeper.facts.slots).next().is_some() {
         show_timeline_in_control_file(keeper.instance, keeper.session, keeper.deadline);
     }
-    give_up_returns(keeper)
+    give_up_rejoins(keeper)
 }
 
 /// Drops the slots of rejoining nodes if space runs out. Their processes are terminated by a signal, since the
 /// agent's role may lack the privilege.
-fn give_up_returns(keeper: &mut Keeper<'_>) -> Connection {
+fn give_up_rejoins(keeper: &mut Keeper<'_>) -> Connection {
     let facts = &keeper.facts;
     let volume = || knowledge::check_volume(keeper.instance, &mut keeper.notes);
     let Some((held, free)) = to_give_up(&facts.slots, facts.end, facts.segment, facts.bound, volume) else {
@@ -158,7 +158,7 @@ pub(super) fn write_name(keeper: &mut Keeper<'_>, name: Option<&SlotName>) -> Re
         }
         Err(SqlError::Refused(words)) => {
             let cure = "the agent's role (pguser) needs to be a superuser, or set primary_slot_name yourself";
-            tell_once(&mut keeper.notes, &what, &format!("{words}; {cure}"));
+            warn_once(&mut keeper.notes, &what, &format!("{words}; {cure}"));
             Ok(())
         }
         Err(error) => Err(error),
@@ -178,7 +178,7 @@ pub(super) fn publish(keeper: &mut Keeper<'_>, word: Option<String>) {
             keeper.notes.published = word;
             keeper.notes.refused.remove(PUBLISH);
         }
-        Err(error) => tell_of_cluster(&mut keeper.notes, PUBLISH, &error),
+        Err(error) => warn_of_cluster(&mut keeper.notes, PUBLISH, &error),
     }
 }
 

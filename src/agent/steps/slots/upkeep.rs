@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::keeper::{Connection, Keeper, Surroundings, tell_once};
+use super::keeper::{Connection, Keeper, Surroundings, warn_once};
 use super::{knowledge, orders};
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, SlotNotes, time_since};
@@ -57,7 +57,7 @@ impl<'a> Slots<'a> {
         let before = self.notes.load();
         let mut notes = before.clone();
         if let Err(failure) = self.look_after_slots(role, session, &mut notes.slots) {
-            tell_once(&mut notes.slots, "maintain the replication slots", &failure.to_string());
+            warn_once(&mut notes.slots, "maintain the replication slots", &failure.to_string());
         }
         self.notes.save(&notes, &before);
     }
@@ -104,7 +104,7 @@ impl<'a> Slots<'a> {
 }
 
 fn keep(keeper: &mut Keeper<'_>, role: Role, used: bool) -> Result<(), SqlError> {
-    if role == Role::Primary && orders::serve_returns(keeper) == Connection::Spent {
+    if role == Role::Primary && orders::serve_rejoins(keeper) == Connection::Spent {
         return Ok(());
     }
     if role == Role::Standby || !used {
@@ -140,8 +140,8 @@ fn keep_on_primary(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
 
 /// Whether some slot is not in use: its node is absent, or streams without it.
 fn somebody_is_away(keeper: &Keeper<'_>) -> bool {
-    let for_return = SlotName::of(&keeper.own);
-    own_slots(&keeper.facts.slots).iter().any(|own| own.slot.user.is_none() && own.name != for_return)
+    let for_rejoin = SlotName::of(&keeper.own);
+    own_slots(&keeper.facts.slots).iter().any(|own| own.slot.user.is_none() && own.name != for_rejoin)
 }
 
 /// Publishes the hold. A standby uses its slot only after the primary has published that it exists.
@@ -155,11 +155,11 @@ fn publish_hold(keeper: &mut Keeper<'_>, around: &Surroundings, flushed: &BTreeM
 }
 
 fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
-    let unfed_for = knowledge::track_stream(keeper);
+    let not_streaming_for = knowledge::track_stream(keeper);
     let replayed_before = knowledge::schedule_check(keeper);
-    let word = knowledge::refresh_hold(keeper, unfed_for, replayed_before.is_some());
+    let word = knowledge::refresh_hold(keeper, not_streaming_for, replayed_before.is_some());
     let provided = word.as_ref().map(|word| word.as_ref().is_some_and(|word| word.lists(&keeper.own)));
-    keep_name(keeper, true, unfed_for, provided)?;
+    keep_name(keeper, true, not_streaming_for, provided)?;
     let word = word.flatten();
     let is_away = |name: &SlotName| word.as_ref().is_some_and(|word| is_away(name, word));
     let somebody_is_away = own_slots(&keeper.facts.slots).iter().any(|own| is_away(&own.name));
@@ -214,11 +214,16 @@ fn view_in<'b>(keeper: &'b Keeper<'_>, around: &'b Surroundings, role: Role) -> 
 
 /// Maintains `primary_slot_name`. A value that was written but is not in effect yet (version 12 before its next start,
 /// an option on the server's command line) is not written again.
-fn keep_name(keeper: &mut Keeper<'_>, used: bool, unfed_for: Duration, provided: Option<bool>) -> Result<(), SqlError> {
+fn keep_name(
+    keeper: &mut Keeper<'_>,
+    used: bool,
+    not_streaming_for: Duration,
+    provided: Option<bool>,
+) -> Result<(), SqlError> {
     let slot = SlotName::of(&keeper.own);
     let written = keeper.notes.written_name.clone().map(|(name, _)| name);
     let value = written.filter(|name| !used && !name.is_empty()).unwrap_or(keeper.facts.primary_slot_name.clone());
-    let view = primary_slot::View { value: &value, own: &slot, used, unfed_for };
+    let view = primary_slot::View { value: &value, own: &slot, used, not_streaming_for };
     let wish = match primary_slot::next(&view, provided) {
         primary_slot::Step::Keep => return Ok(()),
         primary_slot::Step::Set => Some(&slot),

@@ -13,7 +13,7 @@ use crate::instance::rejoin::paths::links;
 use crate::instance::rejoin::target_archive::{self, TemporaryConfig};
 use crate::instance::wal::unarchived;
 use crate::policy::rejoin::failure::{self, RewindError};
-use crate::sys::{Deadline, Output, Pace, Program, ProgramError, sync_filesystem_of, sync_tells_errors};
+use crate::sys::{Deadline, Output, Pace, Program, ProgramError, sync_filesystem_of, sync_reports_errors};
 use crate::types::{Lsn, Timeline};
 
 /// How long to wait for a client to free a connection. Then a clone starts if that is allowed; otherwise the cluster is
@@ -50,7 +50,7 @@ pub(super) fn rewind_durably(
     marker: &mut Marker,
     intact: &mut Option<Marker>,
 ) -> Result<(), RewindError> {
-    let by_volume = sync_tells_errors();
+    let by_volume = sync_reports_errors();
     let (program, _config) = pg_rewind(rewind, if by_volume { &["--no-sync"] } else { &[] });
     let output = retry_until_connected(rewind, marker, || {
         let output = program.output(Deadline::after(LONG));

@@ -12,7 +12,7 @@ use crate::instance::rejoin::marker::{Marker, Phase};
 use crate::instance::rejoin::own_wal;
 use crate::instance::wal::reach;
 use crate::policy::rejoin::failure::RewindError;
-use crate::sys::{Deadline, Program, sync_tells_errors};
+use crate::sys::{Deadline, Program, sync_reports_errors};
 
 /// Whether there is WAL that was not replayed, as on a delayed or paused standby. `pg_rewind` goes by what was
 /// replayed, and would find nothing to rewind.
@@ -59,7 +59,7 @@ pub(super) fn recover_alone(rewind: &Rewind<'_>) -> Result<(), String> {
     let program = Program::new(instance.program("postgres")).owned_by(&rewind.owner);
     let program = program.arg("--single").arg("-D").arg(&instance.parameters.pgdata);
     let has_option = data_directory::major_version(instance).is_some_and(|major| major >= 14);
-    let by_volume: &[&str] = match has_option && sync_tells_errors() {
+    let by_volume: &[&str] = match has_option && sync_reports_errors() {
         true => &["-c", "recovery_init_sync_method=syncfs"],
         false => &[],
     };

@@ -6,7 +6,7 @@ use super::promotion::write_scores;
 use super::traffic::connected;
 use super::{Found, Step};
 use crate::model::Cluster;
-use crate::state::{Away, Instance, Lacks, Paper, State, Undecided};
+use crate::state::{Away, Disqualification, Instance, Paper, State, Undecided};
 
 pub(super) fn steps(cluster: &Cluster, state: &State, to: &mut Found) {
     if let Some(primary) = state.primary() {
@@ -42,7 +42,7 @@ fn judged(cluster: &Cluster, state: &State, primary: u8, streaming: &[u8]) -> St
     let bits = streaming.iter().fold(0, |bits, node| bits | 1 << node);
     let judgement = cluster.advisor.plan(&next, primary, bits);
     write_scores(&mut next, &judgement.changes);
-    next.configuration.struck = judgement.struck;
+    next.configuration.disqualified = judgement.disqualified;
     for other in 0..state.count {
         let is_missing = judgement.away >> other & 1 != 0;
         let before = state.node(primary).away[usize::from(other)];
@@ -53,9 +53,9 @@ fn judged(cluster: &Cluster, state: &State, primary: u8, streaming: &[u8]) -> St
         };
         let node = next.node_mut(other);
         node.lacks = match node.lacks {
-            _ if other == primary || streaming.contains(&other) => Lacks::No,
-            Lacks::No => Lacks::Seen,
-            Lacks::Overdue => Lacks::Known,
+            _ if other == primary || streaming.contains(&other) => Disqualification::No,
+            Disqualification::No => Disqualification::Seen,
+            Disqualification::Overdue => Disqualification::Known,
             before => before,
         };
     }
@@ -91,8 +91,8 @@ fn grace(state: &State, primary: u8, streaming: &[u8], to: &mut Found) {
     }
     for other in (0..state.count).filter(|node| *node != primary && !streaming.contains(node)) {
         let node = next.node_mut(other);
-        if node.lacks == Lacks::Seen {
-            node.lacks = Lacks::Overdue;
+        if node.lacks == Disqualification::Seen {
+            node.lacks = Disqualification::Overdue;
         }
     }
     if next != *state {

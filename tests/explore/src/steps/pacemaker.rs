@@ -129,9 +129,9 @@ pub(super) fn announce(cluster: &Cluster, state: &mut State, number: u8) {
 /// off, by itself, until all others are back.
 pub(super) fn speaks_against(cluster: &Cluster, state: &mut State, number: u8) -> Option<Objection> {
     if !state.node(number).here && cluster.advisor.passed_over(state, number) {
-        state.configuration.struck |= 1 << number;
-    } else if cluster.advisor.takes_itself_back(state, number) {
-        state.configuration.struck &= !(1 << number);
+        state.configuration.disqualified |= 1 << number;
+    } else if cluster.advisor.reinstates_itself(state, number) {
+        state.configuration.disqualified &= !(1 << number);
     }
     cluster.advisor.objection(state, number)
 }

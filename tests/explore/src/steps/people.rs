@@ -7,7 +7,7 @@ use super::faults::{stopped, with};
 use super::pacemaker::{demote, demotions};
 use super::{Found, Step};
 use crate::model::Cluster;
-use crate::state::{Instance, Lacks, Level, Paper, State};
+use crate::state::{Disqualification, Instance, Level, Paper, State};
 use crate::translate::Stopped;
 
 pub(super) fn steps(cluster: &Cluster, state: &State, to: &mut Found) {
@@ -97,7 +97,8 @@ pub(super) fn decisions(state: &State) -> Vec<(Step, State)> {
     for number in 0..state.count {
         let node = state.node(number);
         if node.up && node.instance == Instance::Standby && !super::election::allows(node.score) {
-            let accept = |node: &mut crate::state::Node| (node.score, node.lacks) = (Level::Candidate, Lacks::No);
+            let accept =
+                |node: &mut crate::state::Node| (node.score, node.lacks) = (Level::Candidate, Disqualification::No);
             decisions.push((Step::Accept(number), with(state, number, accept)));
         }
         if matches!(node.paper, Paper::Left(_)) || node.left.is_some() {

@@ -45,7 +45,7 @@ use crate::types::Timeline;
 
 /// The overrides, passed in addition to the parameter `start_opts`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Makeshift {
+pub enum Override {
     /// Without an upstream and without an archive.
     Alone,
     /// Only on this timeline.
@@ -54,16 +54,16 @@ pub enum Makeshift {
     WithoutArchive(Option<Timeline>),
 }
 
-impl Makeshift {
+impl Override {
     /// What is added to the server's command line.
     #[must_use]
     pub fn options(self) -> Vec<String> {
         let (conninfo, command) = ("primary_conninfo=".to_owned(), "restore_command=".to_owned());
         let on = |timeline: Timeline| format!("recovery_target_timeline={timeline}");
         let settings = match self {
-            Makeshift::Alone => vec![conninfo, command],
-            Makeshift::OnTimeline(timeline) => vec![on(timeline)],
-            Makeshift::WithoutArchive(timeline) => timeline.map(on).into_iter().chain([command]).collect(),
+            Override::Alone => vec![conninfo, command],
+            Override::OnTimeline(timeline) => vec![on(timeline)],
+            Override::WithoutArchive(timeline) => timeline.map(on).into_iter().chain([command]).collect(),
         };
         settings.into_iter().flat_map(|setting| ["-c".to_owned(), setting]).collect()
     }
@@ -75,9 +75,9 @@ impl Makeshift {
             |name: &str| arguments.iter().rev().find_map(|argument| argument.strip_prefix(name)?.strip_prefix('='));
         let timeline = value("recovery_target_timeline").and_then(|timeline| timeline.parse().ok());
         match (value("primary_conninfo"), value("restore_command")) {
-            (Some(""), _) => Some(Makeshift::Alone),
-            (_, Some("")) => Some(Makeshift::WithoutArchive(timeline)),
-            _ => timeline.map(Makeshift::OnTimeline),
+            (Some(""), _) => Some(Override::Alone),
+            (_, Some("")) => Some(Override::WithoutArchive(timeline)),
+            _ => timeline.map(Override::OnTimeline),
         }
     }
 
@@ -85,9 +85,9 @@ impl Makeshift {
     #[must_use]
     pub fn without_archive(before: Option<Self>) -> Self {
         match before {
-            None => Makeshift::WithoutArchive(None),
-            Some(Makeshift::OnTimeline(own)) => Makeshift::WithoutArchive(Some(own)),
-            Some(has_none @ (Makeshift::Alone | Makeshift::WithoutArchive(_))) => has_none,
+            None => Override::WithoutArchive(None),
+            Some(Override::OnTimeline(own)) => Override::WithoutArchive(Some(own)),
+            Some(has_none @ (Override::Alone | Override::WithoutArchive(_))) => has_none,
         }
     }
 
@@ -96,25 +96,25 @@ impl Makeshift {
     #[must_use]
     pub fn is_over(self, primary: Timeline, waited: Option<Duration>) -> bool {
         match self {
-            Makeshift::Alone => true,
-            Makeshift::OnTimeline(own) => primary > own,
-            Makeshift::WithoutArchive(own) => waited >= Some(ARCHIVE_AGAIN) || own.is_some_and(|own| primary > own),
+            Override::Alone => true,
+            Override::OnTimeline(own) => primary > own,
+            Override::WithoutArchive(own) => waited >= Some(ARCHIVE_AGAIN) || own.is_some_and(|own| primary > own),
         }
     }
 }
 
-impl fmt::Display for Makeshift {
+impl fmt::Display for Override {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Makeshift::Alone => f.write_str("without an upstream"),
-            Makeshift::OnTimeline(timeline) => write!(f, "on timeline {timeline} only"),
-            Makeshift::WithoutArchive(_) => f.write_str("without its archive"),
+            Override::Alone => f.write_str("without an upstream"),
+            Override::OnTimeline(timeline) => write!(f, "on timeline {timeline} only"),
+            Override::WithoutArchive(_) => f.write_str("without its archive"),
         }
     }
 }
 
 /// The options for a server that is to be promoted and whose WAL receiver hangs. It keeps its archive, which may have
-/// more WAL. If it is not promoted after all, it counts as [`Makeshift::Alone`] and is restarted to follow.
+/// more WAL. If it is not promoted after all, it counts as [`Override::Alone`] and is restarted to follow.
 #[must_use]
 pub fn without_upstream() -> Vec<String> {
     vec!["-c".to_owned(), "primary_conninfo=".to_owned()]
@@ -136,11 +136,11 @@ pub struct Stopped {
 /// The overrides for a start without a primary. `restores` (from an archive, to the latest timeline) is called only if
 /// needed.
 #[must_use]
-pub fn without_primary(stopped: Stopped, restores: impl FnOnce() -> bool) -> Option<Makeshift> {
+pub fn without_primary(stopped: Stopped, restores: impl FnOnce() -> bool) -> Option<Override> {
     match stopped {
-        Stopped { is_fork: true, .. } => Some(Makeshift::Alone),
+        Stopped { is_fork: true, .. } => Some(Override::Alone),
         Stopped { leads_on: Some(true), .. } | Stopped { leads_on: None, clean: true, .. } => None,
-        Stopped { own, .. } => restores().then_some(Makeshift::OnTimeline(own)),
+        Stopped { own, .. } => restores().then_some(Override::OnTimeline(own)),
     }
 }
 
@@ -148,15 +148,15 @@ pub fn without_primary(stopped: Stopped, restores: impl FnOnce() -> bool) -> Opt
 /// dropped only if the server complained about its own timeline, whose history may have to come from the archive.
 #[must_use]
 pub fn second_try(
-    first: Option<Makeshift>,
+    first: Option<Override>,
     words: &str,
     own: Timeline,
     restores: impl FnOnce() -> bool,
-) -> Option<Option<Makeshift>> {
+) -> Option<Option<Override>> {
     match first {
-        None => restores().then_some(Some(Makeshift::OnTimeline(own))),
-        Some(Makeshift::OnTimeline(_)) => words.contains("recovery target timeline").then_some(None),
-        Some(Makeshift::Alone | Makeshift::WithoutArchive(_)) => None,
+        None => restores().then_some(Some(Override::OnTimeline(own))),
+        Some(Override::OnTimeline(_)) => words.contains("recovery target timeline").then_some(None),
+        Some(Override::Alone | Override::WithoutArchive(_)) => None,
     }
 }
 
@@ -235,14 +235,14 @@ mod tests {
         }
     }
 
-    const OWN: Makeshift = Makeshift::OnTimeline(Timeline(2));
-    const WITHOUT: Makeshift = Makeshift::WithoutArchive(None);
+    const OWN: Override = Override::OnTimeline(Timeline(2));
+    const WITHOUT: Override = Override::WithoutArchive(None);
 
     #[test]
     fn every_instance_without_a_primary() {
         for (is_fork, clean, leads_on, restores, expected) in [
-            (true, true, None, false, Some(Makeshift::Alone)),
-            (true, false, Some(true), true, Some(Makeshift::Alone)),
+            (true, true, None, false, Some(Override::Alone)),
+            (true, false, Some(true), true, Some(Override::Alone)),
             (false, true, None, true, None),
             (false, true, Some(true), true, None),
             (false, true, Some(false), true, Some(OWN)),
@@ -265,7 +265,7 @@ mod tests {
             (None, other, false, None),
             (Some(OWN), other, true, None),
             (Some(OWN), missing, true, Some(None)),
-            (Some(Makeshift::Alone), missing, true, None),
+            (Some(Override::Alone), missing, true, None),
         ] {
             assert_eq!(second_try(first, words, Timeline(2), || restores), expected, "{first:?} {words} {restores}");
         }
@@ -281,23 +281,23 @@ mod tests {
     #[test]
     fn the_options_are_taken_back_when_they_are_in_the_way() {
         assert_eq!(OWN.options(), ["-c", "recovery_target_timeline=2"]);
-        assert_eq!(Makeshift::Alone.options(), ["-c", "primary_conninfo=", "-c", "restore_command="]);
-        let over = |makeshift: Makeshift| {
-            [1, 2, 3].map(|primary| makeshift.is_over(Timeline(primary), Some(Duration::from_secs(239))))
+        assert_eq!(Override::Alone.options(), ["-c", "primary_conninfo=", "-c", "restore_command="]);
+        let over = |overrides: Override| {
+            [1, 2, 3].map(|primary| overrides.is_over(Timeline(primary), Some(Duration::from_secs(239))))
         };
-        assert_eq!((over(OWN), over(Makeshift::Alone)), ([false, false, true], [true, true, true]));
-        let own = Makeshift::WithoutArchive(Some(Timeline(2)));
+        assert_eq!((over(OWN), over(Override::Alone)), ([false, false, true], [true, true, true]));
+        let own = Override::WithoutArchive(Some(Timeline(2)));
         assert_eq!((over(own), over(WITHOUT)), ([false, false, true], [false; 3]));
-        let again = |makeshift: Makeshift| makeshift.is_over(Timeline(2), Some(ARCHIVE_AGAIN));
+        let again = |overrides: Override| overrides.is_over(Timeline(2), Some(ARCHIVE_AGAIN));
         assert!(again(WITHOUT) && again(own) && !again(OWN) && !WITHOUT.is_over(Timeline(2), None));
     }
 
     #[test]
     fn a_command_line_tells_how_a_server_was_started() {
-        let own = Makeshift::WithoutArchive(Some(Timeline(2)));
-        for makeshift in [OWN, Makeshift::Alone, WITHOUT, own] {
-            assert_eq!(Makeshift::of(&makeshift.options()), Some(makeshift));
-            assert_eq!(Makeshift::of(&[makeshift.options(), without_upstream()].concat()), Some(Makeshift::Alone));
+        let own = Override::WithoutArchive(Some(Timeline(2)));
+        for overrides in [OWN, Override::Alone, WITHOUT, own] {
+            assert_eq!(Override::of(&overrides.options()), Some(overrides));
+            assert_eq!(Override::of(&[overrides.options(), without_upstream()].concat()), Some(Override::Alone));
         }
         for (arguments, expected) in [
             ("postgres -D /data", None),
@@ -306,7 +306,7 @@ mod tests {
             ("-c recovery_target_timeline=latest", None),
         ] {
             let arguments: Vec<_> = arguments.split(' ').map(str::to_owned).collect();
-            assert_eq!(Makeshift::of(&arguments), expected, "{arguments:?}");
+            assert_eq!(Override::of(&arguments), expected, "{arguments:?}");
         }
     }
 
@@ -323,10 +323,10 @@ mod tests {
         }
         for (before, expected) in [
             (None, WITHOUT),
-            (Some(OWN), Makeshift::WithoutArchive(Some(Timeline(2)))),
-            (Some(Makeshift::Alone), Makeshift::Alone),
+            (Some(OWN), Override::WithoutArchive(Some(Timeline(2)))),
+            (Some(Override::Alone), Override::Alone),
         ] {
-            assert_eq!(Makeshift::without_archive(before), expected);
+            assert_eq!(Override::without_archive(before), expected);
         }
     }
 

@@ -36,7 +36,7 @@ pub struct View<'a> {
     /// All nodes of the cluster that may have an instance.
     pub nodes: &'a BTreeSet<NodeName>,
     /// Those that are disqualified.
-    pub struck: &'a BTreeSet<NodeName>,
+    pub disqualified: &'a BTreeSet<NodeName>,
     /// How long ago a monitor first found these nodes not following.
     pub away_for: &'a BTreeMap<NodeName, Duration>,
 }
@@ -45,9 +45,9 @@ pub struct View<'a> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     /// Nodes to disqualify, and why.
-    pub strike: Vec<(NodeName, String)>,
+    pub disqualify: Vec<(NodeName, String)>,
     /// Nodes to reinstate.
-    pub take_back: Vec<NodeName>,
+    pub reinstate: Vec<NodeName>,
     /// Nodes that do not follow now.
     pub away: BTreeSet<NodeName>,
 }
@@ -63,15 +63,15 @@ enum Follows {
 #[must_use]
 pub fn plan(view: &View<'_>) -> Plan {
     let mut plan = Plan::default();
-    for node in view.nodes.iter().chain(view.struck.difference(view.nodes)) {
-        let struck = view.struck.contains(node);
+    for node in view.nodes.iter().chain(view.disqualified.difference(view.nodes)) {
+        let disqualified = view.disqualified.contains(node);
         if node == view.own {
-            plan.take_back.extend(struck.then(|| node.clone()));
+            plan.reinstate.extend(disqualified.then(|| node.clone()));
             continue;
         }
         let why = match follows(node, view) {
             Follows::Near => {
-                plan.take_back.extend(struck.then(|| node.clone()));
+                plan.reinstate.extend(disqualified.then(|| node.clone()));
                 continue;
             }
             Follows::CatchesUp => continue,
@@ -85,7 +85,7 @@ pub fn plan(view: &View<'_>) -> Plan {
                 format!("no WAL receiver of its name had been connected to {} for {} s", view.own, GRACE.as_secs())
             }
         };
-        plan.strike.extend((!struck).then(|| (node.clone(), why)));
+        plan.disqualify.extend((!disqualified).then(|| (node.clone(), why)));
     }
     plan
 }
@@ -118,7 +118,7 @@ mod tests {
 
     /// What becomes of srv2: `+` reinstated, `-` disqualified, `~` noted as away. The state `hidden` is one that the
     /// role may not see.
-    fn what(state: &str, flushed: Option<u64>, struck: bool, away_s: Option<u64>) -> String {
+    fn what(state: &str, flushed: Option<u64>, disqualified: bool, away_s: Option<u64>) -> String {
         let own = node("srv1");
         let shown = if state == "hidden" { "" } else { state }.to_owned();
         let connected = Connected {
@@ -135,17 +135,18 @@ mod tests {
             connected: &connected,
             maxlag: Some(100),
             nodes: &[node("srv1"), node("srv2")].into(),
-            struck: &struck.then(|| node("srv2")).into_iter().collect(),
+            disqualified: &disqualified.then(|| node("srv2")).into_iter().collect(),
             away_for: &away_s.map(|s| (node("srv2"), Duration::from_secs(s))).into_iter().collect(),
         });
-        let signs = [(!plan.take_back.is_empty(), '+'), (!plan.strike.is_empty(), '-'), (!plan.away.is_empty(), '~')];
+        let signs =
+            [(!plan.reinstate.is_empty(), '+'), (!plan.disqualify.is_empty(), '-'), (!plan.away.is_empty(), '~')];
         signs.iter().filter(|(is_so, _)| *is_so).map(|(_, sign)| *sign).collect()
     }
 
     #[test]
     fn every_standby() {
         let grace = GRACE.as_secs();
-        for (state, flushed, struck, away_s, expected) in [
+        for (state, flushed, disqualified, away_s, expected) in [
             ("streaming", Some(950), false, None, ""),
             ("streaming", Some(950), true, None, "+"),
             ("streaming", Some(950), false, Some(999), ""),
@@ -164,7 +165,11 @@ mod tests {
             ("", None, false, Some(grace), "-~"),
             ("", None, true, Some(grace), "~"),
         ] {
-            assert_eq!(what(state, flushed, struck, away_s), expected, "{state} {flushed:?} {struck} {away_s:?}");
+            assert_eq!(
+                what(state, flushed, disqualified, away_s),
+                expected,
+                "{state} {flushed:?} {disqualified} {away_s:?}"
+            );
         }
     }
 
@@ -183,9 +188,9 @@ mod tests {
             }],
             maxlag: None,
             nodes: &[node("srv1")].into(),
-            struck: &[node("srv1"), node("srv9")].into(),
+            disqualified: &[node("srv1"), node("srv9")].into(),
             away_for: &BTreeMap::new(),
         });
-        assert_eq!((plan.take_back, plan.strike), (vec![node("srv1"), node("srv9")], Vec::new()));
+        assert_eq!((plan.reinstate, plan.disqualify), (vec![node("srv1"), node("srv9")], Vec::new()));
     }
 }

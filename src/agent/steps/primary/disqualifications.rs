@@ -10,11 +10,11 @@ use crate::cluster::{Cluster, finish, ledger, members, record};
 use crate::instance::server::standbys;
 use crate::instance::wal::timelines;
 use crate::instance::{Instance, Session};
-use crate::policy::election::candidacy::Lacks;
+use crate::policy::election::candidacy::Disqualification;
+use crate::policy::election::disqualification::{Plan, View, plan};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::is_record_stale;
 use crate::policy::election::scores::Connected;
-use crate::policy::election::strike::{Plan, View, plan};
 use crate::policy::election::unreadable::may_replace_record;
 use crate::survey::primary::Primaries;
 use crate::sys::{Deadline, ms_since_boot, utc_now};
@@ -35,7 +35,7 @@ pub(crate) struct Look<'a> {
 }
 
 /// Disqualifies nodes that do not follow the primary, and reinstates them.
-pub(crate) struct Strikes<'a> {
+pub(crate) struct Disqualifications<'a> {
     instance: &'a Instance,
     cluster: &'a Cluster,
     notes: &'a Notebook,
@@ -43,7 +43,7 @@ pub(crate) struct Strikes<'a> {
     primaries: Primaries<'a>,
 }
 
-impl<'a> Strikes<'a> {
+impl<'a> Disqualifications<'a> {
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             instance: &context.node.instance,
@@ -55,18 +55,19 @@ impl<'a> Strikes<'a> {
     }
 
     /// Which nodes to disqualify and to reinstate, and the resulting set of disqualified nodes.
-    pub(crate) fn judge_strikes(&self, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
+    pub(crate) fn plan_disqualifications(&self, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
         let roster = notes.roster.clone().unwrap_or_default();
-        let mut struck: BTreeSet<NodeName> = parsed(&roster.disqualified);
+        let mut disqualified: BTreeSet<NodeName> = parsed(&roster.disqualified);
         let nodes: BTreeSet<_> = parsed(&roster.nodes).into_iter().chain(look.scores.keys().cloned()).into_set();
         let Look { own, connected, maxlag, away_for, .. } = *look;
         let end = look.at.map_or(Lsn(0), |at| at.end);
-        let may_return = connected.iter().any(|standby| struck.contains(&standby.name));
+        let may_return = connected.iter().any(|standby| disqualified.contains(&standby.name));
         let begin = look.at.filter(|_| may_return).map_or(Lsn(0), |at| self.begin_of(at.timeline));
-        let plan = plan(&View { own, end, begin, connected, maxlag, nodes: &nodes, struck: &struck, away_for });
-        struck.extend(plan.strike.iter().map(|(node, _)| node.clone()));
-        struck.retain(|node| !plan.take_back.contains(node));
-        (plan, struck)
+        let plan =
+            plan(&View { own, end, begin, connected, maxlag, nodes: &nodes, disqualified: &disqualified, away_for });
+        disqualified.extend(plan.disqualify.iter().map(|(node, _)| node.clone()));
+        disqualified.retain(|node| !plan.reinstate.contains(node));
+        (plan, disqualified)
     }
 
     fn begin_of(&self, timeline: Timeline) -> Lsn {
@@ -75,22 +76,22 @@ impl<'a> Strikes<'a> {
     }
 
     /// Puts the plan on record, and notes which nodes are absent. A failure is a warning, and the next monitor retries.
-    pub(crate) fn write_strikes(&self, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
+    pub(crate) fn write_disqualifications(&self, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
         let now = ms_since_boot();
         let since = |node: &NodeName| notes.missing.get(node.as_str()).copied().unwrap_or(now);
         notes.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).into_map();
         let Some(roster) = notes.roster.as_mut() else { return };
-        let mut struck = parsed(&roster.disqualified);
-        for (node, is_struck) in self.write_lacks(look, plan.strike, &plan.take_back, deadline) {
-            if is_struck {
+        let mut disqualified = parsed(&roster.disqualified);
+        for (node, is_disqualified) in self.write_changes(look, plan.disqualify, &plan.reinstate, deadline) {
+            if is_disqualified {
                 // Makes the next monitor read the record and find the disqualification unconfirmed.
                 roster.expire();
-                struck.insert(node)
+                disqualified.insert(node)
             } else {
-                struck.remove(&node)
+                disqualified.remove(&node)
             };
         }
-        roster.disqualified = names(&struck);
+        roster.disqualified = names(&disqualified);
     }
 
     /// Reads the nodes and their disqualifications again unless the notes are fresh, since an administrator may
@@ -115,21 +116,21 @@ impl<'a> Strikes<'a> {
             notes.published_timeline = None;
         }
         self.forget_announced(&durable, deadline);
-        self.confirm_strikes(&durable, deadline);
-        let struck = durable.lacks.keys().map(ToString::to_string).collect();
+        self.confirm_disqualifications(&durable, deadline);
+        let disqualified = durable.lacks.keys().map(ToString::to_string).collect();
         let nodes = durable.nodes.iter().map(ToString::to_string).collect();
-        notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified: struck });
+        notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified: disqualified });
         Some(durable)
     }
 
-    /// Confirms disqualifications. Quorum must be checked after they were read: see [`Lacks::confirmed`].
-    fn confirm_strikes(&self, durable: &Durable, deadline: Deadline) {
-        let strikes = durable.lacks.iter().filter_map(|(node, lacks)| Some((node, lacks.confirmed()?)));
-        let mut strikes = strikes.peekable();
-        if strikes.peek().is_none() || !members::has_quorum(deadline.at_most(WRITE)).unwrap_or(false) {
+    /// Confirms disqualifications. Quorum must be checked after they were read: see [`Disqualification::confirmed`].
+    fn confirm_disqualifications(&self, durable: &Durable, deadline: Deadline) {
+        let disqualifications = durable.lacks.iter().filter_map(|(node, lacks)| Some((node, lacks.confirmed()?)));
+        let mut disqualifications = disqualifications.peekable();
+        if disqualifications.peek().is_none() || !members::has_quorum(deadline.at_most(WRITE)).unwrap_or(false) {
             return;
         }
-        for (node, lacks) in strikes {
+        for (node, lacks) in disqualifications {
             if let Err(error) = finish(
                 ledger::begin_writing_disqualification(self.cluster, node, Some(&lacks)),
                 deadline.at_most(WRITE),
@@ -156,20 +157,20 @@ impl<'a> Strikes<'a> {
     }
 
     /// The disqualified nodes that are streaming now. This primary's monitor would reinstate them shortly.
-    pub(crate) fn struck_and_connected(&self, session: &Session) -> Vec<String> {
-        let struck = self.notes.load().roster.unwrap_or_default().disqualified;
-        if struck.is_empty() {
-            return struck;
+    pub(crate) fn disqualified_but_streaming(&self, session: &Session) -> Vec<String> {
+        let disqualified = self.notes.load().roster.unwrap_or_default().disqualified;
+        if disqualified.is_empty() {
+            return disqualified;
         }
         let sending = standbys::sending(session, self.deadline.at_most(WRITE));
         let receivers = sending.map(|sending| sending.receivers).unwrap_or_default();
         let is_connected = |node: &NodeName| receivers.iter().any(|receiver| receiver.is_streaming_to(node));
-        names(&parsed(&struck).into_iter().filter(is_connected).into_set())
+        names(&parsed(&disqualified).into_iter().filter(is_connected).into_set())
     }
 
     /// Reinstates the nodes that received all remaining WAL at this node's demotion, once its final position is on
     /// record. The cluster continues with them, and this node must know that if it comes back alone.
-    pub(crate) fn take_back_handed(&self, deadline: Deadline) {
+    pub(crate) fn reinstate_after_handover(&self, deadline: Deadline) {
         for node in parsed(&self.notes.load().handed_to) {
             match finish(ledger::begin_writing_disqualification(self.cluster, &node, None), deadline.at_most(WRITE)) {
                 Ok(()) => log::info!("{node} received all of this primary's WAL: it may be promoted again"),
@@ -181,16 +182,18 @@ impl<'a> Strikes<'a> {
     }
 
     /// Writes all changes concurrently. Returns those that succeeded, each with whether the node is now disqualified.
-    fn write_lacks(
+    fn write_changes(
         &self,
         look: &Look<'_>,
-        strike: Vec<(NodeName, String)>,
-        take_back: &[NodeName],
+        disqualify: Vec<(NodeName, String)>,
+        reinstate: &[NodeName],
         deadline: Deadline,
     ) -> Vec<(NodeName, bool)> {
         let from = look.at;
-        let lacks = strike.into_iter().map(|(node, why)| (node, Some(Lacks::unconfirmed(from, utc_now(), &why))));
-        let changes = lacks.chain(take_back.iter().map(|node| (node.clone(), None)));
+        let lacks = disqualify
+            .into_iter()
+            .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from, utc_now(), &why))));
+        let changes = lacks.chain(reinstate.iter().map(|node| (node.clone(), None)));
         let begun: Vec<_> = changes
             .map(|(node, lacks)| {
                 match &lacks {
@@ -201,14 +204,14 @@ impl<'a> Strikes<'a> {
                 (node, lacks.is_some(), writing)
             })
             .collect();
-        let ended = begun.into_iter().filter_map(|(node, is_struck, writing)| {
+        let ended = begun.into_iter().filter_map(|(node, is_disqualified, writing)| {
             let written = finish(writing, deadline.at_most(WRITE));
             written
                 .map_err(|error| {
                     log::warn!("cannot record the disqualification or reinstatement of {node} yet: {error}")
                 })
                 .ok()?;
-            Some((node, is_struck))
+            Some((node, is_disqualified))
         });
         ended.collect()
     }

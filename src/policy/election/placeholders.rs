@@ -38,7 +38,7 @@ pub struct HistoryFile {
     /// Its number.
     pub number: u32,
     /// Whether it is a placeholder that the agent created.
-    pub is_planted: bool,
+    pub is_placeholder: bool,
     /// Whether it is archived.
     pub status: Status,
 }
@@ -91,8 +91,8 @@ pub struct Facts<'a> {
 /// Decides the next step.
 #[must_use]
 pub fn next(facts: &Facts<'_>) -> Step {
-    let planted = || facts.files.iter().filter(|file| file.is_planted);
-    if let Some(aside) = planted().find(|file| file.status == Status::Aside) {
+    let placeholders = || facts.files.iter().filter(|file| file.is_placeholder);
+    if let Some(aside) = placeholders().find(|file| file.status == Status::Aside) {
         return match facts.last {
             Last::Archived if facts.once_more == Some(aside.number) => Step::GiveUp(aside.number),
             Last::Archived => Step::ArchiveOnceMore(aside.number),
@@ -101,7 +101,7 @@ pub fn next(facts: &Facts<'_>) -> Step {
             Last::Nothing => Step::Wait,
         };
     }
-    let mut waiting = planted().filter(|file| file.status == Status::Ready);
+    let mut waiting = placeholders().filter(|file| file.status == Status::Ready);
     match facts.last {
         Last::FailedWithHistory(number) if facts.for_long && waiting.clone().any(|file| file.number == number) => {
             Step::SetAside(number)
@@ -115,18 +115,18 @@ pub fn next(facts: &Facts<'_>) -> Step {
 /// it fetches them (`WalRcvFetchTimeLineHistoryFiles` in walreceiver.c), but that primary may not have archived them.
 #[must_use]
 pub fn in_doubt(files: &[HistoryFile]) -> Vec<u32> {
-    let mut real: Vec<_> = files.iter().filter(|file| !file.is_planted).map(|file| file.number).collect();
+    let mut real: Vec<_> = files.iter().filter(|file| !file.is_placeholder).map(|file| file.number).collect();
     real.sort_unstable_by_key(|number| std::cmp::Reverse(*number));
     let (last, before) = (real.get(1).copied().unwrap_or(0), real.get(2).copied().unwrap_or(0));
-    let planted = files.iter().filter(|file| file.is_planted && file.status == Status::Done);
-    planted.map(|file| file.number).filter(|number| (before..last).contains(number)).collect()
+    let placeholders = files.iter().filter(|file| file.is_placeholder && file.status == Status::Done);
+    placeholders.map(|file| file.number).filter(|number| (before..last).contains(number)).collect()
 }
 
 fn next_of_primary(files: &[HistoryFile]) -> Step {
-    let Some(youngest) = files.iter().filter(|file| !file.is_planted).max_by_key(|file| file.number) else {
+    let Some(youngest) = files.iter().filter(|file| !file.is_placeholder).max_by_key(|file| file.number) else {
         return Step::Nothing;
     };
-    let due = |file: &&HistoryFile| file.is_planted && file.number < youngest.number && file.status != Status::Done;
+    let due = |file: &&HistoryFile| file.is_placeholder && file.number < youngest.number && file.status != Status::Done;
     match files.iter().filter(due).max_by_key(|file| file.number) {
         None => Step::Nothing,
         Some(file) if youngest.status != Status::Ready && file.status == Status::Unknown => Step::Archive(file.number),
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn what_the_last_primary_had_skipped_may_be_in_no_archive() {
-        let file = |number, is_planted| HistoryFile { number, is_planted, status: Done };
+        let file = |number, is_placeholder| HistoryFile { number, is_placeholder, status: Done };
         let files = [file(2, true), file(3, false), file(5, true), file(6, false), file(7, false), file(8, true)];
         assert_eq!(in_doubt(&files), [5]);
         assert_eq!(in_doubt(&[file(2, true), file(3, false), file(4, false)]), [2]);
@@ -149,11 +149,11 @@ mod tests {
     }
 
     fn real(number: u32, status: Status) -> HistoryFile {
-        HistoryFile { number, is_planted: false, status }
+        HistoryFile { number, is_placeholder: false, status }
     }
 
-    fn planted(number: u32, status: Status) -> HistoryFile {
-        HistoryFile { number, is_planted: true, status }
+    fn placeholders(number: u32, status: Status) -> HistoryFile {
+        HistoryFile { number, is_placeholder: true, status }
     }
 
     fn calm(files: &[HistoryFile]) -> Step {
@@ -162,11 +162,14 @@ mod tests {
 
     #[test]
     fn each_row_of_the_table() {
-        assert_eq!(calm(&[real(2, Done), planted(3, Unknown), planted(4, Unknown), real(5, Done)]), Step::Archive(4));
-        assert_eq!(calm(&[planted(3, Unknown), planted(4, Ready), real(5, Done)]), Step::Wait);
-        assert_eq!(calm(&[planted(3, Unknown), planted(4, Done), real(5, Done)]), Step::Archive(3));
-        assert_eq!(calm(&[planted(3, Done), planted(4, Done), real(5, Done)]), Step::Nothing);
-        assert_eq!(calm(&[planted(4, Unknown), real(5, Ready)]), Step::Wait);
+        assert_eq!(
+            calm(&[real(2, Done), placeholders(3, Unknown), placeholders(4, Unknown), real(5, Done)]),
+            Step::Archive(4)
+        );
+        assert_eq!(calm(&[placeholders(3, Unknown), placeholders(4, Ready), real(5, Done)]), Step::Wait);
+        assert_eq!(calm(&[placeholders(3, Unknown), placeholders(4, Done), real(5, Done)]), Step::Archive(3));
+        assert_eq!(calm(&[placeholders(3, Done), placeholders(4, Done), real(5, Done)]), Step::Nothing);
+        assert_eq!(calm(&[placeholders(4, Unknown), real(5, Ready)]), Step::Wait);
     }
 
     #[test]
@@ -188,7 +191,7 @@ mod tests {
                 (Aside, Archived, false, Some(3), Step::ArchiveOnceMore(4)),
                 (Aside, Archived, false, Some(4), Step::GiveUp(4)),
             ] {
-                let files = &[planted(3, Done), planted(4, status), real(5, Done)];
+                let files = &[placeholders(3, Done), placeholders(4, status), real(5, Done)];
                 let facts = Facts { files, is_primary, last, for_long, once_more };
                 assert_eq!(next(&facts), expected, "{facts:?}");
             }
@@ -197,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_standby_begins_nothing() {
-        for files in [&[planted(3, Unknown), real(5, Done)], &[planted(3, Done), real(5, Ready)]] {
+        for files in [&[placeholders(3, Unknown), real(5, Done)], &[placeholders(3, Done), real(5, Ready)]] {
             let facts = Facts { files, is_primary: false, last: Last::Failed, for_long: true, once_more: None };
             assert_eq!(next(&facts), Step::Nothing);
         }
@@ -205,8 +208,8 @@ mod tests {
 
     #[test]
     fn none_is_archived_that_no_real_one_is_younger_than() {
-        assert_eq!(calm(&[real(2, Done), planted(3, Unknown)]), Step::Nothing);
-        assert_eq!(calm(&[planted(3, Unknown)]), Step::Nothing);
+        assert_eq!(calm(&[real(2, Done), placeholders(3, Unknown)]), Step::Nothing);
+        assert_eq!(calm(&[placeholders(3, Unknown)]), Step::Nothing);
         assert_eq!(calm(&[]), Step::Nothing);
     }
 }

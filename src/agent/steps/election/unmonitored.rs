@@ -1,5 +1,5 @@
 //! Handles a standby whose server is found down by the first action after a period without monitors: see
-//! [`went_unwatched`].
+//! [`went_unmonitored`].
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
 use crate::ocf::Request;
-use crate::policy::election::unfed::went_unwatched;
+use crate::policy::election::not_streaming::went_unmonitored;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::Failure;
@@ -27,7 +27,7 @@ const LONG_AGO_MS: i64 = -3_600_000;
 const TIME: Duration = Duration::from_secs(3);
 
 /// Detects a period without monitors.
-pub(crate) struct Unwatched<'a> {
+pub(crate) struct Unmonitored<'a> {
     request: &'a Request,
     node: &'a Node,
     instance: &'a Instance,
@@ -38,7 +38,7 @@ pub(crate) struct Unwatched<'a> {
     final_position: FinalPositions<'a>,
 }
 
-impl<'a> Unwatched<'a> {
+impl<'a> Unmonitored<'a> {
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             request: &context.request,
@@ -53,7 +53,7 @@ impl<'a> Unwatched<'a> {
     }
 
     /// Notes that a recurring monitor has found the instance running.
-    pub(crate) fn note_watched(&self) {
+    pub(crate) fn note_monitored(&self) {
         let now = now();
         let is_fresh = |watched| (0..BETWEEN_NOTES_MS).contains(&(now - watched));
         if !self.notes.load().watched_ms.is_some_and(is_fresh) {
@@ -63,10 +63,10 @@ impl<'a> Unwatched<'a> {
 
     /// Disqualifies this standby if its server is down after a period without monitors. Called by every action that may
     /// precede the next recurring monitor and that starts the server, has it started, or votes.
-    pub(crate) fn strike_off_if_unwatched(&self) {
+    pub(crate) fn disqualify_if_unmonitored(&self) {
         let watched = self.notes.load().watched_ms;
-        if went_unwatched(watched, now()) && !processes::is_running(self.instance) {
-            if let Err(failure) = self.strike_off_unwatched() {
+        if went_unmonitored(watched, now()) && !processes::is_running(self.instance) {
+            if let Err(failure) = self.disqualify_unmonitored() {
                 return log::warn!("cannot record yet that this standby may lack WAL: {failure}");
             }
         }
@@ -86,21 +86,21 @@ impl<'a> Unwatched<'a> {
         if own.is_some_and(|own| members::is_in_maintenance(self.cluster, &own, deadline).unwrap_or(false)) {
             // If it cannot be put on record now, a later action does it.
             self.notes.change(|notes| notes.watched_ms = Some(LONG_AGO_MS));
-            self.strike_off_if_unwatched();
-            self.leave_in_maintenance(deadline);
+            self.disqualify_if_unmonitored();
+            self.record_in_maintenance(deadline);
         }
     }
 
     /// Records the last primary's final position. Pacemaker promotes another node as soon as it learns that this server
     /// is down, and runs no action here until the maintenance ends.
-    fn leave_in_maintenance(&self, deadline: Deadline) {
+    fn record_in_maintenance(&self, deadline: Deadline) {
         let record = record::read(self.cluster, deadline).ok().flatten();
         if record.is_some_and(|record| self.node.name().is_ok_and(|own| own == record.primary)) {
             self.final_position.record_unstopped();
         }
     }
 
-    fn strike_off_unwatched(&self) -> Result<(), Failure> {
+    fn disqualify_unmonitored(&self) -> Result<(), Failure> {
         let (own, deadline) = (self.node.name()?, self.deadline.at_most(TIME));
         let Some(last) = record::read(self.cluster, deadline).map_err(Failure::of)?.map(|record| record.primary) else {
             return Ok(());
@@ -110,7 +110,7 @@ impl<'a> Unwatched<'a> {
         }
         let why =
             format!("its server was found down after a period without monitors, and {last} may have written more WAL");
-        self.exclusion.strike_off_self(why, deadline)
+        self.exclusion.disqualify_self(why, deadline)
     }
 }
 

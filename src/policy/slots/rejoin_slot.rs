@@ -18,7 +18,7 @@ const RECORD: u64 = 8192;
 
 /// Where the primary's own slot may be moved to; `slots` are the agent's.
 #[must_use]
-pub fn return_position(view: &View<'_>, slots: &[OwnSlot<'_>]) -> Option<Lsn> {
+pub fn rejoin_position(view: &View<'_>, slots: &[OwnSlot<'_>]) -> Option<Lsn> {
     let (checkpoint, own) = (view.checkpoint?, SlotName::of(view.own));
     let flushed =
         |name: &SlotName| view.flushed.iter().find(|(node, _)| SlotName::of(node) == *name).map(|(_, at)| *at);

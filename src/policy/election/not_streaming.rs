@@ -1,6 +1,6 @@
 //! Does a standby that is not streaming disqualify itself?
 //!
-//! The primary disqualifies nodes that do not follow it ([`super::strike`]), but one that refuses the agent's login
+//! The primary disqualifies nodes that do not follow it ([`super::disqualify`]), but one that refuses the agent's login
 //! cannot see its standbys. Its monitors publish a heartbeat instead, with a new value each time. A standby that is not
 //! streaming takes a changed heartbeat as the disqualification that the primary would have written.
 //!
@@ -16,11 +16,11 @@
 //! A promoted primary alone proves nothing: it may be dead, and this standby the last copy.
 //!
 //! In maintenance mode no monitor runs and nobody is disqualified, so a primary may go on for hours without a standby
-//! and then be lost. The sign of that is a standby server found down ([`went_unwatched`]):
+//! and then be lost. The sign of that is a standby server found down ([`went_unmonitored`]):
 //!
 //! | the standby's server | step |
 //! |---|---|
-//! | is found down, and a monitor had found it running within [`UNWATCHED`] | none: the primary's monitors ran as well |
+//! | is found down, and a monitor had found it running within [`UNMONITORED`] | none: the primary's monitors ran as well |
 //! | is found down, and none had for longer | disqualifies itself: it may have been down all that time |
 //! | runs | none: nobody knows whether it kept streaming, and usually it did |
 
@@ -30,44 +30,44 @@ use std::time::Duration;
 use super::scores::GRACE;
 
 /// Only maintenance mode leaves a gap this long between monitors.
-pub const UNWATCHED: Duration = Duration::from_secs(120);
+pub const UNMONITORED: Duration = Duration::from_secs(120);
 
 /// Whether it is long since a monitor last found the instance running. A time in the future was noted before a reboot;
 /// if none is noted, the agent stopped the server itself.
 #[must_use]
-pub fn went_unwatched(watched_ms: Option<i64>, now_ms: i64) -> bool {
+pub fn went_unmonitored(watched_ms: Option<i64>, now_ms: i64) -> bool {
     let since = watched_ms.and_then(|watched| u64::try_from(now_ms - watched).ok());
-    since.is_some_and(|ms| Duration::from_millis(ms) > UNWATCHED)
+    since.is_some_and(|ms| Duration::from_millis(ms) > UNMONITORED)
 }
 
 /// The heartbeats of primaries that cannot see their standbys, by node.
-pub type Words = BTreeMap<String, String>;
+pub type Heartbeats = BTreeMap<String, String>;
 
 /// What is to be done.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Forget that it did not stream.
-    Anew,
+    Reset,
     /// Nothing.
     Wait,
     /// Remember the heartbeats.
     Remember,
     /// Disqualify itself: the named node went on as the primary.
-    StrikeOff(String),
+    Disqualify(String),
 }
 
 /// Decides the step. `streams` is `None` if that cannot be seen.
 #[must_use]
-pub fn step(streams: Option<bool>, away: Duration, noted: &Words, said: &Words) -> Step {
+pub fn step(streams: Option<bool>, away: Duration, noted: &Heartbeats, said: &Heartbeats) -> Step {
     match streams {
-        Some(true) => return Step::Anew,
+        Some(true) => return Step::Reset,
         None => return Step::Wait,
         Some(false) if away < GRACE => return Step::Wait,
         Some(false) => {}
     }
     let went_on = said.iter().find(|(node, word)| noted.get(*node).is_some_and(|before| before != *word));
     match went_on {
-        Some((node, _)) => Step::StrikeOff(node.clone()),
+        Some((node, _)) => Step::Disqualify(node.clone()),
         None if said == noted => Step::Wait,
         None => Step::Remember,
     }
@@ -77,7 +77,7 @@ pub fn step(streams: Option<bool>, away: Duration, noted: &Words, said: &Words) 
 mod tests {
     use super::*;
 
-    fn words(text: &str) -> Words {
+    fn words(text: &str) -> Heartbeats {
         let pairs = text.split_whitespace().filter_map(|pair| pair.split_once('='));
         pairs.map(|(node, word)| (node.to_owned(), word.to_owned())).collect()
     }
@@ -91,16 +91,16 @@ mod tests {
             (Some(-700_000), 5_000, true),
             (Some(900_000), 300_000, false),
         ] {
-            assert_eq!(went_unwatched(watched, now), expected, "{watched:?} {now}");
+            assert_eq!(went_unmonitored(watched, now), expected, "{watched:?} {now}");
         }
     }
 
     #[test]
     fn each_row_of_the_table() {
         let long = GRACE.as_secs();
-        let off = || Step::StrikeOff("srv1".to_owned());
+        let off = || Step::Disqualify("srv1".to_owned());
         for (streams, away_s, noted, said, expected) in [
-            (Some(true), long, "srv1=1", "srv1=2", Step::Anew),
+            (Some(true), long, "srv1=1", "srv1=2", Step::Reset),
             (None, long, "srv1=1", "srv1=2", Step::Wait),
             (Some(false), long - 1, "srv1=1", "srv1=2", Step::Wait),
             (Some(false), long, "", "", Step::Wait),

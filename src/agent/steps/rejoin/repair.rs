@@ -21,11 +21,11 @@ use crate::instance::wal::{misleading, reach, timelines};
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
 use crate::policy::condition::Condition;
-use crate::policy::lifecycle::heading::abandoned;
-use crate::policy::lifecycle::makeshift::{Archive, Makeshift};
 use crate::policy::lifecycle::monitor::STANDSTILL;
+use crate::policy::lifecycle::overrides::{Archive, Override};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::has_replayed;
+use crate::policy::lifecycle::target_timeline::abandoned;
 use crate::policy::rejoin::diagnosis::was_cloned_in_vain;
 use crate::policy::rejoin::standing::Trouble;
 use crate::survey::position::Positions;
@@ -39,7 +39,7 @@ use crate::types::{Failure, Record};
 const LOOKS: u32 = 6;
 
 /// Rewinds, clones or restarts a running standby.
-pub(crate) struct Mending<'a> {
+pub(crate) struct Repair<'a> {
     request: &'a Request,
     instance: &'a Instance,
     notes: &'a Notebook,
@@ -56,7 +56,7 @@ pub(crate) struct Mending<'a> {
     shutdown: Shutdown<'a>,
 }
 
-impl<'a> Mending<'a> {
+impl<'a> Repair<'a> {
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             request: &context.request,
@@ -78,11 +78,11 @@ impl<'a> Mending<'a> {
 
     /// Restarts a standby with the primary's timeline as its target, if only an abandoned timeline keeps it from
     /// following.
-    fn head_for(&self, primary: &Record, session: &Session) -> Result<Option<Condition>, Failure> {
+    fn restart_for_timeline(&self, primary: &Record, session: &Session) -> Result<Option<Condition>, Failure> {
         if self.notes.load().looks_without_stream < LOOKS {
             return Ok(None);
         }
-        let Some(own) = self.positions.whereabouts(session) else { return Ok(None) };
+        let Some(own) = self.positions.current_position(session) else { return Ok(None) };
         let wanted = primary.history.last().timeline;
         let younger = misleading::younger_timelines(self.instance, own.timeline);
         let Some(given_up) = abandoned(own, &younger, &primary.history) else { return Ok(None) };
@@ -118,52 +118,52 @@ impl<'a> Mending<'a> {
 
     /// Drops the overrides of a standby that has replayed all its WAL and still accepts no connections. It may be
     /// waiting for the end of a transaction that only a later timeline contains.
-    pub(crate) fn end_makeshift_of_shut(&self) -> Result<Option<Condition>, Failure> {
-        if options::overrides(self.instance).is_none() || !self.positions.is_done_but_shut() {
+    pub(crate) fn drop_overrides_if_closed(&self) -> Result<Option<Condition>, Failure> {
+        if options::overrides(self.instance).is_none() || !self.positions.is_replayed_but_closed() {
             return Ok(None);
         }
         let primary = self.primaries.published(self.deadline.at_most(QUESTIONS)).or_warn(None);
-        primary.map_or(Ok(None), |primary| self.end_makeshift(&primary, false))
+        primary.map_or(Ok(None), |primary| self.drop_overrides(&primary, false))
     }
 
     /// Restarts a standby without its obsolete overrides. It is not streaming, although it could follow this primary or
     /// lacks only WAL that its archive may have.
-    fn end_makeshift(&self, primary: &Record, needs_archive: bool) -> Result<Option<Condition>, Failure> {
+    fn drop_overrides(&self, primary: &Record, needs_archive: bool) -> Result<Option<Condition>, Failure> {
         let waited = if needs_archive { progress::age(self.instance) } else { None };
-        let is_over = |makeshift: &Makeshift| makeshift.is_over(primary.history.last().timeline, waited);
+        let is_over = |overrides: &Override| overrides.is_over(primary.history.last().timeline, waited);
         let in_the_way = options::overrides(self.instance).filter(is_over);
         let in_the_way =
             in_the_way.filter(|_| !self.request.parameters.start_opts.contains("recovery_target_timeline"));
-        let Some(makeshift) = in_the_way else { return Ok(None) };
+        let Some(overrides) = in_the_way else { return Ok(None) };
         if !self.primaries.is_promoted(&primary.primary)? {
             return Ok(None);
         }
-        log::info!("the server was started {makeshift}; restarting it to follow {}", primary.primary);
-        self.shutdown.end_for_mending()?;
+        log::info!("the server was started {overrides}; restarting it to follow {}", primary.primary);
+        self.shutdown.stop_for_restart()?;
         self.launch.become_standby(Check::Nothing)?;
         Ok(Some(Condition::standby("starting", None)))
     }
 
     /// Finds out why this running standby is not streaming and repairs it, or returns the reason why it is not
     /// repaired.
-    pub(crate) fn mend_running(&self, session: &Session) -> Result<Option<Condition>, Failure> {
+    pub(crate) fn repair_running(&self, session: &Session) -> Result<Option<Condition>, Failure> {
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let Some(primary) = self.primaries.published(deadline).or_warn(None) else { return Ok(None) };
         let trouble = self.comparison.of_running(session, &primary, deadline)?;
         if matches!(trouble, None | Some(Trouble::TooFarBehind { .. })) {
-            if let Some(condition) = self.end_makeshift(&primary, trouble.is_some())? {
+            if let Some(condition) = self.drop_overrides(&primary, trouble.is_some())? {
                 return Ok(Some(condition));
             }
         }
         let Some(trouble) = trouble else {
-            let condition = self.head_for(&primary, session)?;
+            let condition = self.restart_for_timeline(&primary, session)?;
             return condition.map_or_else(|| self.leave_hanging_archive(&primary), |condition| Ok(Some(condition)));
         };
         if let Some(condition) = self.archive.track_catch_up(&trouble, session, deadline) {
             return Ok(Some(condition));
         }
         if self.primaries.is_promoted(&primary.primary)? {
-            self.mend_or_refuse(&trouble, &primary, None).map(Some)
+            self.repair_or_refuse(&trouble, &primary, None).map(Some)
         } else {
             Ok(None)
         }
@@ -171,12 +171,12 @@ impl<'a> Mending<'a> {
 
     /// Repairs a rewound or cloned instance whose server would wait forever for WAL that the primary removed before
     /// sending it, or never had.
-    pub(crate) fn mend_recovering(&self, marker: &Marker) -> Result<Option<Condition>, Failure> {
+    pub(crate) fn repair_recovering(&self, marker: &Marker) -> Result<Option<Condition>, Failure> {
         if !self.candidacy.note_stream(false) {
             return Ok(None);
         }
-        if self.comparison.is_in_vain(marker).or_warn(None).is_some() {
-            self.shutdown.end_for_mending()?;
+        if self.comparison.is_futile(marker).or_warn(None).is_some() {
+            self.shutdown.stop_for_restart()?;
             return Ok(Some(condition_of(marker)));
         }
         let deadline = self.deadline.at_most(Duration::from_secs(5));
@@ -190,15 +190,20 @@ impl<'a> Mending<'a> {
         if let Some(condition) = self.archive.track_recovery(&trouble, replayed, deadline) {
             return Ok(Some(condition));
         }
-        self.mend_or_refuse(&trouble, &primary, Some(marker)).map(Some)
+        self.repair_or_refuse(&trouble, &primary, Some(marker)).map(Some)
     }
 
     /// Stops the server and begins a rewind or clone, or reports why that is refused.
-    fn mend_or_refuse(&self, trouble: &Trouble, primary: &Record, done: Option<&Marker>) -> Result<Condition, Failure> {
+    fn repair_or_refuse(
+        &self,
+        trouble: &Trouble,
+        primary: &Record,
+        done: Option<&Marker>,
+    ) -> Result<Condition, Failure> {
         let was_cloned = done.is_some_and(|done| done.spare) || self.notes.load().cloned_behind;
         let planned = match was_cloned_in_vain(trouble, was_cloned) {
             true => Err(Failure::generic(cloned_in_vain(trouble, primary))),
-            false => self.planner.plan_mending(trouble, primary, done),
+            false => self.planner.plan_repair(trouble, primary, done),
         };
         match planned {
             Err(refused) => {
@@ -206,7 +211,7 @@ impl<'a> Mending<'a> {
                 Ok(Condition::standby(state_of(trouble), Some(refused.to_string())))
             }
             Ok(marker) => {
-                self.shutdown.end_for_mending()?;
+                self.shutdown.stop_for_restart()?;
                 self.planner.start_worker(&marker)?;
                 Ok(condition_of(&marker))
             }

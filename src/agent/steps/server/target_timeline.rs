@@ -9,20 +9,20 @@ use crate::agent::context::Context;
 use crate::instance::process::options;
 use crate::instance::wal::misleading;
 use crate::instance::{Instance, Session};
-use crate::policy::lifecycle::heading::ahead;
+use crate::policy::lifecycle::target_timeline::ahead;
 use crate::survey::node::ONE_LOOK;
 use crate::survey::position::Positions;
 use crate::sys::{Deadline, Pace};
 use crate::types::Timeline;
 
 /// Detects a server that targets an abandoned timeline.
-pub(crate) struct Heading<'a> {
+pub(crate) struct TargetTimeline<'a> {
     instance: &'a Instance,
     deadline: Deadline,
     positions: Positions<'a>,
 }
 
-impl<'a> Heading<'a> {
+impl<'a> TargetTimeline<'a> {
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             instance: &context.node.instance,
@@ -34,8 +34,8 @@ impl<'a> Heading<'a> {
     /// The current timeline of a server that is about to be promoted, if it targets an abandoned one. It would record
     /// the target as the new timeline's parent (`writeTimeLineHistory` gets the target), and other nodes would not find
     /// their fork point. WAL from the archive is replayed first.
-    pub(crate) fn heads_elsewhere(&self, session: &Session) -> Option<Timeline> {
-        let own = self.positions.whereabouts(session)?;
+    pub(crate) fn targets_abandoned(&self, session: &Session) -> Option<Timeline> {
+        let own = self.positions.current_position(session)?;
         let younger = misleading::younger_timelines(self.instance, own.timeline);
         let elsewhere = ahead(own, &younger)?;
         if options::keeps_to(self.instance, own.timeline) {
