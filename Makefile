@@ -4,7 +4,7 @@
 #   make install          into $(DESTDIR)
 #   make test             all tests, the cluster's included (root, Debian): within an hour on two cores
 #   make test-long        the same with the long scenarios, and random faults on two, three and five nodes: three hours
-#   make lint             formatting and lints; licences and advisories where cargo-deny is installed; a build with the oldest
+#   make lint             formatting, lints, rustdoc; licences and advisories where cargo-deny is installed; a build with the oldest
 #                         Rust that is supported where rustup has it
 #   make docs             rewrites README's table of parameters and the agent's manual page from src/parameters/table.rs
 #   make demo             a switchover and a failover of a real cluster under a writing client
@@ -75,6 +75,7 @@ test-long: test-agent lab-scenarios lab-faults
 lint: has-cargo
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
+	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --package pgbaton --lib --no-deps --document-private-items
 	@if $(CARGO) +$(MSRV) --version >/dev/null 2>&1; then $(CARGO) +$(MSRV) check --workspace --all-targets --locked; fi
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check licenses bans sources; fi
 

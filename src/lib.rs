@@ -77,7 +77,7 @@
 //! | To add | Edit |
 //! |---|---|
 //! | a parameter | `parameters/table.rs` and the file that uses it; `make docs` then regenerates the documents |
-//! | an OCF action | `ocf/request.rs` for its word, a new file in `agent/`, and `agent/mod.rs` to call it |
+//! | an OCF action | `ocf/action.rs` for its word and timeout, a new file in `agent/`, and `agent/mod.rs` to call it |
 //! | a fact from PostgreSQL | its query in `instance/server/`, and the file that uses it |
 //! | a rule of the election | `policy/election/rules.rs`, which has its tests too; only a new kind of verdict needs more |
 

@@ -4,6 +4,7 @@
 //! both are left out. For an agent with a `reload` action, Pacemaker may read `unique="0"` as "reloadable" (the rule of
 //! OCF 1.0). This agent advertises neither `reload` nor `reload-agent`, so every change of a parameter restarts it.
 
+use super::action::{ADVISED, Advised};
 use crate::parameters::{Content, Entry, TABLE, Unset};
 
 /// The agent in one line.
@@ -22,30 +23,6 @@ pub const CLONE_ATTRIBUTES: [(&str, &str); 3] = [
     ("promotable=true", "Lets Pacemaker promote an instance to primary."),
     ("notify=true", "The nodes publish their positions when they are notified of a promotion."),
     ("promoted-max=1", "There is only one primary."),
-];
-
-/// An operation as the meta-data advises it.
-#[derive(Clone, Copy, Debug)]
-pub struct Advised {
-    /// The name of the action.
-    pub action: &'static str,
-    /// The timeout in seconds.
-    pub timeout: u32,
-    /// For a monitor: the role that it watches, and its interval in seconds.
-    pub recurring: Option<(&'static str, u32)>,
-}
-
-/// The advertised operations. pcs copies all but `meta-data` and `validate-all` into the resource definition.
-pub const ADVISED: [Advised; 9] = [
-    Advised { action: "start", timeout: 60, recurring: None },
-    Advised { action: "stop", timeout: 60, recurring: None },
-    Advised { action: "promote", timeout: 60, recurring: None },
-    Advised { action: "demote", timeout: 120, recurring: None },
-    Advised { action: "monitor", timeout: 10, recurring: Some(("Promoted", 2)) },
-    Advised { action: "monitor", timeout: 10, recurring: Some(("Unpromoted", 10)) },
-    Advised { action: "notify", timeout: 60, recurring: None },
-    Advised { action: "meta-data", timeout: 5, recurring: None },
-    Advised { action: "validate-all", timeout: 20, recurring: None },
 ];
 
 /// What the action `meta-data` prints. It needs no privileges and no other program.

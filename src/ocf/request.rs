@@ -1,59 +1,12 @@
 //! One call of the agent: the action and its environment.
 
 use std::path::PathBuf;
-use std::str::FromStr;
 use std::time::Duration;
 
 use super::environment::Environment;
 use super::notification::Notification;
 use crate::parameters::Parameters;
 use crate::types::{NodeName, ParseNodeNameError};
-
-/// The actions of this agent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// Start the instance as a standby.
-    Start,
-    /// Stop the instance.
-    Stop,
-    /// Report the instance's state.
-    Monitor,
-    /// Make the standby the primary.
-    Promote,
-    /// Make the primary a standby.
-    Demote,
-    /// Something is about to happen or has happened on some node.
-    Notify,
-    /// Check the configuration.
-    ValidateAll,
-    /// Print the agent's description.
-    MetaData,
-    /// Print the names of the actions.
-    Methods,
-}
-
-impl Action {
-    /// Every action with the word that Pacemaker uses for it.
-    pub const ALL: [(&'static str, Action); 9] = [
-        ("start", Action::Start),
-        ("stop", Action::Stop),
-        ("monitor", Action::Monitor),
-        ("promote", Action::Promote),
-        ("demote", Action::Demote),
-        ("notify", Action::Notify),
-        ("validate-all", Action::ValidateAll),
-        ("meta-data", Action::MetaData),
-        ("methods", Action::Methods),
-    ];
-}
-
-impl FromStr for Action {
-    type Err = ();
-
-    fn from_str(word: &str) -> Result<Self, ()> {
-        Action::ALL.into_iter().find(|(name, _)| *name == word).map(|(_, action)| action).ok_or(())
-    }
-}
 
 /// What Pacemaker passes about the operation itself.
 #[derive(Clone, Debug)]
@@ -159,6 +112,7 @@ impl Request {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ocf::Action;
 
     #[test]
     fn an_unknown_action_is_none() {

@@ -130,10 +130,10 @@ pub struct Marker {
     /// From version 2 on: a rewind may have changed the directory.
     #[serde(default)]
     pub touched: bool,
-    /// The [`identity`] of the directory that this was planned for.
+    /// The `identity` of the directory that this was planned for.
     #[serde(default)]
     pub planned_for: Option<String>,
-    /// The [`identity`] of the directory that a rewind has begun to change. Older agents do not write this.
+    /// The `identity` of the directory that a rewind has begun to change. Older agents do not write this.
     #[serde(default)]
     pub identity: Option<String>,
     /// From version 3 on: the end and the history of the first source's WAL that a server has replayed since the

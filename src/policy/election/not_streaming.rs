@@ -1,6 +1,6 @@
 //! Does a standby that is not streaming disqualify itself?
 //!
-//! The primary disqualifies nodes that do not follow it ([`super::disqualify`]), but one that refuses the agent's login
+//! The primary disqualifies nodes that do not follow it ([`super::disqualification`]), but one that refuses the agent's login
 //! cannot see its standbys. Its monitors publish a heartbeat instead, with a new value each time. A standby that is not
 //! streaming takes a changed heartbeat as the disqualification that the primary would have written.
 //!

@@ -3,9 +3,9 @@
 //! | the node | score |
 //! |---|---|
 //! | the primary itself | above all |
-//! | is disqualified ([`super::disqualify`]) | minus infinity |
+//! | is disqualified ([`super::disqualification`]) | minus infinity |
 //! | connected, position known, within `maxlag` | 1000, 990, 980 ... by position, less what it has yet to replay |
-//! | not ranked yet, and not connected or with more than [`REPLAY_TOLERANCE`] to replay | 500, so that a location preference of up to 500 does not demote the primary yet |
+//! | not ranked yet, and not connected or with more than `REPLAY_TOLERANCE` to replay | 500, so that a location preference of up to 500 does not demote the primary yet |
 //! | state `startup` or `backup`, position unknown, or beyond `maxlag` | minus infinity |
 //! | connected, and the agent's role may not see more | kept, but ranked behind the others |
 //! | not connected for less than [`GRACE`] | the same |
@@ -60,7 +60,7 @@ pub struct View<'a> {
     pub missing_for: &'a BTreeMap<NodeName, Duration>,
     /// Bytes of lag that exclude a standby.
     pub maxlag: Option<u64>,
-    /// Nodes that are disqualified ([`super::disqualify`]): being connected is not enough for these.
+    /// Nodes that are disqualified ([`super::disqualification`]): being connected is not enough for these.
     pub barred: &'a BTreeSet<NodeName>,
 }
 

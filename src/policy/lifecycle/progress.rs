@@ -7,8 +7,8 @@
 //! | since the last sign of work | verdict |
 //! |---|---|
 //! | a process ended, or a program that one of them runs began or ended | it works |
-//! | one has read or written [`BYTES`] | it works |
-//! | one has computed for [`TICKS`] | it works |
+//! | one has read or written `BYTES` | it works |
+//! | one has computed for `TICKS` | it works |
 //! | one waits for its disk, and has been woken in between | it works |
 //! | the system does not report what one has read | it works: nothing is given up on a guess |
 //! | none of that for [`STALLED`] | it makes no progress |

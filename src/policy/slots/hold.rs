@@ -3,12 +3,12 @@
 //! | the member's slot on the primary | published |
 //! |---|---|
 //! | there, the member is connected and near | listed, not held |
-//! | there, the member is connected and more than [`FAR`] segments behind | held at its position, rounded down |
+//! | there, the member is connected and more than `FAR` segments behind | held at its position, rounded down |
 //! | there, the member is away | held at its position |
 //! | missing or invalidated | not listed |
 //!
 //! Each change costs a call of a tool, so the hold changes rarely: a connected member's position is rounded down to a
-//! multiple of [`COARSE`] segments, and a held member stays held until it is less than one segment behind.
+//! multiple of `COARSE` segments, and a held member stays held until it is less than one segment behind.
 //!
 //! A member that is not listed has no slot on the primary. If it asked for one it could not stream, so it does not
 //! ask; see [`super::primary_slot`].
