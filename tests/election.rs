@@ -362,15 +362,14 @@ fn nonsense_in_a_voters_paper_is_no_answer() {
     }
 }
 
-/// It may be the final position of a stopped node, so it counts even though that node was not asked to vote.
 #[test]
-fn a_ballot_of_a_newer_agent_is_an_unknown_position() {
+fn a_ballot_of_a_newer_voter_is_an_unknown_position() {
     let Failover { cluster, best, .. } = failover();
-    cluster.attributes.set_paper("srv1", "v2 left 1 0/1");
-    let promotion = Promotion::new(&best, &["srv2"]);
+    cluster.attributes.set_paper("srv3", "v2 vote srv2,srv3 1 0/1");
+    let promotion = Promotion::new(&best, &["srv2", "srv3"]).timeout(2_500);
     promotion.announce(&[&best]);
     let refused = promotion.promote().expect_code(1);
-    refused.expect_reason("srv1 (its ballot was written by a newer pgbaton (format 2))");
+    refused.expect_reason("srv3 (its ballot was written by a newer pgbaton (format 2))");
     assert_eq!(best.seen(), Seen::Standby);
 }
 
@@ -406,7 +405,7 @@ fn a_primary_replaces_a_malformed_record_and_never_a_newer_one() {
     cluster.attributes.set_record("a typing error");
     change_notes(&best, |notes| notes["roster"] = serde_json::Value::Null);
     let replaced = best.call("monitor").run().expect_code(8);
-    assert_eq!(replaced.logged("is in no known format; replacing it"), 1, "{replaced:#?}");
+    assert!(replaced.logged("-record' in the cluster configuration: 'a typing error'") >= 1, "{replaced:#?}");
     assert!(cluster.attributes.record().contains(" srv2 1@0/0 2@0/"));
 }
 

@@ -4,7 +4,7 @@
 //! standby by a single check, and from waiting for ever. Losing them costs one repetition.
 //!
 //! Notes without a `version` are in format 1; unknown fields are ignored, so a new field needs no new format. Notes in a newer
-//! format, or malformed ones, are dropped with a warning, except for the fields of [`Lasting`].
+//! format, or malformed ones, are dropped with a warning.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,6 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::sys::{ms_since_boot, read_object, read_text};
-use crate::types::Unreadable;
 
 /// A server, and the end of its WAL on disk.
 type SeenWal = ((i32, u64), u64);
@@ -33,27 +32,9 @@ impl Default for Version {
     }
 }
 
-/// The fields that must keep their name and form in every format. Without `promoted_server`, a primary that was downgraded
-/// could not prove that the agent promoted it, and would stop maintaining the scores while the record cannot be read.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Lasting {
-    version: Version,
-    promoted_server: Option<(i32, u64)>,
-}
-
-/// The notes in a text, and why most of them were dropped, if they were.
-fn parse(text: &str) -> (Notes, Option<Unreadable>) {
-    match read_object::<Notes>(text) {
-        Ok(notes) if notes.version == Version::default() => (notes, None),
-        _ if text.is_empty() => (Notes::default(), None),
-        _ => {
-            let Lasting { version, promoted_server } = read_object(text).unwrap_or_default();
-            let is_newer = version.0 > Version::default().0;
-            let why = if is_newer { Unreadable::Newer(version.0) } else { Unreadable::Malformed };
-            (Notes { promoted_server, ..Notes::default() }, Some(why))
-        }
-    }
+/// The notes in a text, unless they are malformed or in another format.
+fn parse(text: &str) -> Option<Notes> {
+    read_object::<Notes>(text).ok().filter(|notes| notes.version == Version::default())
 }
 
 /// The notes of one resource on this node. Times are milliseconds since boot; signed ones may lie before it.
@@ -375,11 +356,11 @@ impl Notebook {
         let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(before, _)| *before != text);
         let read = || {
-            let (notes, unreadable) = parse(&text);
-            if let Some(why) = unreadable {
-                log::warn!("{} {why}; continuing with empty notes", self.path.display());
+            let notes = parse(&text);
+            if notes.is_none() && !text.is_empty() {
+                log::warn!("{} is in no known format; continuing with empty notes", self.path.display());
             }
-            (text, notes)
+            (text, notes.unwrap_or_default())
         };
         last.get_or_insert_with(read).1.clone()
     }
@@ -451,16 +432,14 @@ mod tests {
     }
 
     #[test]
-    fn of_notes_in_another_format_the_promoted_server_is_kept() {
-        for (rest, candidate, why) in [
-            (r#""candidate":true"#, true, None),
-            (r#""candidate":true,"version":1,"added":[]"#, true, None),
-            (r#""candidate":true,"version":2"#, false, Some(Unreadable::Newer(2))),
-            (r#""candidate":"now a text","version":2"#, false, Some(Unreadable::Newer(2))),
-            (r#""candidate":7"#, false, Some(Unreadable::Malformed)),
+    fn notes_in_another_format_are_dropped() {
+        for (text, is_read) in [
+            (r#"{"candidate":true}"#, true),
+            (r#"{"candidate":true,"version":1,"added":[]}"#, true),
+            (r#"{"candidate":true,"version":2}"#, false),
+            (r#"{"candidate":7}"#, false),
         ] {
-            let expected = Notes { promoted_server: Some((4, 5)), candidate, ..Notes::default() };
-            assert_eq!(parse(&format!(r#"{{"promoted_server":[4,5],{rest}}}"#)), (expected, why), "{rest}");
+            assert_eq!(parse(text), is_read.then(|| Notes { candidate: true, ..Notes::default() }), "{text}");
         }
     }
 

@@ -132,17 +132,18 @@ fn nodes(list: &str) -> Result<Vec<NodeName>, ()> {
     list.split(',').filter(|name| !name.is_empty()).map(|name| name.parse().map_err(drop)).collect()
 }
 
-/// The ballots of all nodes. One that cannot be read is a [`Ballot::Unreadable`].
+/// The ballots of all nodes. One in a newer format is a [`Ballot::Unreadable`].
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Ballot)>, ClusterError> {
-    let entries = attributes::read(&name(cluster), deadline)?;
-    Ok(entries.into_iter().map(|entry| (entry.node, read(&entry.value))).collect())
-}
-
-fn read(text: &str) -> Ballot {
-    formats::read(text, |text| text.parse().ok()).unwrap_or_else(Ballot::Unreadable)
+    let (name, mut ballots) = (name(cluster), Vec::new());
+    for entry in attributes::read(&name, deadline)? {
+        if let Some(ballot) = formats::read(&name, Some(&entry.node), &entry.value, |text| text.parse().ok()) {
+            ballots.push((entry.node, ballot.unwrap_or_else(Ballot::Unreadable)));
+        }
+    }
+    Ok(ballots)
 }
 
 /// Publishes this node's ballot.
@@ -170,14 +171,14 @@ pub fn discard(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Res
     attributes::write_private(cluster, &name(cluster), None, nodes, deadline).into_iter().collect()
 }
 
-fn name(cluster: &Cluster) -> String {
+pub(super) fn name(cluster: &Cluster) -> String {
     format!("pgbaton-{}", cluster.resource)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Lsn, SystemId, Timeline, Unreadable};
+    use crate::types::{Lsn, SystemId, Timeline};
     use proptest::prelude::*;
 
     fn at(timeline: u32, end: u64) -> Position {
@@ -259,9 +260,8 @@ mod tests {
         for text in
             ["", "vote", "vote a", "vote a 1", "vote a 0 0/5", "vote a 1 5", "left 1", "elect a 1 0/5", "primary"]
         {
-            assert_eq!(read(text), Ballot::Unreadable(Unreadable::Malformed), "{text:?}");
+            assert!(text.parse::<Ballot>().is_err(), "{text:?} was accepted");
         }
-        assert_eq!(read("v2 vote a 1 0/5"), Ballot::Unreadable(Unreadable::Newer(2)));
     }
 
     proptest! {

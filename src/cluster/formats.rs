@@ -3,52 +3,91 @@
 //! **The mark.** A text without a mark is in format 1, the only one so far. A later format that format 1's readers must not
 //! interpret begins with the word `v2`, `v3` and so on. Format 1 is never marked, because the first released agent would reject
 //! the mark. A compatible addition needs no new format: ballots may end with further words, and so may the permanent attributes,
-//! whose leading number counts such additions. A later agent must go on reading every earlier format, and should write a new one
-//! only when all nodes can read it.
+//! whose leading number counts such additions. A later agent must go on reading every earlier format, and must not write a new
+//! one until all nodes can read it. The rules for newer texts are only a safety net, for a downgrade or a forgotten node.
 //!
-//! **The rules.** Reading gives a [`Versioned`] value: current, newer or malformed. The last two never count as "nothing there"
-//! where that could lose data. Names are `pgbaton-<resource>` and the suffix shown.
+//! **Malformed texts** are an administrator's typing errors, since no agent writes them. They are ignored with a warning that
+//! quotes name and value, and the readable entries beside them count. So a primary rewrites a malformed record. Any text in
+//! `-lacks`, `-blind` or `-here` counts as the table says.
 //!
-//! | text | module | when it is newer or malformed |
+//! **Newer texts.** Names are `pgbaton-<resource>` and the suffix shown.
+//!
+//! | text | module | when it is newer |
 //! |---|---|---|
-//! | ballot (no suffix) | [`super::ballots`] | the node's position is unknown: it is named, and waited for until `election_timeout` |
-//! | `-record` | [`super::record`] | no promotion; a running primary replaces a malformed one with a warning, and never a newer one |
-//! | `-announced` | [`super::ledger`] | no promotion: the timeline's number might be used twice |
+//! | ballot (no suffix) of a voter | [`super::ballots`] | the node's position is unknown: it is named, and waited for until `election_timeout` |
+//! | ballot of another node | [`super::ballots`] | no promotion: it may be a final position |
+//! | `-record` | [`super::record`] | no promotion, and the node does not stand for election; a primary never replaces it |
+//! | `-announced` | [`super::ledger`] | no promotion, and the node does not stand: the timeline's number might be used twice |
 //! | `-left` | [`super::ledger`] | no promotion of another node, until that node reports its position; only that node replaces it, with a warning |
 //! | `-lacks` | [`super::ledger`] | the node is disqualified all the same |
-//! | `-timeline` | [`super::record`] | the primary is unknown: nothing is rewound, cloned or withdrawn on account of it |
-//! | `-reserved` | [`super::reserved`] | no promotion, as for `-announced`; the node is no witness of a promotion |
-//! | `-oldest` | [`super::oldest`] | it is unknown whether a standby is too far behind, so it is not cloned for that |
-//! | `-hold` | [`super::hold`] | the standbys' slots stay where they are, with a warning |
+//! | `-timeline` | [`super::record`] | its node counts as a primary of unknown history: nothing is rewound, cloned or withdrawn on account of it |
+//! | `-reserved` | [`super::reserved`] | `promote` fails; otherwise it is ignored with a warning |
+//! | `-oldest` | [`super::oldest`] | ignored with a warning: no standby is cloned for being too far behind |
+//! | `-hold` | [`super::hold`] | ignored with a warning: the standbys' slots stay where they are |
 //! | `-blind` | [`super::blind`] | every format is valid: only a change of the value counts |
 //! | `-here` | [`super::here`] | every format is valid: only its presence counts |
 //!
-//! Every refusal names the command that removes the text. The election's rules are in [`crate::policy::election::unreadable`] and
-//! [`crate::policy::election::ballots`]. The notes and the rejoin marker are local JSON files, with a field `version` each.
+//! Only the candidate refuses its promotion for a newer text, and it names the command that removes the text. The election's rules
+//! are in [`crate::policy::election::unreadable`] and [`crate::policy::election::ballots`]. The notes and the rejoin marker are
+//! local JSON files, with a field `version` each.
 
-use super::{ClusterError, Entry};
-use crate::types::{Unreadable, Versioned};
+use super::ClusterError;
+use crate::types::{Newer, NodeName, Versioned};
 
 /// The format that this agent writes.
 const CURRENT: u32 = 1;
 
-/// Reads a text with the parser of the current format, unless it is marked as newer.
-pub(super) fn read<T>(text: &str, parse: impl FnOnce(&str) -> Option<T>) -> Versioned<T> {
+/// Reads the text of the entry `name`, which may belong to a node. `None` if it is empty or malformed.
+pub(super) fn read<T>(
+    name: &str,
+    node: Option<&NodeName>,
+    text: &str,
+    parse: impl FnOnce(&str) -> Option<T>,
+) -> Option<Versioned<T>> {
     match newer_version(text) {
-        Some(version) => Err(Unreadable::Newer(version)),
-        None => parse(text).ok_or(Unreadable::Malformed),
+        Some(newer) => Some(Err(newer)),
+        None => read_current(name, node, text, parse).map(Ok),
     }
 }
 
-fn newer_version(text: &str) -> Option<u32> {
-    let mark = text.split_whitespace().next()?;
-    mark.strip_prefix('v')?.parse().ok().filter(|version| *version > CURRENT)
+/// Like [`read`], but a newer text is ignored like a malformed one: no parser of format 1 accepts the mark.
+pub(super) fn read_current<T>(
+    name: &str,
+    node: Option<&NodeName>,
+    text: &str,
+    parse: impl FnOnce(&str) -> Option<T>,
+) -> Option<T> {
+    let value = parse(text);
+    if value.is_none() {
+        warn_of_ignored(name, node, text);
+    }
+    value
 }
 
-/// The error for a private attribute that cannot be read and cannot be done without.
-pub(super) fn unreadable_attribute(name: &str, Entry { node, .. }: &Entry, why: Unreadable) -> ClusterError {
-    let command = format!("attrd_updater -n {name} -N {node} -p -D");
-    ClusterError::Unreadable { what: format!("the attribute {name} of {node}"), why, command }
+fn warn_of_ignored(name: &str, node: Option<&NodeName>, text: &str) {
+    match node {
+        _ if text.is_empty() => {}
+        Some(node) => log::warn!("ignoring the attribute {name} of {node}: '{text}'"),
+        None => log::warn!("ignoring '{name}' in the cluster configuration: '{text}'"),
+    }
+}
+
+fn newer_version(text: &str) -> Option<Newer> {
+    let mark = text.split_whitespace().next()?;
+    mark.strip_prefix('v')?.parse().ok().filter(|version| *version > CURRENT).map(Newer)
+}
+
+/// The error for a private attribute that is newer and cannot be done without.
+pub(super) fn unreadable_attribute(name: &str, node: &NodeName, why: Newer) -> ClusterError {
+    let command = remove_command(name, node);
+    ClusterError::Unreadable(format!(
+        "the attribute {name} of {node} {why}; upgrade pgbaton on this node, or remove it with: {command}"
+    ))
+}
+
+/// The command that removes a private attribute.
+pub(super) fn remove_command(name: &str, node: &NodeName) -> String {
+    format!("attrd_updater -n {name} -N {node} -p -D")
 }
 
 #[cfg(test)]
@@ -59,15 +98,15 @@ mod tests {
     #[test]
     fn a_text_is_current_newer_or_malformed() {
         for (text, expected) in [
-            ("7", Ok(7)),
-            ("v2 7", Err(Unreadable::Newer(2))),
-            (" v13", Err(Unreadable::Newer(13))),
-            ("v1 7", Err(Unreadable::Malformed)),
-            ("v2=7", Err(Unreadable::Malformed)),
-            ("vote", Err(Unreadable::Malformed)),
-            ("", Err(Unreadable::Malformed)),
+            ("7", Some(Ok(7))),
+            ("v2 7", Some(Err(Newer(2)))),
+            (" v13", Some(Err(Newer(13)))),
+            ("v1 7", None),
+            ("v2=7", None),
+            ("vote", None),
+            ("", None),
         ] {
-            assert_eq!(read(text, |text| text.parse::<u32>().ok()), expected, "{text:?}");
+            assert_eq!(read("name", None, text, |text| text.parse::<u32>().ok()), expected, "{text:?}");
         }
     }
 

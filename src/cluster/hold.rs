@@ -8,17 +8,18 @@ use std::str::FromStr;
 
 use super::{Cluster, ClusterError, attributes, formats};
 use crate::sys::{Deadline, Running};
-use crate::types::{Gather, Hold, Lsn, NodeName, Versioned};
+use crate::types::{Gather, Hold, Lsn, NodeName};
 
-/// The primary's hold, with the primary itself added as a member. `None` when no node has one, or more than one has.
+/// The primary's hold, with the primary itself added as a member. `None` when no node has one, more than one has, or it cannot be read.
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
-pub fn of_primary(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Hold>>, ClusterError> {
-    let entries = attributes::read(&name(cluster), deadline)?;
+pub fn of_primary(cluster: &Cluster, deadline: Deadline) -> Result<Option<Hold>, ClusterError> {
+    let name = name(cluster);
+    let entries = attributes::read(&name, deadline)?;
     let [entry] = entries.as_slice() else { return Ok(None) };
-    let hold = formats::read(&entry.value, |text| text.parse::<Hold>().ok());
-    Ok(Some(hold.map(|hold| hold.by(entry.node.clone()))))
+    let hold = formats::read_current(&name, Some(&entry.node), &entry.value, |text| text.parse::<Hold>().ok());
+    Ok(hold.map(|hold| hold.by(entry.node.clone())))
 }
 
 /// Starts publishing this node's hold, which is given as text. `None` withdraws it.

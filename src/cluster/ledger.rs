@@ -20,7 +20,7 @@
 
 use roxmltree::Document;
 
-use super::{Cluster, ClusterError, bounded, formats, record};
+use super::{Cluster, ClusterError, ballots, bounded, formats, record};
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::durable::Durable;
 use crate::sys::{Deadline, Program, Running, utc_now};
@@ -46,14 +46,14 @@ fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
     for pair in document.descendants().filter(|element| element.has_tag_name("nvpair")) {
         let (name, value) = (pair.attribute("name").unwrap_or_default(), pair.attribute("value").unwrap_or_default());
         if name == record::record_name(cluster) {
-            durable.record = read_entry(&mut durable, Stored::Record, value, |text| text.parse().ok());
+            durable.record = read_entry(&mut durable, Stored::Record, (name, None), value, |text| text.parse().ok());
         } else if name == record::announced_name(cluster) {
-            durable.announced = read_entry(&mut durable, Stored::Announced, value, announced);
+            durable.announced = read_entry(&mut durable, Stored::Announced, (name, None), value, announced);
         }
         let holder = pair.ancestors().find(|element| element.has_tag_name("node"));
         let Some(node) = holder.and_then(|node| node.attribute("uname")?.parse::<NodeName>().ok()) else { continue };
         if name == left_name(cluster) {
-            match read_entry(&mut durable, Stored::FinalPosition(node.clone()), value, position) {
+            match read_entry(&mut durable, Stored::FinalPosition(node.clone()), (name, Some(&node)), value, position) {
                 Some(at) if value.split_whitespace().nth(3) == Some(GIVEN_UP) => {
                     durable.given_up.insert(node, at);
                 }
@@ -129,6 +129,7 @@ pub fn remove_command(cluster: &Cluster, entry: &Stored) -> String {
         Stored::Record => record::remove_command(cluster),
         Stored::Announced => record::remove_announced_command(cluster),
         Stored::FinalPosition(node) => removal(&left_name(cluster), node),
+        Stored::Ballot(node) => formats::remove_command(&ballots::name(cluster), node),
     }
 }
 
@@ -153,10 +154,15 @@ fn left_name(cluster: &Cluster) -> String {
     format!("pgbaton-{}-left", cluster.resource)
 }
 
-/// An empty value counts as none. One that cannot be read is entered in `durable`.
-fn read_entry<T>(durable: &mut Durable, entry: Stored, value: &str, parse: fn(&str) -> Option<T>) -> Option<T> {
-    let value = Some(value.trim()).filter(|value| !value.is_empty())?;
-    formats::read(value, parse).map_err(|why| durable.unreadable.push((entry, why))).ok()
+/// A newer value is entered in `durable`.
+fn read_entry<T>(
+    durable: &mut Durable,
+    entry: Stored,
+    (name, node): (&str, Option<&NodeName>),
+    value: &str,
+    parse: fn(&str) -> Option<T>,
+) -> Option<T> {
+    formats::read(name, node, value.trim(), parse)?.map_err(|why| durable.unreadable.push((entry, why))).ok()
 }
 
 /// As `crm_str_to_boolean` in Pacemaker's strings.c.
@@ -192,7 +198,7 @@ fn lacks(text: &str) -> Disqualification {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Lsn, Unreadable};
+    use crate::types::{Lsn, Newer};
     use proptest::prelude::*;
 
     /// From Pacemaker 2.1.5, in the order of its answer.
@@ -298,12 +304,10 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_named() {
+    fn what_is_newer_is_named_and_what_is_malformed_is_ignored() {
         let final_position = Stored::FinalPosition("srv2".parse().unwrap());
         for (name, entry) in [("record", Stored::Record), ("announced", Stored::Announced), ("left", final_position)] {
-            for (value, why) in
-                [("v3 1 3 0/5", Some(Unreadable::Newer(3))), ("x", Some(Unreadable::Malformed)), (" ", None)]
-            {
+            for (value, why) in [("v3 1 3 0/5", Some(Newer(3))), ("x", None), (" ", None)] {
                 let pair = format!("<nvpair name='pgbaton-pgsql-{name}' value='{value}'/>");
                 let durable = durable(&format!("<node uname='srv2'>{pair}</node>")).unwrap();
                 assert_eq!(durable.unreadable, Vec::from_iter(why.map(|why| (entry.clone(), why))), "{pair}");

@@ -25,7 +25,7 @@ use std::time::Duration;
 use roxmltree::Document;
 
 use crate::sys::{Deadline, Program, ProgramError, Running};
-use crate::types::{NodeName, Unreadable};
+use crate::types::NodeName;
 
 /// The suffixes of the resource's attribute names.
 const WORDS: [&str; 11] =
@@ -49,16 +49,9 @@ pub enum ClusterError {
     /// A tool printed something unexpected.
     #[error("unexpected output from {0}")]
     Output(&'static str),
-    /// An attribute or the record is in a format that this version cannot read.
-    #[error("{what} {why}; upgrade pgbaton on this node, or remove it with: {command}")]
-    Unreadable {
-        /// What it is.
-        what: String,
-        /// Why it cannot be read.
-        why: Unreadable,
-        /// The command that removes it.
-        command: String,
-    },
+    /// An attribute is in a newer format. The text names it, and the command that removes it.
+    #[error("{0}")]
+    Unreadable(String),
     /// This node's name is unknown.
     #[error("cannot determine this node's name: '{0}' is not a valid node name")]
     Name(String),

@@ -1,7 +1,6 @@
 //! The oldest WAL that the primary still has: the private attribute `pgbaton-<resource>-oldest`.
 
-use super::formats::{self, unreadable_attribute};
-use super::{Cluster, ClusterError, attributes};
+use super::{Cluster, ClusterError, attributes, formats};
 use crate::sys::{Deadline, Running};
 use crate::types::{Lsn, NodeName};
 
@@ -9,12 +8,12 @@ use crate::types::{Lsn, NodeName};
 /// withdrawn its own.
 ///
 /// # Errors
-/// When the attribute daemon does not answer, or the attribute cannot be read.
+/// When the attribute daemon does not answer.
 pub fn of_primary(cluster: &Cluster, primary: &NodeName, deadline: Deadline) -> Result<Option<Lsn>, ClusterError> {
-    let entries = attributes::read(&name(cluster), deadline)?;
-    let Some(entry) = entries.iter().find(|entry| entry.node == *primary) else { return Ok(None) };
-    let oldest = formats::read(&entry.value, |text| text.parse().ok());
-    oldest.map(Some).map_err(|why| unreadable_attribute(&name(cluster), entry, why))
+    let name = name(cluster);
+    let entries = attributes::read(&name, deadline)?;
+    let entry = entries.iter().find(|entry| entry.node == *primary);
+    Ok(entry.and_then(|entry| formats::read_current(&name, Some(primary), &entry.value, |text| text.parse().ok())))
 }
 
 /// Starts publishing this primary's oldest WAL. `None` withdraws it.

@@ -11,9 +11,9 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::formats::{self, unreadable_attribute};
-use super::{Cluster, ClusterError, Entry, attributes, bounded};
+use super::{Cluster, ClusterError, attributes, bounded};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::{Record, Stored, Timeline, Unreadable, Versioned};
+use crate::types::{NodeName, Record, Timeline, Versioned};
 
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -38,14 +38,30 @@ impl FromStr for Record {
 /// The records that promoted nodes have published about themselves.
 ///
 /// # Errors
-/// When the attribute daemon does not answer, or one of the attributes cannot be read.
+/// When the attribute daemon does not answer, or one of the attributes is newer.
 pub fn published(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Record>, ClusterError> {
-    let entries = attributes::read(&timeline_name(cluster), deadline)?;
-    let record_of = |entry: &Entry| {
+    published_unless_newer_of(cluster, None, deadline)
+}
+
+/// Like [`published`], but a newer attribute of the node `own` is left out.
+///
+/// # Errors
+/// When the attribute daemon does not answer, or another node's attribute is newer.
+pub fn published_unless_newer_of(
+    cluster: &Cluster,
+    own: Option<&NodeName>,
+    deadline: Deadline,
+) -> Result<Vec<Record>, ClusterError> {
+    let (name, mut records) = (timeline_name(cluster), Vec::new());
+    for entry in attributes::read(&name, deadline)? {
         let parse = |text: &str| text.parse().ok().filter(|record: &Record| record.primary == entry.node);
-        formats::read(&entry.value, parse).map_err(|why| unreadable_attribute(&timeline_name(cluster), entry, why))
-    };
-    entries.iter().map(record_of).collect()
+        match formats::read(&name, Some(&entry.node), &entry.value, parse) {
+            Some(Ok(record)) => records.push(record),
+            Some(Err(why)) if own != Some(&entry.node) => return Err(unreadable_attribute(&name, &entry.node, why)),
+            Some(Err(_)) | None => {}
+        }
+    }
+    Ok(records)
 }
 
 /// Starts publishing this primary's record. `None` withdraws it.
@@ -60,29 +76,14 @@ pub fn begin_publishing(cluster: &Cluster, record: Option<&Record>) -> Result<Ru
 /// The record in the cluster configuration, if there is one.
 ///
 /// # Errors
-/// When the cluster does not answer, or the record cannot be read.
-pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Option<Record>, ClusterError> {
-    read_versioned(cluster, deadline)?.transpose().map_err(|why| unreadable(cluster, why))
-}
-
-/// The error for a record that cannot be read.
-#[must_use]
-pub fn unreadable(cluster: &Cluster, why: Unreadable) -> ClusterError {
-    ClusterError::Unreadable { what: Stored::Record.to_string(), why, command: remove_command(cluster) }
-}
-
-/// Like [`read`], for a caller that has its own rule for a record that cannot be read.
-///
-/// # Errors
 /// When the cluster does not answer.
-pub fn read_versioned(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Record>>, ClusterError> {
+pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Record>>, ClusterError> {
     let output = record_tool(cluster).args(["--query", "--quiet"]).output(bounded(deadline))?;
     // Exit status 105 (6 in 2.1.5 for some sections): there is none.
     if !output.status.success() {
         return Ok(None);
     }
-    let text = output.stdout.trim();
-    Ok((!text.is_empty()).then(|| formats::read(text, |text| text.parse().ok())))
+    Ok(formats::read(&record_name(cluster), None, output.stdout.trim(), |text| text.parse().ok()))
 }
 
 /// Writes the record to the cluster configuration.

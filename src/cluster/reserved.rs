@@ -5,19 +5,19 @@
 use std::collections::BTreeMap;
 
 use super::formats::{self, unreadable_attribute};
-use super::{Cluster, ClusterError, attributes};
+use super::{Cluster, ClusterError, Entry, attributes};
 use crate::sys::Deadline;
 use crate::types::{Gather, NodeName, Timeline};
 
 /// The highest reserved timeline on any node.
 ///
 /// # Errors
-/// When the attribute daemon does not answer, or one of the attributes cannot be read.
+/// When the attribute daemon does not answer, or one of the attributes is newer.
 pub fn highest(cluster: &Cluster, deadline: Deadline) -> Result<Option<Timeline>, ClusterError> {
     let (name, mut highest) = (name(cluster), None);
     for entry in attributes::read(&name, deadline)? {
-        let timeline = formats::read(&entry.value, |text| text.parse().ok());
-        highest = highest.max(Some(timeline.map_err(|why| unreadable_attribute(&name, &entry, why))?));
+        let timeline = formats::read(&name, Some(&entry.node), &entry.value, parse).transpose();
+        highest = highest.max(timeline.map_err(|why| unreadable_attribute(&name, &entry.node, why))?);
     }
     Ok(highest)
 }
@@ -28,8 +28,16 @@ pub fn highest(cluster: &Cluster, deadline: Deadline) -> Result<Option<Timeline>
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn by_node(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Timeline>, ClusterError> {
-    let entries = attributes::read(&name(cluster), deadline)?;
-    Ok(entries.into_iter().filter_map(|entry| Some((entry.node, entry.value.parse().ok()?))).into_map())
+    let name = name(cluster);
+    let reserved = |Entry { node, value }| {
+        let timeline = formats::read_current(&name, Some(&node), &value, parse)?;
+        Some((node, timeline))
+    };
+    Ok(attributes::read(&name, deadline)?.into_iter().filter_map(reserved).into_map())
+}
+
+fn parse(text: &str) -> Option<Timeline> {
+    text.parse().ok()
 }
 
 /// Reserves the timeline on these nodes, in parallel. One successful write is enough.

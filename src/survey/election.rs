@@ -11,7 +11,7 @@ use crate::policy::election::ballots::{Ballots, final_positions, others_among, u
 use crate::policy::election::durable::Durable;
 use crate::policy::election::final_position::fork_binds;
 use crate::policy::election::rules::{Poll, Verdict, binding, has_diverged, judge};
-use crate::policy::election::unreadable::unreadable_objection;
+use crate::policy::election::unreadable::{objection_before_votes, unreadable_objection};
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Vote};
@@ -58,12 +58,13 @@ impl<'a> Count<'a> {
     /// When the timeline reservations are needed and cannot be read.
     pub fn verdict(&self, round: Round<'_>, timed_out: TimedOut<'_>) -> Result<Verdict, Failure> {
         let Round { candidate, vote: own, among, ballots, durable, insists } = round;
+        let votes = others_among(candidate, among, ballots);
+        let newer = objection_before_votes(among, ballots, durable);
+        if let Some(objection) = newer.or_else(|| unreadable_objection(candidate, &votes, durable)) {
+            return Ok(Verdict::Barred { objection });
+        }
         if let Some(verdict) = unheard_primary(ballots, durable, |node| self.is_sending(node)) {
             return Ok(verdict);
-        }
-        let votes = others_among(candidate, among, ballots);
-        if let Some(objection) = unreadable_objection(candidate, &votes, durable) {
-            return Ok(Verdict::Barred { objection });
         }
         let system = || Some(control::read(self.instance, self.deadline).ok()?.system);
         let mut left = final_positions(ballots, durable, system);
@@ -86,7 +87,7 @@ impl<'a> Count<'a> {
     fn is_sending(&self, node: &NodeName) -> bool {
         let says_so = || match record::published(self.cluster, self.deadline) {
             Ok(primaries) => primaries.iter().any(|it| it.primary == *node),
-            Err(error) => matches!(error, ClusterError::Unreadable { .. }),
+            Err(error) => matches!(error, ClusterError::Unreadable(_)),
         };
         progress::streams_by_title(self.instance) == Some(true) && says_so()
     }

@@ -76,8 +76,9 @@ impl<'a> Timelines<'a> {
         if promise::promised_timeline(self.instance).max(durable.announced) >= Some(timeline) {
             return Ok(true);
         }
-        let reserved = reserved::highest(self.cluster, self.deadline.at_most(QUESTIONS));
-        Ok(reserved.map_err(|e| Unknown(format!("cannot see which timelines are reserved: {e}")))? >= Some(timeline))
+        let reserved = reserved::by_node(self.cluster, self.deadline.at_most(QUESTIONS));
+        let reserved = reserved.map_err(|e| Unknown(format!("cannot see which timelines are reserved: {e}")))?;
+        Ok(reserved.values().any(|reserved| *reserved >= timeline))
     }
 }
 

@@ -33,5 +33,5 @@ pub use server::{ControlState, PostmasterStatus, SenderState};
 pub use slot::{Slot, SlotName};
 pub use state::{Role, State};
 pub use text::{excerpt, quoted, stable_hash};
-pub use version::{Unreadable, Versioned};
+pub use version::{Newer, Versioned};
 pub use vote::{Ballot, Reach, Vote};

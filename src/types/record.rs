@@ -16,7 +16,7 @@ pub struct Record {
     pub history: History,
 }
 
-/// An entry of the cluster configuration on which a promotion depends.
+/// An entry in the cluster on which a promotion depends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stored {
     /// The record of the last primary.
@@ -25,6 +25,8 @@ pub enum Stored {
     Announced,
     /// The final position of this node.
     FinalPosition(NodeName),
+    /// The ballot of this node.
+    Ballot(NodeName),
 }
 
 impl fmt::Display for Stored {
@@ -33,6 +35,7 @@ impl fmt::Display for Stored {
             Stored::Record => f.write_str("the record of the last primary"),
             Stored::Announced => f.write_str("the announced timeline"),
             Stored::FinalPosition(node) => write!(f, "the final position of {node}"),
+            Stored::Ballot(node) => write!(f, "the ballot of {node}"),
         }
     }
 }

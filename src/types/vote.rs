@@ -3,7 +3,7 @@
 use super::history::SystemId;
 use super::lsn::{Lsn, Position};
 use super::node::NodeName;
-use super::version::Unreadable;
+use super::version::Newer;
 
 /// How far a node's WAL reaches, and what speaks against promoting this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,6 +107,6 @@ pub enum Ballot {
     Vote(Vec<NodeName>, Vote),
     /// The final position of a stopped instance, and its database's system identifier if known.
     Final(Position, Option<SystemId>),
-    /// Something that this version cannot read. It may be a vote or a final position.
-    Unreadable(Unreadable),
+    /// A ballot in a newer format. It may be a vote or a final position.
+    Unreadable(Newer),
 }

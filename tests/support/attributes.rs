@@ -131,6 +131,10 @@ impl Attributes {
         self.set(&format!("pgbaton-{}-oldest", self.resource), node, oldest);
     }
 
+    pub(crate) fn set_timeline(&self, node: &str, timeline: &str) {
+        self.set(&format!("pgbaton-{}-timeline", self.resource), node, timeline);
+    }
+
     pub(crate) fn set_hold(&self, node: &str, hold: &str) {
         self.set(&format!("pgbaton-{}-hold", self.resource), node, hold);
     }

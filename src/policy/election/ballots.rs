@@ -1,7 +1,7 @@
 //! What do the published ballots say, together with what is on record?
 //!
-//! A node without a ballot has not voted, and neither has one that has published a final position only. A ballot that cannot be
-//! read counts as a vote without a position: its node takes part, is waited for, and is named. The last primary is special:
+//! A node without a ballot has not voted, and neither has one that has published a final position only. A voter's ballot in a newer
+//! format counts as a vote without a position: its node is waited for, and is named. The last primary is special:
 //!
 //! | the last primary | then |
 //! |---|---|
@@ -33,8 +33,7 @@ pub fn others_among(candidate: &NodeName, among: &[NodeName], ballots: &Ballots)
 pub fn electors((node, ballot): &(NodeName, Ballot)) -> Option<(&NodeName, &[NodeName])> {
     match ballot {
         Ballot::Vote(among, _) => Some((node, among)),
-        Ballot::Unreadable(_) => Some((node, &[])),
-        Ballot::Final(..) => None,
+        Ballot::Final(..) | Ballot::Unreadable(_) => None,
     }
 }
 
@@ -47,12 +46,12 @@ pub fn vote_of(node: &NodeName, ballots: &Ballots) -> Vote {
     }
 }
 
-/// Whether all of these nodes have voted. A candidate whose ballot cannot be read is left to its own agent to judge.
+/// Whether all of these nodes have voted. Only the candidate judges by a ballot that it cannot read, and never by its own.
 #[must_use]
-pub fn is_complete(candidate: &NodeName, among: &[NodeName], ballots: &Ballots) -> bool {
+pub fn is_complete(own: &NodeName, candidate: &NodeName, among: &[NodeName], ballots: &Ballots) -> bool {
     among.iter().all(|node| match ballot_of(node, ballots) {
         Some(Ballot::Vote(..)) => true,
-        Some(Ballot::Unreadable(_)) => node != candidate,
+        Some(Ballot::Unreadable(_)) => own == candidate && node != candidate,
         Some(Ballot::Final(..)) | None => false,
     })
 }
@@ -141,7 +140,7 @@ pub fn last_primary_covers_absent(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{History, Lsn, Timeline, Unreadable};
+    use crate::types::{History, Lsn, Newer, Timeline};
 
     fn name(text: &str) -> NodeName {
         text.parse().unwrap()
@@ -170,17 +169,19 @@ mod tests {
         for (ballot, complete) in
             [(None, false), (Some(Ballot::Final(at(1), None)), false), (Some(voted(Vote::Void)), true)]
         {
-            assert_eq!(is_complete(&name("new"), &[name("old")], &of_old(ballot)), complete);
+            assert_eq!(is_complete(&name("new"), &name("new"), &[name("old")], &of_old(ballot)), complete);
         }
     }
 
     #[test]
     fn an_unreadable_ballot_is_a_vote_without_a_position() {
-        let (old, ballots) = ([name("old")], of_old(Some(Ballot::Unreadable(Unreadable::Newer(2)))));
+        let (old, ballots) = ([name("old")], of_old(Some(Ballot::Unreadable(Newer(2)))));
         let why = "its ballot was written by a newer pgbaton (format 2)".to_owned();
         assert_eq!(vote_of(&old[0], &ballots), Vote::Unknown { why, at_least: None });
-        assert_eq!(electors(&ballots[0]), Some((&old[0], &[][..])));
-        assert!(is_complete(&name("new"), &old, &ballots) && !is_complete(&old[0], &old, &ballots));
+        assert_eq!(electors(&ballots[0]), None);
+        for (own, candidate, complete) in [("new", "new", true), ("voter", "new", false), ("old", "old", false)] {
+            assert_eq!(is_complete(&name(own), &name(candidate), &old, &ballots), complete, "{own} {candidate}");
+        }
     }
 
     #[test]
@@ -220,12 +221,7 @@ mod tests {
             (None, durable(), false, None),
             (None, durable(), true, Some(Verdict::AnotherPrimary { node: name("old") })),
             (None, in_maintenance.clone(), false, Some(barred)),
-            (
-                Some(Ballot::Unreadable(Unreadable::Newer(2))),
-                durable(),
-                true,
-                Some(Verdict::AnotherPrimary { node: name("old") }),
-            ),
+            (Some(Ballot::Unreadable(Newer(2))), durable(), true, Some(Verdict::AnotherPrimary { node: name("old") })),
             (None, stopped, true, None),
             (Some(voted(Vote::Void)), in_maintenance, true, None),
             (None, Durable::default(), true, None),

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::final_position::covers;
-use crate::types::{NodeName, Position, Score, Stored, Timeline, Unreadable, Vote};
+use crate::types::{Newer, NodeName, Position, Score, Stored, Timeline, Vote};
 
 /// A disqualification: since when, and from which position, a node lacks the last primary's WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,12 +103,12 @@ pub enum Objection {
         /// Where that forked from the cluster's history.
         until: Position,
     },
-    /// The cluster configuration has an entry that this version cannot read, and that might forbid the promotion.
+    /// The cluster has an entry in a newer format, which might forbid the promotion.
     Unreadable {
         /// The entry.
         entry: Stored,
         /// Why it cannot be read.
-        why: Unreadable,
+        why: Newer,
     },
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::candidacy::Disqualification;
 use super::candidacy::OnRecord;
 use super::final_position::{before_fork, is_given_up};
-use crate::types::{NodeName, Position, Record, Stored, SystemId, Timeline, Unreadable};
+use crate::types::{Newer, NodeName, Position, Record, Stored, SystemId, Timeline};
 
 /// What is on record, as the cluster configuration has it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,8 +24,8 @@ pub struct Durable {
     pub nodes: Vec<NodeName>,
     /// The nodes that are individually in maintenance.
     pub in_maintenance: Vec<NodeName>,
-    /// The entries that are there and cannot be read. The fields above lack them: see [`super::unreadable`].
-    pub unreadable: Vec<(Stored, Unreadable)>,
+    /// The entries that are in a newer format. The fields above lack them: see [`super::unreadable`].
+    pub unreadable: Vec<(Stored, Newer)>,
 }
 
 impl Durable {
@@ -73,7 +73,7 @@ impl Durable {
 
     /// Why this entry cannot be read, if that is so.
     #[must_use]
-    pub fn why_unreadable(&self, entry: &Stored) -> Option<Unreadable> {
+    pub fn why_unreadable(&self, entry: &Stored) -> Option<Newer> {
         self.unreadable.iter().find(|(found, _)| found == entry).map(|(_, why)| *why)
     }
 

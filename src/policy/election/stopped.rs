@@ -73,7 +73,7 @@ pub fn last_on_disk(found: &Vote, checkpoint: Position, seen: Option<Position>) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Lsn, Record, Timeline, Unreadable};
+    use crate::types::{Lsn, Newer, Record, Timeline};
 
     fn at(end: u64) -> Position {
         Position { timeline: Timeline(1), end: Lsn(end) }
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn the_fork_replaces_no_final_position_that_cannot_be_read() {
         let own: NodeName = "a".parse().unwrap();
-        let unreadable = vec![(Stored::FinalPosition(own.clone()), Unreadable::Newer(2))];
+        let unreadable = vec![(Stored::FinalPosition(own.clone()), Newer(2))];
         assert_eq!(lower_bound((&own, None), None, Data::Void, &Durable { unreadable, ..durable() }), None);
     }
 

@@ -15,6 +15,7 @@ use crate::policy::election::candidacy::{score_at_start, stands_again};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::eligibility::{Facts, is_eligible};
 use crate::policy::election::patience::{Noted, may_stand_again};
+use crate::policy::election::unreadable::objection_to_all;
 use crate::policy::election::words::objection_in_words;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::policy::stream;
@@ -91,7 +92,7 @@ impl<'a> Candidacy<'a> {
             }
         }
         // A node is not back until it has an instance (see `reinstates_itself`) and has checked the record.
-        let has_come = durable.is_some() && has_instance;
+        let has_come = has_instance && durable.is_some_and(|durable| objection_to_all(durable).is_none());
         let noted = if has_come { here::publish(self.cluster, deadline).map_err(Failure::of) } else { Ok(()) };
         let wanted = score_at_start(scores.get(&own).copied(), may_stand).map(|score| (own, Some(score)));
         scores::write(self.cluster, wanted.as_slice(), deadline).map_err(Failure::of).and(noted)

@@ -221,7 +221,8 @@ impl<'a> Confirmation<'a> {
     /// Notes which nodes are expected to follow this one.
     fn note_victory(&self, round: Round<'_>, position: Position) -> Elected {
         let Round { candidate: own, among, ballots, durable, .. } = round;
-        let voters: Vec<_> = ballots.iter().filter_map(electors).map(|(node, _)| node.clone()).collect();
+        let voted = ballots.iter().filter(|(_, ballot)| !matches!(ballot, Ballot::Final(..)));
+        let voters: Vec<_> = voted.map(|(node, _)| node.clone()).collect();
         let last = durable.record.as_ref().map(|record| &record.primary);
         let followers = voters.iter().chain(last).filter(|node| *node != own).map(ToString::to_string);
         self.notes.change(|notes| notes.followers = followers.collect());

@@ -16,6 +16,7 @@ use crate::policy::election::doubt::{Facts, doubts_in_minority, doubts_on_return
 use crate::policy::election::durable::Durable;
 use crate::policy::election::not_streaming::{Step, step};
 use crate::policy::election::scores::GRACE;
+use crate::policy::election::unreadable::objection_to_all;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
@@ -112,6 +113,10 @@ impl<'a> Exclusion<'a> {
         durable: &Durable,
         deadline: Deadline,
     ) -> Result<Option<Objection>, Failure> {
+        // Nothing is settled, so that the node is still judged once it can read the entry.
+        if let found @ Some(_) = objection_to_all(durable) {
+            return Ok(found);
+        }
         let timeline = self.timelines.own_timeline(deadline).known();
         let mut on_record = self.ledger.on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
         let is_judged = !on_record.lacks.contains_key(own);

@@ -17,12 +17,14 @@ use crate::cluster::{Cluster, ballots, ledger, scores};
 use crate::ocf::Request;
 use crate::policy::election::ballots::is_complete;
 use crate::policy::election::ballots::vote_of;
+use crate::policy::election::candidacy::Objection;
 use crate::policy::election::correction::correct;
 use crate::policy::election::correction::{Scores, are_corrected};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::patience::times_picked;
 use crate::policy::election::patience::{Noted, begin, is_over, voters};
 use crate::policy::election::rules::{Verdict, insists};
+use crate::policy::election::unreadable::objection_before_votes;
 use crate::policy::election::words::verdict_in_words;
 use crate::survey::election::{Count, Round};
 use crate::survey::node::Node;
@@ -78,8 +80,12 @@ impl<'a> Election<'a> {
         let scores = if picked > 1 { self.scores_before() } else { Scores::new() };
         let durable = self.voter.cast_vote(&own, &among)?;
         let ballots = ballots::read_all(self.cluster, self.deadline).map_err(Failure::of)?;
-        if !is_complete(candidate, &among, &ballots) {
-            return Ok(());
+        if !is_complete(&own, candidate, &among, &ballots) {
+            // The last node to vote would not raise this objection.
+            let durable = durable.and_then(Result::ok).unwrap_or_default();
+            let found = objection_before_votes(&among, &ballots, &durable).filter(|_| own == *candidate);
+            return found
+                .map_or(Ok(()), |objection| self.carry_out(&Verdict::Barred { objection }, candidate, &scores));
         }
         let (vote, nothing) = (vote_of(candidate, &ballots), Durable::default());
         let round =
@@ -93,6 +99,10 @@ impl<'a> Election<'a> {
         let durable = durable.unwrap_or_else(|| ledger::read(self.cluster, self.deadline).map_err(Failure::of))?;
         let round = Round { durable: &durable, ..round };
         let mut verdict = self.judge_and_note_voters(round)?;
+        // The candidate's agent may be able to read it.
+        if own != *candidate && matches!(verdict, Verdict::Barred { objection: Objection::Unreadable { .. } }) {
+            return Ok(());
+        }
         if let Verdict::Yield { theirs, ours, .. } = &verdict {
             if insists(picked, *theirs, ours) && are_corrected(&scores, candidate, &verdict) {
                 verdict = self.judge_and_note_voters(Round { insists: true, ..round })?;

@@ -15,7 +15,7 @@ use crate::ocf::Request;
 use crate::policy::election::not_streaming::went_unmonitored;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
-use crate::types::Failure;
+use crate::types::{Failure, Record};
 
 /// How often the time of the last monitor is saved, so that not every monitor has to write.
 const BETWEEN_NOTES_MS: i64 = 30_000;
@@ -92,22 +92,23 @@ impl<'a> Unmonitored<'a> {
     }
 
     /// Records the last primary's final position. Pacemaker promotes another node as soon as it learns that this server
-    /// is down, and runs no action here until the maintenance ends.
+    /// is down, and runs no action here until the maintenance ends. A newer record may name this node.
     fn record_in_maintenance(&self, deadline: Deadline) {
         let record = record::read(self.cluster, deadline).ok().flatten();
-        if record.is_some_and(|record| self.node.name().is_ok_and(|own| own == record.primary)) {
+        let is_own = |record: Record| self.node.name().is_ok_and(|own| own == record.primary);
+        if record.is_some_and(|record| record.ok().is_none_or(is_own)) {
             self.final_position.record_unstopped();
         }
     }
 
     fn disqualify_unmonitored(&self) -> Result<(), Failure> {
         let (own, deadline) = (self.node.name()?, self.deadline.at_most(TIME));
-        let Some(last) = record::read(self.cluster, deadline).map_err(Failure::of)?.map(|record| record.primary) else {
-            return Ok(());
+        let record = record::read(self.cluster, deadline).map_err(Failure::of)?;
+        let last = match &record {
+            Some(Ok(record)) if record.primary != own => record.primary.as_str(),
+            Some(Err(_)) => "another node",
+            Some(Ok(_)) | None => return Ok(()),
         };
-        if last == own {
-            return Ok(());
-        }
         let why =
             format!("its server was found down after a period without monitors, and {last} may have written more WAL");
         self.exclusion.disqualify_self(why, deadline)

@@ -15,7 +15,6 @@ use crate::policy::election::disqualification::{Plan, View, plan};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::is_record_stale;
 use crate::policy::election::scores::Connected;
-use crate::policy::election::unreadable::may_replace_record;
 use crate::survey::primary::Primaries;
 use crate::sys::{Deadline, ms_since_boot, utc_now};
 use crate::types::{Gather, Lsn, NodeName, Position, Score, Stored, Timeline};
@@ -149,7 +148,7 @@ impl<'a> Disqualifications<'a> {
     }
 
     fn is_out_of_date(&self, durable: &Durable, own: &NodeName, timeline: Timeline, deadline: Deadline) -> bool {
-        if durable.why_unreadable(&Stored::Record).is_some_and(|why| !may_replace_record(why)) {
+        if durable.why_unreadable(&Stored::Record).is_some() {
             return false;
         }
         let record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));

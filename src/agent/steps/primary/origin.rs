@@ -9,7 +9,7 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::election::lineage::Lineage;
-use crate::cluster::{Cluster, record};
+use crate::cluster::{Cluster, ClusterError, record};
 use crate::instance::files::promise;
 use crate::instance::process::progress;
 use crate::instance::server::standbys;
@@ -19,7 +19,7 @@ use crate::policy::election::origin::{Facts, Origin, made_by_hand, origin, write
 use crate::survey::node::Node;
 use crate::survey::timeline::{QUESTIONS, Timelines};
 use crate::sys::Deadline;
-use crate::types::{Failure, History, Position, Timeline};
+use crate::types::{Failure, History, Position, Stored, Timeline};
 
 /// Finds out who promoted this server.
 pub(crate) struct Provenance<'a> {
@@ -56,11 +56,20 @@ impl<'a> Provenance<'a> {
         let own = self.node.name()?;
         let timeline = standbys::sending(session, deadline).map_err(Failure::of)?.timeline;
         let record = record::read(self.cluster, deadline).map_err(Failure::of)?;
-        let primaries = record::published(self.cluster, deadline).map_err(Failure::of)?;
-        let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
-        let primary_elsewhere = primaries.iter().any(|record| record.primary != own);
+        let primaries = match record::published_unless_newer_of(self.cluster, Some(&own), deadline) {
+            Err(ClusterError::Unreadable(_)) => None,
+            primaries => Some(primaries.map_err(Failure::of)?),
+        };
+        let primary_elsewhere = primaries.as_ref().is_none_or(|all| all.iter().any(|record| record.primary != own));
         let by_hand = promise::timeline_by_hand(self.instance).is_some_and(|noted| noted.timeline == timeline);
         let was_ordered = !by_hand && promise::own_timeline(self.instance) == Some(timeline);
+        let record = match record.transpose() {
+            Ok(record) => record,
+            Err(_) if was_ordered && !primary_elsewhere => None,
+            // It is no proof of a manual promotion either, after which this instance's WAL would not count.
+            Err(why) => return Err(Failure::generic(format!("{} {why}", Stored::Record))),
+        };
+        let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
         let facts = Facts { own: &own, timeline, record: last, was_ordered, by_hand, primary_elsewhere };
         let found = origin(&facts, || self.timelines.continues_from_stop(timeline, deadline));
         self.notes.change(|notes| match found {
@@ -71,7 +80,7 @@ impl<'a> Provenance<'a> {
         if found == Origin::Ours && by_hand {
             self.lineage.forget_timeline_by_hand();
         }
-        match (found, record.as_ref().or(primaries.first())) {
+        match (found, record.as_ref().or(primaries.as_ref().and_then(|all| all.first()))) {
             (Origin::ByHand, Some(theirs)) => self.note_timeline_by_hand(session, timeline, &theirs.history, deadline),
             (Origin::ByHand, None) => {}
             (Origin::Ours, _) => self.note_wrote_on(None, deadline),

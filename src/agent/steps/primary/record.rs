@@ -12,10 +12,9 @@ use crate::instance::wal::timelines;
 use crate::instance::{Instance, Sending, Session};
 use crate::ocf::Request;
 use crate::policy::election::durable::Durable;
-use crate::policy::election::unreadable::may_replace_record;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, Running};
-use crate::types::{Failure, Record, Stored, Timeline, Unreadable};
+use crate::types::{Failure, Record, Stored, Timeline};
 
 /// Publishes this primary's timeline and oldest WAL.
 pub(crate) struct Publisher<'a> {
@@ -70,12 +69,11 @@ impl<'a> Publisher<'a> {
             timelines::history_of(self.instance, timeline, control.segment_size, deadline).map_err(Failure::of)?;
         let stored = match read {
             Some(read) => read.why_unreadable(&Stored::Record).map(Err).or(read.record.map(Ok)),
-            None => record::read_versioned(self.cluster, deadline).map_err(Failure::of)?,
+            None => record::read(self.cluster, deadline).map_err(Failure::of)?,
         };
-        let (written, may_write) = match stored.transpose() {
-            Ok(written) => (written, true),
-            Err(why) => (None, self.replaces_unreadable(why)),
-        };
+        let stored = stored.transpose();
+        let stored = stored.map_err(|why| log::warn!("not updating the record, which {why}"));
+        let (may_write, written) = (stored.is_ok(), stored.unwrap_or_default());
         let known = written.as_ref().filter(|record| record.system == control.system);
         let history = known.map_or(history.clone(), |record| history.with_ids_of(&record.history));
         let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
@@ -87,16 +85,6 @@ impl<'a> Publisher<'a> {
             record::write(self.cluster, &record, deadline).map_err(Failure::of)?;
         }
         publishing.finish(deadline).map(drop).map_err(Failure::of)
-    }
-
-    /// Whether a record that cannot be read is replaced. Either way it is logged.
-    fn replaces_unreadable(&self, why: Unreadable) -> bool {
-        let replaces = may_replace_record(why);
-        match replaces {
-            true => log::warn!("{} {why}; replacing it", Stored::Record),
-            false => log::warn!("not updating the record: {}", record::unreadable(self.cluster, why)),
-        }
-        replaces
     }
 
     /// Withdraws the timeline and oldest WAL that this node published as a primary.

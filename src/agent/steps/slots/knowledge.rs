@@ -15,7 +15,7 @@ use crate::policy::slots::plan::{left_behind, needs_look};
 use crate::policy::slots::primary_slot::{View, needs_published_hold};
 use crate::policy::slots::view::Volume;
 use crate::sys::ms_since_boot;
-use crate::types::{Gather, Hold, Lsn, Members, NodeName, Role, SlotName, Versioned};
+use crate::types::{Gather, Hold, Lsn, Members, NodeName, Role, SlotName};
 
 /// How often a standby asks for the primary's published hold while it lacks what it needs.
 const BETWEEN_HOLD_READS: Duration = Duration::from_secs(60);
@@ -134,7 +134,6 @@ pub(super) fn refresh_hold(
     let word = hold::of_primary(keeper.cluster, keeper.deadline.at_most(QUESTION));
     let word = word.map_err(|error| warn_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
     keeper.notes.refused.remove(READ_HOLD);
-    let word = word.and_then(|hold| readable(keeper, hold));
     if for_name {
         keeper.notes.name_asked_ms = Some(ms_since_boot());
     }
@@ -143,16 +142,6 @@ pub(super) fn refresh_hold(
     }
     keeper.notes.look_failed_ms = word.is_none().then(ms_since_boot);
     Some(word)
-}
-
-/// A hold that cannot be read moves no slot. That is logged once.
-fn readable(keeper: &mut Keeper<'_>, hold: Versioned<Hold>) -> Option<Hold> {
-    const MOVE: &str = "advance the replication slots";
-    match &hold {
-        Ok(_) => drop(keeper.notes.refused.remove(MOVE)),
-        Err(why) => warn_once(&mut keeper.notes, MOVE, &format!("the primary's published hold {why}")),
-    }
-    hold.ok()
 }
 
 fn wants_hold_for_name(keeper: &Keeper<'_>, not_streaming_for: Duration) -> bool {
