@@ -37,7 +37,7 @@
 //! |---|---|
 //! | [`types`] | Values: positions, histories, votes, scores, exit codes. |
 //! | [`parameters`] | One table. The meta-data, README's table and the manual page are made from it. |
-//! | [`policy`] | The decisions: facts in, verdict out. Each file opens with its rules and has the tests that prove them. |
+//! | [`policy`] | The decisions: facts in, verdict out. A file with rules opens with them, and tests prove them. |
 //! | [`sys`] | Programs, privileges, deadlines, the log. The only `unsafe`. |
 //! | [`instance`] | The local PostgreSQL, as modules of functions. It knows nothing of Pacemaker. |
 //! | [`cluster`] | Pacemaker's tools, and the formats of all that agents exchange ([`cluster::formats`]). |
@@ -58,6 +58,7 @@
 //!    `promote` asks once more.
 //! 2. [`policy/election/rules.rs`](policy::election::rules): the eight rules that give the verdict. `Promote` carries
 //!    its grounds: the candidate's position, every other node's, and why a missing node was not waited for.
+//!    [`survey/election.rs`](survey::election) refuses before them: for an unreadable entry, or an unheard last primary.
 //! 3. [`policy/election/words.rs`](policy::election::words): the verdict as the log line `election of NODE: ...`.
 //!
 //! # What happens to a returning node?

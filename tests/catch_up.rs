@@ -293,7 +293,7 @@ fn a_best_node_that_is_lost_meanwhile_is_not_waited_for() {
     wait_until("it is under way", || case.marker().exists());
     case.cluster.attributes.lose("srv2");
     let promoted = flight.finish().expect_code(0);
-    assert_eq!(promoted.logged("srv2 left the cluster while its WAL was being fetched"), 1, "{promoted:#?}");
+    assert_eq!(promoted.logged("srv2 left the election while its WAL was being fetched"), 1, "{promoted:#?}");
     assert_eq!(case.behind.seen(), Seen::Primary);
     case.assert_settings_are_back();
 }

@@ -134,7 +134,7 @@ fn every_file_that_is_linked_or_named_exists() {
 fn the_manual_has_the_parts_that_the_messages_name() {
     let sources: String = files_below(&path("src")).iter().map(|file| read(file)).collect();
     let page = read(&path("packaging/man/pgbaton-rejoin.7"));
-    for section in ["RIGHTS", "ENDING A RETURN BY HAND"] {
+    for section in ["RIGHTS", "ABANDONING A REJOIN"] {
         assert!(page.contains(&format!("\n.Sh {section}\n")), "{section}");
         assert!(sources.contains(&format!("{section} in pgbaton-rejoin(7)")), "{section}");
     }

@@ -36,7 +36,7 @@ use crate::sys::{IdentityError, Owner};
 use process::scanner::LastLook;
 
 /// The only entry of a new file system.
-pub(crate) const LOST_AND_FOUND: &str = "lost+found";
+pub(in crate::instance) const LOST_AND_FOUND: &str = "lost+found";
 
 /// The instance as the parameters describe it.
 #[derive(Clone, Debug)]

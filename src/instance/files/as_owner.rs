@@ -26,7 +26,7 @@ type Made = Box<dyn Any + Send>;
 
 /// Runs `work` in a thread with the rights of the instance's system user. A file system that hangs blocks that thread
 /// and its process, which nobody waits for ([`crate::sys::apart`]), but not the caller.
-pub(crate) fn run<T: Send + 'static>(
+pub(in crate::instance) fn run<T: Send + 'static>(
     instance: &Instance,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
     deadline: Deadline,

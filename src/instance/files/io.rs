@@ -13,17 +13,17 @@ const LIMIT: u64 = 8192;
 
 /// Reads a regular file up to a limit. A link, pipe or device in its place is an error, because it could block a
 /// monitor.
-pub(crate) fn read_small(path: &Path) -> io::Result<String> {
+pub(in crate::instance) fn read_small(path: &Path) -> io::Result<String> {
     read_up_to(path, LIMIT)
 }
 
 /// Like [`read_small`], with a limit in bytes.
-pub(crate) fn read_up_to(path: &Path, limit: u64) -> io::Result<String> {
+pub(in crate::instance) fn read_up_to(path: &Path, limit: u64) -> io::Result<String> {
     read_bytes(path, limit).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Like [`read_up_to`], for binary files.
-pub(crate) fn read_bytes(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
+pub(in crate::instance) fn read_bytes(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     let file = OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)?;
     if !file.metadata()?.is_file() {
         return Err(ErrorKind::InvalidInput.into());
@@ -35,24 +35,24 @@ pub(crate) fn read_bytes(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
 }
 
 /// The sibling of a path whose name has this suffix appended.
-pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
+pub(in crate::instance) fn beside(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(suffix);
     path.with_file_name(name)
 }
 
 /// Makes the entries of a directory durable.
-pub(crate) fn sync_directory(directory: &Path) -> io::Result<()> {
+pub(in crate::instance) fn sync_directory(directory: &Path) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
 /// Makes the entries of the directory that holds `path` durable.
-pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
+pub(in crate::instance) fn sync_parent(path: &Path) -> io::Result<()> {
     sync_directory(path.parent().unwrap_or(Path::new("/")))
 }
 
 /// Writes and syncs a new file, but not its directory entry. A leftover from a killed process is replaced.
-pub(crate) fn write_temporary(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<File> {
+pub(in crate::instance) fn write_temporary(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<File> {
     let _ = fs::remove_file(path);
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
     file.write_all(bytes)?;
@@ -61,14 +61,14 @@ pub(crate) fn write_temporary(path: &Path, mode: u32, bytes: &[u8]) -> io::Resul
 }
 
 /// Replaces a file atomically, through a temporary name.
-pub(crate) fn replace(path: &Path, temporary: &Path, mode: u32, bytes: &[u8]) -> io::Result<()> {
+pub(in crate::instance) fn replace(path: &Path, temporary: &Path, mode: u32, bytes: &[u8]) -> io::Result<()> {
     write_temporary(temporary, mode, bytes)?;
     fs::rename(temporary, path)?;
     sync_parent(path)
 }
 
 /// Creates something under a temporary name, then renames it to `to`.
-pub(crate) fn in_place_of(to: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+pub(in crate::instance) fn in_place_of(to: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     let temporary = beside(to, ".pgbaton-new");
     remove_file(&temporary)?;
     make(&temporary)?;
@@ -78,7 +78,7 @@ pub(crate) fn in_place_of(to: &Path, make: impl FnOnce(&Path) -> io::Result<()>)
 }
 
 /// Removes a file, if it is there.
-pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
+pub(in crate::instance) fn remove_file(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
         _ => Ok(()),

@@ -11,7 +11,7 @@ use crate::types::Gather;
 
 /// Distinguishes an instance from a later one at the same path, by a directory that PostgreSQL creates once and no
 /// rewind recreates. Its inode number may be reused, so its creation time is included where the file system records it.
-pub(crate) fn identity(data: &Path) -> Option<String> {
+pub(in crate::instance) fn identity(data: &Path) -> Option<String> {
     let found = fs::metadata(data.join("global")).ok()?;
     let born = found.created().ok().and_then(|born| born.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
     Some(format!("{} {}", found.ino(), born.as_nanos()))
@@ -23,8 +23,8 @@ pub(crate) fn marker_path(data: &Path) -> PathBuf {
     beside(data, ".rejoin")
 }
 
-pub(crate) const VERSION: &str = "PG_VERSION";
-pub(crate) const ABANDONED: &str = "PG_VERSION.abandoned";
+pub(in crate::instance) const VERSION: &str = "PG_VERSION";
+pub(in crate::instance) const ABANDONED: &str = "PG_VERSION.abandoned";
 
 /// Whether an administrator abandoned a rejoin and left a directory that is not a usable instance.
 #[must_use]
@@ -32,30 +32,30 @@ pub fn was_abandoned(data: &Path) -> bool {
     !data.join(VERSION).exists() && fs::symlink_metadata(data.join(ABANDONED)).is_ok()
 }
 
-pub(crate) const PREFIX: &str = ".pgbaton-copy-";
+pub(in crate::instance) const PREFIX: &str = ".pgbaton-copy-";
 
 /// Whether this is the name of a staging directory.
-pub(crate) fn is_name(name: &str) -> bool {
+pub(in crate::instance) fn is_name(name: &str) -> bool {
     name.strip_prefix(PREFIX).is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_hexdigit()))
 }
 
 /// The sorted names in a directory; empty if it cannot be read.
-pub(crate) fn entries(directory: &Path) -> Vec<OsString> {
+pub(in crate::instance) fn entries(directory: &Path) -> Vec<OsString> {
     let names = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.file_name());
     names.into_set().into_iter().collect()
 }
 
 /// The first entry of a directory that matches, for messages.
-pub(crate) fn first(directory: &Path, is_so: impl Fn(&OsString) -> bool) -> Option<String> {
+pub(in crate::instance) fn first(directory: &Path, is_so: impl Fn(&OsString) -> bool) -> Option<String> {
     Some(entries(directory).iter().find(|name| is_so(name))?.to_string_lossy().into_owned())
 }
 
 /// The first entry of a directory that is not a staging directory.
-pub(crate) fn first_foreign(directory: &Path) -> Option<String> {
+pub(in crate::instance) fn first_foreign(directory: &Path) -> Option<String> {
     first(directory, |name| !is_name(&name.to_string_lossy()))
 }
 
 /// Whether a directory holds anything besides the agent's staging directories.
-pub(crate) fn is_in_use(directory: &Path) -> bool {
+pub(in crate::instance) fn is_in_use(directory: &Path) -> bool {
     first_foreign(directory).is_some()
 }

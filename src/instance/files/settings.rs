@@ -60,7 +60,7 @@ pub fn hba_file(instance: &Instance, deadline: Deadline) -> Option<(PathBuf, Str
 ///
 /// # Errors
 /// When one of the settings cannot be read.
-pub(crate) fn read_for(
+pub(in crate::instance) fn read_for(
     instance: &Instance,
     data: &Path,
     names: &[&'static str],

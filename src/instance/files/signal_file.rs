@@ -16,7 +16,7 @@ use crate::instance::Instance;
 use crate::sys::{Deadline, IdentityError};
 
 /// The file that turns the next start into an archive recovery.
-pub(crate) const RECOVERY_SIGNAL: &str = "recovery.signal";
+pub(in crate::instance) const RECOVERY_SIGNAL: &str = "recovery.signal";
 
 /// Why a file could not be prepared for a start.
 #[derive(Debug, thiserror::Error)]
@@ -67,7 +67,7 @@ pub fn write_standby_signal(instance: &Instance, deadline: Deadline) -> Result<(
     in_data_directory(instance, "standby.signal", make_standby, deadline)
 }
 
-pub(crate) fn in_data_directory(
+pub(in crate::instance) fn in_data_directory(
     instance: &Instance,
     name: &str,
     work: impl FnOnce(&Path) -> io::Result<()> + Send + 'static,
@@ -86,7 +86,7 @@ pub(crate) fn in_data_directory(
 /// Creates `standby.signal` and removes any `recovery.signal`. PostgreSQL ignores the latter while the former exists,
 /// and a promotion removes only the file it used (`readRecoverySignalFile` in xlog.c and xlogrecovery.c). A leftover
 /// would turn the next start without `standby.signal` into an archive recovery.
-pub(crate) fn make_standby(directory: &Path) -> io::Result<()> {
+pub(in crate::instance) fn make_standby(directory: &Path) -> io::Result<()> {
     create(directory)?;
     match fs::remove_file(directory.join(RECOVERY_SIGNAL)) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),

@@ -2,7 +2,7 @@
 
 /// Splits at blanks; single and double quotes group, a backslash takes the next character literally.
 /// Nothing is expanded. `None` when a quote is not closed.
-pub(crate) fn split(text: &str) -> Option<Vec<String>> {
+pub(in crate::instance) fn split(text: &str) -> Option<Vec<String>> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut quote: Option<char> = None;

@@ -58,7 +58,7 @@ pub fn end_of_wal(instance: &Instance, session: &Session, deadline: Deadline) ->
 fn vote_by(instance: &Instance, facts: &Facts, deadline: Deadline) -> Vote {
     match known(facts, |end| timeline_at(instance, end, facts.segment_size)) {
         Known::Vote(vote) => vote,
-        Known::AtLeast(vote) => vote_by_files(instance, vote, facts, deadline),
+        Known::AtLeast(position) => vote_by_files(instance, position, facts, deadline),
         Known::Nothing => by_files::vote(instance, deadline),
     }
 }

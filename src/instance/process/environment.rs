@@ -17,7 +17,7 @@ const COMMON: &str = "/etc/postgresql-common/environment";
 const READING: Duration = Duration::from_secs(1);
 
 /// Adds the server's variables to a program. The file is read as the instance's system user, who may own it.
-pub(crate) fn as_server(instance: &Instance, program: Program) -> Program {
+pub(in crate::instance) fn as_server(instance: &Instance, program: Program) -> Program {
     let options = words::split(&instance.parameters.start_opts).unwrap_or_default();
     let Some(own) = config_file(&options).map(|config| config.with_file_name("environment")) else {
         return program;

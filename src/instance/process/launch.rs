@@ -16,7 +16,7 @@ use crate::sys::{Deadline, IdentityError, Program, ProgramError, cut_log_file, d
 
 /// `pg_rewind` needs this unless data checksums are on, which cost as much WAL. `start_opts` come later and override
 /// it.
-pub(crate) const REWINDABLE: [&str; 2] = ["-c", "wal_log_hints=on"];
+pub(in crate::instance) const REWINDABLE: [&str; 2] = ["-c", "wal_log_hints=on"];
 
 /// The time and size limits for reading the end of the logging collector's file.
 const READING: Duration = Duration::from_secs(1);
@@ -104,7 +104,7 @@ fn collected(data: &Path, before: Option<(String, u64)>) -> io::Result<String> {
 
 /// Before version 15, recovery fails without the statistics directory (`pgstat_reset_all`). In Debian's layout that is
 /// below `/run` and gone after a reboot.
-pub(crate) fn make_statistics_directory(instance: &Instance) {
+pub(in crate::instance) fn make_statistics_directory(instance: &Instance) {
     if data_directory::major_version(instance).is_none_or(|major| major >= 15) {
         return;
     }
@@ -157,7 +157,7 @@ pub fn last_words(instance: &Instance, server: &Launched) -> String {
     line.trim().chars().take(300).collect()
 }
 
-pub(crate) fn log_error(instance: &Instance, cause: io::Error) -> LaunchError {
+pub(in crate::instance) fn log_error(instance: &Instance, cause: io::Error) -> LaunchError {
     LaunchError::Log { file: instance.log_file.display().to_string(), cause }
 }
 
@@ -167,6 +167,6 @@ pub fn cut_log(instance: &Instance) {
     let _ = cut_log_file(&instance.log_file);
 }
 
-pub(crate) fn open_log(instance: &Instance) -> io::Result<File> {
+pub(in crate::instance) fn open_log(instance: &Instance) -> io::Result<File> {
     open_log_file(&instance.log_file)
 }

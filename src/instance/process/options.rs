@@ -20,7 +20,7 @@ pub fn keeps_to(instance: &Instance, timeline: Timeline) -> bool {
     arguments(instance).is_some_and(|arguments| arguments.contains(&option))
 }
 
-pub(crate) fn arguments(instance: &Instance) -> Option<Vec<String>> {
+pub(in crate::instance) fn arguments(instance: &Instance) -> Option<Vec<String>> {
     let line = fs::read(format!("/proc/{}/cmdline", processes::postmaster(instance)?)).ok()?;
     Some(line.split(|byte| *byte == 0).map(|argument| String::from_utf8_lossy(argument).into_owned()).collect())
 }

@@ -12,7 +12,7 @@ use crate::sys::take_out_of_sessions;
 
 /// The server processes of the data directory. Resolving its path takes 30 system calls, so that is repeated only when
 /// the directory or its owner has changed.
-pub(crate) fn of(instance: &Instance) -> Processes {
+pub(in crate::instance) fn of(instance: &Instance) -> Processes {
     let last_look = || instance.last_look.lock().unwrap_or_else(PoisonError::into_inner);
     let known = last_look().clone();
     known.filter(Processes::is_current).unwrap_or_else(|| {
@@ -62,6 +62,6 @@ pub fn postmaster(instance: &Instance) -> Option<i32> {
 }
 
 /// Whether a login waits for a lock. If so, the server is alive even though it does not answer.
-pub(crate) fn login_waits_for_lock(instance: &Instance) -> bool {
+pub(in crate::instance) fn login_waits_for_lock(instance: &Instance) -> bool {
     of(instance).all().iter().any(|pid| is_waiting_login(&title(*pid)))
 }

@@ -7,7 +7,7 @@ use crate::sys::read_text;
 
 /// Picks the postmaster when `postmaster.pid` does not name it: its children have changed their command line to
 /// `postgres: ...`.
-pub(crate) fn postmaster_among(pids: &[i32]) -> Option<i32> {
+pub(in crate::instance) fn postmaster_among(pids: &[i32]) -> Option<i32> {
     let is_child = |pid: &i32| {
         let title = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         title.starts_with(b"postgres: ") || title.is_empty()
@@ -16,7 +16,7 @@ pub(crate) fn postmaster_among(pids: &[i32]) -> Option<i32> {
 }
 
 /// The process title, with runs of blanks collapsed: version 12 puts several between some words.
-pub(crate) fn title(pid: i32) -> String {
+pub(in crate::instance) fn title(pid: i32) -> String {
     let text = read_text(format!("/proc/{pid}/cmdline")).unwrap_or_default().replace('\0', " ");
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -30,7 +30,7 @@ pub(super) fn is_waiting_login(title: &str) -> bool {
 
 /// Whether this is the title of a client backend: `postgres: user database host(port) idle`, with the host `[local]`
 /// for a socket (`BackendInitialize`). The only other titles with a host are those of WAL senders.
-pub(crate) fn is_client(title: &str) -> bool {
+pub(in crate::instance) fn is_client(title: &str) -> bool {
     let has_port = |word: &str| word.ends_with(')') && word.contains('(');
     // The text before the last colon may include a `cluster_name`, which can contain anything.
     let mut words = title.rsplit(": ").next().unwrap_or_default().split_whitespace();
@@ -60,7 +60,7 @@ fn state(process: &Path) -> Option<char> {
 }
 
 /// Whether the process was stopped by SIGSTOP or a debugger. It then reacts only to SIGKILL.
-pub(crate) fn is_suspended(pid: i32) -> bool {
+pub(in crate::instance) fn is_suspended(pid: i32) -> bool {
     matches!(state(Path::new(&format!("/proc/{pid}"))), Some('T' | 't'))
 }
 

@@ -12,7 +12,7 @@ use crate::sys::{ms_since_boot, read_text};
 use crate::types::{Gather, PostmasterStatus};
 
 /// The interval between two samples.
-pub(crate) const STEP: Duration = Duration::from_millis(200);
+pub(in crate::instance) const STEP: Duration = Duration::from_millis(200);
 
 /// A clock tick, as `/proc` counts.
 const MS_PER_TICK: u64 = 10;
@@ -198,7 +198,7 @@ fn workers(instance: &Instance) -> Vec<i32> {
     all.into_iter().filter(|pid| Some(*pid) != postmaster && !is_titled(*pid, "logger")).collect()
 }
 
-pub(crate) fn titled(instance: &Instance, titles: &[&str]) -> Vec<i32> {
+pub(in crate::instance) fn titled(instance: &Instance, titles: &[&str]) -> Vec<i32> {
     let is_meant = |pid: &i32| titles.iter().any(|title| is_titled(*pid, title));
     processes::of(instance).all().into_iter().filter(is_meant).collect()
 }

@@ -19,7 +19,7 @@ use crate::sys::{Owner, Ownership, ProcessHandle, is_on_another_server, runs_as}
 
 /// Identifies the processes of one data directory.
 #[derive(Clone, Debug)]
-pub(crate) struct Processes {
+pub(in crate::instance) struct Processes {
     path: PathBuf,
     /// The path as configured.
     name: PathBuf,
@@ -31,7 +31,7 @@ pub(crate) struct Processes {
 }
 
 /// The cached result of resolving the data directory.
-pub(crate) type LastLook = Arc<Mutex<Option<Processes>>>;
+pub(in crate::instance) type LastLook = Arc<Mutex<Option<Processes>>>;
 
 impl Processes {
     /// The processes of this data directory, which may be gone or unmounted.
@@ -49,7 +49,7 @@ impl Processes {
     }
 
     /// The owner of the directory, unless another user's link leads to it.
-    pub(crate) fn owner(&self) -> Option<u32> {
+    pub(in crate::instance) fn owner(&self) -> Option<u32> {
         match self.ownership {
             Ownership::Of(uid) => Some(uid),
             Ownership::Misled | Ownership::Unknown => None,
@@ -57,14 +57,14 @@ impl Processes {
     }
 
     /// Whether this process is alive and one of the server's. A zombie is not: it holds nothing.
-    pub(crate) fn is_server(&self, pid: i32) -> bool {
+    pub(in crate::instance) fn is_server(&self, pid: i32) -> bool {
         let process = PathBuf::from(format!("/proc/{pid}"));
         is_postgres(&process) && is_alive(&process) && self.is_owners(pid) && self.works_here(&process)
     }
 
     /// Like [`Processes::is_server`] for the process that `postmaster.pid` names, but cached: an action asks often, and
     /// a postmaster stays one as long as it lives.
-    pub(crate) fn is_postmaster(&self, pid: i32) -> bool {
+    pub(in crate::instance) fn is_postmaster(&self, pid: i32) -> bool {
         let known = || self.postmaster.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(now) = begin_of_live(pid).map(|begin| (pid, begin)) else { return false };
         let is_known = *known() == Some(now);
@@ -74,13 +74,13 @@ impl Processes {
     }
 
     /// Whether this process is alive and belongs to the server of another data directory.
-    pub(crate) fn is_strangers(&self, pid: i32) -> bool {
+    pub(in crate::instance) fn is_strangers(&self, pid: i32) -> bool {
         let process = PathBuf::from(format!("/proc/{pid}"));
         is_postgres(&process) && is_alive(&process) && !(self.is_owners(pid) && self.works_here(&process))
     }
 
     /// Every live server process of the data directory.
-    pub(crate) fn all(&self) -> Vec<i32> {
+    pub(in crate::instance) fn all(&self) -> Vec<i32> {
         let Ok(entries) = fs::read_dir("/proc") else { return Vec::new() };
         let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
         pids.filter(|pid| self.is_server(*pid)).collect()
@@ -88,7 +88,7 @@ impl Processes {
 
     /// Sends a signal to a server process, never to another that has reused its id: the process is pinned first and
     /// checked afterwards. A process that is gone is no error.
-    pub(crate) fn send(&self, pid: i32, signal: Signal) {
+    pub(in crate::instance) fn send(&self, pid: i32, signal: Signal) {
         let sent = ProcessHandle::of(pid).and_then(|process| match self.is_server(pid) {
             true => process.send(signal),
             false => Ok(()),

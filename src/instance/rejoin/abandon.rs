@@ -132,7 +132,7 @@ fn in_words(data: &Path, marker: &Marker) -> String {
         ),
         Task::Clone => format!(
             "abandoned; {data} is half cloned and cannot be started; the old data directory is kept as {kept}: to \
-             restore it, set rejoin=none, move {data} away and rename it back"
+             restore it, set rejoin=none, move {data} away and rename {kept} to {data}"
         ),
     }
 }

@@ -240,7 +240,7 @@ impl Marker {
     ///
     /// # Errors
     /// When the marker is damaged or of a newer version: the directory must not be started then.
-    pub(crate) fn read(data: &Path) -> io::Result<Option<Marker>> {
+    pub(in crate::instance) fn read(data: &Path) -> io::Result<Option<Marker>> {
         let path = marker_path(data);
         // No such file, or an impossible path.
         if fs::symlink_metadata(&path).is_err() {
@@ -386,7 +386,7 @@ impl Marker {
     }
 
     /// Writes the marker, durably and atomically.
-    pub(crate) fn write(&self, data: &Path) -> io::Result<()> {
+    pub(in crate::instance) fn write(&self, data: &Path) -> io::Result<()> {
         let version = Version::to_write(self.replayed.is_some());
         let text = serde_json::to_vec_pretty(&Marker { version, ..self.clone() })?;
         replace(&marker_path(data), &beside(data, ".rejoin.new"), 0o600, &text)
@@ -399,7 +399,7 @@ impl Marker {
 
     /// Forgets a rejoin that is done or was only planned. The marker of an earlier rejoin whose server has not answered
     /// yet is restored.
-    pub(crate) fn end(data: &Path) -> io::Result<()> {
+    pub(in crate::instance) fn end(data: &Path) -> io::Result<()> {
         match Marker::read(data)?.as_ref().and_then(Marker::done_before) {
             Some(done) if done.identity.is_none() || done.identity == identity(data) => done.write(data),
             _ => Marker::remove(data),
@@ -407,7 +407,7 @@ impl Marker {
     }
 
     /// Removes the marker, durably.
-    pub(crate) fn remove(data: &Path) -> io::Result<()> {
+    pub(in crate::instance) fn remove(data: &Path) -> io::Result<()> {
         let path = marker_path(data);
         match fs::remove_file(&path) {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(error),

@@ -166,7 +166,7 @@ fn name(text: &str) -> &str {
 }
 
 /// Reads a file that group and others must not be able to access, as libpq requires.
-pub(crate) fn read_private(path: &Path) -> Result<String, String> {
+pub(in crate::instance) fn read_private(path: &Path) -> Result<String, String> {
     use std::io::Read;
     use std::os::unix::fs::PermissionsExt;
     let open = |path| std::fs::OpenOptions::new().read(true).open(path);

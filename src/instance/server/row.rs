@@ -6,7 +6,7 @@ use postgres::{SimpleQueryMessage, SimpleQueryRow};
 
 /// The columns of a row with their names, as text; `None` for null.
 #[derive(Clone, Debug)]
-pub(crate) struct Row(Vec<(String, Option<String>)>);
+pub(in crate::instance) struct Row(Vec<(String, Option<String>)>);
 
 impl Row {
     /// The rows of all statements of a query, in order.
@@ -25,30 +25,30 @@ impl Row {
 
     /// A row for a test. Columns in `nulls` are null unless `values` has them.
     #[cfg(test)]
-    pub(crate) fn with(values: &[(&str, &str)], nulls: &str) -> Row {
+    pub(in crate::instance) fn with(values: &[(&str, &str)], nulls: &str) -> Row {
         let values = values.iter().map(|(name, value)| ((*name).to_owned(), Some((*value).to_owned())));
         Row(values.chain(nulls.split_whitespace().map(|name| (name.to_owned(), None))).collect())
     }
 
     /// The text of a column; `None` for null. A misspelled name fails the tests instead of passing for null.
-    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+    pub(in crate::instance) fn text(&self, name: &str) -> Option<&str> {
         let column = self.0.iter().find(|(column, _)| column == name);
         debug_assert!(column.is_some(), "the query has no column {name}");
         column?.1.as_deref()
     }
 
     /// The value of a column; `None` for null or for text that does not parse.
-    pub(crate) fn get<T: FromStr>(&self, name: &str) -> Option<T> {
+    pub(in crate::instance) fn get<T: FromStr>(&self, name: &str) -> Option<T> {
         self.text(name)?.parse().ok()
     }
 
     /// The value of a boolean column; `None` for null.
-    pub(crate) fn boolean(&self, name: &str) -> Option<bool> {
+    pub(in crate::instance) fn boolean(&self, name: &str) -> Option<bool> {
         self.text(name).map(|text| text == "t")
     }
 
     /// Whether a boolean column is true; null is not.
-    pub(crate) fn is_true(&self, name: &str) -> bool {
+    pub(in crate::instance) fn is_true(&self, name: &str) -> bool {
         self.boolean(name) == Some(true)
     }
 

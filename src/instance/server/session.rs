@@ -27,7 +27,7 @@ const FIRST_REPLY: Duration = Duration::from_millis(500);
 
 /// The reason given when logins wait for a lock. On a standby that has lost its primary, only a promotion ends the
 /// transaction.
-pub(crate) const LOCKED: &str =
+pub(in crate::instance) const LOCKED: &str =
     "its logins wait for a lock on a system catalog or the database; end the transaction that holds it, on the primary";
 
 /// An open connection.
@@ -100,7 +100,7 @@ impl Session {
     ///
     /// # Errors
     /// When the server refuses it, or has not answered at the deadline.
-    pub(crate) fn query(&self, sql: &str, deadline: Deadline) -> Result<Vec<Row>, SqlError> {
+    pub(in crate::instance) fn query(&self, sql: &str, deadline: Deadline) -> Result<Vec<Row>, SqlError> {
         let closed = |_| SqlError::Broken("the connection is closed".to_owned());
         self.queries.send(sql.to_owned()).map_err(closed)?;
         self.asked.set(self.asked.get() + 1);
@@ -108,17 +108,17 @@ impl Session {
     }
 
     /// Runs a query that returns at most one row.
-    pub(crate) fn row(&self, sql: &str, deadline: Deadline) -> Result<Option<Row>, SqlError> {
+    pub(in crate::instance) fn row(&self, sql: &str, deadline: Deadline) -> Result<Option<Row>, SqlError> {
         Ok(self.query(sql, deadline)?.into_iter().next())
     }
 
     /// Runs a query that returns one value; `None` for null or no row.
-    pub(crate) fn value(&self, sql: &str, deadline: Deadline) -> Result<Option<String>, SqlError> {
+    pub(in crate::instance) fn value(&self, sql: &str, deadline: Deadline) -> Result<Option<String>, SqlError> {
         Ok(self.row(sql, deadline)?.and_then(Row::into_value))
     }
 
     /// Runs a query that returns one boolean; null or no row counts as false.
-    pub(crate) fn is_true(&self, sql: &str, deadline: Deadline) -> Result<bool, SqlError> {
+    pub(in crate::instance) fn is_true(&self, sql: &str, deadline: Deadline) -> Result<bool, SqlError> {
         Ok(self.value(sql, deadline)?.as_deref() == Some("t"))
     }
 

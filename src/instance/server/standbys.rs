@@ -9,7 +9,7 @@ use crate::sys::Deadline;
 use crate::types::{Lsn, NodeName, SenderState, Timeline};
 
 /// Writes a record and flushes it, with a commit that waits for no standby. Every role may run it.
-pub(crate) const WRITE_A_RECORD: &str =
+pub(in crate::instance) const WRITE_A_RECORD: &str =
     "select set_config('synchronous_commit', 'local', true), pg_logical_emit_message(true, 'pgbaton', '')";
 
 /// A process that waits for a WAL flush shows the event `WALWrite` or `WALSync`, waits for a new file, or waits for the

@@ -33,12 +33,12 @@ pub fn has_more_in_archive(instance: &Instance, own: Position, deadline: Deadlin
 }
 
 /// Whether `restore_command` delivers this file in time.
-pub(crate) fn is_in_archive(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
+pub(in crate::instance) fn is_in_archive(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
     restore(instance, owner, name, &format!("rm {RESTORED}"), longest)
 }
 
 /// Restores a segment into `pg_wal` of a stopped instance. False if the archive does not deliver it in time.
-pub(crate) fn restore_segment(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
+pub(in crate::instance) fn restore_segment(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
     restore(instance, owner, name, &format!("mv {RESTORED} pg_wal/{name}"), longest)
 }
 

@@ -36,7 +36,7 @@ pub(super) struct Unreplayed {
 
 /// Turns the vote into an unknown one if the WAL has a break. The node must not be promoted, and its WAL beyond the
 /// break must not be given up. WAL up to `replayed` is not checked.
-pub(crate) fn unless_broken(
+pub(in crate::instance) fn unless_broken(
     instance: &Instance,
     vote: Vote,
     replayed: Option<Lsn>,
@@ -73,7 +73,11 @@ pub fn beyond_break(
 }
 
 /// Where the recovery of this stopped instance would end short of changes that its data files may hold.
-pub(crate) fn break_of_stopped(instance: &Instance, control: &ControlData, deadline: Deadline) -> Option<Lsn> {
+pub(in crate::instance) fn break_of_stopped(
+    instance: &Instance,
+    control: &ControlData,
+    deadline: Deadline,
+) -> Option<Lsn> {
     let end = reach::end_by_files(instance, control, deadline).ok().flatten().map(|found| found.end);
     find_break(instance, since_checkpoint(instance, end, control), u64::MAX, deadline).map(|(at, _)| at)
 }

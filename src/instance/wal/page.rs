@@ -19,7 +19,7 @@ const ALL_FLAGS: u16 = 0x000F;
 
 /// What the pages of an instance have in common.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Kind {
+pub(in crate::instance) struct Kind {
     pub segment_size: u64,
     /// Not checked where it is not known.
     pub system: Option<SystemId>,
@@ -27,7 +27,7 @@ pub(crate) struct Kind {
 
 impl Kind {
     /// By the control file.
-    pub(crate) fn of(control: &ControlData) -> Kind {
+    pub(in crate::instance) fn of(control: &ControlData) -> Kind {
         Kind { segment_size: control.segment_size, system: Some(control.system) }
     }
 }
@@ -55,9 +55,9 @@ impl Page {
         let info = u16::from_ne_bytes(at(&bytes, 2)?);
         let timeline = Timeline(u32::from_ne_bytes(at(&bytes, 4)?));
         let fits = u64::from_ne_bytes(at(&bytes, 8)?) == address && info & !ALL_FLAGS == 0;
-        let limit_to_cluster_history = timeline >= Timeline(1) && timeline <= youngest;
+        let in_line = timeline >= Timeline(1) && timeline <= youngest;
         let begins_segment = address % kind.segment_size.max(PAGE) == 0;
-        if !fits || !limit_to_cluster_history || begins_segment != (info & LONG_HEADER != 0) {
+        if !fits || !in_line || begins_segment != (info & LONG_HEADER != 0) {
             return None;
         }
         if begins_segment && !is_of(&bytes, kind)? {

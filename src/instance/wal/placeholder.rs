@@ -99,7 +99,7 @@ pub(super) fn rename_status(
     as_owner::run(instance, move || fs::rename(&from, &to), deadline)
 }
 
-pub(crate) fn number_of(name: &str) -> Option<u32> {
+pub(in crate::instance) fn number_of(name: &str) -> Option<u32> {
     let number = name.strip_suffix(".history").filter(|number| number.len() == 8)?;
     u32::from_str_radix(number, 16).ok()
 }

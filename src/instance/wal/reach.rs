@@ -24,7 +24,7 @@ pub fn has_begun_to_recover(instance: &Instance) -> bool {
 }
 
 /// The end of the WAL in the files from `begin` on, and at least `begin`.
-pub(crate) fn end_from(
+pub(in crate::instance) fn end_from(
     instance: &Instance,
     begin: Position,
     kind: Kind,
@@ -80,7 +80,7 @@ pub fn recovery_by_files(instance: &Instance, deadline: Deadline) -> Result<(Lsn
 
 /// The start of the segment that is being replayed or waited for, according to the process title
 /// (`update_process_title`).
-pub(crate) fn segment_by_title(instance: &Instance, segment_size: u64) -> Option<Lsn> {
+pub(in crate::instance) fn segment_by_title(instance: &Instance, segment_size: u64) -> Option<Lsn> {
     let servers = processes::of(instance).all();
     let segments = servers.iter().filter_map(|pid| segment_in(&title(*pid), segment_size));
     segments.max()
@@ -103,7 +103,7 @@ fn segment_in(title: &str, segment_size: u64) -> Option<Lsn> {
 
 /// The newest timeline that has the segment in which the WAL ends. A timeline without a history file is ignored: it is
 /// an abandoned one that came from an archive.
-pub(crate) fn timeline_of_segment(pg_wal: &Path, end: Lsn, segment_size: u64) -> Option<Timeline> {
+pub(in crate::instance) fn timeline_of_segment(pg_wal: &Path, end: Lsn, segment_size: u64) -> Option<Timeline> {
     let names = std::fs::read_dir(pg_wal).ok()?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
     let segments = names.filter_map(|name| parse_segment_name(&name, segment_size));
     let wanted = end.segment(segment_size);

@@ -12,13 +12,13 @@ pub(super) fn segment_name(timeline: Timeline, begin: Lsn, segment_size: u64) ->
 }
 
 /// The name of the segment with this number.
-pub(crate) fn name_of_segment(timeline: Timeline, number: u64, segment_size: u64) -> Option<String> {
+pub(in crate::instance) fn name_of_segment(timeline: Timeline, number: u64, segment_size: u64) -> Option<String> {
     let per_id = 0x1_0000_0000_u64.checked_div(segment_size)?;
     Some(format!("{:08X}{:08X}{:08X}", timeline.0, number.checked_div(per_id)?, number.checked_rem(per_id)?))
 }
 
 /// The timeline and the number of a segment by its file's name.
-pub(crate) fn parse_segment_name(name: &str, segment_size: u64) -> Option<(Timeline, u64)> {
+pub(in crate::instance) fn parse_segment_name(name: &str, segment_size: u64) -> Option<(Timeline, u64)> {
     if name.len() != 24 || !name.bytes().all(|b| b.is_ascii_hexdigit()) {
         return None;
     }
@@ -31,7 +31,7 @@ pub(crate) fn parse_segment_name(name: &str, segment_size: u64) -> Option<(Timel
 /// Whether a segment has been written. Preallocated segments are zeroed or recycled, and a recycled one has its old
 /// address (`XLogPageHeaderData` in xlog_internal.h: magic, info, timeline, address). An unreadable segment counts as
 /// written, so that it is neither removed nor left out of what is kept.
-pub(crate) fn is_written(path: &Path, number: u64, segment_size: u64) -> bool {
+pub(in crate::instance) fn is_written(path: &Path, number: u64, segment_size: u64) -> bool {
     let mut header = [0; 16];
     let read = File::open(path).and_then(|mut file| file.read_exact(&mut header));
     let address = header.last_chunk().map(|bytes| u64::from_ne_bytes(*bytes));

@@ -112,7 +112,7 @@ fn promotion_id(
 /// The timeline whose segment holds the WAL of `timeline` at a position. The last segment before a fork is copied for
 /// the newer timeline, and the original is renamed for archiving (`XLogInitNewTimeline`,
 /// `CleanupAfterArchiveRecovery`).
-pub(crate) fn timeline_of_file(
+pub(in crate::instance) fn timeline_of_file(
     instance: &Instance,
     timeline: Timeline,
     youngest: Timeline,
@@ -128,7 +128,7 @@ pub(crate) fn timeline_of_file(
 /// `pg_waldump` from one position to at least another, as far as there are files. It is given their names: otherwise it
 /// takes the segment size from an arbitrary file, and fails if that one is preallocated and empty (`search_directory`
 /// in pg_waldump.c).
-pub(crate) fn waldump(
+pub(in crate::instance) fn waldump(
     instance: &Instance,
     timeline: Timeline,
     (begin, end): (Lsn, Lsn),
@@ -143,7 +143,7 @@ pub(crate) fn waldump(
 }
 
 /// Like [`waldump`] for one record, which may continue in the next segment.
-pub(crate) fn waldump_record(
+pub(in crate::instance) fn waldump_record(
     instance: &Instance,
     timeline: Timeline,
     at: Lsn,
@@ -174,7 +174,7 @@ pub(super) fn read_history(pg_wal: &Path, timeline: Timeline) -> Result<History,
 }
 
 /// Reads a history file with the given parser.
-pub(crate) fn read_history_by(
+pub(in crate::instance) fn read_history_by(
     read: impl FnOnce(Timeline, &str) -> Result<History, ParsePositionError>,
     pg_wal: &Path,
     timeline: Timeline,

@@ -24,7 +24,7 @@ use crate::policy::rejoin::unarchived::command_for;
 use crate::sys::{Deadline, ProgramError};
 use crate::types::Gather;
 
-pub(crate) const ASIDE: &str = "unarchived";
+pub(in crate::instance) const ASIDE: &str = "unarchived";
 const STATUS: &str = "archive_status";
 
 /// The file in that directory that records why archiving last failed.
@@ -95,7 +95,7 @@ pub fn archiving_is_due(instance: &Instance) -> bool {
 
 /// Archives the files that are set aside, one by one, as long as this is a standby that needs no rejoin. Runs in its
 /// own process.
-pub(crate) fn archive_unarchived(instance: &Instance) -> io::Result<()> {
+pub(in crate::instance) fn archive_unarchived(instance: &Instance) -> io::Result<()> {
     let pg_wal = instance.data_directory().join("pg_wal");
     let aside = pg_wal.join(ASIDE);
     let is_standby = || signal_file::has_standby_signal(instance) && !marker_path(instance.data_directory()).exists();
@@ -178,7 +178,7 @@ fn names(directory: &Path) -> io::Result<Vec<String>> {
 }
 
 /// The files that a primary's archiver would archive. Placeholder history files are handled elsewhere.
-pub(crate) fn ready(pg_wal: &Path) -> io::Result<Vec<String>> {
+pub(in crate::instance) fn ready(pg_wal: &Path) -> io::Result<Vec<String>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(pg_wal.join(STATUS))? {
         let name = entry?.file_name().into_string().unwrap_or_default();
@@ -206,12 +206,12 @@ fn unmarked(pg_wal: &Path, segment_size: u64) -> io::Result<Vec<String>> {
 }
 
 /// Marks the finished segments without a status for archiving.
-pub(crate) fn mark(pg_wal: &Path, segment_size: u64) -> io::Result<()> {
+pub(in crate::instance) fn mark(pg_wal: &Path, segment_size: u64) -> io::Result<()> {
     unmarked(pg_wal, segment_size)?.iter().try_for_each(|name| make_status(pg_wal, name))
 }
 
 /// Marks the remaining segments as archived: they came from the archive after the others were marked.
-pub(crate) fn mark_rest_done(pg_wal: &Path, segment_size: u64) -> io::Result<()> {
+pub(in crate::instance) fn mark_rest_done(pg_wal: &Path, segment_size: u64) -> io::Result<()> {
     unmarked(pg_wal, segment_size)?.iter().try_for_each(|name| mark_done(pg_wal, name))
 }
 
@@ -219,12 +219,12 @@ fn status(pg_wal: &Path, name: &str, what: &str) -> PathBuf {
     pg_wal.join(STATUS).join(format!("{name}.{what}"))
 }
 
-pub(crate) fn make_status(pg_wal: &Path, name: &str) -> io::Result<()> {
+pub(in crate::instance) fn make_status(pg_wal: &Path, name: &str) -> io::Result<()> {
     make(&status(pg_wal, name, "ready"))
 }
 
 /// Marks a file as archived.
-pub(crate) fn mark_done(pg_wal: &Path, name: &str) -> io::Result<()> {
+pub(in crate::instance) fn mark_done(pg_wal: &Path, name: &str) -> io::Result<()> {
     make(&status(pg_wal, name, "done"))
 }
 
@@ -288,7 +288,7 @@ fn drop_shared(pg_wal: &Path) -> io::Result<()> {
 }
 
 /// Puts everything back as it was before it was set aside.
-pub(crate) fn give_back(pg_wal: &Path) -> io::Result<()> {
+pub(in crate::instance) fn give_back(pg_wal: &Path) -> io::Result<()> {
     let aside = pg_wal.join(ASIDE);
     if !aside.exists() {
         return Ok(());
@@ -300,12 +300,12 @@ pub(crate) fn give_back(pg_wal: &Path) -> io::Result<()> {
 }
 
 /// The number of unarchived WAL files, in `pg_wal` and set aside.
-pub(crate) fn count(pg_wal: &Path) -> usize {
+pub(in crate::instance) fn count(pg_wal: &Path) -> usize {
     ready(pg_wal).unwrap_or_default().len() + names(&pg_wal.join(ASIDE)).unwrap_or_default().len()
 }
 
 /// Drops the archiving work that was copied along with a primary's WAL; the primary does that itself.
-pub(crate) fn forget(pg_wal: &Path) -> io::Result<()> {
+pub(in crate::instance) fn forget(pg_wal: &Path) -> io::Result<()> {
     let aside = pg_wal.join(ASIDE);
     if aside.exists() {
         fs::remove_dir_all(aside)?;

@@ -20,7 +20,7 @@ pub enum Ground {
     Voted(Vote),
     /// It reported no position within `election_timeout`, and is not known to have more. It may have.
     LeftOut(Vote),
-    /// It was stopped, and the candidate has more than its final position.
+    /// It takes no part, and the candidate is past its last known position, which may be only a lower bound.
     Stopped(Position),
     /// It takes no part, and no final position of it counts: WAL that it alone has is out of reach.
     Absent,

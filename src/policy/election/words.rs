@@ -36,7 +36,7 @@ pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn 
         Verdict::Wait { others } => waiting_in_words(candidate, others),
         Verdict::Replays { other, to_replay } => replay_in_words(candidate, other.as_ref(), *to_replay),
         Verdict::DataElsewhere { node, theirs, ours } => format!(
-            "{node} was stopped with WAL up to {theirs} and has reported nothing since; {candidate} has {ours}, at least {} bytes \
+            "{node} was stopped with WAL up to {theirs} and has reported no exact position since; {candidate} has {ours}, at least {} bytes \
              less; start {node} again, or give its data up with: {}",
             missing_bytes(theirs.end, ours.end),
             commands.give_up(node, *theirs)
@@ -73,9 +73,11 @@ impl fmt::Display for Grounds {
         self.others.iter().try_for_each(|(node, ground)| match ground {
             Ground::Voted(vote @ Vote::At(_)) => write!(f, "; {node} has {}", vote_in_words(vote)),
             Ground::Voted(vote) => write!(f, "; {node} has no more that counts ({})", vote_in_words(vote)),
-            Ground::Stopped(at) => write!(f, "; {node} was stopped with less, at {at}"),
+            Ground::Stopped(at) => {
+                write!(f, "; {node} takes no part, and the candidate is past its last known position, {at}")
+            }
             Ground::Absent => {
-                write!(f, "; {node} is absent and has no final position that counts, so it is not waited for")
+                write!(f, "; {node} takes no part and has no final position that counts; it may hold more")
             }
             Ground::LeftOut(_) => Ok(()),
         })
@@ -207,8 +209,8 @@ mod tests {
         let stopped = [(name("c"), at(0x100)), (name("c"), at(0x180))];
         assert_eq!(
             grounds(&[(name("b"), Vote::At(at(0x200).into()))], &stopped, &[name("a"), name("c")]),
-            "no present node has more WAL; promoting at 0/300 on timeline 2; a is absent and has no final position that counts, so it \
-             is not waited for; b has 0/200 on timeline 2; c was stopped with less, at 0/180 on timeline 2"
+            "no present node has more WAL; promoting at 0/300 on timeline 2; a takes no part and has no final position that counts; it \
+             may hold more; b has 0/200 on timeline 2; c takes no part, and the candidate is past its last known position, 0/180 on timeline 2"
         );
     }
 

@@ -71,9 +71,9 @@ fn copy_unless_in_use(places: &[Place]) -> Next {
 
 fn in_the_way(place: &Place, entry: &str) -> String {
     format!(
-        "{} is to be filled with a copy of the primary, and '{entry}' is in it, put there by somebody else; empty \
-         the directory to let the clone continue, or, to keep its contents, abandon the rejoin (see ENDING A \
-         RETURN BY HAND in pgbaton-rejoin(7))",
+        "{} is to be filled with a copy of the primary, and '{entry}' is in it, put there by somebody else; move \
+         its contents away to let the clone continue, or, if they are to stay there, abandon the rejoin (see \
+         ABANDONING A REJOIN in pgbaton-rejoin(7))",
         place.path
     )
 }
@@ -86,7 +86,7 @@ pub fn refusal_of_new(oid: &str, site: &NewSite) -> Option<String> {
         NewSite { is_in_data: true, .. } => {
             "which is in the data directory; move it elsewhere on the primary".to_owned()
         }
-        NewSite { entry: Some(_), .. } => format!("and {place} is not empty here; empty it"),
+        NewSite { entry: Some(_), .. } => format!("and {place} is not empty here; move its contents away"),
         NewSite { exists: true, may_write: false, .. } => {
             format!("and the system user may not write in {place} here; allow that")
         }

@@ -111,7 +111,7 @@ impl<'a> CatchUp<'a> {
             if looked.elapsed() >= BETWEEN_LOOKS {
                 looked = Instant::now();
                 if !self.is_still_there(from, deadline) {
-                    log::warn!("{from} left the cluster while its WAL was being fetched, at {end}");
+                    log::warn!("{from} left the election while its WAL was being fetched, at {end}");
                     return Ok(false);
                 }
             }
