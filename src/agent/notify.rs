@@ -12,6 +12,7 @@ use crate::instance::files::signal_file;
 use crate::ocf::{Moment, Operation, Request};
 use crate::policy::election::patience::is_decided;
 use crate::survey::node::Node;
+use crate::sys::concurrently;
 use crate::types::ExitCode;
 
 /// The action `notify`.
@@ -71,11 +72,8 @@ impl<'a> Notify<'a> {
             }
             return;
         }
-        let reserved = std::thread::scope(|scope| {
-            let reserved = scope.spawn(|| self.lineage.promise_what_is_reserved());
-            self.follow.follow_after_promotion();
-            reserved.join().ok().and_then(Result::ok)
-        });
+        let (reserved, ()) =
+            concurrently(|| self.lineage.promise_what_is_reserved().ok(), || self.follow.follow_after_promotion());
         self.notes.change(|notes| {
             let reserved = reserved.map(|known| known.map(|timeline| timeline.0));
             if is_decided(reserved, notes.reserved_timeline) {

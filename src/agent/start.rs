@@ -17,7 +17,7 @@ use crate::ocf::Request;
 use crate::survey::directory::Directory;
 use crate::survey::ledger::Ledger;
 use crate::survey::rejoin::Comparison;
-use crate::sys::{Deadline, Pace};
+use crate::sys::{Deadline, Pace, concurrently};
 use crate::types::ExitCode;
 
 /// The action `start`.
@@ -72,21 +72,18 @@ impl<'a> Start<'a> {
         let stands = self.directory.has_instance();
         // The score is written while the server starts, so that Pacemaker replans once, when the starts have completed,
         // and not a second time after that. This does not delay the server, whose start takes longer.
-        std::thread::scope(|scope| {
-            let durable = scope.spawn(|| {
-                self.await_launch();
-                let durable = self.ledger.durable().known();
-                self.candidacy.stand_if_nobody_is_promoted(stands, durable.as_ref());
-                durable
-            });
-            self.launch.become_standby(Check::Configuration)?;
-            let durable = durable.join().unwrap_or_default();
-            let last_primary = durable.as_ref().and_then(|durable| durable.record.as_ref());
-            self.checks
-                .stop_for(last_primary.and_then(|last| self.comparison.foreign_system_error(last)).as_slice())?;
-            self.follow.follow_after_start();
-            Ok(ExitCode::Success)
-        })
+        let stand = || {
+            self.await_launch();
+            let durable = self.ledger.durable().known();
+            self.candidacy.stand_if_nobody_is_promoted(stands, durable.as_ref());
+            durable
+        };
+        let (durable, started) = concurrently(stand, || self.launch.become_standby(Check::Configuration));
+        started?;
+        let last_primary = durable.as_ref().and_then(|durable| durable.record.as_ref());
+        self.checks.stop_for(last_primary.and_then(|last| self.comparison.foreign_system_error(last)).as_slice())?;
+        self.follow.follow_after_start();
+        Ok(ExitCode::Success)
     }
 
     /// Waits briefly for a server process to appear. None does if the start is refused.

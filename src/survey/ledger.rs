@@ -9,7 +9,7 @@ use crate::policy::election::ballots::ballot_of;
 use crate::policy::election::ballots::{Reported, as_final_position, last_primary_covers_absent};
 use crate::policy::election::candidacy::{OnRecord, disqualified_itself, reinstates_itself};
 use crate::policy::election::durable::Durable;
-use crate::sys::Deadline;
+use crate::sys::{Deadline, concurrently};
 use crate::types::{Failure, NodeName, Position, Timeline};
 
 /// The time limit for one short cluster query or write.
@@ -88,20 +88,16 @@ impl<'a> Ledger<'a> {
 
     /// Runs `work` while another thread reads what is on record.
     pub fn while_reading_durable<T>(&self, work: impl FnOnce() -> T) -> (T, Result<Durable, Failure>) {
-        let (done, durable) = std::thread::scope(|scope| {
-            let durable = scope.spawn(|| ledger::read(self.cluster, self.deadline));
-            (work(), durable.join())
-        });
-        (done, durable.unwrap_or(Err(ClusterError::Output("cibadmin"))).map_err(Failure::of))
+        let (durable, done) = concurrently(|| ledger::read(self.cluster, self.deadline), work);
+        (done, durable.map_err(Failure::of))
     }
 
     /// This node's published position and what is on record, read concurrently. The latter is empty if the cluster does
     /// not answer.
     pub fn published_and_on_record(&self, own: &NodeName) -> (Fact<Option<Reported>>, Durable) {
-        std::thread::scope(|scope| {
-            let durable = scope.spawn(|| ledger::read(self.cluster, self.deadline.at_most(STEP)));
-            (self.reported(own), durable.join().ok().and_then(Result::ok).unwrap_or_default())
-        })
+        let read = || ledger::read(self.cluster, self.deadline.at_most(STEP)).unwrap_or_default();
+        let (durable, reported) = concurrently(read, || self.reported(own));
+        (reported, durable)
     }
 
     /// The position that this node has published since the last promotion.

@@ -2,6 +2,7 @@
 
 mod apart;
 mod cgroup;
+mod concurrently;
 mod deadline;
 mod detached;
 mod identity;
@@ -19,6 +20,7 @@ mod volume;
 
 pub use apart::apart;
 pub use cgroup::take_out_of_sessions;
+pub use concurrently::concurrently;
 pub use deadline::{Deadline, Pace, ms_since_boot, since_boot};
 pub use detached::detach;
 pub use identity::{IdentityError, Owner, runs_as};

@@ -165,7 +165,7 @@ pub struct Marker {
 /// What is found where a half rewound directory is expected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// The same directory, as far as can be told.
+    /// The same directory, as far as can be determined.
     Same,
     /// No instance at all: its volume is not mounted, or somebody has removed it.
     Nothing,

@@ -128,7 +128,7 @@ pub(super) fn remove_diverged(data: &Path, own: &History, fork: Lsn, segment_siz
     let (wal, size) = (data.join("pg_wal"), segment_size.max(1));
     for name in names(&wal)? {
         let found = parse_segment_name(&name, size);
-        if found.is_some_and(|(timeline, number)| number >= fork.0 / size && own.goes_beyond(timeline, fork)) {
+        if found.is_some_and(|(timeline, number)| number >= fork.segment_at(size) && own.goes_beyond(timeline, fork)) {
             fs::remove_file(wal.join(name))?;
         }
     }

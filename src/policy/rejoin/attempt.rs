@@ -49,7 +49,7 @@ pub enum Progress {
 /// The primary that is there now, as a source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// No other node is promoted, as far as the cluster tells.
+    /// No other node is promoted, as far as the cluster reports.
     Nobody,
     /// It belongs to another cluster.
     Foreign,

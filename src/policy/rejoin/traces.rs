@@ -10,7 +10,7 @@
 //! | | is the kept one | is half rewound |
 //! | of a backup | another | was restored |
 //! | none | another, and a server has replayed since the rewind, whose label it used last | is half rewound |
-//! | none | says "in archive recovery" | cannot be told: after a loss of power the label may be missing |
+//! | none | says "in archive recovery" | cannot be determined: after a loss of power the label may be missing |
 //! | none | says anything else | was restored, and a server has run there |
 
 /// Whose `backup_label` a file is.
@@ -69,7 +69,7 @@ pub enum Origin {
     Rewind,
     /// Another database.
     Another,
-    /// It cannot be told.
+    /// It cannot be determined.
     Unknown,
 }
 

@@ -24,7 +24,7 @@ use crate::policy::lifecycle::promote::stand_ins;
 use crate::survey::election::Round;
 use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
-use crate::sys::{Deadline, Pace};
+use crate::sys::{Deadline, Pace, concurrently};
 use crate::types::{Ballot, Failure, NodeName, Position, Reach, Timeline, Vote};
 
 /// How long a node may still be listed as present after its attributes have disappeared.
@@ -92,22 +92,17 @@ impl<'a> Confirmation<'a> {
         session: Option<&Session>,
         before: &'b mut Option<Elected>,
     ) -> Result<(&'b [NodeName], Reserved), Failure> {
-        let (elected, reserved) = std::thread::scope(|scope| {
-            let reserved = scope.spawn(|| reserved::highest(self.cluster, self.deadline));
-            (before.take().map_or_else(|| self.catch_up_until_elected(session), Ok), reserved.join())
-        });
+        let (reserved, elected) = concurrently(
+            || reserved::highest(self.cluster, self.deadline),
+            || before.take().map_or_else(|| self.catch_up_until_elected(session), Ok),
+        );
         let Elected { timeline: own, voters, stand_ins, on_record } = before.insert(elected?);
         // This node's file survives the loss of all nodes, and of a new primary that was not on record yet.
-        let used = reserved
-            .unwrap_or(Ok(None))
-            .map_err(Failure::of)?
-            .max(*on_record)
-            .max(promise::promised_timeline(self.instance));
-        let (discarded, reserved) = std::thread::scope(|scope| {
-            let discarding = scope.spawn(|| ballots::discard(self.cluster, voters, self.deadline).map_err(Failure::of));
-            let reserved = self.reservation.reserve_timeline(*own, used, voters);
-            (discarding.join().unwrap_or(Ok(())), reserved)
-        });
+        let used = reserved.map_err(Failure::of)?.max(*on_record).max(promise::promised_timeline(self.instance));
+        let (discarded, reserved) = concurrently(
+            || ballots::discard(self.cluster, voters, self.deadline).map_err(Failure::of),
+            || self.reservation.reserve_timeline(*own, used, voters),
+        );
         discarded.and(reserved).map(|reserved| (stand_ins.as_slice(), reserved))
     }
 

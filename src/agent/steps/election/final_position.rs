@@ -10,7 +10,7 @@ use crate::agent::notes::Notebook;
 use crate::agent::steps::elsewhere::Elsewhere;
 use crate::agent::steps::primary::disqualifications::Disqualifications;
 use crate::agent::steps::server::shutdown::Shutdown;
-use crate::cluster::{Cluster, ClusterError, ballots, finish, ledger, record, scores};
+use crate::cluster::{Cluster, ballots, finish, ledger, record, scores};
 use crate::instance::files::{control, data_directory};
 use crate::instance::position::by_files;
 use crate::instance::{ControlData, Ending, Instance};
@@ -25,7 +25,7 @@ use crate::survey::directory::Directory;
 use crate::survey::ledger::{Ledger, STEP};
 use crate::survey::node::Node;
 use crate::survey::primary::Primaries;
-use crate::sys::{Deadline, Running};
+use crate::sys::{Deadline, Running, concurrently};
 use crate::types::{Ballot, Failure, Lsn, NodeName, Position, Role, Score, Stored, SystemId, Timeline, Vote};
 
 /// A final position, and the running command that publishes it.
@@ -317,10 +317,8 @@ impl<'a> FinalPositions<'a> {
     /// cluster's primary. Returns whether no final position remains.
     pub(crate) fn withdraw(&self, role: Role, timeline: Option<Timeline>) -> Result<bool, Failure> {
         let (own, shortly) = (self.node.name()?, self.deadline.at_most(3 * STEP));
-        let (ballots, durable) = std::thread::scope(|scope| {
-            let durable = scope.spawn(|| ledger::read(self.cluster, shortly));
-            (ballots::read_all(self.cluster, shortly), durable.join().unwrap_or(Err(ClusterError::Output("cibadmin"))))
-        });
+        let (durable, ballots) =
+            concurrently(|| ledger::read(self.cluster, shortly), || ballots::read_all(self.cluster, shortly));
         let (ballots, durable) = (ballots.map_err(Failure::of)?, durable.map_err(Failure::of)?);
         let is_private = ballots.iter().any(|(node, ballot)| *node == own && matches!(ballot, Ballot::Final(..)));
         if !is_private && !durable.has_final_position(&own) {

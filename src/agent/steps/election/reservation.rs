@@ -11,7 +11,7 @@ use crate::instance::wal::placeholder;
 use crate::instance::{Instance, Session};
 use crate::policy::election::origin::next_timeline;
 use crate::survey::node::Node;
-use crate::sys::Deadline;
+use crate::sys::{Deadline, concurrently};
 use crate::types::{Failure, NodeName, Timeline};
 
 /// The timeline number that a promotion will use, and the other nodes that hold the reservation.
@@ -86,12 +86,11 @@ impl<'a> Reservation<'a> {
 
     /// Reserves the number on the `keepers`. Returns whether this node has also written it to its own file.
     fn keep_number(&self, timeline: Timeline, keepers: &[NodeName]) -> Result<bool, Failure> {
-        let (promised, reserved) = std::thread::scope(|scope| {
-            let promised = scope.spawn(|| self.lineage.promise_own(timeline));
-            let reserved = reserved::publish(self.cluster, timeline, keepers, self.deadline).map_err(Failure::of);
-            (promised.join().unwrap_or(false), reserved)
-        });
-        reserved?;
+        let (promised, reserved) = concurrently(
+            || self.lineage.promise_own(timeline),
+            || reserved::publish(self.cluster, timeline, keepers, self.deadline),
+        );
+        reserved.map_err(Failure::of)?;
         if !promised && keepers.is_empty() {
             self.announce(timeline)?;
         }

@@ -23,7 +23,7 @@ fn find_gap(rewind: &Rewind<'_>, way: Replay, wal: &Path, before: u64) -> Result
     let theirs = theirs.map(|(_, number)| number).into_set();
     let mut ours = own_wal::numbers(wal, size).map_err(|e| format!("cannot list the WAL: {e}"))?;
     ours.retain(|number| *number < before);
-    let gap = first_gap(way.redo.0 / size, &ours, &theirs).zip(youngest);
+    let gap = first_gap(way.redo.segment_at(size), &ours, &theirs).zip(youngest);
     let oldest = theirs.first().copied().unwrap_or_default();
     Ok(gap.map(|(number, youngest)| Gap { number, oldest, youngest, size }))
 }
@@ -44,7 +44,7 @@ pub(super) fn refuse_gap_at_first(
     size: u64,
 ) -> Result<(), RewindError> {
     let wal = own_wal::unfinished(rewind.instance.data_directory()).join("pg_wal");
-    let Some(gap) = find_gap(rewind, way, &wal, plan.fork.0 / size)? else { return Ok(()) };
+    let Some(gap) = find_gap(rewind, way, &wal, plan.fork.segment_at(size))? else { return Ok(()) };
     if !rewind.has_archive() {
         return Err(RewindError::Permanent(gap.to_string()));
     }

@@ -96,7 +96,7 @@ fn prepare_again(rewind: &Rewind<'_>, marker: &Marker, kept: &Path) -> Result<()
     let checked = |way: Replay| {
         // A finished rewind that is being repeated has already given the unarchived WAL back.
         keep_unarchived(rewind, (way.fork, Timeline(0)), kept)?;
-        refuse_gap(rewind, way, &kept.join("pg_wal"), way.fork.0 / size)
+        refuse_gap(rewind, way, &kept.join("pg_wal"), way.fork.segment_at(size))
     };
     Replay::of(marker).map_or(Ok(()), checked)
 }

@@ -21,7 +21,7 @@ use crate::types::{Common, History, Lsn, Timeline};
 
 pub(super) fn fill_in(rewind: &Rewind<'_>, way: Replay, kept: &Path) -> io::Result<()> {
     let size = rewind.control_data().map_err(io::Error::other)?.segment_size.max(1);
-    own_wal::fill_in(kept, rewind.instance.data_directory(), way.fork.0 / size, size)
+    own_wal::fill_in(kept, rewind.instance.data_directory(), way.fork.segment_at(size), size)
 }
 
 /// Keeps the common WAL that is not archived yet. WAL that was set aside is moved back first, so that it is found.
@@ -31,7 +31,7 @@ pub(super) fn keep_unarchived(rewind: &Rewind<'_>, (fork, common): (Lsn, Timelin
     if rewind.archive_mode().is_some_and(|mode| mode == "off") {
         return Ok(());
     }
-    own_wal::keep_unarchived(data, kept, (fork.0 / size, common), size)
+    own_wal::keep_unarchived(data, kept, (fork.segment_at(size), common), size)
 }
 
 pub(super) fn return_unarchived(rewind: &Rewind<'_>, kept: &Path) -> Result<(), String> {
@@ -58,7 +58,7 @@ pub(super) fn keep_from_earlier_fork(
     if fork >= first {
         return Ok(());
     }
-    own_wal::save_earlier(rewind.instance.data_directory(), kept, fork.0 / size..first.0 / size, size)?;
+    own_wal::save_earlier(rewind.instance.data_directory(), kept, fork.segment_at(size)..first.segment_at(size), size)?;
     let words = format!(
         "It was rewound to {} in the end, which forked off at {fork}: what was written after that counts, too. Where pg_wal does \
          not reach back so far, the rest is in {}.",
@@ -84,10 +84,10 @@ pub(super) fn preserve(
         own_wal::begin(data)?;
     }
     restore_own_wal(rewind, &own.history, (plan.fork, end), size).map_err(RewindError::ByHand)?;
-    own_wal::save(data, redo.0 / size, size)?;
+    own_wal::save(data, redo.segment_at(size), size)?;
     refuse_gap_at_first(rewind, way, plan, timeline, size)?;
     keep_unarchived(rewind, (plan.fork, plan.common), &own_wal::unfinished(data))?;
-    own_wal::remove_made_in_advance(data, control.checkpoint.0 / size, size).map_err(|e| e.to_string())?;
+    own_wal::remove_made_in_advance(data, control.checkpoint.segment_at(size), size).map_err(|e| e.to_string())?;
     require_space_for_wal(rewind, size)?;
     let kept = new_name(data, timeline, plan.fork);
     own_wal::finish(data, &kept, &describe(rewind, marker, timeline, (plan.fork, end), size))?;
@@ -102,7 +102,7 @@ pub(super) fn preserve(
 fn restore_own_wal(rewind: &Rewind<'_>, own: &History, (fork, end): (Lsn, Lsn), size: u64) -> Result<(), String> {
     let wal = rewind.instance.data_directory().join("pg_wal");
     let there = own_wal::numbers(&wal, size).map_err(|e| format!("cannot list the WAL: {e}"))?;
-    let gone: Vec<_> = (fork.0 / size..end.0 / size).filter(|number| !there.contains(number)).collect();
+    let gone: Vec<_> = (fork.segment_at(size)..end.segment_at(size)).filter(|number| !there.contains(number)).collect();
     if gone.is_empty() || !rewind.has_archive() {
         return Ok(());
     }

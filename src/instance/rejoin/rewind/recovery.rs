@@ -41,7 +41,7 @@ pub(super) fn save_before_recovery(
         return Ok(());
     }
     own_wal::begin(data)?;
-    own_wal::save(data, control.redo.0 / control.segment_size.max(1), control.segment_size)?;
+    own_wal::save(data, control.redo.segment_at(control.segment_size), control.segment_size)?;
     marker.phase = Phase::Saved;
     Ok(marker.save(data)?)
 }
