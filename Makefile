@@ -119,7 +119,7 @@ CAMPAIGN_OPTIONS = --agent $(AGENT) --profile $(PROFILE) $(if $(NODES),--nodes $
 campaign: lab-deps lab-build lab-stage
 	@status=0; $(LAB) campaign --install $(STAGE) $(CAMPAIGN_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
-# The released state of the formats that nodes exchange (src/cluster/formats.rs). A long scenario upgrades a cluster from it
+# The last fixed state of the formats that nodes exchange (src/cluster/formats.rs): a release, once there is one. A long scenario upgrades a cluster from it
 # and back; only that one needs git's history. It is built once.
 RELEASED = 1f3711a0e99edf11011e85782693ac10e56e0419
 RELEASED_TREE = $(TARGET)/lab/released-$(RELEASED)

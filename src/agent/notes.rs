@@ -377,6 +377,11 @@ impl Notebook {
 
     /// Reads, changes and writes the notes.
     pub(crate) fn change(&self, change: impl FnOnce(&mut Notes)) {
+        self.change_by(Box::new(change));
+    }
+
+    /// Not generic: it has dozens of callers, and would be compiled for each.
+    fn change_by(&self, change: Box<dyn FnOnce(&mut Notes) + '_>) {
         let before = self.load();
         let mut notes = before.clone();
         change(&mut notes);

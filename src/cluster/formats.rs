@@ -1,8 +1,8 @@
 //! The versions of the texts that agents exchange. Clusters are upgraded node by node, so any of them may come from another version.
 //!
 //! **The mark.** A text without a mark is in format 1, the only one so far. A later format that format 1's readers must not
-//! interpret begins with the word `v2`, `v3` and so on. Format 1 is never marked, because the first released agent would reject
-//! the mark. A compatible addition needs no new format: ballots may end with further words, and so may the permanent attributes,
+//! interpret begins with the word `v2`, `v3` and so on. Format 1 is never marked, because agents from before the mark would
+//! reject it. A compatible addition needs no new format: ballots may end with further words, and so may the permanent attributes,
 //! whose leading number counts such additions. A later agent must go on reading every earlier format, and must not write a new
 //! one until all nodes can read it. The rules for newer texts are only a safety net, for a downgrade or a forgotten node.
 //!
@@ -110,7 +110,7 @@ mod tests {
         }
     }
 
-    /// The first released agent has these parsers and knows nothing of the mark.
+    /// Agents from before the mark have these parsers.
     #[test]
     fn format_1_rejects_a_marked_text() {
         fn differs<T: std::str::FromStr>(text: &str) -> bool {
