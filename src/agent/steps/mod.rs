@@ -1,4 +1,7 @@
 //! What the actions do, by subject. Each subject is a small struct whose fields name everything it needs.
+//!
+//! The constructors of the subjects that many others contain are `#[inline(never)]`. Otherwise each action gets its own
+//! copy of the code for every path to them, which costs tens of kilobytes.
 
 pub(crate) mod archiving;
 pub(crate) mod blind;

@@ -45,6 +45,7 @@ pub(crate) struct Exclusion<'a> {
 }
 
 impl<'a> Exclusion<'a> {
+    #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             node: &context.node,

@@ -78,6 +78,7 @@ pub(crate) struct FinalPositions<'a> {
 }
 
 impl<'a> FinalPositions<'a> {
+    #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             request: &context.request,

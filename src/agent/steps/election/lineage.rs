@@ -32,6 +32,7 @@ pub(crate) struct Lineage<'a> {
 }
 
 impl<'a> Lineage<'a> {
+    #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             node: &context.node,

@@ -44,6 +44,7 @@ pub(crate) struct Election<'a> {
 }
 
 impl<'a> Election<'a> {
+    #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             request: &context.request,

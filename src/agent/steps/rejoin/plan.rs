@@ -52,6 +52,7 @@ pub(crate) struct Planner<'a> {
 }
 
 impl<'a> Planner<'a> {
+    #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             request: &context.request,

@@ -57,6 +57,7 @@ pub(crate) struct Repair<'a> {
 }
 
 impl<'a> Repair<'a> {
+    #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             request: &context.request,

@@ -45,6 +45,7 @@ pub(crate) struct Launch<'a> {
 }
 
 impl<'a> Launch<'a> {
+    #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             request: &context.request,

@@ -38,6 +38,7 @@ pub(crate) struct Overrides<'a> {
 }
 
 impl<'a> Overrides<'a> {
+    #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             node: &context.node,
