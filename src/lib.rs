@@ -39,7 +39,7 @@
 //! | [`parameters`] | One table. The meta-data, README's table and the manual page are made from it. |
 //! | [`policy`] | The decisions: facts in, verdict out. A file with rules opens with them, and tests prove them. |
 //! | [`sys`] | Programs, privileges, deadlines, the log. The only `unsafe`. |
-//! | [`instance`] | The local PostgreSQL, as modules of functions. It knows nothing of Pacemaker. |
+//! | [`instance`] | The local PostgreSQL, as modules of functions. It never talks to Pacemaker. |
 //! | [`cluster`] | Pacemaker's tools, and the formats of all that agents exchange ([`cluster::formats`]). |
 //! | [`survey`] | Facts from both. It changes nothing; a missing fact is a value, which the caller logs. |
 //! | [`ocf`] | The protocol: request, notification, exit reason, meta-data. |
@@ -55,10 +55,9 @@
 //!
 //! 1. `agent/steps/election/poll.rs`: before the promotion every node publishes its WAL position as a vote. The node
 //!    that finds the votes complete asks for a verdict, and corrects the scores if the candidate must not be promoted.
-//!    `promote` asks once more.
-//! 2. [`policy/election/rules.rs`](policy::election::rules): the eight rules that give the verdict. `Promote` carries
+//!    `promote` asks for the same verdict once more (in `confirmation.rs`), and refuses unless it is `Promote`.
+//! 2. [`policy/election/rules.rs`](policy::election::rules): the numbered rules that give the verdict. `Promote` carries
 //!    its grounds: the candidate's position, every other node's, and why a missing node was not waited for.
-//!    [`survey/election.rs`](survey::election) refuses before them: for an unreadable entry, or an unheard last primary.
 //! 3. [`policy/election/words.rs`](policy::election::words): the verdict as the log line `election of NODE: ...`.
 //!
 //! # What happens to a returning node?
@@ -72,6 +71,14 @@
 //!    and `rejoin=clone` allows it.
 //! 6. [`instance/rejoin/rewind/mod.rs`](instance::rejoin::rewind): what only this node has is kept aside, and only then
 //!    `pg_rewind` runs. For a clone, [`basebackup.rs`](instance::rejoin::basebackup) takes this file's place.
+//!
+//! A standby that runs and has stopped streaming enters this walk at its second step, from `monitor`.
+//!
+//! # Four words for a timeline's number
+//!
+//! No number may be used twice, so a promotion records the one it is about to use. It is *promised* in a file beside the
+//! data directory, *reserved* in a private attribute of the other voters, and *announced* in the cluster configuration
+//! where those two are not enough. A node that holds the reservation has *witnessed* that promotion.
 //!
 //! # Where a change goes
 //!

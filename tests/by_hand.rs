@@ -764,7 +764,7 @@ fn a_node_that_lacks_the_last_primarys_timeline_is_not_promoted_by_itself() {
     assert!(cluster.attributes.scores().contains("srv1=-1000000"), "{}", cluster.attributes.scores());
     let alone = Promotion::new(&primary, &["srv1"]);
     alone.announce(&[&primary]);
-    alone.promote().expect_code(1).expect_reason("or give its data up with: crm_attribute");
+    alone.promote().expect_code(1).expect_reason("start srv2 only while srv1 is running) with: crm_attribute");
     // srv3 voted when that timeline was made, and has not left the cluster since: nobody had received it yet.
     third.run_as_standby();
     let witness = Promotion::new(&third, &["srv3"]);

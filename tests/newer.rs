@@ -107,3 +107,32 @@ fn the_ballot_of_a_node_that_takes_no_part_forbids_a_promotion_until_it_is_remov
     promotion.announce(&[&standbys[0], &standbys[1]]);
     promotion.promote().expect_code(0);
 }
+
+#[test]
+fn a_primary_is_still_ours_by_notes_that_are_newer() {
+    let (cluster, primary, _standbys) = replicating(&["srv2"]);
+    cluster.attributes.set_record(NEWER);
+    change_notes(&primary, |notes| notes["version"] = 2.into());
+    let answer = primary.call("monitor").run().expect_code(8);
+    assert_eq!(answer.logged("the promotion scores were not updated"), 0, "{answer:#?}");
+}
+
+#[test]
+fn a_standby_that_was_promoted_beside_the_primary_is_marked_without_the_record() {
+    let (cluster, _primary, standbys) = replicating(&["srv2"]);
+    cluster.attributes.set_record(NEWER);
+    standbys[0].sql("select pg_promote()");
+    standbys[0].call("monitor").run().expect_code(8);
+    change_notes(&standbys[0], |notes| assert_eq!(notes["by_hand"], true));
+}
+
+#[test]
+fn the_record_of_a_younger_primary_stays_while_that_publishes_something_newer() {
+    let (cluster, primary, _standbys) = replicating(&["srv2"]);
+    let younger = format!("{} 2@0/5000000", cluster.attributes.record().replace("srv1", "srv2"));
+    cluster.attributes.set_record(&younger);
+    cluster.attributes.set_timeline("srv2", NEWER);
+    change_notes(&primary, |notes| notes["roster"] = serde_json::Value::Null);
+    primary.call("monitor").run().expect_code(8);
+    assert_eq!(cluster.attributes.record(), younger);
+}

@@ -60,7 +60,7 @@ fn expect_refused(node: &Node, among: &[&str]) -> String {
     assert_eq!(told, 1, "{answers:#?}");
     let score = format!("{}={NEVER}", node.name);
     assert!(node.cluster.attributes.scores().contains(&score), "{}", node.cluster.attributes.scores());
-    let refused = promotion.promote().expect_code(1).expect_reason("or give it up with: crm_attribute");
+    let refused = promotion.promote().expect_code(1).expect_reason("is running) with: crm_attribute");
     assert_eq!(node.seen(), Seen::Standby);
     refused.reason().to_owned()
 }
@@ -97,7 +97,7 @@ fn restarts_do_not_make_a_candidate_of_a_node_that_was_struck_off() {
     monitored(&standbys[0], 4);
     assert_eq!(cluster.attributes.state("srv2"), "not to be promoted");
     let reason = expect_refused(&standbys[0], &["srv2"]);
-    assert!(reason.contains("start the node that has it (once that is given up, only together with srv2)"), "{reason}");
+    assert!(reason.contains("(from then on, start that node only while srv2 is running)"), "{reason}");
     // A person gives it up, and the node's next monitors make it a candidate.
     let name = format!("pgbaton-{}-lacks", cluster.resource);
     assert_eq!(way_out(&reason), format!("crm_attribute --type nodes --node srv2 --name {name} --delete"));

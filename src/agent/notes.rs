@@ -4,7 +4,7 @@
 //! standby by a single check, and from waiting for ever. Losing them costs one repetition.
 //!
 //! Notes without a `version` are in format 1; unknown fields are ignored, so a new field needs no new format. Notes in a newer
-//! format, or malformed ones, are dropped with a warning.
+//! format, or malformed ones, are dropped with a warning, except for the field of [`Lasting`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -30,6 +30,13 @@ impl Default for Version {
     fn default() -> Self {
         Version(1)
     }
+}
+
+/// What must keep its name and form in every format. Without it a primary that was downgraded could not prove that the agent
+/// promoted it, and might stop disqualifying the standbys that fall behind.
+#[derive(Default, Deserialize)]
+struct Lasting {
+    promoted_server: Option<(i32, u64)>,
 }
 
 /// The notes in a text, unless they are malformed or in another format.
@@ -360,7 +367,11 @@ impl Notebook {
             if notes.is_none() && !text.is_empty() {
                 log::warn!("{} is in no known format; continuing with empty notes", self.path.display());
             }
-            (text, notes.unwrap_or_default())
+            let notes = notes.unwrap_or_else(|| {
+                let Lasting { promoted_server } = read_object(&text).unwrap_or_default();
+                Notes { promoted_server, ..Notes::default() }
+            });
+            (text, notes)
         };
         last.get_or_insert_with(read).1.clone()
     }

@@ -18,7 +18,7 @@
 //! | ballot of another node | [`super::ballots`] | no promotion: it may be a final position |
 //! | `-record` | [`super::record`] | no promotion, and the node does not stand for election; a primary never replaces it |
 //! | `-announced` | [`super::ledger`] | no promotion, and the node does not stand: the timeline's number might be used twice |
-//! | `-left` | [`super::ledger`] | no promotion of another node, until that node reports its position; only that node replaces it, with a warning |
+//! | `-left` | [`super::ledger`] | no promotion of another node, until that node reports its position; only that node replaces it |
 //! | `-lacks` | [`super::ledger`] | the node is disqualified all the same |
 //! | `-timeline` | [`super::record`] | its node counts as a primary of unknown history: nothing is rewound, cloned or withdrawn on account of it |
 //! | `-reserved` | [`super::reserved`] | `promote` fails; otherwise it is ignored with a warning |

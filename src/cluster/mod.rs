@@ -1,4 +1,4 @@
-//! Pacemaker: nodes, attributes, scores and ballots. This module knows nothing of PostgreSQL.
+//! Pacemaker: nodes, attributes, scores and ballots. This module never talks to PostgreSQL.
 //!
 //! It owns the format of every text that agents exchange; [`formats`] lists them, with the rules for other versions.
 

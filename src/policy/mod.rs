@@ -1,4 +1,4 @@
-//! All decisions. Nothing here reads, writes, waits or logs: facts come in by reference, an enum goes
+//! The decisions. Nothing here reads, writes, waits or logs: facts come in by reference, an enum goes
 //! out. One file per question.
 
 pub mod condition;

@@ -1,5 +1,7 @@
 //! The facts that a policy needs, gathered from the instance and the cluster. Nothing here changes anything or logs: a
 //! fact that is unavailable is a value, [`fact::Unknown`].
+//!
+//! Some readers in `instance` and `cluster` warn of input that they pass over. A command that starts no log sees none of that.
 
 pub mod directory;
 pub mod election;

@@ -72,7 +72,7 @@ impl fmt::Display for Grounds {
         }
         self.others.iter().try_for_each(|(node, ground)| match ground {
             Ground::Voted(vote @ Vote::At(_)) => write!(f, "; {node} has {}", vote_in_words(vote)),
-            Ground::Voted(vote) => write!(f, "; {node} has no more that counts ({})", vote_in_words(vote)),
+            Ground::Voted(vote) => write!(f, "; {node} has no additional usable WAL ({})", vote_in_words(vote)),
             Ground::Stopped(at) => {
                 write!(f, "; {node} takes no part, and the candidate is past its last known position, {at}")
             }
@@ -118,13 +118,14 @@ fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u6
 pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Commands) -> String {
     match found {
         Objection::Disqualified(lacks) => format!(
-            "{node} is not promoted: {lacks}; start the node that has it (once that is given up, only together with \
-             {node}), or give it up with: {}",
+            "{node} is not promoted: {lacks}; start the node that has that WAL, or accept its loss (from then on, start that \
+             node only while {node} is running) with: {}",
             commands.reinstate(node)
         ),
         Objection::LacksTimeline { ours, theirs, primary } => format!(
             "{node} is not promoted: it is on timeline {ours}, and {primary} was the primary on timeline {theirs} while {node} \
-             was away; start {primary} again (once its data is given up, only together with {node}), or give its data up with: {}",
+             was away; start {primary} again, or give its data up (from then on, start {primary} only while {node} is \
+             running) with: {}",
             commands.remove_record()
         ),
         Objection::InMaintenance { primary } => format!(

@@ -152,7 +152,9 @@ impl<'a> Disqualifications<'a> {
             return false;
         }
         let record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
-        is_record_stale((own, timeline), record, || self.primaries.published(deadline).or_warn(None).is_some())
+        is_record_stale((own, timeline), record, || {
+            self.primaries.published(deadline).map(|it| it.is_some()).or_warn(true)
+        })
     }
 
     /// The disqualified nodes that are streaming now. This primary's monitor would reinstate them shortly.

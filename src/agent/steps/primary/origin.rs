@@ -66,6 +66,8 @@ impl<'a> Provenance<'a> {
         let record = match record.transpose() {
             Ok(record) => record,
             Err(_) if was_ordered && !primary_elsewhere => None,
+            // The primary that is there has a readable history, which stands in for the record.
+            Err(_) if !was_ordered && primary_elsewhere && primaries.is_some() => None,
             // It is no proof of a manual promotion either, after which this instance's WAL would not count.
             Err(why) => return Err(Failure::generic(format!("{} {why}", Stored::Record))),
         };
