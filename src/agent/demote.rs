@@ -152,7 +152,7 @@ impl<'a> Demote<'a> {
     /// Shuts the primary down and starts it as a standby. The shutdown gets most of the time, but not all.
     fn restart_as_standby(&self, session: Option<&Session>) -> Outcome {
         let time = self.deadline.remaining() * 6 / 10;
-        let close = session.map(|session| self.peers.close_standbys(session, CLOSE));
+        let close = session.map(|session| self.peers.close_standbys(session, CLOSE).unwrap_or_default());
         let is_elsewhere = || self.elsewhere.successor(close.as_deref()).is_some();
         let handed =
             session.map(|session| self.disqualifications.disqualified_but_streaming(session)).unwrap_or_default();

@@ -59,7 +59,7 @@ fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
                 }
                 Some(at) => {
                     let system = value.split_whitespace().nth(4).and_then(|word| word.parse().ok());
-                    durable.left.push((node, at, system));
+                    durable.final_positions.push((node, at, system));
                 }
                 None => {}
             }
@@ -226,7 +226,7 @@ mod tests {
         let durable = durable(ANSWER).unwrap();
         assert_eq!(durable.record.unwrap().to_string(), "741 srv1 1@0/0");
         let at = Position { timeline: Timeline(3), end: Lsn(0x500_0000) };
-        assert_eq!(durable.left, [("srv2".parse().unwrap(), at, None)]);
+        assert_eq!(durable.final_positions, [("srv2".parse().unwrap(), at, None)]);
         assert_eq!(durable.lacks.len(), 1);
         let words = "it lacks what was written after 0/4000000 on timeline 3, since 20261124T070000Z: it was away";
         assert_eq!(durable.lacks[&"srv2".parse().unwrap()].to_string(), words);
@@ -244,7 +244,7 @@ mod tests {
         let command = give_up_command(&Cluster::new("pgsql"), &node, at);
         let value = command.split('"').nth(1).unwrap();
         let given_up = read(value);
-        assert_eq!((given_up.left.len(), given_up.given_up.get(&node)), (0, Some(&at)), "{command}");
+        assert_eq!((given_up.final_positions.len(), given_up.given_up.get(&node)), (0, Some(&at)), "{command}");
         assert!(given_up.has_final_position(&node) && given_up.is_given_up(&node, at));
         for (value, binds) in [
             ("1 3 0/5000000", 1),
@@ -252,7 +252,7 @@ mod tests {
             ("2 3 0/5000000 given-up by x", 0),
             ("given-up", 0),
         ] {
-            assert_eq!(read(value).left.len(), binds, "{value}");
+            assert_eq!(read(value).final_positions.len(), binds, "{value}");
         }
         // What versions before this word make of it.
         assert_eq!(position(value), Some(at));
@@ -271,7 +271,11 @@ mod tests {
             let record = format!("<nvpair name='pgbaton-pgsql-record' value='{record}'/>");
             let left = format!("<node uname='srv2'><nvpair name='pgbaton-pgsql-left' value='{text}'/></node>");
             let durable = durable(&format!("<xpath-query>{record}<nodes>{left}</nodes></xpath-query>")).unwrap();
-            assert_eq!(durable.is_of_this(durable.left[0].2, own.map(SystemId)), binds, "{text} {record} {own:?}");
+            assert_eq!(
+                durable.is_of_this(durable.final_positions[0].2, own.map(SystemId)),
+                binds,
+                "{text} {record} {own:?}"
+            );
         }
     }
 
@@ -318,7 +322,7 @@ mod tests {
     #[test]
     fn without_a_record_the_answer_is_the_nodes_alone() {
         let durable = durable(r#"<nodes><node id="1" uname="srv1"/></nodes>"#).unwrap();
-        assert_eq!((durable.record, durable.left.len(), durable.nodes.len()), (None, 0, 1));
+        assert_eq!((durable.record, durable.final_positions.len(), durable.nodes.len()), (None, 0, 1));
     }
 
     #[test]

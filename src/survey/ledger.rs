@@ -92,10 +92,9 @@ impl<'a> Ledger<'a> {
         (done, durable.map_err(Failure::of))
     }
 
-    /// This node's published position and what is on record, read concurrently. The latter is empty if the cluster does
-    /// not answer.
-    pub fn published_and_on_record(&self, own: &NodeName) -> (Fact<Option<Reported>>, Durable) {
-        let read = || ledger::read(self.cluster, self.deadline.at_most(STEP)).unwrap_or_default();
+    /// This node's published position and what is on record, read concurrently.
+    pub fn published_and_on_record(&self, own: &NodeName) -> (Fact<Option<Reported>>, Fact<Durable>) {
+        let read = || self.durable_within(STEP);
         let (durable, reported) = concurrently(read, || self.reported(own));
         (reported, durable)
     }
@@ -110,7 +109,11 @@ impl<'a> Ledger<'a> {
 
     /// What is on record.
     pub fn durable(&self) -> Fact<Durable> {
-        let durable = ledger::read(self.cluster, self.deadline.at_most(Duration::from_secs(5)));
+        self.durable_within(Duration::from_secs(5))
+    }
+
+    fn durable_within(&self, time: Duration) -> Fact<Durable> {
+        let durable = ledger::read(self.cluster, self.deadline.at_most(time));
         durable.map_err(|e| Unknown(format!("cannot read what is on record in the cluster configuration: {e}")))
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::fact::{Fact, Unknown};
 use super::node::{Node, ONE_LOOK};
-use super::primary::LOOK;
+use super::primary::{LOOK, Primaries};
 use crate::cluster::{Cluster, members, scores};
 use crate::instance::server::standbys;
 use crate::instance::{Receiver, Session};
@@ -33,21 +33,28 @@ impl<'a> Peers<'a> {
     }
 
     /// The standbys that this primary currently reports as at most `but_for` bytes behind.
-    pub fn close_standbys(&self, session: &Session, but_for: u64) -> Vec<String> {
-        let Ok(sending) = standbys::sending(session, self.deadline.at_most(QUESTION)) else { return Vec::new() };
+    pub fn close_standbys(&self, session: &Session, but_for: u64) -> Fact<Vec<String>> {
+        let sending = standbys::sending(session, self.deadline.at_most(QUESTION));
+        let sending = sending.map_err(|e| Unknown(format!("cannot see how far the standbys are: {e}")))?;
         let named =
             sending.receivers.iter().filter_map(|receiver| Some(connected_as(receiver.name.parse().ok()?, receiver)));
-        names_of_close(&named.collect::<Vec<_>>(), sending.end, but_for)
+        Ok(names_of_close(&named.collect::<Vec<_>>(), sending.end, but_for))
     }
 
-    /// Whether another running node could take over; false if unknown. It has its own time limit because the action's
-    /// may have expired: some time is always kept for the answer.
-    pub fn can_another_take_over(&self) -> bool {
+    /// Whether another running node could take over. One that is found counts even if a query has failed. It has its
+    /// own time limit because the action's may have expired: some time is always kept for the answer.
+    pub fn can_another_take_over(&self) -> Fact<bool> {
+        let unknown = |why: String| Unknown(format!("cannot see whether another node could take over: {why}"));
         let deadline = Deadline::after(self.deadline.remaining().clamp(ONE_LOOK / 2, 2 * ONE_LOOK));
-        let running = [members::standbys(self.cluster, deadline), members::promoted(self.cluster, deadline)];
-        let running: Vec<_> = running.into_iter().flatten().flatten().collect();
-        let scores = scores::read(self.cluster, deadline).unwrap_or_default();
-        self.node.name().is_ok_and(|own| gives_way(&own, &running, &scores))
+        let lists = [members::standbys(self.cluster, deadline), Primaries::new(self.node).promoted_nodes(deadline)];
+        let scores = scores::read(self.cluster, deadline);
+        let own = self.node.name().map_err(|e| unknown(e.to_string()))?;
+        let scores = scores.map_err(|e| unknown(e.to_string()))?;
+        let running: Vec<_> = lists.iter().flatten().flatten().cloned().collect();
+        if gives_way(&own, &running, &scores) {
+            return Ok(true);
+        }
+        lists.into_iter().find_map(Result::err).map_or(Ok(false), |e| Err(unknown(e.to_string())))
     }
 
     /// How many other nodes have a score that allows promotion.

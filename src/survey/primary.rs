@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::fact::{Fact, Unknown};
 use super::ledger::STEP;
 use super::node::Node;
-use crate::cluster::{Cluster, members, record};
+use crate::cluster::{Cluster, ClusterError, members, record};
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Record};
 
@@ -27,11 +27,39 @@ impl<'a> Primaries<'a> {
         Self { node, cluster: &node.cluster, deadline: node.deadline }
     }
 
-    /// Whether another node publishes that it is a primary; false if unknown. A final position that is recorded
-    /// permanently as a result blocks nothing, since a primary has more WAL.
-    pub fn is_elsewhere(&self, own: &NodeName) -> bool {
-        let primaries = record::published(self.cluster, self.deadline.at_most(STEP));
-        primaries.is_ok_and(|primaries| primaries.iter().any(|record| record.primary != *own))
+    /// The nodes that Pacemaker has promoted.
+    ///
+    /// # Errors
+    /// When the cluster's status cannot be read.
+    pub fn promoted_nodes(&self, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
+        members::promoted(self.cluster, deadline)
+    }
+
+    /// The records of all nodes that publish that they are a primary, including this one.
+    ///
+    /// # Errors
+    /// When the attribute daemon does not answer, or a record is in a newer format.
+    pub fn all_published(&self, deadline: Deadline) -> Result<Vec<Record>, ClusterError> {
+        record::published(self.cluster, deadline)
+    }
+
+    /// Like [`Self::all_published`], but a record of `own` in a newer format is left out.
+    ///
+    /// # Errors
+    /// When the attribute daemon does not answer, or another node's record is in a newer format.
+    pub fn all_published_unless_newer_of(
+        &self,
+        own: &NodeName,
+        deadline: Deadline,
+    ) -> Result<Vec<Record>, ClusterError> {
+        record::published_unless_newer_of(self.cluster, Some(own), deadline)
+    }
+
+    /// Whether another node publishes that it is a primary.
+    pub fn is_elsewhere(&self, own: &NodeName) -> Fact<bool> {
+        let primaries = self.all_published(self.deadline.at_most(STEP));
+        let primaries = primaries.map_err(|e| Unknown(format!("cannot see who is the primary: {e}")))?;
+        Ok(primaries.iter().any(|record| record.primary != *own))
     }
 
     /// Whether Pacemaker has promoted `node`. Published attributes may be stale, and no data may be overwritten for a
@@ -40,7 +68,7 @@ impl<'a> Primaries<'a> {
     /// # Errors
     /// When the cluster's status cannot be read.
     pub fn is_promoted(&self, node: &NodeName) -> Result<bool, Failure> {
-        let promoted = members::promoted(self.cluster, self.deadline.at_most(Duration::from_secs(5)));
+        let promoted = self.promoted_nodes(self.deadline.at_most(Duration::from_secs(5)));
         promoted.map(|nodes| nodes.contains(node)).map_err(Failure::of)
     }
 
@@ -48,7 +76,7 @@ impl<'a> Primaries<'a> {
     pub fn published(&self, deadline: Deadline) -> Fact<Option<Record>> {
         let unknown = |why: String| Unknown(format!("cannot see who is the primary: {why}"));
         let own = self.node.name().map_err(|e| unknown(e.to_string()))?;
-        let records = record::published(self.cluster, deadline).map_err(|e| unknown(e.to_string()))?;
+        let records = self.all_published(deadline).map_err(|e| unknown(e.to_string()))?;
         let others = records.into_iter().filter(|record| record.primary != own);
         Ok(others.max_by_key(|record| record.history.last().timeline))
     }

@@ -52,7 +52,7 @@ impl<'a> Timelines<'a> {
     /// such a timeline may be just a trial.
     pub fn is_of_last_primary(&self, history: &History, durable: &Durable) -> bool {
         let Some(record) = &durable.record else { return false };
-        let left: Vec<_> = durable.left.iter().map(|(_, left, _)| *left).collect();
+        let left: Vec<_> = durable.final_positions.iter().map(|(_, left, _)| *left).collect();
         goes_on(history, &record.history, &left) && self.node.name().is_ok_and(|own| own == record.primary)
     }
 

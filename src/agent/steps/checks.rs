@@ -11,6 +11,7 @@ use crate::policy::lifecycle::stop::budget;
 use crate::policy::settings::complaints_of_clone;
 use crate::policy::settings::{NEEDED_TO_START, Settings, complaint_of_version, complaints};
 use crate::survey::node::{Node, ONE_LOOK};
+use crate::survey::primary::Primaries;
 use crate::sys::Deadline;
 use crate::types::{ExitCode, Failure};
 
@@ -20,6 +21,7 @@ pub(crate) struct Checks<'a> {
     node: &'a Node,
     instance: &'a Instance,
     cluster: &'a Cluster,
+    primaries: Primaries<'a>,
     deadline: Deadline,
     follow: Follower<'a>,
 }
@@ -31,6 +33,7 @@ impl<'a> Checks<'a> {
             node: &context.node,
             instance: &context.node.instance,
             cluster: &context.node.cluster,
+            primaries: Primaries::new(&context.node),
             deadline: context.node.deadline,
             follow: Follower::new(context),
         }
@@ -78,7 +81,7 @@ impl<'a> Checks<'a> {
         let has_had_one = || record::read(self.cluster, deadline).is_ok_and(|last| last.is_some());
         self.request.in_cluster()
             && has_had_one()
-            && members::promoted(self.cluster, deadline).is_ok_and(|promoted| promoted.is_empty())
+            && self.primaries.promoted_nodes(deadline).is_ok_and(|promoted| promoted.is_empty())
     }
 
     /// Stops a server with `hot_standby` off. It never accepts connections, so its configuration files are read

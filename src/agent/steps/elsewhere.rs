@@ -4,6 +4,7 @@ use crate::agent::context::Context;
 use crate::agent::notes::Notebook;
 use crate::cluster::{Cluster, scores};
 use crate::ocf::Request;
+use crate::policy::lifecycle::elsewhere::successor;
 use crate::survey::node::Node;
 use crate::survey::peers::QUESTION;
 use crate::sys::Deadline;
@@ -39,8 +40,6 @@ impl<'a> Elsewhere<'a> {
         let close = close.unwrap_or(&noted);
         let own = self.node.name().ok()?;
         let scores = scores::read(self.cluster, self.deadline.at_most(QUESTION)).ok()?;
-        let is = |name: &str, node: &NodeName| name == node.as_str() || name == node.application_name();
-        let may_be = |node: &&NodeName| close.iter().any(|name| is(name, node)) && **node != own;
-        scores.iter().filter(|(_, score)| score.allows_promotion()).map(|(node, _)| node).find(may_be).cloned()
+        successor(&own, close, &scores).cloned()
     }
 }

@@ -11,12 +11,12 @@ use super::server::overrides::Overrides;
 use super::server::unarchived::Unarchived;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
-use crate::cluster::{Cluster, members};
 use crate::instance::process::progress;
 use crate::instance::server::{following, replay, sizes};
 use crate::instance::{Following, Instance, Session};
 use crate::policy::condition::{Condition, Replay};
 use crate::survey::node::Node;
+use crate::survey::primary::Primaries;
 use crate::sys::Deadline;
 use crate::types::Role;
 
@@ -24,7 +24,7 @@ use crate::types::Role;
 pub(crate) struct Standby<'a> {
     node: &'a Node,
     instance: &'a Instance,
-    cluster: &'a Cluster,
+    primaries: Primaries<'a>,
     notes: &'a Notebook,
     deadline: Deadline,
     archiving: Archiving<'a>,
@@ -42,7 +42,7 @@ impl<'a> Standby<'a> {
         Self {
             node: &context.node,
             instance: &context.node.instance,
-            cluster: &context.node.cluster,
+            primaries: Primaries::new(&context.node),
             notes: &context.notes,
             deadline: context.node.deadline,
             archiving: Archiving::new(context),
@@ -112,7 +112,7 @@ impl<'a> Standby<'a> {
     /// primary carried on.
     fn forget_decided_election(&self) {
         let is_noted = self.notes.load().undecided_since_ms.is_some();
-        let promoted = || members::promoted(self.cluster, self.deadline.at_most(CALL)).unwrap_or_default();
+        let promoted = || self.primaries.promoted_nodes(self.deadline.at_most(CALL)).unwrap_or_default();
         if is_noted && !promoted().is_empty() {
             self.node.name().iter().for_each(|own| self.final_position.withdraw_vote(own));
             self.notes.change(Notes::forget_election);

@@ -94,7 +94,7 @@ pub fn final_positions(
         Ballot::Final(position, system) => Some((node.clone(), *position, *system)),
         Ballot::Vote(..) | Ballot::Unreadable(_) => None,
     });
-    let left: Vec<_> = private.chain(durable.left.iter().cloned()).collect();
+    let left: Vec<_> = private.chain(durable.final_positions.iter().cloned()).collect();
     let own = if left.is_empty() { None } else { system() };
     left.into_iter().filter(|left| durable.counts(left, own)).map(|(node, at, _)| (node, at)).collect()
 }
@@ -127,7 +127,7 @@ pub fn last_primary_covers_absent(
     let Some(Record { primary: last, history, .. }) = &durable.record else { return false };
     // The last primary cannot have WAL of a timeline that a later promotion created.
     let ours = ours.filter(|ours| ours.timeline <= history.last().timeline);
-    let left = durable.left.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
+    let left = durable.final_positions.iter().find(|(node, ..)| node == last).map(|(_, at, _)| *at);
     match ballot_of(last, ballots) {
         _ if last == own => true,
         Some(Ballot::Vote(_, vote)) => covers_absent(Some(vote), left, ours),
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn final_positions_count_unless_given_up_or_of_another_database() {
         let mut durable = durable();
-        durable.left = vec![
+        durable.final_positions = vec![
             (name("a"), at(1), Some(SystemId(7))),
             (name("b"), at(2), Some(SystemId(8))),
             (name("c"), at(3), None),
@@ -215,7 +215,7 @@ mod tests {
     #[test]
     fn a_last_primary_that_was_not_heard_may_still_be_one() {
         let in_maintenance = Durable { in_maintenance: vec![name("old")], ..durable() };
-        let stopped = Durable { left: vec![(name("old"), at(1), None)], ..in_maintenance.clone() };
+        let stopped = Durable { final_positions: vec![(name("old"), at(1), None)], ..in_maintenance.clone() };
         let barred = Verdict::Barred { objection: Objection::InMaintenance { primary: name("old") } };
         let rows = [
             (None, durable(), false, None),

@@ -1,4 +1,18 @@
 //! What is on record in the cluster configuration, and which of it still counts.
+//!
+//! | a final position on record | counts |
+//! |---|---|
+//! | was given up by an administrator | no |
+//! | is beyond what was given up | yes |
+//! | names no database, or this node's | yes |
+//! | names another database | no: a major upgrade has replaced it |
+//! | names a database, and this node has none | if it is the last primary's |
+//!
+//! | the announced timeline | the highest timeline | the announcement |
+//! |---|---|---|
+//! | none | the last primary's | |
+//! | is beyond the last primary's, or there is no record | the announced one | stands |
+//! | is not beyond it | the last primary's | is obsolete |
 
 use std::collections::BTreeMap;
 
@@ -15,7 +29,7 @@ pub struct Durable {
     /// The timeline that a promotion was about to create.
     pub announced: Option<Timeline>,
     /// The final positions of stopped nodes, with the system identifier if reported.
-    pub left: Vec<(NodeName, Position, Option<SystemId>)>,
+    pub final_positions: Vec<(NodeName, Position, Option<SystemId>)>,
     /// Up to which position an administrator has given up each node's WAL.
     pub given_up: BTreeMap<NodeName, Position>,
     /// The nodes that were disqualified.
@@ -67,7 +81,7 @@ impl Durable {
     #[must_use]
     pub fn has_final_position(&self, node: &NodeName) -> bool {
         self.given_up.contains_key(node)
-            || self.left.iter().any(|(of, ..)| of == node)
+            || self.final_positions.iter().any(|(of, ..)| of == node)
             || self.why_unreadable(&Stored::FinalPosition(node.clone())).is_some()
     }
 
@@ -88,5 +102,51 @@ impl Durable {
     pub fn announced_is_on_record(&self) -> bool {
         let last = self.record.as_ref().map(|record| record.history.last().timeline);
         self.announced.is_some() && self.announced <= last
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::{History, Lsn};
+
+    fn record(timeline: u32) -> Record {
+        Record { system: SystemId(7), primary: "old".parse().unwrap(), history: History::of_first(Timeline(timeline)) }
+    }
+
+    #[test]
+    fn which_final_positions_count() {
+        let node: NodeName = "srv1".parse().unwrap();
+        let at = |mb: u64| Position { timeline: Timeline(1), end: Lsn(mb << 20) };
+        for (given_up, system, own, expected) in [
+            (Some(2), None, Some(7), false),
+            (Some(1), None, Some(7), true),
+            (None, None, Some(8), true),
+            (None, Some(8), Some(8), true),
+            (None, Some(7), Some(8), false),
+            (None, Some(7), None, true),
+            (None, Some(8), None, false),
+        ] {
+            let mut durable = Durable { record: Some(record(1)), ..Durable::default() };
+            durable.given_up.extend(given_up.map(|mb| (node.clone(), at(mb))));
+            let counts = durable.counts(&(node.clone(), at(2), system.map(SystemId)), own.map(SystemId));
+            assert_eq!(counts, expected, "{given_up:?} {system:?} {own:?}");
+        }
+    }
+
+    #[test]
+    fn an_announcement_stands_until_the_record_reaches_it() {
+        for (last, announced, highest, is_obsolete) in [
+            (Some(2), None, 2, false),
+            (Some(2), Some(3), 3, false),
+            (None, Some(3), 3, false),
+            (Some(3), Some(3), 3, true),
+            (Some(4), Some(3), 4, true),
+        ] {
+            let durable =
+                Durable { record: last.map(record), announced: announced.map(Timeline), ..Durable::default() };
+            assert_eq!(durable.highest_timeline(), Some(Timeline(highest)), "{last:?} {announced:?}");
+            assert_eq!(durable.announced_is_on_record(), is_obsolete, "{last:?} {announced:?}");
+        }
     }
 }

@@ -23,11 +23,19 @@
 //! | is found down, and a monitor had found it running within [`UNMONITORED`] | none: the primary's monitors ran as well |
 //! | is found down, and none had for longer | disqualifies itself: it may have been down all that time |
 //! | runs | none: nobody knows whether it kept streaming, and usually it did |
+//!
+//! It disqualifies itself only if another node may have written WAL in that time ([`may_have_gone_on`]):
+//!
+//! | the last primary on record | disqualifies itself |
+//! |---|---|
+//! | is another node, or the record is in a newer format | yes |
+//! | is this node, or there is none | no |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::scores::GRACE;
+use crate::types::{Newer, NodeName, Record};
 
 /// Only maintenance mode leaves a gap this long between monitors.
 pub const UNMONITORED: Duration = Duration::from_secs(120);
@@ -38,6 +46,15 @@ pub const UNMONITORED: Duration = Duration::from_secs(120);
 pub fn went_unmonitored(watched_ms: Option<i64>, now_ms: i64) -> bool {
     let since = watched_ms.and_then(|watched| u64::try_from(now_ms - watched).ok());
     since.is_some_and(|ms| Duration::from_millis(ms) > UNMONITORED)
+}
+
+/// The primary that may have written WAL while this node was not monitored, as a message names it.
+#[must_use]
+pub fn may_have_gone_on<'a>(own: &NodeName, record: Option<&'a Result<Record, Newer>>) -> Option<&'a str> {
+    match record? {
+        Ok(record) => (record.primary != *own).then(|| record.primary.as_str()),
+        Err(_) => Some("another node"),
+    }
 }
 
 /// The heartbeats of primaries that cannot see their standbys, by node.
@@ -76,6 +93,7 @@ pub fn step(streams: Option<bool>, away: Duration, noted: &Heartbeats, said: &He
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::{History, SystemId, Timeline};
 
     fn words(text: &str) -> Heartbeats {
         let pairs = text.split_whitespace().filter_map(|pair| pair.split_once('='));
@@ -114,6 +132,23 @@ mod tests {
         ] {
             let found = step(streams, Duration::from_secs(away_s), &words(noted), &words(said));
             assert_eq!(found, expected, "{streams:?} {away_s} '{noted}' '{said}'");
+        }
+    }
+
+    #[test]
+    fn only_another_primary_may_have_gone_on() {
+        let of = |node: &str| Record {
+            system: SystemId(7),
+            primary: node.parse().unwrap(),
+            history: History::of_first(Timeline(1)),
+        };
+        for (record, expected) in [
+            (Some(Ok(of("other"))), Some("other")),
+            (Some(Err(Newer(2))), Some("another node")),
+            (Some(Ok(of("own"))), None),
+            (None, None),
+        ] {
+            assert_eq!(may_have_gone_on(&"own".parse().unwrap(), record.as_ref()), expected, "{record:?}");
         }
     }
 }

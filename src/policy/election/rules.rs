@@ -3,6 +3,9 @@
 //! The candidate is the node that Pacemaker picked. Every present node has published its vote since the
 //! last promotion, so no vote is older than that. The rules, in their order:
 //!
+//! 0. before the votes are compared ([`super::count`]): an entry that matters is in a newer format
+//!    ([`super::unreadable`]), or the last primary has published nothing and may still take writes
+//!    ([`super::ballots`]) → refuse.
 //! 1. a present node takes writes → refuse: two primaries are worse than none.
 //! 2. a present node has a higher position → yield to the highest. If that node may not be promoted (Pacemaker picks
 //!    the candidate again despite the scores), should not be (it says why), or would take far longer → the candidate
@@ -82,7 +85,7 @@ pub struct Poll<'a> {
     /// The votes of the other present nodes.
     pub votes: &'a [(NodeName, Vote)],
     /// The final positions of stopped nodes that have not reported a position in this election.
-    pub left: &'a [(NodeName, Position)],
+    pub final_positions: &'a [(NodeName, Position)],
     /// The nodes of the cluster that take no part. They decide nothing, and are named in the grounds.
     pub absent: &'a [NodeName],
     /// Whether the election timeout is over.
@@ -240,13 +243,13 @@ fn compare(poll: &Poll<'_>) -> Verdict {
     if let Some((node, theirs)) = forked_beyond(ours.position, poll.votes) {
         return Verdict::DataInFork { node: node.clone(), theirs, ours: ours.position };
     }
-    if let Some((node, theirs)) = furthest_final_position(poll.left, ours.position) {
+    if let Some((node, theirs)) = furthest_final_position(poll.final_positions, ours.position) {
         return Verdict::DataElsewhere { node, theirs, ours: ours.position };
     }
     if let Some((node, theirs)) = better_suited(ours, poll) {
         return Verdict::Yield { to: node.clone(), theirs: theirs.position, ours: poll.own.clone() };
     }
-    Verdict::Promote(Grounds::of(ours.position, poll.votes, poll.left, poll.absent))
+    Verdict::Promote(Grounds::of(ours.position, poll.votes, poll.final_positions, poll.absent))
 }
 
 fn known(votes: &[(NodeName, Vote)]) -> impl Iterator<Item = (&NodeName, &Reach)> {
@@ -455,12 +458,28 @@ mod tests {
     fn verdict(own: &Vote, votes: &[(&str, Vote)], left: &[(&str, Position)], timed_out: bool) -> Verdict {
         let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
         let left: Vec<_> = left.iter().map(|(name, position)| (node(name), *position)).collect();
-        decide(&Poll { own, votes: &votes, left: &left, absent: &[], timed_out, insists: false, can_fetch: true })
+        decide(&Poll {
+            own,
+            votes: &votes,
+            final_positions: &left,
+            absent: &[],
+            timed_out,
+            insists: false,
+            can_fetch: true,
+        })
     }
 
     fn verdict_of_insisted(own: &Vote, votes: &[(&str, Vote)], timed_out: bool) -> Verdict {
         let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
-        decide(&Poll { own, votes: &votes, left: &[], absent: &[], timed_out, insists: true, can_fetch: true })
+        decide(&Poll {
+            own,
+            votes: &votes,
+            final_positions: &[],
+            absent: &[],
+            timed_out,
+            insists: true,
+            can_fetch: true,
+        })
     }
 
     fn yielded_to(verdict: &Verdict) -> &str {
@@ -612,8 +631,15 @@ mod tests {
         assert_eq!(hidden, expected, "a node without a position must not be yielded to");
         assert_eq!(fetches_from(&verdict_of_insisted(&at(1, 100), &votes, true)), ("b", position(1, 102)));
         let (own, votes) = (at(1, 100), votes.map(|(name, vote)| (node(name), vote)));
-        let old =
-            Poll { own: &own, votes: &votes, left: &[], absent: &[], timed_out: true, insists: true, can_fetch: false };
+        let old = Poll {
+            own: &own,
+            votes: &votes,
+            final_positions: &[],
+            absent: &[],
+            timed_out: true,
+            insists: true,
+            can_fetch: false,
+        };
         assert_eq!(decide(&old), expected);
         let as_much = [("a", knows_no_more_than(100))];
         assert!(left_out(&verdict(&at(1, 100), &as_much, &[], true)).is_some_and(|nodes| nodes.len() == 1));
@@ -626,7 +652,15 @@ mod tests {
             for insists in [false, true] {
                 let of = |own: &Vote, votes: &[(&str, Vote)]| {
                     let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
-                    decide(&Poll { own, votes: &votes, left: &[], absent: &[], timed_out, insists, can_fetch: true })
+                    decide(&Poll {
+                        own,
+                        votes: &votes,
+                        final_positions: &[],
+                        absent: &[],
+                        timed_out,
+                        insists,
+                        can_fetch: true,
+                    })
                 };
                 assert!(promotes(&of(&at(1, 100), &[("a", incomplete(100)), ("b", Vote::Void)])));
                 let (why, ours) = ("it is not consistent".to_owned(), position(1, 100));
@@ -658,8 +692,15 @@ mod tests {
         assert_eq!(fetches_from(&verdict_of_insisted(&at(1, 100), &votes, false)), ("b", position(1, 103)));
         let own = at(1, 100);
         let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
-        let old =
-            Poll { own: &own, votes: &votes, left: &[], absent: &[], timed_out: true, insists: true, can_fetch: false };
+        let old = Poll {
+            own: &own,
+            votes: &votes,
+            final_positions: &[],
+            absent: &[],
+            timed_out: true,
+            insists: true,
+            can_fetch: false,
+        };
         assert_eq!(yielded_to(&decide(&old)), "b");
     }
 
@@ -833,7 +874,15 @@ mod tests {
         let record = OnRecord { lacks: [(node("c"), lacks)].into(), ..OnRecord::default() };
         let of = |own: &Vote, votes: &[(&str, Vote)], insists: bool| {
             let votes: Vec<_> = votes.iter().map(|(name, vote)| (node(name), vote.clone())).collect();
-            let poll = Poll { own, votes: &votes, left: &[], absent: &[], timed_out: true, insists, can_fetch: true };
+            let poll = Poll {
+                own,
+                votes: &votes,
+                final_positions: &[],
+                absent: &[],
+                timed_out: true,
+                insists,
+                can_fetch: true,
+            };
             judge(&node("c"), &poll, &record)
         };
         assert!(matches!(of(&at(1, 100), &[], false), Verdict::Barred { .. }));
@@ -872,7 +921,7 @@ mod tests {
         fn nothing_is_promoted_over_an_unknown_or_higher_position(
             own in any_vote(), votes in any_votes(), timed_out: bool, insists: bool, can_fetch: bool,
         ) {
-            let verdict = decide(&Poll { own: &own, votes: &votes, left: &[], absent: &[], timed_out, insists, can_fetch });
+            let verdict = decide(&Poll { own: &own, votes: &votes, final_positions: &[], absent: &[], timed_out, insists, can_fetch });
             if let Verdict::Yield { to, .. } = &verdict {
                 prop_assert!(votes.iter().any(|(name, vote)| name == to && vote.reach().is_some()), "{verdict:?}");
             }
@@ -901,8 +950,8 @@ mod tests {
                 turned.rotate_left(by);
             }
             let left = [];
-            let one = decide(&Poll { own: &own, votes: &votes, left: &left, absent: &[], timed_out, insists, can_fetch });
-            let other = decide(&Poll { own: &own, votes: &turned, left: &left, absent: &[], timed_out, insists, can_fetch });
+            let one = decide(&Poll { own: &own, votes: &votes, final_positions: &left, absent: &[], timed_out, insists, can_fetch });
+            let other = decide(&Poll { own: &own, votes: &turned, final_positions: &left, absent: &[], timed_out, insists, can_fetch });
             prop_assert_eq!(one, other);
         }
 
@@ -918,7 +967,7 @@ mod tests {
                     prop_assert!(!asked.contains(&candidate), "{candidate} is asked again after {asked:?}");
                     let own = known.iter().find(|(name, _)| *name == candidate).unwrap().1.clone();
                     let others: Vec<_> = known.iter().filter(|(name, _)| *name != candidate).cloned().collect();
-                    let poll = Poll { own: &own, votes: &others, left: &[], absent: &[], timed_out: false, insists: false, can_fetch };
+                    let poll = Poll { own: &own, votes: &others, final_positions: &[], absent: &[], timed_out: false, insists: false, can_fetch };
                     asked.push(candidate);
                     candidate = match decide(&poll) {
                         Verdict::Yield { to, .. } => to,

@@ -52,7 +52,8 @@ pub fn lower_bound(
     let published = published.filter(|(_, of)| of.zip(system).is_none_or(|(of, system)| of == system));
     // It would replace the position on record.
     let is_readable = durable.why_unreadable(&Stored::FinalPosition(own.clone())).is_none();
-    let is_more = |fork: &Position| is_readable && durable.left.iter().all(|(node, at, _)| node != own || at < fork);
+    let is_more =
+        |fork: &Position| is_readable && durable.final_positions.iter().all(|(node, at, _)| node != own || at < fork);
     let at_fork = durable.had_at_fork().map(|(_, at)| at).filter(|at| data == Data::Void && is_more(at));
     published.map(|(at, _)| at).max(at_fork)
 }
@@ -114,7 +115,8 @@ mod tests {
         ] {
             let left = on_record.iter().map(|(node, end)| (node.parse().unwrap(), at(*end), None)).collect();
             let (own, reported) = ("a".parse().unwrap(), published.map(|(end, of)| (at(end), of.map(SystemId))));
-            let found = lower_bound((&own, Some(SystemId(7))), reported, data, &Durable { left, ..durable() });
+            let found =
+                lower_bound((&own, Some(SystemId(7))), reported, data, &Durable { final_positions: left, ..durable() });
             assert_eq!(found, expected.map(at), "{published:?} {data:?} {on_record:?}");
         }
     }

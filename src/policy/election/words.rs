@@ -199,7 +199,15 @@ mod tests {
 
     fn grounds(votes: &[(NodeName, Vote)], left: &[(NodeName, Position)], absent: &[NodeName]) -> String {
         let own = Vote::At(at(0x300).into());
-        match decide(&Poll { own: &own, votes, left, absent, timed_out: true, insists: false, can_fetch: true }) {
+        match decide(&Poll {
+            own: &own,
+            votes,
+            final_positions: left,
+            absent,
+            timed_out: true,
+            insists: false,
+            can_fetch: true,
+        }) {
             Verdict::Promote(grounds) => grounds.to_string(),
             other => panic!("{other:?}"),
         }

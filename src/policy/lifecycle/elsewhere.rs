@@ -9,9 +9,16 @@
 //! | the same, but this node may be fenced, so that no election sees its WAL | only when it has flushed [`ALL`] |
 //! | streams, and the agent's role may not see how far it is | no |
 //! | catches up, is behind, is not connected | no |
+//!
+//! | a node | can take over |
+//! |---|---|
+//! | has the primary's WAL, and a score that allows promotion | yes; of several, the first by name |
+//! | lacks one of the two, or is this node | no |
+
+use std::collections::BTreeMap;
 
 use crate::policy::election::scores::Connected;
-use crate::types::{Gather, Lsn, NodeName, SenderState};
+use crate::types::{Gather, Lsn, NodeName, Score, SenderState};
 
 /// One segment. WAL in transit is sent before a fast shutdown ends, and nothing is written during a recovery.
 pub const CLOSE: u64 = 16 << 20;
@@ -28,6 +35,14 @@ pub fn close(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<NodeName> {
     };
     let names = connected.iter().filter(is_close).map(|standby| standby.name.clone());
     names.into_set().into_iter().collect()
+}
+
+/// The node that can take over. `close` names the standbys that have the WAL, possibly as PostgreSQL truncates names.
+#[must_use]
+pub fn successor<'a>(own: &NodeName, close: &[String], scores: &'a BTreeMap<NodeName, Score>) -> Option<&'a NodeName> {
+    let is = |name: &str, node: &NodeName| name == node.as_str() || name == node.application_name();
+    let may_be = |node: &&NodeName| close.iter().any(|name| is(name, node)) && *node != own;
+    scores.iter().filter(|(_, score)| score.allows_promotion()).map(|(node, _)| node).find(may_be)
 }
 
 #[cfg(test)]
@@ -55,5 +70,26 @@ mod tests {
             assert_eq!(close(&[standby], end, ALL), has_all, "{state} {flushed:?}");
         }
         assert_eq!(close(&[], end, CLOSE), []);
+    }
+
+    #[test]
+    fn who_can_take_over() {
+        let long = "n".repeat(64);
+        let scores = [("own", "1"), ("a", "1"), ("b", "2"), ("barred", "-1"), (long.as_str(), "1")];
+        let scores = scores.map(|(node, score)| (node.parse().unwrap(), score.parse().unwrap())).into();
+        for (close, expected) in [
+            ("b", Some("b")),
+            ("b a", Some("a")),
+            (&long[..63], Some(long.as_str())),
+            ("own barred unscored", None),
+            ("", None),
+        ] {
+            let close: Vec<_> = close.split_whitespace().map(str::to_owned).collect();
+            assert_eq!(
+                successor(&"own".parse().unwrap(), &close, &scores).map(NodeName::as_str),
+                expected,
+                "{close:?}"
+            );
+        }
     }
 }

@@ -182,7 +182,15 @@ impl Advisor {
         let own = reported(candidate, own);
         let (name, on_record) = (self.name(candidate), self.on_record(state));
         let judge = |insists| {
-            let poll = Poll { own: &own, votes: &votes, left: &left, absent: &[], timed_out, insists, can_fetch: true };
+            let poll = Poll {
+                own: &own,
+                votes: &votes,
+                final_positions: &left,
+                absent: &[],
+                timed_out,
+                insists,
+                can_fetch: true,
+            };
             (self.rules.judge)(&name, &poll, &on_record)
         };
         let mut verdict = judge(pick == Pick::Promoting);

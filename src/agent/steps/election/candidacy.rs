@@ -6,7 +6,7 @@ use super::exclusion::{Exclusion, QUESTIONS};
 use super::final_position::FinalPositions;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
-use crate::cluster::{Cluster, here, ledger, members, scores};
+use crate::cluster::{Cluster, here, ledger, scores};
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::position::by_files;
@@ -20,6 +20,7 @@ use crate::policy::election::words::objection_in_words;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::policy::stream;
 use crate::survey::node::Node;
+use crate::survey::primary::Primaries;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Failure, NodeName, Role, Score, Timeline};
 
@@ -45,6 +46,7 @@ pub(crate) struct Candidacy<'a> {
     node: &'a Node,
     instance: &'a Instance,
     cluster: &'a Cluster,
+    primaries: Primaries<'a>,
     notes: &'a Notebook,
     deadline: Deadline,
     exclusion: Exclusion<'a>,
@@ -57,6 +59,7 @@ impl<'a> Candidacy<'a> {
             node: &context.node,
             instance: &context.node.instance,
             cluster: &context.node.cluster,
+            primaries: Primaries::new(&context.node),
             notes: &context.notes,
             deadline: context.node.deadline,
             exclusion: Exclusion::new(context),
@@ -84,7 +87,7 @@ impl<'a> Candidacy<'a> {
         }
         let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
         let facts = Facts { own: &own, scores: &scores, has_instance, knows_record: durable.is_some() };
-        let mut may_stand = is_eligible(facts, || members::promoted(self.cluster, deadline).ok());
+        let mut may_stand = is_eligible(facts, || self.primaries.promoted_nodes(deadline).ok());
         if let Some(durable) = durable.filter(|_| may_stand) {
             if let Some(found) = self.exclusion.settle_objection(&own, durable, deadline)? {
                 log::warn!("{}", objection_in_words(&found, &own, self.cluster));
@@ -137,7 +140,7 @@ impl<'a> Candidacy<'a> {
             stands_again(scores.get(&own).copied(), promoted.iter().any(|node| *node != own), false)
         };
         let until = if would_stand(&[]) {
-            let Ok(promoted) = members::promoted(self.cluster, deadline) else { return true };
+            let Ok(promoted) = self.primaries.promoted_nodes(deadline) else { return true };
             if would_stand(&promoted) {
                 return false;
             }
@@ -198,7 +201,7 @@ impl<'a> Candidacy<'a> {
         if !stands_again(now, false, false) {
             return Ok(Standing::Stands);
         }
-        let promoted = members::promoted(self.cluster, deadline).map_err(Failure::of)?;
+        let promoted = self.primaries.promoted_nodes(deadline).map_err(Failure::of)?;
         if !stands_again(now, promoted.iter().any(|node| *node != own), false) || !is_ready() {
             return Ok(Standing::NotNow);
         }

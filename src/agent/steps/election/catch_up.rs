@@ -70,7 +70,7 @@ impl<'a> CatchUp<'a> {
         let conninfo = self.conninfo_to(session, host, deadline)?;
         session.map_or(Ok(()), |session| end_pause(session, deadline))?;
         let temporary = temporary_upstream::begin(self.instance, &conninfo, deadline).map_err(problem)?;
-        let fetched = self.await_position(from, theirs, host, session, deadline);
+        let fetched = self.unblock_until_fetched(from, theirs, host, session, deadline);
         self.end_catching_up(temporary)?;
         let fetched = fetched?;
         if fetched {
@@ -84,8 +84,9 @@ impl<'a> CatchUp<'a> {
         ended.map_err(|e| format!("cannot restore the settings changed for fetching WAL: {e}; the next action retries"))
     }
 
-    /// Polls until the position is reached. Returns false if the other node has left.
-    fn await_position(
+    /// Polls until the position is reached, terminating clients that block the replay. Returns false if the other node
+    /// has left.
+    fn unblock_until_fetched(
         &self,
         from: &NodeName,
         theirs: Position,

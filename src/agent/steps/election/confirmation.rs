@@ -15,13 +15,13 @@ use crate::instance::files::promise;
 use crate::instance::wal::gap;
 use crate::instance::{Instance, Session};
 use crate::policy::election::ballots::{ballot_of, electors, others_among, vote_of};
+use crate::policy::election::count::Round;
 use crate::policy::election::patience::is_waited_for;
 use crate::policy::election::refetch::refuse_stale_votes;
 use crate::policy::election::rules::{Verdict, electorate};
 use crate::policy::election::words::unsent_in_words;
 use crate::policy::election::words::verdict_in_words;
 use crate::policy::lifecycle::promote::stand_ins;
-use crate::survey::election::Round;
 use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, Pace, concurrently};
@@ -127,7 +127,7 @@ impl<'a> Confirmation<'a> {
             let mut among = electorate(ballots.iter().filter_map(electors));
             among.retain(|node| !lost.contains(node));
             let durable = durable?;
-            let vote = self.lineage.limit_to_cluster_history(self.voter.await_own_position(session)?, &durable);
+            let vote = self.lineage.limit_to_cluster_history(self.voter.unblock_and_await_position(session)?, &durable);
             let durable = self.exclusion.disqualify_if_in_minority((&own, &vote), &among, durable)?;
             // However this action ends, the next node to be promoted must have the WAL that was fetched.
             if std::mem::take(&mut has_fetched) {

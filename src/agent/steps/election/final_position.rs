@@ -10,7 +10,7 @@ use crate::agent::notes::Notebook;
 use crate::agent::steps::elsewhere::Elsewhere;
 use crate::agent::steps::primary::disqualifications::Disqualifications;
 use crate::agent::steps::server::shutdown::Shutdown;
-use crate::cluster::{Cluster, ballots, finish, ledger, record, scores};
+use crate::cluster::{Cluster, ballots, finish, ledger, scores};
 use crate::instance::files::{control, data_directory};
 use crate::instance::position::by_files;
 use crate::instance::{ControlData, Ending, Instance};
@@ -220,14 +220,15 @@ impl<'a> FinalPositions<'a> {
         // may not be the cluster's.
         let asks = ended != Ended::Fast || checkpoint.is_none() || seen.is_none();
         let (reported, durable) =
-            if asks { self.ledger.published_and_on_record(own) } else { (Ok(None), Durable::default()) };
-        let reported = reported.or_warn(None);
+            if asks { self.ledger.published_and_on_record(own) } else { (Ok(None), Ok(Durable::default())) };
+        let (reported, durable) = (reported.or_warn(None), durable.unwrap_or_default());
         let fork = checkpoint.and_then(|checkpoint| self.lineage.fork_of(checkpoint.timeline, &durable));
         let checkpoint = fork.map(last_before).or(checkpoint);
         let system = control.map(|control| control.system);
         let data = data(system, &durable, || ended == Ended::Before && self.directory.holds_nothing());
         let reported = lower_bound((own, system), reported, data, &durable);
-        let primary_elsewhere = role == Role::Standby && !restarts && self.primaries.is_elsewhere(own);
+        // If that is unknown, the position is recorded permanently. That blocks nothing, since a primary has more WAL.
+        let primary_elsewhere = role == Role::Standby && !restarts && self.primaries.is_elsewhere(own).unwrap_or(false);
         let facts = Facts { role, checkpoint, reported, primary_elsewhere, is_void: data != Data::Counts };
         let position = match final_position(&facts) {
             FinalPosition::Nothing => return None,
@@ -325,7 +326,7 @@ impl<'a> FinalPositions<'a> {
         if !is_private && !durable.has_final_position(&own) {
             return Ok(true);
         }
-        let there = record::published(self.cluster, shortly).map_err(Failure::of)?;
+        let there = self.primaries.all_published(shortly).map_err(Failure::of)?;
         let there: Vec<_> =
             there.iter().map(|record| (record.primary.clone(), record.history.last().timeline)).collect();
         let on_record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));

@@ -20,13 +20,15 @@ use crate::policy::election::ballots::vote_of;
 use crate::policy::election::candidacy::Objection;
 use crate::policy::election::correction::correct;
 use crate::policy::election::correction::{Scores, are_corrected};
+use crate::policy::election::count::Round;
 use crate::policy::election::durable::Durable;
+use crate::policy::election::insistence::pacemaker_insists;
 use crate::policy::election::patience::times_picked;
 use crate::policy::election::patience::{Noted, begin, is_over, voters};
-use crate::policy::election::rules::{Verdict, insists};
+use crate::policy::election::rules::Verdict;
 use crate::policy::election::unreadable::objection_before_votes;
 use crate::policy::election::words::verdict_in_words;
-use crate::survey::election::{Count, Round};
+use crate::survey::election::Count;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Failure, NodeName, Score, Vote};
@@ -104,10 +106,8 @@ impl<'a> Election<'a> {
         if own != *candidate && matches!(verdict, Verdict::Barred { objection: Objection::Unreadable { .. } }) {
             return Ok(());
         }
-        if let Verdict::Yield { theirs, ours, .. } = &verdict {
-            if insists(picked, *theirs, ours) && are_corrected(&scores, candidate, &verdict) {
-                verdict = self.judge_and_note_voters(Round { insists: true, ..round })?;
-            }
+        if pacemaker_insists(&verdict, candidate, picked, &scores) {
+            verdict = self.judge_and_note_voters(Round { insists: true, ..round })?;
         }
         self.carry_out(&verdict, candidate, &scores)
     }

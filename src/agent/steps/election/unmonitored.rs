@@ -6,15 +6,15 @@ use std::time::Duration;
 use super::exclusion::Exclusion;
 use super::final_position::FinalPositions;
 use crate::agent::context::Context;
-use crate::agent::notes::Notebook;
+use crate::agent::notes::{Notebook, now};
 use crate::cluster::{Cluster, members, record};
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
 use crate::ocf::Request;
-use crate::policy::election::not_streaming::went_unmonitored;
+use crate::policy::election::not_streaming::{may_have_gone_on, went_unmonitored};
 use crate::survey::node::Node;
-use crate::sys::{Deadline, ms_since_boot};
+use crate::sys::Deadline;
 use crate::types::{Failure, Record};
 
 /// How often the time of the last monitor is saved, so that not every monitor has to write.
@@ -104,17 +104,9 @@ impl<'a> Unmonitored<'a> {
     fn disqualify_unmonitored(&self) -> Result<(), Failure> {
         let (own, deadline) = (self.node.name()?, self.deadline.at_most(TIME));
         let record = record::read(self.cluster, deadline).map_err(Failure::of)?;
-        let last = match &record {
-            Some(Ok(record)) if record.primary != own => record.primary.as_str(),
-            Some(Err(_)) => "another node",
-            Some(Ok(_)) | None => return Ok(()),
-        };
+        let Some(last) = may_have_gone_on(&own, record.as_ref()) else { return Ok(()) };
         let why =
             format!("its server was found down after a period without monitors, and {last} may have written more WAL");
         self.exclusion.disqualify_self(why, deadline)
     }
-}
-
-fn now() -> i64 {
-    i64::try_from(ms_since_boot()).unwrap_or(i64::MAX)
 }

@@ -67,8 +67,8 @@ impl<'a> Voter<'a> {
         };
         let is_handed_over = self.request.notification.demote.iter().any(|primary| among.contains(primary));
         let (vote, durable) = match is_handed_over.then(|| self.lineage.known_cluster_timeline()).flatten() {
-            None => self.ledger.while_reading_durable(|| self.await_own_vote()),
-            Some(timeline) => match self.await_own_vote() {
+            None => self.ledger.while_reading_durable(|| self.unblock_and_await_vote()),
+            Some(timeline) => match self.unblock_and_await_vote() {
                 Vote::At(reach) if reach.position.timeline == timeline => {
                     return publish(Vote::At(reach)).map(|()| None);
                 }
@@ -90,8 +90,9 @@ impl<'a> Voter<'a> {
         Ok(Vote::Unknown { why, at_least: at_least.max(published_minimum(own, &ballots, durable)) })
     }
 
-    /// This node's vote. Waits a while for an instance whose position will become known by itself.
-    fn await_own_vote(&self) -> Vote {
+    /// This node's vote. Waits a while for an instance whose position will become known by itself. Terminates a
+    /// rejoin worker that has not changed any data yet, and clients that block the replay.
+    fn unblock_and_await_vote(&self) -> Vote {
         // The other half of the time is for publishing the vote.
         let deadline = self.deadline.at_most(ONE_ATTEMPT.min(self.deadline.remaining() / 2));
         // There is no primary now that a worker could rewind or clone from.
@@ -167,8 +168,9 @@ impl<'a> Voter<'a> {
         }
     }
 
-    /// This node's position for `promote`, once it has settled or the time is up.
-    pub(crate) fn await_own_position(&self, session: Option<&Session>) -> Result<Vote, Failure> {
+    /// This node's position for `promote`, once it has settled or the time is up. Terminates clients that block the
+    /// replay.
+    pub(crate) fn unblock_and_await_position(&self, session: Option<&Session>) -> Result<Vote, Failure> {
         let mut pace = Pace::up_to(Duration::from_millis(50));
         let look = || by_server::vote_with_fallback(self.instance, session, self.deadline);
         loop {

@@ -17,6 +17,7 @@ use crate::instance::{Instance, Session};
 use crate::policy::condition::Condition;
 use crate::policy::election::origin::{Facts, Origin, made_by_hand, origin, writes_beside};
 use crate::survey::node::Node;
+use crate::survey::primary::Primaries;
 use crate::survey::timeline::{QUESTIONS, Timelines};
 use crate::sys::Deadline;
 use crate::types::{Failure, History, Position, Stored, Timeline};
@@ -26,6 +27,7 @@ pub(crate) struct Provenance<'a> {
     node: &'a Node,
     instance: &'a Instance,
     cluster: &'a Cluster,
+    primaries: Primaries<'a>,
     notes: &'a Notebook,
     deadline: Deadline,
     lineage: Lineage<'a>,
@@ -38,6 +40,7 @@ impl<'a> Provenance<'a> {
             node: &context.node,
             instance: &context.node.instance,
             cluster: &context.node.cluster,
+            primaries: Primaries::new(&context.node),
             notes: &context.notes,
             deadline: context.node.deadline,
             lineage: Lineage::new(context),
@@ -56,7 +59,7 @@ impl<'a> Provenance<'a> {
         let own = self.node.name()?;
         let timeline = standbys::sending(session, deadline).map_err(Failure::of)?.timeline;
         let record = record::read(self.cluster, deadline).map_err(Failure::of)?;
-        let primaries = match record::published_unless_newer_of(self.cluster, Some(&own), deadline) {
+        let primaries = match self.primaries.all_published_unless_newer_of(&own, deadline) {
             Err(ClusterError::Unreadable(_)) => None,
             primaries => Some(primaries.map_err(Failure::of)?),
         };

@@ -163,7 +163,7 @@ impl<'a> Promoter<'a> {
             resumed.unwrap_or_else(|error| log::warn!("cannot resume replay: {error}"));
         }
         let ordered = pg_ctl::promote(self.instance, self.deadline);
-        let ordered = self.await_primary(session, ordered, stand_ins)?;
+        let ordered = self.unblock_until_promoted(session, ordered, stand_ins)?;
         if !matches!(ordered, Ordered::Promoted) {
             return Ok(ordered);
         }
@@ -244,8 +244,8 @@ impl<'a> Promoter<'a> {
     }
 
     /// Polls until the server has left recovery, or needs a restart to do so. An open connection survives the
-    /// promotion.
-    fn await_primary(
+    /// promotion. Terminates clients that block the replay.
+    fn unblock_until_promoted(
         &self,
         session: Option<&Session>,
         ordered: Result<(), Failure>,

@@ -144,7 +144,8 @@ impl<'a> Scoring<'a> {
         let Some((end, lasts)) = self.hanging_wal() else { return Ok(()) };
         let s = lasts.as_secs();
         let what = format!("the disk of pg_wal hangs: commits wait, and no WAL after {end} has been flushed for {s} s");
-        let Some(other) = self.elsewhere.successor(Some(&self.peers.close_standbys(session, ALL))) else {
+        let close = self.peers.close_standbys(session, ALL).unwrap_or_default();
+        let Some(other) = self.elsewhere.successor(Some(&close)) else {
             log::warn!("{what}; no other node is known to have all of this node's WAL, so it stays the primary");
             return Ok(());
         };

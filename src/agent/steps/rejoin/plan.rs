@@ -20,6 +20,7 @@ use crate::policy::rejoin::attempt::Attempt;
 use crate::policy::rejoin::diagnosis::after_attempt;
 use crate::policy::rejoin::standing::{Remedy, Trouble, remedy};
 use crate::survey::node::Node;
+use crate::survey::primary::Primaries;
 use crate::survey::rejoin::Comparison;
 use crate::sys::{Deadline, Pace};
 use crate::types::{ExitCode, Failure, Follow, NodeName, Record, Rejoin};
@@ -45,6 +46,7 @@ pub(crate) struct Planner<'a> {
     node: &'a Node,
     instance: &'a Instance,
     cluster: &'a Cluster,
+    primaries: Primaries<'a>,
     notes: &'a Notebook,
     deadline: Deadline,
     comparison: Comparison<'a>,
@@ -59,6 +61,7 @@ impl<'a> Planner<'a> {
             node: &context.node,
             instance: &context.node.instance,
             cluster: &context.node.cluster,
+            primaries: Primaries::new(&context.node),
             notes: &context.notes,
             deadline: context.node.deadline,
             comparison: Comparison::new(&context.node),
@@ -136,7 +139,7 @@ impl<'a> Planner<'a> {
     /// source that lost power.
     pub(crate) fn end_work_for_lost(&self, marker: &Marker) -> Option<Marker> {
         let is_lost = || {
-            let promoted = members::promoted(self.cluster, self.deadline.at_most(Duration::from_secs(5)));
+            let promoted = self.primaries.promoted_nodes(self.deadline.at_most(Duration::from_secs(5)));
             promoted.is_ok_and(|nodes| nodes.iter().all(|node| node.as_str() != marker.primary))
         };
         if marker.is_untouched() && is_lost() { self.end_untouched_work() } else { None }

@@ -77,7 +77,7 @@ impl<'a> GiveWay<'a> {
     /// Fails if another node can take over. A start fails with a hard error: Pacemaker would retry any other up to
     /// `migration-threshold` times.
     pub(crate) fn fail_for_another(&self, check: Check, why: &str) -> Result<(), Failure> {
-        if !self.request.in_cluster() || !self.peers.can_another_take_over() {
+        if !self.request.in_cluster() || !self.peers.can_another_take_over().unwrap_or(false) {
             return Ok(());
         }
         let why = format!(

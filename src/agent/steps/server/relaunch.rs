@@ -5,7 +5,6 @@ use super::shutdown::Shutdown;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notebook, RelaunchNote};
-use crate::cluster::{Cluster, members};
 use crate::instance::process::shutdown;
 use crate::instance::{Instance, Launched};
 use crate::ocf::Request;
@@ -13,6 +12,7 @@ use crate::policy::lifecycle::overrides::{Override, without_upstream};
 use crate::policy::lifecycle::raised::{self, Lower, in_words};
 use crate::policy::lifecycle::stop::budget;
 use crate::survey::node::ONE_LOOK;
+use crate::survey::primary::Primaries;
 use crate::survey::timeline::Timelines;
 use crate::sys::Deadline;
 use crate::types::{Failure, Timeline};
@@ -72,7 +72,7 @@ impl Launching {
 pub(crate) struct Relaunch<'a> {
     request: &'a Request,
     instance: &'a Instance,
-    cluster: &'a Cluster,
+    primaries: Primaries<'a>,
     notes: &'a Notebook,
     deadline: Deadline,
     overrides: Overrides<'a>,
@@ -85,7 +85,7 @@ impl<'a> Relaunch<'a> {
         Self {
             request: &context.request,
             instance: &context.node.instance,
-            cluster: &context.node.cluster,
+            primaries: Primaries::new(&context.node),
             notes: &context.notes,
             deadline: context.node.deadline,
             overrides: Overrides::new(context),
@@ -111,7 +111,7 @@ impl<'a> Relaunch<'a> {
     /// have outlasted that promotion, and would otherwise have to start over.
     pub(crate) fn as_noted(&self) -> Launching {
         let nobody_is_promoted = |_: &RelaunchNote| {
-            members::promoted(self.cluster, self.deadline.at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
+            self.primaries.promoted_nodes(self.deadline.at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
         };
         let note = self.notes.load().relaunch.filter(nobody_is_promoted).unwrap_or_default();
         // The promotion may have happened after all.

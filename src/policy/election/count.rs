@@ -1,0 +1,184 @@
+//! What is the verdict on the candidate, given the ballots and what is on record?
+//!
+//! The first row that applies decides:
+//!
+//! | the situation | verdict |
+//! |---|---|
+//! | an entry that matters is in a newer format ([`super::unreadable`]) | refuse |
+//! | the last primary has published nothing and may still take writes ([`unheard_primary`]) | refuse |
+//! | otherwise | by [`super::rules`] |
+//!
+//! The rules see the final positions that count and that no vote supersedes ([`binding`]). While a voter has no valid
+//! data, the last primary's position at its promotion is one of them ([`fork_binds`]). The candidate can fetch WAL if
+//! its server changes its upstream without a restart, and it has not diverged ([`has_diverged`]).
+
+use super::ballots::{Ballots, final_positions, others_among, unheard_primary};
+use super::candidacy::OnRecord;
+use super::durable::Durable;
+use super::final_position::fork_binds;
+use super::rules::{Poll, Verdict, binding, has_diverged, judge};
+use super::unreadable::{objection_before_votes, unreadable_objection};
+use crate::policy::follow::FIRST_RELOADABLE_VERSION;
+use crate::types::{NodeName, SystemId, Timeline, Vote};
+
+/// One attempt to promote a node.
+#[derive(Clone, Copy, Debug)]
+pub struct Round<'a> {
+    /// The node that Pacemaker picked.
+    pub candidate: &'a NodeName,
+    /// Its vote.
+    pub vote: &'a Vote,
+    /// The nodes that take part.
+    pub among: &'a [NodeName],
+    /// What all nodes have published.
+    pub ballots: &'a Ballots,
+    /// What is on record.
+    pub durable: &'a Durable,
+    /// Pacemaker picks the candidate although the scores prefer another node.
+    pub insists: bool,
+}
+
+/// The facts that take time to find out. Each is asked for at most once, in this order.
+pub trait Questions {
+    /// Why what is on record cannot be read.
+    type Error;
+
+    /// Whether this standby is streaming, and `node` publishes that it is a primary.
+    fn is_sending(&self, node: &NodeName) -> bool;
+
+    /// This instance's system identifier.
+    fn system(&self) -> Option<SystemId>;
+
+    /// Whether `election_timeout` has expired, given the other nodes' votes.
+    fn timed_out(&self, votes: &[(NodeName, Vote)]) -> bool;
+
+    /// This instance's major version.
+    fn major_version(&self) -> Option<u32>;
+
+    /// The facts for objections to nodes on these timelines.
+    ///
+    /// # Errors
+    /// When the timeline reservations are needed and cannot be read.
+    fn on_record(&self, durable: &Durable, timelines: impl Iterator<Item = Timeline>) -> Result<OnRecord, Self::Error>;
+}
+
+/// The verdict on the candidate.
+///
+/// # Errors
+/// When [`Questions::on_record`] fails.
+pub fn verdict<Q: Questions>(round: Round<'_>, ask: &Q) -> Result<Verdict, Q::Error> {
+    let Round { candidate, vote: own, among, ballots, durable, insists } = round;
+    let votes = others_among(candidate, among, ballots);
+    if let Some(refusal) = refusal(round, &votes, ask) {
+        return Ok(refusal);
+    }
+    let mut positions = final_positions(ballots, durable, || ask.system());
+    positions.extend(durable.had_at_fork().filter(|_| fork_binds(&votes)));
+    let final_positions = &binding(&positions, candidate, &votes);
+    let absent: Vec<_> =
+        durable.nodes.iter().filter(|node| *node != candidate && !among.contains(node)).cloned().collect();
+    let timed_out = ask.timed_out(&votes);
+    let is_reloadable = ask.major_version().is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
+    let record = durable.record.as_ref().map(|record| &record.history);
+    let can_fetch = is_reloadable && !has_diverged(own, &votes, record);
+    let poll = Poll { own, votes: &votes, final_positions, absent: &absent, timed_out, insists, can_fetch };
+    let reaches = votes.iter().map(|(_, vote)| vote).chain([own]).filter_map(Vote::reach);
+    let on_record = ask.on_record(durable, reaches.map(|reach| reach.position.timeline))?;
+    Ok(judge(candidate, &poll, &on_record))
+}
+
+/// The refusal that comes before any comparison of positions.
+fn refusal(round: Round<'_>, votes: &[(NodeName, Vote)], ask: &impl Questions) -> Option<Verdict> {
+    let Round { candidate, among, ballots, durable, .. } = round;
+    objection_before_votes(among, ballots, durable)
+        .or_else(|| unreadable_objection(candidate, votes, durable))
+        .map(|objection| Verdict::Barred { objection })
+        .or_else(|| unheard_primary(ballots, durable, |node| ask.is_sending(node)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use super::*;
+    use crate::types::{Ballot, History, Lsn, Newer, Position, Record, Stored};
+
+    /// Notes the questions. The last primary is always sending.
+    struct Answers(u32, RefCell<Vec<&'static str>>);
+
+    impl Answers {
+        fn to<T>(&self, question: &'static str, answer: T) -> T {
+            self.1.borrow_mut().push(question);
+            answer
+        }
+    }
+
+    impl Questions for Answers {
+        type Error = ();
+
+        fn is_sending(&self, _: &NodeName) -> bool {
+            self.to("sending", true)
+        }
+
+        fn system(&self) -> Option<SystemId> {
+            self.to("system", None)
+        }
+
+        fn timed_out(&self, _: &[(NodeName, Vote)]) -> bool {
+            self.to("timeout", false)
+        }
+
+        fn major_version(&self) -> Option<u32> {
+            self.to("version", Some(self.0))
+        }
+
+        fn on_record(&self, durable: &Durable, _: impl Iterator<Item = Timeline>) -> Result<OnRecord, ()> {
+            self.to("record", Ok(durable.on_record()))
+        }
+    }
+
+    fn name(text: &str) -> NodeName {
+        text.parse().unwrap()
+    }
+
+    fn at(end: u64) -> Position {
+        Position { timeline: Timeline(1), end: Lsn(end) }
+    }
+
+    /// The verdict on a candidate at 100 that Pacemaker insists on, and the questions asked.
+    fn count(durable: &Durable, voter: u64, major: u32) -> (Verdict, String) {
+        let (among, answers) = ([name("candidate"), name("voter")], Answers(major, RefCell::default()));
+        let ballots = vec![(name("voter"), Ballot::Vote(among.to_vec(), Vote::At(at(voter).into())))];
+        let vote = Vote::At(at(100).into());
+        let round =
+            Round { candidate: &among[0], vote: &vote, among: &among, ballots: &ballots, durable, insists: true };
+        (verdict(round, &answers).unwrap(), answers.1.take().join(" "))
+    }
+
+    #[test]
+    fn each_row_of_the_table() {
+        let record = Record { system: SystemId(7), primary: name("old"), history: History::of_first(Timeline(1)) };
+        let unheard = Durable { record: Some(record), ..Durable::default() };
+        let newer = Durable { unreadable: vec![(Stored::Announced, Newer(2))], ..unheard.clone() };
+        let stopped = |node| Durable { final_positions: vec![(name(node), at(200), None)], ..Durable::default() };
+        for (durable, expected, questions) in [
+            (newer, "Barred", ""),
+            (unheard, "AnotherPrimary", "sending"),
+            (stopped("old"), "DataElsewhere", "system timeout version record"),
+            (stopped("voter"), "Promote", "system timeout version record"),
+            (Durable::default(), "Promote", "timeout version record"),
+        ] {
+            let (verdict, asked) = count(&durable, 100, FIRST_RELOADABLE_VERSION);
+            assert!(format!("{verdict:?}").starts_with(expected), "{verdict:?} for {durable:?}");
+            assert_eq!(asked, questions, "{durable:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_server_that_reloads_its_upstream_fetches() {
+        for (major, fetches) in [(FIRST_RELOADABLE_VERSION, true), (FIRST_RELOADABLE_VERSION - 1, false)] {
+            let (verdict, _) = count(&Durable::default(), 200, major);
+            assert_eq!(matches!(verdict, Verdict::CatchUp { .. }), fetches, "{verdict:?}");
+        }
+    }
+}
