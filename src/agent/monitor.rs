@@ -23,32 +23,27 @@ use super::steps::standby::Standby;
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
 use crate::instance::process::{launch, processes, progress};
-use crate::instance::server::observe;
 use crate::instance::{Instance, Session, Watch};
 use crate::ocf::Request;
 use crate::policy::condition::Condition;
-use crate::policy::lifecycle::monitor::{Answer, Recovery, answer, recovering, suspension};
-use crate::sys::{Deadline, Pace, ms_since_boot};
-use crate::types::{ExitCode, Failure, Role, State, Timeline};
-
-/// How long to wait for a transient state to pass. Notifications queue behind a monitor.
-const PATIENCE: Duration = Duration::from_secs(5);
+use crate::policy::lifecycle::monitor::{Answer, Recovery, recovering, suspension};
+use crate::survey::node::Node;
+use crate::survey::server::{self, Observed};
+use crate::sys::{Deadline, ms_since_boot};
+use crate::types::{ExitCode, Failure, Role, Timeline};
 
 /// What a monitor finds, unless it is a failure.
 enum Found {
     /// A rejoin is in progress, and has given this answer.
     Rejoining(ExitCode),
-    /// No server process runs.
-    Stopped,
-    /// A recovery outlasts this monitor.
-    Recovering(Watch),
-    /// The server runs. There is no session if it has `refused` the agent's login.
-    Running { role: Role, session: Option<Session>, refused: Option<String> },
+    /// The state of the server.
+    Server(Observed),
 }
 
 /// The action `monitor`.
 pub(super) struct Monitor<'a> {
     request: &'a Request,
+    node: &'a Node,
     instance: &'a Instance,
     notes: &'a Notebook,
     deadline: Deadline,
@@ -74,6 +69,7 @@ impl<'a> Monitor<'a> {
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             request: &context.request,
+            node: &context.node,
             instance: &context.node.instance,
             notes: &context.notes,
             deadline: context.node.deadline,
@@ -109,13 +105,13 @@ impl<'a> Monitor<'a> {
         launch::cut_log(self.instance);
         let found = match self.rejoin.advance() {
             Some(outcome) => Found::Rejoining(outcome?),
-            None => self.observe_patiently()?,
+            None => Found::Server(server::observe_patiently(self.node, probe)?),
         };
         let code = match found {
             Found::Rejoining(code) => code,
-            Found::Stopped => ExitCode::NotRunning,
-            Found::Recovering(mut watch) => self.look_after_recovery(&mut watch)?,
-            Found::Running { role, session, refused } => {
+            Found::Server(Observed::Stopped) => ExitCode::NotRunning,
+            Found::Server(Observed::Recovering(mut watch)) => self.look_after_recovery(&mut watch)?,
+            Found::Server(Observed::Running { role, session, refused }) => {
                 if role == Role::Standby {
                     self.fail_when_suspended()?;
                 }
@@ -150,36 +146,6 @@ impl<'a> Monitor<'a> {
             self.unmonitored.note_monitored();
         }
         Ok(code)
-    }
-
-    /// Observes the server, and gives a transient state a moment to pass. Changes nothing.
-    fn observe_patiently(&self) -> Result<Found, Failure> {
-        let patience = self.deadline.at_most(PATIENCE);
-        let mut pace = Pace::up_to(Duration::from_millis(100));
-        let mut recovery = None;
-        loop {
-            let found = observe::observe(self.instance, self.deadline);
-            let failure = match answer(&found.state, self.request.meta.probe) {
-                Answer::Running(role) => return Ok(Found::Running { role, session: found.session, refused: None }),
-                Answer::RunningWithWarning(role, why) => {
-                    return Ok(Found::Running { role, session: None, refused: Some(why) });
-                }
-                Answer::NotRunning => return Ok(Found::Stopped),
-                Answer::LookAgain(why) => Failure::generic(why),
-                // A broken connection may be a backend crash, from which the server recovers.
-                Answer::Failed(code, why) if matches!(found.state, State::Silent { .. }) => Failure::new(code, why),
-                Answer::Failed(code, why) => return Err(Failure::new(code, why)),
-            };
-            let is_recovering = found.state == State::Starting;
-            // There is no need to wait for a standby that makes progress: it serves no clients yet.
-            let is_being_rebuilt = is_recovering && {
-                let watch = recovery.get_or_insert_with(|| progress::watch_recovery(self.instance));
-                signal_file::has_standby_signal(self.instance) && self.recovery.makes_progress(watch)
-            };
-            if is_being_rebuilt || !pace.step(patience) {
-                return recovery.filter(|_| is_recovering).map(Found::Recovering).ok_or(failure);
-            }
-        }
     }
 
     /// Warns if the data directory was renamed: the server keeps running, but would not survive a restart.

@@ -1,7 +1,17 @@
 //! What one action leaves for the next on this node, until the node's next boot.
 //!
-//! No decision about data may depend on the notes. They only keep the agent from repeating a log line, from judging a
-//! standby by a single check, and from waiting for ever. Losing them costs one repetition.
+//! Most notes only keep the agent from repeating a log line, from judging a standby by a single check, or from waiting
+//! for ever; losing those costs a repetition. Some do bear on decisions about data:
+//!
+//! | without | the effect |
+//! |---|---|
+//! | `handed_to` | nodes that received all WAL at a demotion are not reinstated by it |
+//! | `flushed` | a stop that cannot read a primary's WAL has no position to fall back on, and may take it for a standby |
+//! | `close` | a primary that cannot be asked knows of no successor |
+//! | `here` | the cluster is asked instead; if it has lost that too, the node counts as having just come back |
+//! | `cut_off_ms` | a stop without quorum is forgotten, so the node may not disqualify itself on its return |
+//! | `by_hand` | until a monitor finds out again, a manually promoted primary is stopped like any other, and its final position counts |
+//! | `watched_ms` | a server that went down while it was not monitored is not disqualified for that |
 //!
 //! Notes without a `version` are in format 1; unknown fields are ignored, so a new field needs no new format. Notes in a newer
 //! format, or malformed ones, are dropped with a warning, except for the field of [`Lasting`].

@@ -1,4 +1,17 @@
 //! Can an instance with these settings take part in the cluster?
+//!
+//! | what | must be | because otherwise |
+//! |---|---|---|
+//! | `primary_conninfo` | set, with this node's name as `application_name` | the primary does not recognise the standby |
+//! | `recovery_target_timeline` | `latest` | it does not follow a new primary |
+//! | `hot_standby` | `on` | it cannot be asked for its position |
+//! | `wal_level` | `replica` or `logical` | no standby can follow it |
+//! | `max_wal_senders` | at least 2 | there is no room for both a standby and a backup |
+//! | the data directory | from PostgreSQL 12 or newer | there is no `standby.signal` |
+//! | the clone's `notify` | not `false`, if it is promotable | no election can be held |
+//! | the clone's `promoted-max` | 1 | there would not be exactly one primary |
+//!
+//! A setting that was not asked for is not judged. A recovery target is no complaint: every start clears it.
 
 use std::collections::BTreeMap;
 use std::path::Path;

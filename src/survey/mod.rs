@@ -12,4 +12,5 @@ pub mod peers;
 pub mod position;
 pub mod primary;
 pub mod rejoin;
+pub mod server;
 pub mod timeline;

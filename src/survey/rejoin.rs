@@ -12,7 +12,7 @@ use crate::instance::rejoin::{Found, Marker, Task};
 use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Instance, Session};
 use crate::policy::rejoin::attempt::{Facts, Progress, Source, is_futile};
-use crate::policy::rejoin::diagnosis::diagnose;
+use crate::policy::rejoin::diagnosis::{diagnose, too_far_behind};
 use crate::policy::rejoin::retry::{Attempted, FirstRewind, may_be_behind, source};
 use crate::policy::rejoin::standing::Reference;
 use crate::policy::rejoin::standing::{OwnWal, Standing, Trouble, standing_with};
@@ -205,6 +205,6 @@ impl<'a> Comparison<'a> {
     /// When that attribute cannot be read.
     pub fn too_far_behind(&self, primary: &NodeName, end: Lsn, deadline: Deadline) -> Result<Option<Trouble>, Failure> {
         let oldest = oldest::of_primary(self.cluster, primary, deadline).map_err(Failure::of)?;
-        Ok(oldest.filter(|oldest| end < *oldest).map(|oldest| Trouble::TooFarBehind { end, oldest }))
+        Ok(too_far_behind(end, oldest))
     }
 }

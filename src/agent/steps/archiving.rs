@@ -46,7 +46,7 @@ impl<'a> Archiving<'a> {
         let files = placeholder::history_files(self.instance).unwrap_or_default();
         let doubted = in_doubt(&files)
             .into_iter()
-            .try_for_each(|number| placeholder::doubt_history(self.instance, number, deadline));
+            .try_for_each(|number| placeholder::remove_archived_mark(self.instance, number, deadline));
         doubted
             .unwrap_or_else(|error| log::warn!("the history files of skipped timelines may not be archived: {error}"));
     }
@@ -79,7 +79,7 @@ impl<'a> Archiving<'a> {
     fn archive_next(&self, session: &Session, role: Role) {
         let before = self.notes.load();
         let mut notes = before.clone();
-        match self.next_placeholder(session, role, &mut notes) {
+        match self.archive_next_placeholder(session, role, &mut notes) {
             Ok(Step::Nothing) => {
                 notes.placeholders_archived = before.published_timeline;
                 (notes.placeholder_since_ms, notes.placeholder_retried) = (None, None);
@@ -93,7 +93,7 @@ impl<'a> Archiving<'a> {
         self.notes.save(&notes, &before);
     }
 
-    fn next_placeholder(&self, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
+    fn archive_next_placeholder(&self, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
         let files = placeholder::history_files(self.instance).map_err(|e| format!("cannot read pg_wal: {e}"))?;
         if !files.iter().any(|file| file.is_placeholder) {
             return Ok(Step::Nothing);

@@ -7,6 +7,7 @@ use crate::instance::files::{data_directory, settings};
 use crate::instance::process::shutdown;
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
+use crate::policy::lifecycle::misconfigured::{Verdict, verdict};
 use crate::policy::lifecycle::stop::budget;
 use crate::policy::settings::complaints_of_clone;
 use crate::policy::settings::{NEEDED_TO_START, Settings, complaint_of_version, complaints};
@@ -64,24 +65,26 @@ impl<'a> Checks<'a> {
             Some(settings) => self.complaints_of(&settings),
             None => self.complaints_of_settings(&NEEDED_TO_START),
         };
-        if !complaints.is_empty() && self.has_lost_its_primary() {
-            let tell = |complaint| {
-                log::warn!("{complaint}; leaving the server running: there is no primary, and its data may be needed")
-            };
-            complaints.iter().for_each(tell);
-            return Ok(());
+        match self.verdict_on(&complaints) {
+            Verdict::Usable => Ok(()),
+            Verdict::LeaveRunning => {
+                for complaint in &complaints {
+                    log::warn!(
+                        "{complaint}; leaving the server running: there is no primary, and its data may be needed"
+                    );
+                }
+                Ok(())
+            }
+            Verdict::Stop => self.stop_for(&complaints),
         }
-        self.stop_for(&complaints)
     }
 
-    /// Whether the cluster had a primary and has none now. A setting that only keeps this node from following is then
-    /// no reason to do without the node.
-    fn has_lost_its_primary(&self) -> bool {
+    /// What becomes of a server with these complaints. The cluster is asked only if there are any.
+    fn verdict_on(&self, complaints: &[Failure]) -> Verdict {
         let deadline = self.deadline.at_most(ONE_LOOK);
         let has_had_one = || record::read(self.cluster, deadline).is_ok_and(|last| last.is_some());
-        self.request.in_cluster()
-            && has_had_one()
-            && self.primaries.promoted_nodes(deadline).is_ok_and(|promoted| promoted.is_empty())
+        let has_none = || self.primaries.promoted_nodes(deadline).is_ok_and(|promoted| promoted.is_empty());
+        verdict(!complaints.is_empty(), self.request.in_cluster(), has_had_one, has_none)
     }
 
     /// Stops a server with `hot_standby` off. It never accepts connections, so its configuration files are read

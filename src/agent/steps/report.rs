@@ -104,7 +104,7 @@ impl<'a> Report<'a> {
     fn show(&self, words: &str, notes: &mut Notes) {
         let [was_seen, was_published] =
             [&notes.state_seen, &notes.state_shown].map(|old| old.as_deref() == Some(words));
-        match showing(was_seen, was_published, || self.notice_lost_state(notes)) {
+        match showing(was_seen, was_published, || self.republish_if_lost(notes)) {
             Showing::Remember => notes.state_seen = Some(words.to_owned()),
             Showing::Keep => {}
             Showing::Publish => match state::show(self.cluster, Some(words), self.deadline.at_most(CALL)) {
@@ -123,7 +123,7 @@ impl<'a> Report<'a> {
 
     /// Checks whether the published state has vanished, and if so republishes that this node has been here. If the
     /// check fails, the state is assumed to be present.
-    fn notice_lost_state(&self, notes: &mut Notes) -> bool {
+    fn republish_if_lost(&self, notes: &mut Notes) -> bool {
         let now = ms_since_boot();
         if now.saturating_sub(notes.state_checked_ms) < BETWEEN_LOOKS_MS {
             return false;

@@ -10,13 +10,14 @@ use super::report::CALL;
 use super::server::overrides::Overrides;
 use super::server::unarchived::Unarchived;
 use crate::agent::context::Context;
+use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notebook, Notes};
 use crate::instance::process::progress;
-use crate::instance::server::{following, replay, sizes};
 use crate::instance::{Following, Instance, Session};
-use crate::policy::condition::{Condition, Replay};
+use crate::policy::condition::Condition;
 use crate::survey::node::Node;
 use crate::survey::primary::Primaries;
+use crate::survey::server;
 use crate::sys::Deadline;
 use crate::types::Role;
 
@@ -59,13 +60,7 @@ impl<'a> Standby<'a> {
     /// Checks what a standby is doing, and repairs it if needed. `None` if its state cannot be read.
     pub(crate) fn look_after(&self, session: &Session) -> Option<Condition> {
         let deadline = self.deadline.at_most(CALL);
-        let following = match following::status(session, self.node.name().ok().as_ref(), deadline) {
-            Ok(following) => following,
-            Err(error) => {
-                log::warn!("cannot read the replication state of this standby: {error}");
-                return None;
-            }
-        };
+        let following = server::following_of(self.node, session, deadline).known()?;
         self.archiving.archive_past_placeholders(session, following.fails_with_history);
         let streams = following.streams && !following.from_itself;
         self.unarchived.look_after(session, Role::Standby, streams);
@@ -95,15 +90,9 @@ impl<'a> Standby<'a> {
         }
     }
 
-    /// The condition to report. The cause of a pause is looked for only if replay is paused.
+    /// The condition to report.
     fn condition_of(&self, following: &Following, session: &Session, deadline: Deadline) -> Condition {
-        let Following { streams, from_itself, paused, .. } = *following;
-        let target = paused.then(|| replay::target_in_effect(self.instance, Some(session), deadline)).flatten();
-        let lower = if paused { sizes::pausing(self.instance, Some(session), deadline) } else { Vec::new() };
-        let end = following.received.max(following.primary_end);
-        let behind = end.zip(following.replayed).map_or(0, |(end, replayed)| end.bytes_beyond(replayed));
-        let replay = Replay { streams, from_itself, paused, lower: &lower, target: target.as_deref(), behind };
-        let condition = Condition::of_replay(&replay);
+        let condition = server::replay_condition(self.instance, following, session, deadline);
         if self.overrides.runs_without_archive() { condition.without_archive() } else { condition }
     }
 

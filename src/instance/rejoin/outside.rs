@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::kept::{suffix, write_list};
 use super::paths::{is_there, links};
 use super::readme::{LIST, restore_own_list, spare_own_list};
-use super::tablespaces::stranger;
+use super::tablespaces::foreign_entry;
 use crate::instance::files::io::{beside, sync_parent};
 use crate::instance::files::layout;
 use crate::policy::rejoin::aside::{self, Back, Old, Site, Step, next, next_back, refusal};
@@ -128,7 +128,7 @@ impl Move<'_> {
             is_mount_point: has_mount_point(place),
             closed_parent: access(parent, AccessFlags::W_OK | AccessFlags::X_OK).is_err().then(|| shown(parent)),
             within: within.map(shown),
-            stranger: if what.starts_with("pg_tblspc") { stranger(self.data, place) } else { None },
+            foreign: if what.starts_with("pg_tblspc") { foreign_entry(self.data, place) } else { None },
         }
     }
 

@@ -83,8 +83,8 @@ impl Source {
         let conninfo = own.without_secrets().without(&["replication", "dbname", "application_name"]);
         let mut conninfo = watched(with_settings(&conninfo));
         let data = instance.data_directory();
-        let secrets =
-            SecretsFile::of(&own, data).map_err(|e| format!("cannot write a file beside {}: {e}", data.display()))?;
+        let secrets = SecretsFile::create(&own, data)
+            .map_err(|e| format!("cannot write a file beside {}: {e}", data.display()))?;
         if secrets.is_some() {
             conninfo = conninfo.with("service", SERVICE);
         }
@@ -270,7 +270,7 @@ fn unreadable(error: SettingsError, place: &Path) -> String {
 struct SecretsFile(PathBuf);
 
 impl SecretsFile {
-    fn of(conninfo: &Conninfo, data: &Path) -> io::Result<Option<SecretsFile>> {
+    fn create(conninfo: &Conninfo, data: &Path) -> io::Result<Option<SecretsFile>> {
         let text = service_of(conninfo);
         // The connection string has a service of its own: its file must be the one that is read.
         if text.is_empty() || conninfo.get("service").is_some() {
@@ -388,7 +388,7 @@ mod tests {
     fn secrets_that_are_no_password_go_by_a_file_that_is_gone_afterwards() {
         let home = tempfile::tempdir().unwrap();
         let data = home.path().join("main");
-        let of = |text: &str| SecretsFile::of(&text.parse().unwrap(), &data).unwrap();
+        let of = |text: &str| SecretsFile::create(&text.parse().unwrap(), &data).unwrap();
         assert!(of("host=a password=p").is_none() && of("service=own sslpassword=s").is_none());
         let file = of("host=a password=p sslpassword='of the key'").unwrap();
         let path = file.0.clone();

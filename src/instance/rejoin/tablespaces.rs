@@ -28,14 +28,14 @@ pub(super) fn refuse_missing_tablespace(data: &Path) -> Result<(), String> {
 }
 
 /// An entry in one of the tablespaces that does not belong to this instance.
-pub(super) fn stranger_in_tablespaces(data: &Path) -> Option<PathBuf> {
+pub(super) fn foreign_in_tablespaces(data: &Path) -> Option<PathBuf> {
     let spaces = entries(&data.join("pg_tblspc"));
-    spaces.iter().find_map(|space| stranger(data, space).map(|name| space.join(name)))
+    spaces.iter().find_map(|space| foreign_entry(data, space).map(|name| space.join(name)))
 }
 
 /// An entry of this tablespace other than the instance's own directory. Files of other instances must be neither moved
 /// nor removed.
-pub(super) fn stranger(data: &Path, place: &Path) -> Option<String> {
+pub(super) fn foreign_entry(data: &Path, place: &Path) -> Option<String> {
     let own = version_prefix(data);
     names(place).into_iter().find(|name| !name.starts_with(&own))
 }

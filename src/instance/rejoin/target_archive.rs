@@ -16,6 +16,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use crate::instance::files::io::{read_up_to, remove_file};
+use crate::types::quoted;
 
 const NAME: &str = "postgresql.conf";
 
@@ -37,8 +38,8 @@ pub(super) fn options_for(
         15.. => (vec![restore, format!("--config-file={config_file}")], None),
         _ if is_found => (vec![restore], None),
         _ => {
-            let value = command.replace('\\', "\\\\").replace('\'', "''").replace('\n', "\\n");
-            (vec![restore], Some(format!("{FIRST_LINE}restore_command = '{value}'\n")))
+            let value = quoted(command).replace('\n', "\\n");
+            (vec![restore], Some(format!("{FIRST_LINE}restore_command = {value}\n")))
         }
     }
 }

@@ -65,7 +65,7 @@ pub fn archive_history(instance: &Instance, number: u32, deadline: Deadline) -> 
 ///
 /// # Errors
 /// When that cannot be written.
-pub fn doubt_history(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
+pub fn remove_archived_mark(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
     let status = instance.data_directory().join(format!("pg_wal/archive_status/{number:08X}.history.done"));
     as_owner::run(instance, move || fs::remove_file(status), deadline)
 }

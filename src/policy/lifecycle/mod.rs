@@ -4,6 +4,7 @@ pub mod demote;
 pub mod elsewhere;
 pub mod flush;
 pub mod handover;
+pub mod misconfigured;
 pub mod monitor;
 pub mod overrides;
 pub mod progress;

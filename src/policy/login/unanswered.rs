@@ -1,4 +1,15 @@
 //! What state is a server in whose postmaster is alive, but that gives the agent no answer?
+//!
+//! The first row that fits decides:
+//!
+//! | the attempt to ask it | `postmaster.pid` says | the server |
+//! |---|---|---|
+//! | is told "not now", finds nothing listening, or breaks | stopping | is stopping |
+//! | is told "not now" | anything else | is starting |
+//! | finds nothing listening | no known status | is starting |
+//! | is refused the login | anything | works but is restricted; on a read-only volume, is failing |
+//! | gets an error that means it cannot work | anything | is failing |
+//! | finds nothing listening, breaks, or times out | anything | is silent |
 
 use crate::types::PostmasterStatus;
 

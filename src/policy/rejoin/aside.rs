@@ -111,7 +111,7 @@ pub struct Site {
     /// The data directory or external directory that contains it, or that it contains.
     pub within: Option<String>,
     /// Something in it that is not this instance's.
-    pub stranger: Option<String>,
+    pub foreign: Option<String>,
 }
 
 /// Why it cannot be renamed, with the values and the cure.
@@ -121,8 +121,8 @@ pub fn refusal(site: &Site) -> Option<String> {
     let Site { what, place, .. } = site;
     let why = match site {
         Site { within: Some(other), .. } => format!("overlaps {other}; move it elsewhere"),
-        Site { stranger: Some(stranger), .. } => {
-            format!("has {stranger} in it, which does not belong to this instance; move that away")
+        Site { foreign: Some(foreign), .. } => {
+            format!("has {foreign} in it, which does not belong to this instance; move that away")
         }
         Site { is_mount_point: true, .. } => {
             "is a mount point or has one in it, and cannot be renamed; use directories below the mount points, and links to them".to_owned()
@@ -203,7 +203,7 @@ mod tests {
             (Site { is_mount_point: true, ..site.clone() }, "mount point"),
             (Site { closed_parent: Some("/wal".to_owned()), ..site.clone() }, "may not write in /wal"),
             (Site { within: Some("/data".to_owned()), ..site.clone() }, "overlaps /data"),
-            (Site { stranger: Some("PG_14_1".to_owned()), ..site }, "has PG_14_1 in it"),
+            (Site { foreign: Some("PG_14_1".to_owned()), ..site }, "has PG_14_1 in it"),
         ] {
             let why = refusal(&site).unwrap();
             assert!(why.starts_with("pg_wal at /wal/15 ") && why.contains(words) && why.contains("manually"), "{why}");

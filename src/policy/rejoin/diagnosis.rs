@@ -5,13 +5,14 @@
 //! | belongs to another database | foreign |
 //! | wrote on its present timeline without the cluster, which no history shows | wrote |
 //! | has WAL beyond the point where the histories part | diverged; it can be rewound unless its settings or an earlier attempt say no |
+//! | has WAL that ends before the oldest that the primary has published | too far behind |
 //! | any other | none |
 //!
 //! An instance that is too far behind again right after being cloned for that reason is not cloned again: it would not
 //! help.
 
 use super::standing::{Standing, Trouble};
-use crate::types::Timeline;
+use crate::types::{Lsn, Timeline};
 
 /// Finds the trouble, if any. `wrote_on` is the instance's timeline if it wrote on it without the cluster; `rewindable`
 /// comes from its control file.
@@ -23,6 +24,12 @@ pub fn diagnose(standing: Standing, wrote_on: Option<Timeline>, rewindable: Resu
         (Standing::CanFollow | Standing::NeedsEnd, None) => None,
         (Standing::Diverged(divergence), None) => Some(Trouble::Diverged(divergence, rewindable)),
     }
+}
+
+/// The trouble of an instance whose WAL goes up to `end`, if the primary no longer has what comes next.
+#[must_use]
+pub fn too_far_behind(end: Lsn, oldest: Option<Lsn>) -> Option<Trouble> {
+    oldest.filter(|oldest| end < *oldest).map(|oldest| Trouble::TooFarBehind { end, oldest })
 }
 
 /// The trouble, updated with the reason why an earlier attempt found that a rewind cannot work.
@@ -44,7 +51,7 @@ pub fn was_cloned_in_vain(trouble: &Trouble, was_cloned: bool) -> bool {
 mod tests {
     use super::*;
     use crate::policy::rejoin::standing::Divergence;
-    use crate::types::{Lsn, SystemId};
+    use crate::types::SystemId;
 
     const AT: Divergence = Divergence { fork: Lsn(1), timeline: Timeline(1), end: Lsn(2), hidden: false };
 
@@ -60,6 +67,14 @@ mod tests {
         ];
         for (standing, wrote_on, trouble) in rows {
             assert_eq!(diagnose(standing, wrote_on, Ok(())), trouble);
+        }
+    }
+
+    #[test]
+    fn too_far_behind_is_before_the_oldest_published_wal() {
+        let behind = Trouble::TooFarBehind { end: Lsn(5), oldest: Lsn(6) };
+        for (oldest, expected) in [(None, None), (Some(4), None), (Some(5), None), (Some(6), Some(behind))] {
+            assert_eq!(too_far_behind(Lsn(5), oldest.map(Lsn)), expected, "{oldest:?}");
         }
     }
 

@@ -8,6 +8,7 @@ pub mod directory;
 pub mod failure;
 pub mod next;
 pub mod placing;
+pub mod repair;
 pub mod retention;
 pub mod retry;
 pub mod standing;

@@ -7,6 +7,7 @@
 //! |---|---|---|---|
 //! | can follow | is started | is started | is started |
 //! | has diverged | refused | is rewound | is rewound; if that cannot work, cloned |
+//! | has diverged and cannot be rewound: equal timeline numbers, pages that are not rewindable, or writes on another node's timeline | refused | refused | is cloned |
 //! | is too far behind | refused | refused | is cloned |
 //! | is an empty directory | refused | refused | is cloned |
 //! | the same, and there is no primary | refused | refused | waits for one |
@@ -312,6 +313,7 @@ mod tests {
             (diverged(false, true), "rejoin=rewind", "r", "r"),
             (diverged(false, false), "no checksums", "no checksums", "c"),
             (diverged(true, true), "same number", "same number", "c"),
+            (Trouble::Wrote(Timeline(1)), "no other node has", "no other node has", "c"),
             (behind, "rejoin=clone", "rejoin=clone", "c"),
             (Trouble::Empty, "rejoin=clone", "rejoin=clone", "c"),
             (foreign, "pgdata", "pgdata", "pgdata"),

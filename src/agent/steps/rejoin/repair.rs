@@ -21,22 +21,18 @@ use crate::instance::wal::{misleading, reach, timelines};
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
 use crate::policy::condition::Condition;
-use crate::policy::lifecycle::monitor::STANDSTILL;
-use crate::policy::lifecycle::overrides::{Archive, Override};
+use crate::policy::lifecycle::overrides::Override;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::policy::lifecycle::target_timeline::abandoned;
 use crate::policy::rejoin::diagnosis::was_cloned_in_vain;
+use crate::policy::rejoin::repair::{self, Step};
 use crate::policy::rejoin::standing::Trouble;
 use crate::survey::position::Positions;
 use crate::survey::primary::Primaries;
 use crate::survey::rejoin::Comparison;
 use crate::sys::Deadline;
 use crate::types::{Failure, Record};
-
-/// How many monitors in a row must find a standby not streaming before it is restarted. A primary that recovers in
-/// place is back by then.
-const LOOKS: u32 = 6;
 
 /// Rewinds, clones or restarts a running standby.
 pub(crate) struct Repair<'a> {
@@ -80,17 +76,20 @@ impl<'a> Repair<'a> {
     /// Restarts a standby with the primary's timeline as its target, if only an abandoned timeline keeps it from
     /// following.
     fn restart_for_timeline(&self, primary: &Record, session: &Session) -> Result<Option<Condition>, Failure> {
-        if self.notes.load().looks_without_stream < LOOKS {
+        if !repair::has_waited_enough(self.notes.load().looks_without_stream) {
             return Ok(None);
         }
         let Some(own) = self.positions.current_position(session) else { return Ok(None) };
         let wanted = primary.history.last().timeline;
         let younger = misleading::younger_timelines(self.instance, own.timeline);
         let Some(given_up) = abandoned(own, &younger, &primary.history) else { return Ok(None) };
-        // A server does not start without the history file of its target timeline.
-        let may_go_there =
-            !options::keeps_to(self.instance, wanted) && timelines::lineage_of(self.instance, wanted).is_ok();
-        if !may_go_there || !self.positions.has_no_wal_left(session) || !self.primaries.is_promoted(&primary.primary)? {
+        let restarts = repair::targets_timeline(
+            options::keeps_to(self.instance, wanted),
+            || timelines::lineage_of(self.instance, wanted).is_ok(),
+            || self.positions.has_no_wal_left(session),
+            || self.primaries.is_promoted(&primary.primary),
+        );
+        if !restarts? {
             return Ok(None);
         }
         log::warn!(
@@ -106,9 +105,10 @@ impl<'a> Repair<'a> {
     /// Restarts a standby without its archive if only a hanging archive keeps it from following: PostgreSQL tries the
     /// archive before it retries the primary.
     fn leave_hanging_archive(&self, primary: &Record) -> Result<Option<Condition>, Failure> {
-        let hangs = progress::fetches_for(self.instance).is_some_and(|running| running >= STANDSTILL);
-        if !hangs || !self.primaries.is_promoted(&primary.primary)? || self.overrides.archive(STALLED) != Archive::Hangs
-        {
+        let is_promoted = || self.primaries.is_promoted(&primary.primary);
+        if !repair::leaves_archive(progress::fetches_for(self.instance), is_promoted, || {
+            self.overrides.archive(STALLED)
+        })? {
             return Ok(None);
         }
         let mut launching = Launching::default();
@@ -131,11 +131,9 @@ impl<'a> Repair<'a> {
     /// lacks only WAL that its archive may have.
     fn drop_overrides(&self, primary: &Record, needs_archive: bool) -> Result<Option<Condition>, Failure> {
         let waited = if needs_archive { progress::age(self.instance) } else { None };
-        let is_over = |overrides: &Override| overrides.is_over(primary.history.last().timeline, waited);
-        let in_the_way = options::overrides(self.instance).filter(is_over);
-        let in_the_way =
-            in_the_way.filter(|_| !self.request.parameters.start_opts.contains("recovery_target_timeline"));
-        let Some(overrides) = in_the_way else { return Ok(None) };
+        let (timeline, start_opts) = (primary.history.last().timeline, &self.request.parameters.start_opts);
+        let is_in_the_way = |overrides: &Override| repair::drops_overrides(*overrides, timeline, waited, start_opts);
+        let Some(overrides) = options::overrides(self.instance).filter(is_in_the_way) else { return Ok(None) };
         if !self.primaries.is_promoted(&primary.primary)? {
             return Ok(None);
         }
@@ -151,23 +149,22 @@ impl<'a> Repair<'a> {
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let Some(primary) = self.primaries.published(deadline).or_warn(None) else { return Ok(None) };
         let trouble = self.comparison.of_running(session, &primary, deadline)?;
-        if matches!(trouble, None | Some(Trouble::TooFarBehind { .. })) {
-            if let Some(condition) = self.drop_overrides(&primary, trouble.is_some())? {
-                return Ok(Some(condition));
+        for step in repair::steps(trouble.as_ref()) {
+            let condition = match step {
+                Step::DropOverrides { needs_archive } => self.drop_overrides(&primary, needs_archive)?,
+                Step::TargetTimeline => self.restart_for_timeline(&primary, session)?,
+                Step::LeaveArchive => self.leave_hanging_archive(&primary)?,
+                Step::CatchUp(trouble) => self.archive.track_catch_up(trouble, session, deadline),
+                Step::Rejoin(trouble) => match self.primaries.is_promoted(&primary.primary)? {
+                    true => Some(self.repair_or_refuse(trouble, &primary, None)?),
+                    false => None,
+                },
+            };
+            if condition.is_some() {
+                return Ok(condition);
             }
         }
-        let Some(trouble) = trouble else {
-            let condition = self.restart_for_timeline(&primary, session)?;
-            return condition.map_or_else(|| self.leave_hanging_archive(&primary), |condition| Ok(Some(condition)));
-        };
-        if let Some(condition) = self.archive.track_catch_up(&trouble, session, deadline) {
-            return Ok(Some(condition));
-        }
-        if self.primaries.is_promoted(&primary.primary)? {
-            self.repair_or_refuse(&trouble, &primary, None).map(Some)
-        } else {
-            Ok(None)
-        }
+        Ok(None)
     }
 
     /// Repairs a rewound or cloned instance whose server would wait forever for WAL that the primary removed before

@@ -8,6 +8,7 @@ use crate::instance::process::progress;
 use crate::instance::server::conflict;
 use crate::instance::{Instance, Session, Watch};
 use crate::survey::node::ONE_LOOK;
+use crate::survey::server::recovery_makes_progress;
 use crate::sys::{Deadline, ms_since_boot};
 
 /// How long replay must be blocked by queries, and how often that is checked. Short lock waits happen all the time.
@@ -25,18 +26,12 @@ impl<'a> CrashRecovery<'a> {
         Self { instance: &context.node.instance, notes: &context.notes, deadline: context.node.deadline }
     }
 
-    /// Whether the recovery makes progress. Streaming counts: a standby is idle while its primary writes nothing, and
-    /// may accept no connections until a transaction with many subtransactions ends there.
-    pub(crate) fn makes_progress(&self, watch: &mut Watch) -> bool {
-        watch.has_worked() || progress::streams_by_title(self.instance) == Some(true)
-    }
-
     /// How long the recovery has made no progress, as far as the monitors have seen. Notes any progress.
     pub(crate) fn track_idle_time(&self, watch: &mut Watch) -> Duration {
         let noted = self.notes.load().recovery;
         let now = progress::postmaster_identity(self.instance);
         match noted.filter(|note| Some(note.postmaster) == now) {
-            Some(note) if !self.makes_progress(watch) => {
+            Some(note) if !recovery_makes_progress(self.instance, watch) => {
                 Duration::from_millis(ms_since_boot().saturating_sub(note.worked_ms))
             }
             _ => {

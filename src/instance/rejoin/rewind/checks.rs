@@ -12,7 +12,7 @@ use crate::instance::rejoin::marker::Marker;
 use crate::instance::rejoin::own_files;
 use crate::instance::rejoin::paths::names;
 use crate::instance::rejoin::space::free_space;
-use crate::instance::rejoin::tablespaces::stranger_in_tablespaces;
+use crate::instance::rejoin::tablespaces::foreign_in_tablespaces;
 use crate::instance::wal::segments::parse_segment_name;
 use crate::instance::wal::timelines::read_history_by;
 use crate::instance::wal::unarchived::ASIDE;
@@ -145,13 +145,22 @@ pub(super) fn refuse_unreadable_files(data: &Path, owner: &str) -> Result<(), Re
     }
 }
 
-/// Refuses foreign directories: `pg_rewind` reads all directories, and removes what the source lacks. A new file system
-/// has a `lost+found`, and fsck recreates it.
-pub(super) fn refuse_strangers(data: &Path) -> Result<(), RewindError> {
+/// Refuses foreign entries in tablespaces: `pg_rewind` reads all directories, and removes what the source lacks.
+pub(super) fn refuse_foreign_in_tablespaces(data: &Path) -> Result<(), RewindError> {
+    refuse_foreign(foreign_in_tablespaces(data))
+}
+
+/// The same for directories in `pg_wal`, and for an unreadable `lost+found`: a new file system has one, and fsck
+/// recreates it.
+pub(super) fn refuse_foreign_directories(data: &Path) -> Result<(), RewindError> {
     let is_unreadable =
         |place: &PathBuf| fs::read_dir(place).is_err_and(|e| e.kind() == io::ErrorKind::PermissionDenied);
     let lost_and_found = Some(data.join(LOST_AND_FOUND)).filter(is_unreadable);
-    match stranger_in_tablespaces(data).or_else(|| stranger_in_wal(data)).or(lost_and_found) {
+    refuse_foreign(foreign_in_wal(data).next().or(lost_and_found))
+}
+
+fn refuse_foreign(found: Option<PathBuf>) -> Result<(), RewindError> {
+    match found {
         Some(place) => Err(RewindError::ByHand(format!(
             "{} does not belong to this instance, and pg_rewind would fail on it or remove it; check what it is \
              and move it elsewhere",
@@ -176,14 +185,22 @@ pub(super) fn refuse_encrypted(data: &Path) -> Result<(), String> {
     ))
 }
 
-/// A directory in `pg_wal` that neither PostgreSQL nor the agent made: `pg_rewind` would remove it, or copy the target
-/// of the source's link. Caches are removed here and not reported.
-pub(super) fn stranger_in_wal(data: &Path) -> Option<PathBuf> {
+/// The directories in `pg_wal` that neither PostgreSQL nor the agent made: `pg_rewind` would remove them, or copy the
+/// target of the source's link.
+fn foreign_in_wal(data: &Path) -> impl Iterator<Item = PathBuf> {
     const OF_WAL: [&str; 3] = ["archive_status", "summaries", ASIDE];
     let wal = data.join("pg_wal");
-    let others = names(&wal).into_iter().filter(|name| !OF_WAL.contains(&name.as_str())).map(|name| wal.join(name));
-    let is_removed = |path: &PathBuf| is_cache(path) && fs::remove_dir_all(path).is_ok();
-    others.filter(|path| path.is_dir()).find(|path| !is_removed(path))
+    let others = names(&wal).into_iter().filter(|name| !OF_WAL.contains(&name.as_str()));
+    others.map(move |name| wal.join(name)).filter(|path| path.is_dir())
+}
+
+/// Removes the caches of archive tools from `pg_wal`, up to the first foreign directory that has to stay.
+pub(super) fn remove_wal_caches(data: &Path) {
+    for path in foreign_in_wal(data) {
+        if !is_cache(&path) || fs::remove_dir_all(&path).is_err() {
+            break;
+        }
+    }
 }
 
 /// Whether this is a directory in which WAL-G or pg_probackup track archived or prefetched WAL. They recreate it.
@@ -203,10 +220,13 @@ mod tests {
             fs::create_dir_all(wal.join(name)).unwrap();
         }
         fs::write(wal.join("000000010000000000000001"), "").unwrap();
-        assert_eq!(stranger_in_wal(data.path()), None);
+        assert_eq!(foreign_in_wal(data.path()).count(), 2);
+        remove_wal_caches(data.path());
+        assert_eq!(foreign_in_wal(data.path()).next(), None);
         assert_eq!(names(&wal).len(), 2);
         fs::create_dir(wal.join("archive")).unwrap();
-        assert_eq!(stranger_in_wal(data.path()), Some(wal.join("archive")));
+        remove_wal_caches(data.path());
+        assert_eq!(foreign_in_wal(data.path()).next(), Some(wal.join("archive")));
     }
 
     #[test]

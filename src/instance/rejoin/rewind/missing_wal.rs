@@ -87,7 +87,7 @@ impl Gap {
     /// The possible names of the first missing segment, newest first: on a common timeline, or on one of the source's.
     /// Finding one is enough, because later segments were archived after it.
     fn names(&self, plan: &Plan, own: Timeline) -> Vec<String> {
-        let is_common = self.number < plan.fork.0 / self.size;
+        let is_common = self.number < plan.fork.segment_at(self.size);
         let timelines = if is_common { 1..=plan.common.0 } else { plan.common.0..=self.youngest.0 };
         let timelines = timelines.rev().filter(|timeline| is_common || *timeline != own.0).map(Timeline);
         timelines.filter_map(|timeline| name_of_segment(timeline, self.number, self.size)).collect()

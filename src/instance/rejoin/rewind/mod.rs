@@ -38,8 +38,9 @@ use crate::policy::rejoin::failure::RewindError;
 use crate::sys::{Deadline, Pace};
 use crate::types::{SlotName, Timeline};
 use checks::{
-    refuse_break, refuse_encrypted, refuse_other_fork, refuse_same_timeline, refuse_strangers, refuse_unfit_source,
-    refuse_unreadable_files, refuse_unreadable_source, refuse_without_checksums, stranger_in_wal,
+    refuse_break, refuse_encrypted, refuse_foreign_directories, refuse_foreign_in_tablespaces, refuse_other_fork,
+    refuse_same_timeline, refuse_unfit_source, refuse_unreadable_files, refuse_unreadable_source,
+    refuse_without_checksums, remove_wal_caches,
 };
 pub(super) use context::Rewind;
 use context::SHORT;
@@ -136,8 +137,8 @@ fn rewind_and_restore(
         own_wal::clear_unarchived(kept, data)
             .map_err(|e| format!("cannot remove hard-linked WAL before the rewind: {e}"))?;
     }
-    // Removes the caches: WAL that an archive tool prefetches for the dry run would change while pg_rewind removes it.
-    let _ = stranger_in_wal(data);
+    // WAL that an archive tool prefetches for the dry run would change while pg_rewind removes it.
+    remove_wal_caches(data);
     rewind_durably(rewind, marker, intact)?;
     end_recovery_of_idle_source(rewind);
     let way = Replay::of(marker);
@@ -189,7 +190,9 @@ fn make_standby(rewind: &Rewind<'_>) -> Result<(), RewindError> {
 /// nothing to do.
 fn prepare(rewind: &Rewind<'_>, marker: &mut Marker) -> Result<bool, RewindError> {
     refuse_unreadable_files(rewind.instance.data_directory(), rewind.owner.name())?;
-    refuse_strangers(rewind.instance.data_directory())?;
+    refuse_foreign_in_tablespaces(rewind.instance.data_directory())?;
+    remove_wal_caches(rewind.instance.data_directory());
+    refuse_foreign_directories(rewind.instance.data_directory())?;
     refuse_unreadable_source(rewind)?;
     // Before the recovery, which would recreate missing files.
     refuse_missing_tablespace(rewind.instance.data_directory())?;

@@ -55,7 +55,8 @@ pub(super) fn recover_alone(rewind: &Rewind<'_>) -> Result<(), String> {
     }
     stale_pid::remove(instance, Deadline::after(SHORT)).map_err(|e| e.to_string())?;
     launch::make_statistics_directory(instance);
-    let options = words::split(&instance.parameters.start_opts).ok_or("parameter start_opts has an open quote")?;
+    let options =
+        words::split(&instance.parameters.start_opts).ok_or("parameter start_opts has an unclosed quote; close it")?;
     let program = Program::new(instance.program("postgres")).owned_by(&rewind.owner);
     let program = program.arg("--single").arg("-D").arg(&instance.parameters.pgdata);
     let has_option = data_directory::major_version(instance).is_some_and(|major| major >= 14);

@@ -1,0 +1,85 @@
+//! What the local server is doing: whether it runs and in which role, and how a standby receives and replays WAL.
+
+use std::time::Duration;
+
+use super::fact::{Fact, Unknown};
+use super::node::Node;
+use crate::instance::files::signal_file;
+use crate::instance::process::progress;
+use crate::instance::server::{following, observe, replay, sizes};
+use crate::instance::{Following, Instance, Session, Watch};
+use crate::policy::condition::{Condition, Replay};
+use crate::policy::lifecycle::monitor::{Answer, answer};
+use crate::sys::{Deadline, Pace};
+use crate::types::{Failure, Role, State};
+
+/// How long to wait for a transient state to pass. Notifications queue behind a monitor.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The state of a server that has not failed.
+pub(crate) enum Observed {
+    /// No server process runs.
+    Stopped,
+    /// A recovery outlasts the observation.
+    Recovering(Watch),
+    /// The server runs. There is no session if it has `refused` the agent's login.
+    Running { role: Role, session: Option<Session>, refused: Option<String> },
+}
+
+/// Observes the server, and gives a transient state a moment to pass.
+pub(crate) fn observe_patiently(node: &Node, is_probe: bool) -> Result<Observed, Failure> {
+    let instance = &node.instance;
+    let patience = node.deadline.at_most(PATIENCE);
+    let mut pace = Pace::up_to(Duration::from_millis(100));
+    let mut recovery = None;
+    loop {
+        let found = observe::observe(instance, node.deadline);
+        let failure = match answer(&found.state, is_probe) {
+            Answer::Running(role) => return Ok(Observed::Running { role, session: found.session, refused: None }),
+            Answer::RunningWithWarning(role, why) => {
+                return Ok(Observed::Running { role, session: None, refused: Some(why) });
+            }
+            Answer::NotRunning => return Ok(Observed::Stopped),
+            Answer::LookAgain(why) => Failure::generic(why),
+            // A broken connection may be a backend crash, from which the server recovers.
+            Answer::Failed(code, why) if matches!(found.state, State::Silent { .. }) => Failure::new(code, why),
+            Answer::Failed(code, why) => return Err(Failure::new(code, why)),
+        };
+        let is_recovering = found.state == State::Starting;
+        // There is no need to wait for a standby that makes progress: it serves no clients yet.
+        let is_being_rebuilt = is_recovering && {
+            let watch = recovery.get_or_insert_with(|| progress::watch_recovery(instance));
+            signal_file::has_standby_signal(instance) && recovery_makes_progress(instance, watch)
+        };
+        if is_being_rebuilt || !pace.step(patience) {
+            return recovery.filter(|_| is_recovering).map(Observed::Recovering).ok_or(failure);
+        }
+    }
+}
+
+/// Whether a recovery has worked since `watch` last looked, or receives WAL.
+pub(crate) fn recovery_makes_progress(instance: &Instance, watch: &mut Watch) -> bool {
+    watch.has_worked() || progress::streams_by_title(instance) == Some(true)
+}
+
+/// What a standby reports about receiving and replaying WAL.
+pub(crate) fn following_of(node: &Node, session: &Session, deadline: Deadline) -> Fact<Following> {
+    following::status(session, node.name().ok().as_ref(), deadline)
+        .map_err(|error| Unknown(format!("cannot read the replication state of this standby: {error}")))
+}
+
+/// The condition of a standby's replay. The cause of a pause is looked for only if replay is paused.
+pub(crate) fn replay_condition(
+    instance: &Instance,
+    following: &Following,
+    session: &Session,
+    deadline: Deadline,
+) -> Condition {
+    let Following { streams, from_itself, paused, .. } = *following;
+    let target = paused.then(|| replay::target_in_effect(instance, Some(session), deadline)).flatten();
+    let lower = if paused { sizes::pausing(instance, Some(session), deadline) } else { Vec::new() };
+    let end = following.received.max(following.primary_end);
+    let behind = end.zip(following.replayed).map_or(0, |(end, replayed)| end.bytes_beyond(replayed));
+    let replay = Replay { streams, from_itself, paused, lower: &lower, target: target.as_deref(), behind };
+    Condition::of_replay(&replay)
+}
