@@ -118,7 +118,7 @@ impl<'a> Disqualifications<'a> {
         self.confirm_disqualifications(&durable, deadline);
         let disqualified = durable.lacks.keys().map(ToString::to_string).collect();
         let nodes = durable.nodes.iter().map(ToString::to_string).collect();
-        notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified: disqualified });
+        notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified });
         Some(durable)
     }
 
