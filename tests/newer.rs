@@ -121,6 +121,7 @@ fn a_primary_is_still_ours_by_notes_that_are_newer() {
 fn a_standby_that_was_promoted_beside_the_primary_is_marked_without_the_record() {
     let (cluster, _primary, standbys) = replicating(&["srv2"]);
     cluster.attributes.set_record(NEWER);
+    cluster.attributes.set_promoted(&["srv1"]);
     standbys[0].sql("select pg_promote()");
     standbys[0].call("monitor").run().expect_code(8);
     change_notes(&standbys[0], |notes| assert_eq!(notes["by_hand"], true));
@@ -135,4 +136,14 @@ fn the_record_of_a_younger_primary_stays_while_that_publishes_something_newer() 
     change_notes(&primary, |notes| notes["roster"] = serde_json::Value::Null);
     primary.call("monitor").run().expect_code(8);
     assert_eq!(cluster.attributes.record(), younger);
+}
+
+#[test]
+fn what_a_former_primary_has_left_published_marks_nobody() {
+    let (cluster, primary, _standbys) = replicating(&["srv2"]);
+    cluster.attributes.set_timeline("srv2", &cluster.attributes.record().replace("srv1", "srv2"));
+    cluster.attributes.set_record(NEWER);
+    change_notes(&primary, |notes| notes["promoted_server"] = serde_json::Value::Null);
+    primary.call("monitor").run().expect_code(8);
+    change_notes(&primary, |notes| assert_eq!(notes["by_hand"], false));
 }

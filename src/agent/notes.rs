@@ -6,11 +6,13 @@
 //! | without | the effect |
 //! |---|---|
 //! | `handed_to` | nodes that received all WAL at a demotion are not reinstated by it |
-//! | `flushed` | a stop that cannot read a primary's WAL has no position to fall back on, and may take it for a standby |
+//! | `flushed` | a stop that cannot read a primary's files has no position to fall back on, and takes it for a standby |
 //! | `close` | a primary that cannot be asked knows of no successor |
 //! | `here` | the cluster is asked instead; if it has lost that too, the node counts as having just come back |
-//! | `cut_off_ms` | a stop without quorum is forgotten, so the node may not disqualify itself on its return |
-//! | `by_hand` | until a monitor finds out again, a manually promoted primary is stopped like any other, and its final position counts |
+//! | `cut_off_ms` | a stop without quorum is forgotten, so the node might not disqualify itself on its return |
+//! | `by_hand` | until that is found out again, a manually promoted primary is stopped with a checkpoint, which may remove WAL that its rewind needs |
+//! | `promoted_server` | a primary that refuses the agent's login publishes no heartbeat and disqualifies nobody |
+//! | `promotion` | `demote` may take a server that is still being promoted for a standby |
 //! | `watched_ms` | a server that went down while it was not monitored is not disqualified for that |
 //!
 //! Notes without a `version` are in format 1; unknown fields are ignored, so a new field needs no new format. Notes in a newer

@@ -10,7 +10,7 @@
 //! | the record names this node, on this timeline | ours: the note was lost, or an older agent promoted it |
 //! | the agent reserved this timeline here, the record is older, no other primary | ours: not on record yet, or an old configuration was restored |
 //! | there is no record, and no other primary | ours: nothing says otherwise, and there is nobody to protect |
-//! | the record is in a newer format | ours if the agent reserved this timeline here and there is no other primary; otherwise unknown |
+//! | the record is in a newer format | ours if the agent reserved this timeline here and there is no other primary; manual if only another node publishes itself and is promoted; otherwise unknown |
 //! | its timeline continues from where the cluster stopped ([`goes_on`]), no monitor saw it created manually, no other primary | ours: the database was run without the cluster |
 //! | any other | made manually |
 //!

@@ -20,7 +20,7 @@ use crate::survey::node::Node;
 use crate::survey::primary::Primaries;
 use crate::survey::timeline::{QUESTIONS, Timelines};
 use crate::sys::Deadline;
-use crate::types::{Failure, History, Position, Stored, Timeline};
+use crate::types::{Failure, History, NodeName, Position, Record, Stored, Timeline};
 
 /// Finds out who promoted this server.
 pub(crate) struct Provenance<'a> {
@@ -69,8 +69,8 @@ impl<'a> Provenance<'a> {
         let record = match record.transpose() {
             Ok(record) => record,
             Err(_) if was_ordered && !primary_elsewhere => None,
-            // The primary that is there has a readable history, which stands in for the record.
-            Err(_) if !was_ordered && primary_elsewhere && primaries.is_some() => None,
+            // The history of the promoted node stands in for the record.
+            Err(_) if !was_ordered && primaries.as_deref().is_some_and(|all| self.is_outranked(&own, all)) => None,
             // It is no proof of a manual promotion either, after which this instance's WAL would not count.
             Err(why) => return Err(Failure::generic(format!("{} {why}", Stored::Record))),
         };
@@ -91,6 +91,11 @@ impl<'a> Provenance<'a> {
             (Origin::Ours, _) => self.note_wrote_on(None, deadline),
         }
         Ok(found)
+    }
+
+    /// Whether this node does not publish itself as primary, and Pacemaker confirms another node that has.
+    fn is_outranked(&self, own: &NodeName, published: &[Record]) -> bool {
+        published.iter().all(|record| record.primary != *own) && self.primaries.promoted().or_warn(None).is_some()
     }
 
     /// Notes a manually created timeline on disk. As a standby, this instance will be judged by its timeline number,
