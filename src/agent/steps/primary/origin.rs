@@ -69,10 +69,13 @@ impl<'a> Provenance<'a> {
         let record = match record.transpose() {
             Ok(record) => record,
             Err(_) if was_ordered && !primary_elsewhere => None,
-            // The history of the promoted node stands in for the record.
-            Err(_) if !was_ordered && primaries.as_deref().is_some_and(|all| self.is_outranked(&own, all)) => None,
-            // It is no proof of a manual promotion either, after which this instance's WAL would not count.
-            Err(why) => return Err(Failure::generic(format!("{} {why}", Stored::Record))),
+            // Only what the promoted node publishes can stand in for the record. Without it there is no proof of a manual
+            // promotion either, after which this instance's WAL would not count.
+            Err(why) => {
+                let published = primaries.as_deref().filter(|_| !was_ordered).unwrap_or_default();
+                let other = self.confirmed_other(&own, published, deadline);
+                Some(other.ok_or_else(|| Failure::generic(format!("{} {why}", Stored::Record)))?)
+            }
         };
         let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
         let facts = Facts { own: &own, timeline, record: last, was_ordered, by_hand, primary_elsewhere };
@@ -93,9 +96,13 @@ impl<'a> Provenance<'a> {
         Ok(found)
     }
 
-    /// Whether this node does not publish itself as primary, and Pacemaker confirms another node that has.
-    fn is_outranked(&self, own: &NodeName, published: &[Record]) -> bool {
-        published.iter().all(|record| record.primary != *own) && self.primaries.promoted().or_warn(None).is_some()
+    /// What another node has published as primary, if Pacemaker confirms it and this node has published nothing.
+    fn confirmed_other(&self, own: &NodeName, published: &[Record], deadline: Deadline) -> Option<Record> {
+        if published.iter().any(|record| record.primary == *own) {
+            return None;
+        }
+        let promoted = self.primaries.promoted_nodes(deadline).ok()?;
+        published.iter().find(|record| promoted.contains(&record.primary)).cloned()
     }
 
     /// Notes a manually created timeline on disk. As a standby, this instance will be judged by its timeline number,
