@@ -7,7 +7,7 @@ mod support;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use support::node::as_owner;
+use support::node::{as_owner, change_notes};
 use support::processes::{await_titled, signal};
 use support::synchronous::{ALL, Trio, setting, waiting_commit};
 use support::wait_until;
@@ -300,20 +300,65 @@ fn a_name_in_another_encoding_fails_no_monitor() {
     assert_eq!(trio.monitor().logged("synchronous_commit is 'off' for a role or database"), 1);
 }
 
-/// As after a move of the address: the standby's end of the connection is gone, and nobody has told its sender.
 #[test]
-fn a_standby_that_has_connected_anew_is_no_namesake_of_its_old_sender() {
+fn a_standby_that_has_connected_anew_is_not_dropped_for_its_dead_sender() {
+    for method in ["any", "first"] {
+        let mut trio = Trio::new();
+        trio.parameters.push(("sync_method", method));
+        trio.await_claim(FULL);
+        // A suspended receiver of the same name and host stands in for the connection that has died.
+        let renamed = trio.srv3.sql("show primary_conninfo").replace("name=srv3", "name=srv2").replace('\'', "''");
+        trio.srv3.sql(&format!("alter system set primary_conninfo = '{renamed}'"));
+        trio.srv3.sql("select pg_reload_conf()");
+        let senders = "select count(replay_lsn) from pg_stat_replication where application_name = 'srv2'";
+        wait_until("both senders", || trio.srv1.sql(senders) == "2");
+        let dead = await_titled(&trio.srv3.data, "postgres: walreceiver");
+        signal(dead, Signal::SIGSTOP);
+        let answer = trio.monitor();
+        assert_eq!(answer.logged("srv2 has connected anew"), 1, "{answer:#?}");
+        assert_eq!([answer.logged("no longer wait for srv2"), answer.logged("receivers call themselves")], [0, 0]);
+        assert_eq!(trio.srv1.sql(senders), "1");
+        trio.srv1.sql("insert into rows values (1)");
+        signal(dead, Signal::SIGCONT);
+    }
+}
+
+#[test]
+fn a_receiver_whose_node_does_not_stream_is_a_copy_and_does_not_count() {
     let trio = Trio::in_sync();
-    let old = trio.srv1.sql("select pid from pg_stat_replication where application_name = 'srv2'").parse().unwrap();
-    signal(old, Signal::SIGSTOP);
-    trio.srv2.crash();
-    trio.srv2.run_as_standby();
-    trio.srv1.sql("insert into rows values (1)");
-    trio.srv1.await_streaming("srv2");
-    let apart =
-        "select max(reply_time) - min(reply_time) > '1 s' from pg_stat_replication where application_name = 'srv2'";
-    wait_until("the old sender is silent", || trio.srv1.sql(apart) == "t");
-    trio.let_a_minute_pass();
-    let answer = trio.monitor();
-    assert_eq!([setting(&trio.srv1), trio.claim()], [BOTH, FULL], "{answer:#?}");
+    trio.cluster.attributes.set_state("srv2", "not streaming");
+    change_notes(&trio.srv1, |notes| notes["sync"]["tracks"]["srv2"]["since"] = 0.into());
+    let log = trio.await_claim("2 srv1,srv3");
+    assert!(log.contains("srv2 (it does not stream, yet the receiver of sender"), "{log}");
+    trio.cluster.attributes.set_state("srv2", "streaming");
+    trio.await_claim(FULL);
+}
+
+/// No monitor runs during the notification, nor during the checkpoint in it.
+#[test]
+fn a_successor_that_holds_up_commits_is_dropped_before_the_handover_goes_on() {
+    let trio = Trio::in_sync();
+    trio.lose(&[&trio.srv3]);
+    let receiver = await_titled(&trio.srv2.data, "postgres: walreceiver");
+    signal(receiver, Signal::SIGSTOP);
+    let commit = waiting_commit(&trio.srv1, 1);
+    trio.monitor_until("the commit", || commit.is_finished());
+    let told = [("type", "pre"), ("operation", "demote"), ("promote_uname", "srv2"), ("active_uname", "srv1 srv2")];
+    let call = told.iter().chain(&[("demote_uname", "srv1"), ("stop_uname", "srv1")]);
+    let call =
+        call.fold(trio.call(&trio.srv1, "notify"), |call, (name, value)| call.meta(&format!("notify_{name}"), value));
+    let notification = call.timeout(60_000);
+    let longest = std::thread::scope(|scope| {
+        let notifying = scope.spawn(|| notification.run().expect_code(0));
+        let mut longest = Duration::ZERO;
+        while !notifying.is_finished() {
+            let begin = Instant::now();
+            trio.srv1.sql("insert into rows values (2)");
+            longest = longest.max(begin.elapsed());
+        }
+        longest
+    });
+    assert!((5..9).contains(&longest.as_secs()), "{longest:?}");
+    assert_eq!([setting(&trio.srv1), trio.claim()], ["", "1 srv1"]);
+    signal(receiver, Signal::SIGCONT);
 }

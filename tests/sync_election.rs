@@ -103,17 +103,71 @@ fn a_candidate_that_cannot_be_told_by_sql_is_restarted_with_the_setting() {
     waiting_commit(&trio.srv2, 1);
 }
 
-/// Under `strict` it stays on record, and may come back restored from an old backup.
-#[test]
-fn the_record_does_not_keep_a_standby_that_is_away_from_being_disqualified() {
-    let mut trio = Trio::new();
-    trio.parameters[0].1 = "strict";
-    trio.await_claim("2 srv1,srv2,srv3");
-    trio.lose(&[&trio.srv2, &trio.srv3]);
-    trio.await_state("primary, commits wait");
-    change_notes(&trio.srv1, |notes| notes["missing"] = serde_json::json!({"srv2": 0, "srv3": 0}));
+/// srv1 has crashed with a commit that still waited, and is stopped for good. The standbys have row 1, unless they have
+/// been `restored` from backups.
+fn stop_with_unacknowledged_wal(trio: &Trio, restored: bool) {
+    let standbys = [&trio.srv2, &trio.srv3];
+    let confirmed = confirm_a_row(trio, restored);
+    standbys.iter().for_each(|standby| standby.stop_fast());
+    drop(waiting_commit(&trio.srv1, 2));
+    trio.lose(&[&trio.srv1]);
+    trio.call(&trio.srv1, "stop").run().expect_code(0);
+    assert!(trio.cluster.attributes.permanent("srv1", "left").starts_with("2 "), "{confirmed}");
+    standbys.iter().for_each(|standby| standby.run_as_standby());
+}
+
+/// Returns what srv1's monitor has seen confirmed. If the standbys are to look `restored`, that is more than they have.
+fn confirm_a_row(trio: &Trio, restored: bool) -> u64 {
+    trio.srv1.sql("insert into rows values (1)");
+    ["srv2", "srv3"].iter().for_each(|name| trio.srv1.await_streaming(name));
     trio.monitor();
-    assert_ne!(trio.cluster.attributes.permanent("srv2", "lacks"), "");
+    let mut confirmed = 0;
+    change_notes(&trio.srv1, |notes| {
+        let end = &mut notes["sync"]["confirmed"]["end"];
+        confirmed = end.as_u64().unwrap() + if restored { 1 << 20 } else { 0 };
+        *end = confirmed.into();
+    });
+    confirmed
+}
+
+#[test]
+fn a_stopped_primarys_unacknowledged_wal_keeps_nobody_from_promotion() {
+    let trio = Trio::in_sync();
+    stop_with_unacknowledged_wal(&trio, false);
+    trio.promote(&[&trio.srv2]).expect_code(1).expect_reason("may lack acknowledged commits");
+    let answer = trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(0);
+    assert_eq!(answer.logged("srv1 was stopped with more WAL"), 1, "{answer:#?}");
+    assert_eq!(rows(&trio.srv2), "1");
+}
+
+#[test]
+fn it_does_if_the_standbys_have_less_than_they_had_confirmed() {
+    let trio = Trio::in_sync();
+    stop_with_unacknowledged_wal(&trio, true);
+    trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(1).expect_reason("srv1 was stopped with WAL up to");
+}
+
+/// Under `strict` a standby that is away stays on record. It may come back restored from an old backup.
+#[test]
+fn a_disqualification_lapses_for_a_standby_that_commits_waited_for_unless_it_has_lost_wal() {
+    for restored in [false, true] {
+        let mut trio = Trio::new();
+        trio.parameters[0].1 = "strict";
+        trio.await_claim("2 srv1,srv2,srv3");
+        confirm_a_row(&trio, restored);
+        trio.lose(&[&trio.srv2, &trio.srv3]);
+        drop(waiting_commit(&trio.srv1, 2));
+        trio.await_state("primary, commits wait");
+        change_notes(&trio.srv1, |notes| notes["missing"] = serde_json::json!({"srv2": 0, "srv3": 0}));
+        trio.monitor();
+        assert_ne!(trio.cluster.attributes.permanent("srv2", "lacks"), "");
+        trio.lose(&[&trio.srv1]);
+        for standby in [&trio.srv2, &trio.srv3] {
+            trio.call(standby, "start").run().expect_code(0);
+        }
+        assert_eq!(trio.cluster.attributes.permanent("srv2", "lacks").is_empty(), !restored);
+        trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(i32::from(restored));
+    }
 }
 
 #[test]

@@ -13,6 +13,7 @@
 //! | `by_hand` | until that is found out again, a manually promoted primary is stopped with a checkpoint, which may remove WAL that its rewind needs |
 //! | `promoted_server` | a primary that refuses the agent's login publishes no heartbeat and disqualifies nobody |
 //! | `promotion` | `demote` may take a server that is still being promoted for a standby |
+//! | `sync` | a stopped primary's unacknowledged WAL keeps the others from promotion |
 //! | `watched_ms` | a server that went down while it was not monitored is not disqualified for that |
 //!
 //! Notes without a `version` are in format 1; unknown fields are ignored, so a new field needs no new format. Notes in a newer
@@ -410,6 +411,15 @@ impl Notebook {
     /// Reads, changes and writes the notes.
     pub(crate) fn change(&self, change: impl FnOnce(&mut Notes)) {
         self.change_by(Box::new(change));
+    }
+
+    /// Whether `pause` has passed since the time in this note. If so, the note gets the present time.
+    pub(crate) fn take_turn(&self, note: fn(&mut Notes) -> &mut Option<u64>, pause: Duration) -> bool {
+        let is_due = note(&mut self.load()).is_none_or(|last| time_since(last) >= pause);
+        if is_due {
+            self.change(|notes| *note(notes) = Some(ms_since_boot()));
+        }
+        is_due
     }
 
     /// Not generic: it has dozens of callers, and would be compiled for each.

@@ -89,7 +89,7 @@ impl<'a> Validate<'a> {
 
     /// A session with the running server, unless `sync` is off.
     fn session_for_sync(&self) -> Option<Session> {
-        Wish::of(&self.request.parameters).ok()?.filter(|_| processes::is_running(self.instance))?;
+        (Wish::is_on(&self.request.parameters) && processes::is_running(self.instance)).then_some(())?;
         connect::connect(self.instance, self.deadline.at_most(ONE_LOOK)).ok()
     }
 
@@ -99,7 +99,7 @@ impl<'a> Validate<'a> {
 
     fn advice_on_retry(&self) -> Option<String> {
         let parameters = &self.request.parameters;
-        Wish::of(parameters).ok()?.filter(|_| parameters.follow() == Ok(Follow::Conninfo))?;
+        (Wish::is_on(parameters) && parameters.follow() == Ok(Follow::Conninfo)).then_some(())?;
         advice_on_retry(settings::read_one(self.instance, "wal_retrieve_retry_interval", self.deadline)?.parse().ok()?)
     }
 

@@ -4,6 +4,7 @@
 //! | attribute of a node | text | meaning |
 //! |---|---|---|
 //! | `pgbaton-<resource>-left` | `1 <timeline> <lsn> <time> [<system identifier>]` | final position: the node was stopped, and has the WAL record that begins there |
+//! | the same | `2 <timeline> <lsn> <time> <system identifier> <lsn>` | the same of a primary, whose synchronous standbys had confirmed its WAL up to the second LSN |
 //! | the same | `1 <timeline> <lsn> given-up` | an administrator has given up the node's WAL up to there |
 //! | `pgbaton-<resource>-lacks` | `1 <timeline or -> <lsn or -> <time> <why>` | disqualification: the node lacks what was written after that position |
 //!
@@ -71,6 +72,8 @@ fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
                 }
                 Some(at) => {
                     let system = value.split_whitespace().nth(4).and_then(|word| word.parse().ok());
+                    let confirmed = value.split_whitespace().nth(5).and_then(|word| word.parse().ok());
+                    durable.confirmed.extend(confirmed.map(|end| (node.clone(), Position { end, ..at })));
                     durable.final_positions.push((node, at, system));
                 }
                 None => {}
@@ -91,20 +94,28 @@ fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
     Ok(durable)
 }
 
-/// Starts recording the final position of a stopped node, with its database's system identifier. `None` removes it.
+/// Starts recording the final position of a stopped node, with its database's system identifier and the position
+/// that its standbys had confirmed. `None` removes it.
 ///
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_writing_final_position(
     cluster: &Cluster,
     node: &NodeName,
-    left: Option<(Position, Option<SystemId>)>,
+    left: Option<(Position, Option<SystemId>, Option<Position>)>,
 ) -> Result<Running, ClusterError> {
-    let value = left.map(|(at, system)| {
-        let system = system.map(|system| format!(" {system}")).unwrap_or_default();
-        format!("1 {} {} {}{system}", at.timeline, at.end, utc_now())
-    });
+    let value = left.map(|(at, system, confirmed)| final_position_text(at, system, confirmed));
     write_permanent(&left_name(cluster), node, value.as_deref())
+}
+
+/// A position that was confirmed on another timeline is from an earlier time as a primary, and is left out.
+fn final_position_text(at: Position, system: Option<SystemId>, confirmed: Option<Position>) -> String {
+    let common = format!("{} {} {}", at.timeline, at.end, utc_now());
+    match (system, confirmed.filter(|confirmed| confirmed.timeline == at.timeline)) {
+        (Some(system), Some(confirmed)) => format!("2 {common} {system} {}", confirmed.end),
+        (Some(system), None) => format!("1 {common} {system}"),
+        (None, _) => format!("1 {common}"),
+    }
 }
 
 /// The command by which an administrator gives up a stopped node's WAL up to its final position. Removing the attribute
@@ -273,6 +284,20 @@ mod tests {
         }
         // What versions before this word make of it.
         assert_eq!(position(value), Some(at));
+    }
+
+    #[test]
+    fn a_confirmed_position_is_kept_only_with_its_timeline_and_database() {
+        let on = |timeline, end| Position { timeline: Timeline(timeline), end: Lsn(end) };
+        for (system, confirmed, is_kept) in
+            [(Some(SystemId(7)), on(3, 5), true), (Some(SystemId(7)), on(2, 5), false), (None, on(3, 5), false)]
+        {
+            let value = final_position_text(on(3, 9), system, Some(confirmed));
+            let pair = format!("<nvpair name='pgbaton-pgsql-left' value='{value}'/>");
+            let read = durable(&format!("<nodes><node uname='srv2'>{pair}</node></nodes>")).unwrap();
+            assert_eq!(read.final_positions, [("srv2".parse().unwrap(), on(3, 9), system)]);
+            assert_eq!(read.confirmed.values().next(), is_kept.then_some(&confirmed), "{value}");
+        }
     }
 
     #[test]

@@ -34,6 +34,9 @@ use crate::types::Role;
 /// A standby that is further behind than this is catching up: four WAL segments of the usual size.
 const FAR: u64 = 64 << 20;
 
+/// The state of a standby that receives no WAL, for no cause that the agent knows.
+pub const NOT_STREAMING: &str = "not streaming";
+
 /// What an instance is doing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {
@@ -79,7 +82,7 @@ impl Condition {
     pub fn of_standby(streams: bool, paused: bool, behind: u64) -> Self {
         let (words, degraded) = match (paused, streams) {
             (true, _) => ("paused", Some("replay is paused; resume with SELECT pg_wal_replay_resume()")),
-            (_, false) => ("not streaming", Some("it does not stream from the primary; see PostgreSQL's log")),
+            (_, false) => (NOT_STREAMING, Some("it does not stream from the primary; see PostgreSQL's log")),
             _ if behind > FAR => ("catching up", None),
             _ => ("streaming", None),
         };

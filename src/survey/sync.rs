@@ -1,8 +1,10 @@
 //! The facts about synchronous commits that come from the cluster, or from the server's other settings.
 
+use std::collections::BTreeMap;
+
 use super::fact::{Fact, Unknown};
 use super::node::Node;
-use crate::cluster::{ledger, members};
+use crate::cluster::{ledger, members, state};
 use crate::instance::Session;
 use crate::instance::files::{control, settings};
 use crate::instance::server::sync;
@@ -11,7 +13,7 @@ use crate::policy::sync::known::Known;
 use crate::policy::sync::membership::Membership;
 use crate::policy::sync::memory::Warning;
 use crate::sys::{Deadline, ms_since_boot};
-use crate::types::SystemId;
+use crate::types::{NodeName, SystemId};
 
 /// The record, the nodes and their attributes.
 pub fn known(node: &Node, deadline: Deadline) -> Fact<Known> {
@@ -22,6 +24,11 @@ pub fn known(node: &Node, deadline: Deadline) -> Fact<Known> {
 /// Who is online, lost and running.
 pub fn membership(node: &Node, deadline: Deadline) -> Fact<Membership> {
     members::membership(&node.cluster, deadline).map_err(|e| Unknown(format!("cannot see which nodes are online: {e}")))
+}
+
+/// The state that each node shows.
+pub fn states(node: &Node, deadline: Deadline) -> Fact<BTreeMap<NodeName, String>> {
+    state::read_all(&node.cluster, deadline).map_err(|e| Unknown(format!("cannot read the nodes' states: {e}")))
 }
 
 /// This instance's system identifier.

@@ -10,14 +10,14 @@ use super::text::excerpt;
 pub struct Lsn(pub u64);
 
 /// A timeline of the WAL. Its number increases by one or more at every promotion.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct Timeline(pub u32);
 
 /// How far a node's WAL reaches: the timeline first, then the end of WAL on it.
 ///
 /// The order of the fields is the order of comparison: the newer timeline wins, regardless of the LSN,
 /// because its WAL is what the last primary wrote.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct Position {
     /// The timeline that the end of WAL is on.
     pub timeline: Timeline,

@@ -138,7 +138,7 @@ impl<'a> Checks<'a> {
     /// Why `sync` cannot work on this node.
     fn complaint_of_sync(&self) -> Option<String> {
         let parameters = &self.request.parameters;
-        Wish::of(parameters).ok()??;
+        Wish::is_on(parameters).then_some(())?;
         complaint_of_instance(data_directory::major_version(self.instance), &parameters.start_opts).or_else(|| {
             let nodes = members::nodes(self.deadline.at_most(ONE_LOOK)).unwrap_or_default();
             complaint_of_name(&self.node.name().ok()?, &nodes)
@@ -147,7 +147,7 @@ impl<'a> Checks<'a> {
 
     /// Whether the agent's role lacks what `sync` needs.
     pub(crate) fn complaint_of_privileges(&self, session: &Session) -> Option<Failure> {
-        Wish::of(&self.request.parameters).ok()??;
+        Wish::is_on(&self.request.parameters).then_some(())?;
         let may = sync::may_set(session, self.deadline.at_most(ONE_LOOK)).unwrap_or(true);
         let text = || format!("sync cannot change synchronous_standby_names; {PRIVILEGES}");
         (!may).then(|| Failure::new(ExitCode::NotInstalled, text()))

@@ -15,7 +15,7 @@ use crate::instance::{Instance, Session, Upstream};
 use crate::ocf::{Moment, Operation, Request};
 use crate::policy::follow::{FIRST_RELOADABLE_VERSION, address, leader, named, wanted};
 use crate::survey::node::Node;
-use crate::sys::{Deadline, Pace, ms_since_boot};
+use crate::sys::{Deadline, Pace};
 use crate::types::{Conninfo, ConninfoError, Follow, NodeName, Role, State};
 
 /// The time limit for all of it.
@@ -164,13 +164,7 @@ impl<'a> Follower<'a> {
 
     /// Whether enough time has passed since the last query to the cluster. If so, notes the time of this one.
     fn claim_question(&self) -> bool {
-        let (before, now) = (self.notes.load(), ms_since_boot());
-        let passed = |asked: u64| Duration::from_millis(now.saturating_sub(asked)) >= BETWEEN_QUESTIONS;
-        let may = before.asked_whom_to_follow_ms.is_none_or(passed);
-        if may {
-            self.notes.save(&Notes { asked_whom_to_follow_ms: Some(now), ..before.clone() }, &before);
-        }
-        may
+        self.notes.take_turn(|notes| &mut notes.asked_whom_to_follow_ms, BETWEEN_QUESTIONS)
     }
 
     /// Logs a problem once, until it changes or goes away.

@@ -14,9 +14,9 @@ use super::upstream::literal;
 use crate::instance::Instance;
 use crate::instance::files::standby_names::{KEPT, NAMES, NOTHING_KEPT, OWN_NAMES};
 use crate::instance::process::procfs::{is_asleep_without_hangup, is_suspended, title};
-use crate::policy::sync::sending::{Look, Sender, without_superseded};
+use crate::policy::sync::sending::{Look, Sender};
 use crate::sys::{Deadline, Pace};
-use crate::types::{Gather, Lsn, SenderState, StandbyNames, SyncMethod};
+use crate::types::{Gather, Lsn, SenderState, StandbyNames};
 
 /// A waiter is identified by its process, transaction and statement. There is a lock called `SyncRep`, too.
 const LOOK: &str = "select case when not pg_is_in_recovery() then pg_current_wal_flush_lsn() end as wal_end, \
@@ -65,12 +65,11 @@ pub fn look(instance: &Instance, session: Option<&Session>, deadline: Deadline) 
     let rows = query(instance, session, LOOK, deadline)?;
     let first = rows.first().ok_or_else(|| SqlError::Broken("the server did not report its senders".to_owned()))?;
     let waiters = first.text("waiters").unwrap_or_default().split_whitespace();
-    let method = instance.parameters.sync_method().unwrap_or(SyncMethod::Any);
     Ok(Look {
         end: first.get("wal_end"),
         names: first.get("names").unwrap_or_default(),
         is_managed: first.is_true("is_managed"),
-        senders: without_superseded(&rows.iter().filter_map(sender).collect::<Vec<_>>(), method),
+        senders: rows.iter().filter_map(sender).collect(),
         waiters: waiters.map(|id| (id.to_owned(), awaited_position(id))).into_map(),
     })
 }
@@ -229,7 +228,8 @@ fn sender(row: &Row) -> Option<Sender> {
         flushed: row.get("flush_lsn"),
         replayed: row.get("replay_lsn"),
         is_named: row.is_true("is_named"),
-        reply: row.get("host").zip(row.get("replied")),
+        host: row.get("host").unwrap_or_default(),
+        replied: row.get("replied"),
     })
 }
 

@@ -8,7 +8,8 @@
 //! | the last primary has published nothing and may still take writes ([`unheard_primary`]) | refuse |
 //! | otherwise | by [`super::rules`], if the voters hold all synchronous commits ([`super::coverage`]) |
 //!
-//! The rules see the final positions that count and that no vote supersedes ([`binding`]). While a voter has no valid
+//! The rules see the final positions that count, that no vote supersedes ([`binding`]), and that may hold an acknowledged
+//! commit ([`is_unacknowledged`]). While a voter has no valid
 //! data, the last primary's position at its promotion is one of them ([`fork_binds`]). The candidate can fetch WAL if
 //! its server changes its upstream without a restart, and it has not diverged ([`has_diverged`]).
 
@@ -16,13 +17,15 @@ use std::cell::OnceCell;
 
 use super::ballots::{Ballots, final_positions, others_among, unheard_primary};
 use super::candidacy::OnRecord;
+use super::confirmed::is_unacknowledged;
 use super::coverage::covered;
 use super::durable::Durable;
 use super::final_position::fork_binds;
+use super::grounds::Ground;
 use super::rules::{Poll, Verdict, binding, has_diverged, judge};
 use super::unreadable::{objection_before_votes, unreadable_objection};
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
-use crate::types::{NodeName, SystemId, Timeline, Vote};
+use crate::types::{NodeName, Reach, SystemId, Timeline, Vote};
 
 /// One attempt to promote a node.
 #[derive(Clone, Copy, Debug)]
@@ -79,7 +82,12 @@ pub fn verdict<Q: Questions>(round: Round<'_>, ask: &Q) -> Result<Verdict, Q::Er
     let system = || *asked.get_or_init(|| ask.system());
     let mut positions = final_positions(ballots, durable, system);
     positions.extend(durable.had_at_fork().filter(|_| fork_binds(&votes)));
-    let final_positions = &binding(&positions, candidate, &votes);
+    let recorded = durable.claim.for_system(system);
+    let lapses =
+        |left, ours: &Reach| left >= ours.position && is_unacknowledged(left, ours.position, &recorded, durable);
+    let (lapsed, final_positions): &(Vec<_>, Vec<_>) = &binding(&positions, candidate, &votes)
+        .into_iter()
+        .partition(|(_, left)| own.reach().is_some_and(|ours| lapses(*left, ours)));
     let absent: Vec<_> =
         durable.nodes.iter().filter(|node| *node != candidate && !among.contains(node)).cloned().collect();
     let timed_out = ask.timed_out(&votes);
@@ -89,7 +97,11 @@ pub fn verdict<Q: Questions>(round: Round<'_>, ask: &Q) -> Result<Verdict, Q::Er
     let poll = Poll { own, votes: &votes, final_positions, absent: &absent, timed_out, insists, can_fetch };
     let reaches = votes.iter().map(|(_, vote)| vote).chain([own]).filter_map(Vote::reach);
     let on_record = ask.on_record(durable, reaches.map(|reach| reach.position.timeline))?;
-    Ok(covered(judge(candidate, &poll, &on_record), &durable.claim.for_system(system), candidate, &votes))
+    let mut verdict = covered(judge(candidate, &poll, &on_record), &recorded, candidate, &votes);
+    if let Verdict::Promote(grounds) = &mut verdict {
+        grounds.others.extend(lapsed.iter().map(|(node, left)| (node.clone(), Ground::Unacknowledged(*left))));
+    }
+    Ok(verdict)
 }
 
 /// The refusal that comes before any comparison of positions.

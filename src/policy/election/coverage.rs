@@ -7,9 +7,9 @@
 //! | has so few nodes without a known position that they cannot hold all copies of a commit | goes ahead |
 //! | otherwise | is refused, until more of its nodes report a position |
 //!
-//! Only a position in this election counts. A final position does not: a later primary may have sent more since. The
-//! record never lifts another objection. In particular a node that came back alone, whose copy of the record may be old,
-//! has disqualified itself ([`super::candidacy`]).
+//! Only a position in this election counts. A final position does not: a later primary may have sent more since. Few other
+//! objections lapse for the record ([`super::confirmed`]). In particular a node that came back alone, whose copy of the
+//! record may be old, has disqualified itself ([`super::candidacy`]).
 
 use super::candidacy::Objection;
 use super::rules::Verdict;

@@ -30,6 +30,8 @@ pub struct Durable {
     pub announced: Option<Timeline>,
     /// The final positions of stopped nodes, with the system identifier if reported.
     pub final_positions: Vec<(NodeName, Position, Option<SystemId>)>,
+    /// How far the synchronous standbys had confirmed the WAL of a primary with a final position.
+    pub confirmed: BTreeMap<NodeName, Position>,
     /// Up to which position an administrator has given up each node's WAL.
     pub given_up: BTreeMap<NodeName, Position>,
     /// The nodes that were disqualified.

@@ -24,6 +24,8 @@ pub enum Ground {
     LeftOut(Vote),
     /// It takes no part, and the candidate is past its last known position, which may be only a lower bound.
     Stopped(Position),
+    /// It was stopped with more WAL, up to this position, in which no synchronous commit was acknowledged.
+    Unacknowledged(Position),
     /// It takes no part, and no final position of it counts: WAL that it alone has is out of reach.
     Absent,
 }
@@ -54,7 +56,7 @@ impl Grounds {
     pub fn left_out(&self) -> impl Iterator<Item = (&NodeName, &Vote)> {
         self.others.iter().filter_map(|(node, ground)| match ground {
             Ground::LeftOut(vote) => Some((node, vote)),
-            Ground::Voted(_) | Ground::Stopped(_) | Ground::Absent => None,
+            Ground::Voted(_) | Ground::Stopped(_) | Ground::Unacknowledged(_) | Ground::Absent => None,
         })
     }
 }

@@ -4,6 +4,7 @@ pub mod absence;
 pub mod ballots;
 pub mod candidacy;
 pub mod catch_up;
+pub mod confirmed;
 pub mod correction;
 pub mod count;
 pub mod coverage;

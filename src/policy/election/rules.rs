@@ -16,7 +16,7 @@
 //!    and named. But if its known minimum is above the candidate's position → refuse, for as long as it is present. It
 //!    is no better candidate and nobody yields to it; a promotion that comes regardless fetches that WAL.
 //! 5. a node that was stopped holds WAL that the candidate lacks → refuse, for as long as it is
-//!    within reach.
+//!    within reach. WAL that was never acknowledged does not count ([`super::confirmed`]).
 //! 6. the candidate should not be promoted, or has far more to replay than a node with as much WAL → yield to that
 //!    node; or to one with less, if it can fetch the rest sooner than the candidate could be ready.
 //! 7. there is an objection on record to the candidate ([`super::candidacy`]) → refuse, for as long as it stands.

@@ -74,6 +74,9 @@ impl fmt::Display for Grounds {
             Ground::Stopped(at) => {
                 write!(f, "; {node} takes no part, and the candidate is past its last known position, {at}")
             }
+            Ground::Unacknowledged(at) => {
+                write!(f, "; {node} was stopped with more WAL, up to {at}, which no synchronous standby had confirmed")
+            }
             Ground::Absent => {
                 write!(f, "; {node} takes no part and has no final position that counts; it may hold more")
             }

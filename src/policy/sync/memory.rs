@@ -8,8 +8,9 @@ use super::known::Known;
 use super::sending::Look;
 use super::standbys::Track;
 use super::waits::{Cancelled, Waits};
+use crate::policy::condition::NOT_STREAMING;
 use crate::policy::election::durable::Durable;
-use crate::types::{Gather, NodeName, Nodes, Recorded};
+use crate::types::{Claim, Gather, NodeName, Nodes, Position, Recorded, Timeline};
 
 /// A change is dated back to the previous look, but by no more than the usual interval of a monitor.
 const INTERVAL_MS: u64 = 2000;
@@ -39,6 +40,8 @@ pub struct Memory {
     pub known: Option<Known>,
     /// There is a record, which `sync=off` has to remove.
     pub has_record: bool,
+    /// How far the standbys have confirmed the WAL, while the setting keeps a claim of several copies.
+    pub confirmed: Option<Position>,
     /// The complaint that was last logged.
     pub logged: Option<String>,
     /// What else weakens synchronous commits.
@@ -75,11 +78,31 @@ impl Memory {
         self.waits.observe(look, since)
     }
 
+    /// Takes in what the standbys have confirmed at a look on this timeline; `kept` is the claim that the setting keeps.
+    pub fn note_confirmed(&mut self, look: &Look, timeline: Option<Timeline>, kept: Option<&Claim>) {
+        let now = timeline.zip(look.confirmed_end()).map(|(timeline, end)| Position { timeline, end });
+        self.confirmed = self.confirmed.max(now).filter(|_| kept.is_some_and(|claim| claim.copies > 1));
+    }
+
     /// Takes in the configuration, which a monitor has read for another reason. What has changed is read again.
     pub fn refresh(&mut self, durable: &Durable) {
         let read = Known::of(durable);
         self.has_record = read.recorded != Recorded::Absent;
         self.known = self.known.take().filter(|known| *known == read);
+    }
+
+    /// Whether a node has to be asked if a sender of its name is its own.
+    #[must_use]
+    pub fn doubts_senders(&self, now: u64) -> bool {
+        self.tracks.values().any(|track| track.has_question(now))
+    }
+
+    /// Takes in the nodes that have an instance, and the state that each node shows.
+    pub fn note_states(&mut self, running: &Nodes, states: &BTreeMap<NodeName, String>, now: u64) {
+        for (node, track) in &mut self.tracks {
+            let denies = states.get(node).is_some_and(|words| words.starts_with(NOT_STREAMING));
+            track.note_answer(running.contains(node) && !denies, now);
+        }
     }
 
     /// Whether the primary has only just begun.

@@ -15,7 +15,7 @@ use super::known::Known;
 use super::memory::Memory;
 use super::next::{self, Step, next};
 use super::sending::Look;
-use super::standbys::{self, Out, Standings, counting, judge};
+use super::standbys::{self, Out, Standings, are_too_few, counting, judge};
 use super::target::{Wish, in_order, target};
 use crate::types::{Claim, Gather, Lsn, NodeName, Nodes, StandbyNames};
 
@@ -72,7 +72,7 @@ pub struct Plan {
     pub connected: Nodes,
     /// A commit has waited for `sync_timeout`.
     pub is_overdue: bool,
-    /// A named standby has no sender, and Pacemaker may know that it will not come back.
+    /// A named standby has no sender, and Pacemaker may know that it will not come back; or a sender may not be its node's.
     pub has_question: bool,
 }
 
@@ -91,15 +91,15 @@ pub fn plan(facts: Facts<'_>) -> Plan {
     let confirmed = facts.confirmed.filter(|(under, _)| Some(under) == setting.as_ref()).map(|(_, nodes)| nodes);
     let step =
         next(next::Facts { own, setting: setting.as_ref(), recorded: &known.recorded, target: &target, confirmed });
-    let is_stuck =
-        setting.as_ref().is_some_and(|it| it.names.iter().filter(|node| counting.contains(node)).count() < it.count);
+    let is_stuck = setting.as_ref().is_some_and(|setting| are_too_few(setting, &standings));
     let kept =
         known.recorded.claim().filter(|claim| may_set(own, setting.as_ref().unwrap_or(&StandbyNames::NONE), claim));
     Plan {
         step: if is_due(&step, is_stuck, &target, facts) { step } else { Step::Done },
         kept: kept.cloned(),
         is_overdue: overdue.is_some(),
-        has_question: named.iter().any(|node| counting.contains(node) && look.sender(node).is_none()),
+        has_question: memory.doubts_senders(now)
+            || named.iter().any(|node| counting.contains(node) && look.sender(node).is_none()),
         connected: counting.iter().filter(|node| look.sender(node).is_some()).cloned().into_set(),
         standings,
     }

@@ -34,29 +34,28 @@ pub struct Sender {
     pub replayed: Option<Lsn>,
     /// It takes itself to be named in the setting. It learns of a change only when it reads the configuration.
     pub is_named: bool,
-    /// The receiver's address, and the time of its last reply in milliseconds by its own clock.
-    pub reply: Option<(String, u64)>,
+    /// The receiver's address.
+    pub host: String,
+    /// The time of its last reply, in milliseconds by its own clock.
+    pub replied: Option<u64>,
 }
 
 /// Two receivers that are both alive reply to the same WAL at about the same time.
 const SILENCE_MS: u64 = 1000;
 
-/// Leaves out the senders whose receiver has connected anew. A connection that died with a node or with a move of the
-/// address lingers for `wal_sender_timeout`, and would pass for a second receiver of that name. Under `first` it
-/// has to: commits may wait for that very sender.
-#[must_use]
-pub fn without_superseded(senders: &[Sender], method: SyncMethod) -> Vec<Sender> {
-    let supersedes = |new: &Sender, old: &Sender| {
-        let replies = new.reply.as_ref().zip(old.reply.as_ref());
-        let is_later = replies
-            .is_some_and(|((host, at), (same, before))| host == same && at.saturating_sub(*before) >= SILENCE_MS);
-        is_later && new.name == old.name && new.replayed.is_some() && new.flushed > old.flushed
-    };
-    senders
-        .iter()
-        .filter(|old| method == SyncMethod::First || !senders.iter().any(|new| supersedes(new, old)))
-        .cloned()
-        .collect()
+impl Sender {
+    /// Whether both may be connections of one standby. A receiver that replies and reports no replay is none.
+    fn is_twin_of(&self, other: &Sender) -> bool {
+        let may_be_standbys = |it: &Sender| it.sends() && (it.replied.is_none() || it.replayed.is_some());
+        self.pid != other.pid
+            && (&self.name, &self.host) == (&other.name, &other.host)
+            && may_be_standbys(self)
+            && may_be_standbys(other)
+    }
+
+    fn sends(&self) -> bool {
+        matches!(self.state, SenderState::Streaming | SenderState::Catchup)
+    }
 }
 
 /// What is connected under a node's name.
@@ -78,18 +77,53 @@ impl Look {
         self.names.parse().ok().filter(|_| self.is_managed)
     }
 
+    /// Whether the setting is the agent's, and not empty.
+    #[must_use]
+    pub fn makes_commits_wait(&self) -> bool {
+        self.setting().is_some_and(|setting| setting.count > 0)
+    }
+
     /// What is connected under this node's name.
     #[must_use]
     pub fn connection(&self, node: &NodeName) -> Connection<'_> {
-        let sends = |sender: &&Sender| matches!(sender.state, SenderState::Streaming | SenderState::Catchup);
         let namesakes = self.senders.iter().filter(|sender| sender.name.eq_ignore_ascii_case(node.as_str()));
-        match namesakes.filter(sends).collect::<Vec<_>>()[..] {
+        match namesakes.filter(|sender| sender.sends()).collect::<Vec<_>>()[..] {
             [] => Connection::None,
             // It cannot confirm anything yet.
             [one] if one.flushed.is_none() => Connection::None,
             [one] if one.name == node.as_str() && one.replayed.is_some() => Connection::One(one),
             ref others => Connection::Doubtful(others.iter().map(|sender| sender.pid).collect()),
         }
+    }
+
+    /// Whether a node's standby may have two senders. A connection that died with a node or with a move of the address
+    /// lingers for `wal_sender_timeout`. It would pass for a second receiver, and under `first` commits may wait for it.
+    #[must_use]
+    pub fn has_twins(&self, nodes: &[NodeName]) -> bool {
+        self.twins(nodes).next().is_some()
+    }
+
+    /// The senders whose twin has since been told of more WAL: their standby has connected anew.
+    #[must_use]
+    pub fn superseded(&self, nodes: &[NodeName]) -> Vec<&Sender> {
+        let is_silent = |old: &Sender, new: &Sender| {
+            old.replied.zip(new.replied).is_some_and(|(before, at)| at.saturating_sub(before) >= SILENCE_MS)
+        };
+        let dead = self.twins(nodes).filter(|(old, new)| is_silent(old, new) && new.flushed > old.flushed);
+        dead.map(|(old, _)| old).collect()
+    }
+
+    fn twins(&self, nodes: &[NodeName]) -> impl Iterator<Item = (&Sender, &Sender)> {
+        let ours = self.senders.iter().filter(|sender| nodes.iter().any(|node| node.as_str() == sender.name));
+        ours.flat_map(|one| self.senders.iter().filter(|other| one.is_twin_of(other)).map(move |other| (one, other)))
+    }
+
+    /// How far as many standbys as the setting waits for have flushed the WAL.
+    #[must_use]
+    pub fn confirmed_end(&self) -> Option<Lsn> {
+        let setting = self.setting()?;
+        let ends = setting.names.iter().filter_map(|node| self.sender(node)?.flushed);
+        ends.filter(|end| Some(*end) <= self.end && self.holders(&setting.names, *end).len() >= setting.count).max()
     }
 
     /// Whether a receiver of this node's name reports WAL beyond this primary's, which can only be of another timeline.
@@ -172,7 +206,8 @@ pub(super) mod tests {
             flushed: at,
             replayed: at,
             is_named: true,
-            reply: None,
+            host: String::new(),
+            replied: Some(0),
         }
     }
 
@@ -199,20 +234,31 @@ pub(super) mod tests {
 
     #[test]
     fn a_sender_is_superseded_only_by_a_later_standby_of_its_name_and_host() {
-        let heard = |name, end, host: &str, at| Sender { reply: Some((host.to_owned(), at)), ..sender(name, end) };
-        for (new, left) in [
-            (heard("a", 6, "h", 8000), 1),
-            (heard("a", 5, "h", 8000), 2),
-            (heard("a", 9, "h", 7999), 2),
-            (heard("a", 4, "h", 8000), 2),
-            (heard("a", 9, "other", 8000), 2),
-            (heard("b", 9, "h", 8000), 2),
-            (Sender { replayed: None, ..heard("a", 9, "h", 8000) }, 2),
+        let heard = |name, end, at| Sender { pid: 1, replied: Some(at), ..sender(name, end) };
+        for (new, is_twin, supersedes) in [
+            (heard("a", 6, 1000), true, true),
+            (heard("a", 5, 1000), true, false),
+            (heard("a", 9, 999), true, false),
+            (Sender { flushed: None, replayed: None, replied: None, ..heard("a", 0, 0) }, true, false),
+            (Sender { host: "other".to_owned(), ..heard("a", 9, 1000) }, false, false),
+            (heard("b", 9, 1000), false, false),
+            (Sender { replayed: None, ..heard("a", 9, 1000) }, false, false),
         ] {
-            let both = [heard("a", 5, "h", 7000), new.clone()];
-            assert_eq!(without_superseded(&both, SyncMethod::First), both);
-            let found = without_superseded(&both, SyncMethod::Any);
-            assert_eq!((found.len(), found.last()), (left, Some(&new)));
+            let (old, cluster) = (sender("a", 5), nodes::<Vec<_>>("ab"));
+            let look = look(&any(1, "a"), 9, &[old.clone(), new.clone()]);
+            assert_eq!(look.has_twins(&cluster), is_twin, "{new:?}");
+            assert_eq!(look.superseded(&cluster), Vec::from_iter(supersedes.then_some(&old)), "{new:?}");
+            assert!(!look.has_twins(&cluster[1..]));
+        }
+    }
+
+    #[test]
+    fn the_confirmed_end_is_on_as_many_named_standbys_as_commits_wait_for() {
+        let senders = [sender("a", 7), sender("b", 5), sender("c", 8), sender("d", 12)];
+        for (count, names, expected) in
+            [(1, "ab", Some(7)), (2, "ab", Some(5)), (2, "ae", None), (1, "bd", Some(5)), (0, "", None)]
+        {
+            assert_eq!(look(&any(count, names), 9, &senders).confirmed_end(), expected.map(Lsn), "{count} of {names}");
         }
     }
 

@@ -3,6 +3,7 @@
 //! | the node | counts |
 //! |---|---|
 //! | is excluded by its attribute, is about to be stopped, has diverged, or shares its name with another receiver | no |
+//! | has had a sender for 30 s, yet says that it does not stream or has no instance: the receiver is a copy of it | no |
 //! | is named, has no sender, and Pacemaker knows that its instance is stopped | no |
 //! | is named, and has had no sender for `sync_timeout` | no |
 //! | a commit has waited for `sync_timeout`, and the node lacks it or is still catching up; if all have flushed it: has not replayed it | no |
@@ -22,10 +23,13 @@ use serde::{Deserialize, Serialize};
 use super::sending::{Connection, Look, Sender};
 use super::target::Wish;
 use super::waits::has_lasted;
-use crate::types::{Gather, Lsn, NodeName, Nodes, Rank, SenderState};
+use crate::types::{Gather, Lsn, NodeName, Nodes, Rank, SenderState, StandbyNames};
 
 /// A standby that lacks more bytes than this is far behind.
 const FAR: u64 = 16 << 20;
+
+/// By this age of its sender, a standby's own monitor has shown that it streams: that takes two runs, 10 s apart.
+const SHOWN: Duration = Duration::from_secs(30);
 
 /// A loss is forgiven after this long without another.
 const FORGIVEN: Duration = Duration::from_secs(600);
@@ -39,6 +43,8 @@ pub struct Track {
     /// Since when it has had that sender, or none.
     since: u64,
     far_since: Option<u64>,
+    /// Whether the node owns up to that sender; `None` until it is asked. A denial outlasts the sender.
+    is_owned: Option<bool>,
     losses: u32,
     lost_at: u64,
 }
@@ -52,6 +58,7 @@ impl Track {
         if track.sender.map(|(pid, _)| pid) != sender.map(|sender| sender.pid) {
             track.sender = sender.map(|sender| (sender.pid, end));
             track.since = if sender.is_some() { now } else { since };
+            track.is_owned.take_if(|is_owned| *is_owned);
         }
         track.far_since = sender.is_some_and(|sender| is_far(sender, end)).then(|| track.far_since.unwrap_or(now));
         if has_lasted(track.lost_at, FORGIVEN, now) {
@@ -65,6 +72,20 @@ impl Track {
         self.sender = self.sender.map(|(pid, _)| (pid, end));
         self.since = if self.sender.is_some() { now } else { self.since };
         (self.losses, self.lost_at) = (self.losses.saturating_add(1), now);
+    }
+
+    /// Whether to find out if the receiver is this node's standby. A restored copy of it uses the same name, and may
+    /// have taken its slot, so that the two are never connected together.
+    #[must_use]
+    pub fn has_question(&self, now: u64) -> bool {
+        self.sender.is_some() && self.is_owned.map_or(has_lasted(self.since, SHOWN, now), |is_owned| !is_owned)
+    }
+
+    /// Takes in whether the node has an instance that may be streaming.
+    pub fn note_answer(&mut self, may_stream: bool, now: u64) {
+        if self.has_question(now) {
+            self.is_owned = Some(may_stream);
+        }
     }
 
     fn probation(&self) -> Duration {
@@ -81,6 +102,8 @@ pub enum Out {
     Leaving,
     /// These senders may not be its standby's.
     Doubtful(Vec<i32>),
+    /// The receiver of this sender is not on the node.
+    Disowned(i32),
     /// It reports more WAL than the primary has, and would confirm commits that it lacks.
     Diverged,
     /// Its instance is stopped, or its node is off.
@@ -105,7 +128,7 @@ impl Out {
     /// Whether it must not be named even when nobody else is left.
     #[must_use]
     pub fn forbids_naming(&self) -> bool {
-        matches!(self, Out::Excluded | Out::Doubtful(_) | Out::Diverged)
+        matches!(self, Out::Excluded | Out::Doubtful(_) | Out::Disowned(_) | Out::Diverged)
     }
 }
 
@@ -145,15 +168,21 @@ pub fn judge(facts: Facts<'_>) -> Standings {
     if counting(&standings).len() < facts.wish.standbys {
         let stand_ins = facts.tracks.iter().filter(|(node, track)| will_do(node, track, facts));
         for (node, _) in stand_ins {
-            standings.entry(node.clone()).or_default().take_if(|out| matches!(out, Out::Joining | Out::Excluded));
+            let out = standings.entry(node.clone()).or_default();
+            if matches!(out, Some(Out::Joining | Out::Excluded)) {
+                let named = facts.look.sender(node).filter(|_| facts.named.contains(node));
+                *out = named.is_some_and(|sender| holds_up(sender, facts)).then_some(Out::HoldsUp);
+            }
         }
     }
     let stragglers = facts
         .tracks
         .iter()
         .filter(|(_, track)| track.far_since.is_some_and(|since| has_lasted(since, facts.wish.timeout, facts.now)));
-    for (node, _) in stragglers {
-        if counting(&standings).len() > facts.wish.standbys {
+    let is_near =
+        |node: &NodeName| facts.tracks.get(node).is_some_and(|it| it.sender.is_some() && it.far_since.is_none());
+    if counting(&standings).into_iter().filter(is_near).count() >= facts.wish.standbys {
+        for (node, _) in stragglers {
             standings.entry(node.clone()).or_default().get_or_insert(Out::Behind);
         }
     }
@@ -166,6 +195,12 @@ pub fn counting(standings: &Standings) -> Nodes {
     standings.iter().filter(|(_, out)| out.is_none()).map(|(node, _)| node.clone()).into_set()
 }
 
+/// Whether fewer of the setting's standbys count than it waits for.
+#[must_use]
+pub fn are_too_few(setting: &StandbyNames, standings: &Standings) -> bool {
+    counting(standings).iter().filter(|node| setting.names.contains(node)).count() < setting.count
+}
+
 fn standing(node: &NodeName, track: &Track, facts: Facts<'_>) -> Option<Out> {
     let is_named = facts.named.contains(node);
     let is_stopped = facts.running.is_some_and(|running| !running.contains(node));
@@ -173,6 +208,7 @@ fn standing(node: &NodeName, track: &Track, facts: Facts<'_>) -> Option<Out> {
         _ if facts.ranks.get(node) == Some(&Rank::Excluded) => Some(Out::Excluded),
         _ if facts.look.claims_too_much(node) => Some(Out::Diverged),
         Connection::Doubtful(pids) => Some(Out::Doubtful(pids)),
+        Connection::One(sender) if track.is_owned == Some(false) => Some(Out::Disowned(sender.pid)),
         _ if facts.leaving.contains(node) => Some(Out::Leaving),
         Connection::None if is_stopped => Some(Out::Stopped),
         Connection::None => {
@@ -194,6 +230,7 @@ fn will_do(node: &NodeName, track: &Track, facts: Facts<'_>) -> bool {
     let Some(sender) = facts.look.sender(node).filter(|_| !facts.look.claims_too_much(node)) else { return false };
     let is_excluded = facts.ranks.get(node) == Some(&Rank::Excluded);
     match facts.hands_over {
+        _ if track.is_owned == Some(false) => false,
         true => sender.state == SenderState::Streaming && !facts.leaving.contains(node),
         false => facts.wish.is_strict && !is_excluded && has_caught_up(sender, track),
     }

@@ -93,6 +93,30 @@ fn a_standby_that_stays_far_behind_is_dropped_unless_it_is_needed() {
 }
 
 #[test]
+fn a_standby_that_is_far_behind_is_needed_beside_one_that_is_no_better() {
+    for others in [vec![], vec![sender("b", 4)]] {
+        let (end, mut primary, senders) = (FAR + 6, Primary::naming("ab"), [vec![sender("a", 5)], others].concat());
+        primary.at(0, end, &[sender("a", 5), sender("b", 4)]);
+        assert_eq!(primary.at(10, end, &senders), [None, None]);
+    }
+}
+
+#[test]
+fn a_receiver_does_not_count_while_its_node_denies_streaming() {
+    let (mut primary, again) = (Primary::naming("a"), Sender { pid: 1, ..sender("a", 5) });
+    let mut answered = |seconds: u64, sender: &Sender, may_stream| {
+        primary.at(seconds, 5, std::slice::from_ref(sender));
+        primary.tracks.get_mut(&node("a")).unwrap().note_answer(may_stream, 1_000_000 + seconds * 1000);
+        primary.at(seconds, 5, std::slice::from_ref(sender))[0].clone()
+    };
+    assert_eq!([0, 29].map(|seconds| answered(seconds, &sender("a", 5), false)), [None, None]);
+    assert_eq!(answered(30, &sender("a", 5), false), Some(Out::Disowned(97)));
+    assert_eq!(answered(32, &again, false), Some(Out::Disowned(1)));
+    assert_eq!([answered(34, &again, true), answered(99, &again, false)], [None, None]);
+    assert_eq!([100, 130].map(|seconds| answered(seconds, &sender("a", 5), false)), [None, Some(Out::Disowned(97))]);
+}
+
+#[test]
 fn a_standby_joins_when_it_has_replayed_what_existed_and_later_after_each_loss() {
     let mut primary = Primary::naming("");
     assert_eq!(primary.at(0, 9, &[sender("a", 5)]), [Some(Out::Joining), Some(Out::Missing)]);
@@ -129,4 +153,11 @@ fn a_successor_counts_as_soon_as_it_streams() {
     assert_eq!(primary.at(0, 5, &senders), [None, None]);
     primary.leaving = nodes("b");
     assert_eq!(primary.at(0, 5, &senders), [None, Some(Out::Excluded)]);
+}
+
+#[test]
+fn an_excluded_successor_is_dropped_like_any_other() {
+    let ranks = [(node("a"), Rank::Excluded)].into();
+    let mut primary = Primary { ranks, hands_over: true, overdue: Some(Lsn(9)), ..Primary::naming("a") };
+    assert_eq!(primary.at(0, 9, &[sender("a", 5)])[0], Some(Out::HoldsUp));
 }

@@ -54,6 +54,12 @@ impl Wish {
         }))
     }
 
+    /// Whether `sync` is `on` or `strict`.
+    #[must_use]
+    pub fn is_on(parameters: &Parameters) -> bool {
+        matches!(Wish::of(parameters), Ok(Some(_)))
+    }
+
     /// The complaint about a malformed detail.
     #[must_use]
     pub fn complaint(parameters: &Parameters) -> Option<String> {

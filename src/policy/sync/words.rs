@@ -10,7 +10,8 @@
 
 use std::fmt;
 
-use super::standbys::{Out, Standings, counting};
+use super::guards::covers;
+use super::standbys::{Out, Standings, are_too_few};
 use super::target::Wish;
 use super::waits::Cancelled;
 use crate::policy::condition::Condition;
@@ -87,16 +88,22 @@ impl Outcome {
         self.waits_for().is_some()
     }
 
+    /// Whether further steps may let these voters cover the record.
+    #[must_use]
+    pub fn may_yet_be_covered(&self, voters: &Nodes) -> bool {
+        let is_covered = self.claim.as_ref().is_some_and(|claim| covers(voters, claim));
+        self.problem.is_some() || !(is_covered || self.connected.is_empty() || self.commits_wait())
+    }
+
     fn copies_on_standbys(&self) -> usize {
         self.claim.as_ref().map_or(0, |claim| claim.copies - 1)
     }
 
     /// The named standbys, if commits are held up.
     fn waits_for(&self) -> Option<String> {
-        let (setting, counting) = (self.setting.as_ref()?, counting(&self.standings));
-        let able = setting.names.iter().filter(|node| counting.contains(node)).count();
+        let setting = self.setting.as_ref()?;
         let names = if setting.names.is_empty() { "the standbys".to_owned() } else { listed(&setting.names, ", ") };
-        (able < setting.count || self.is_overdue).then_some(names)
+        (are_too_few(setting, &self.standings) || self.is_overdue).then_some(names)
     }
 
     fn absentees(&self) -> String {
@@ -110,7 +117,7 @@ impl Outcome {
     }
 
     fn namesakes(&self) -> Option<String> {
-        let is_doubtful = |out: &&Out| matches!(out, Out::Doubtful(_));
+        let is_doubtful = |out: &&Out| matches!(out, Out::Doubtful(_) | Out::Disowned(_));
         self.standings.iter().find_map(|(node, out)| Some(absentee(node, out.as_ref().filter(is_doubtful)?)))
     }
 }
@@ -127,6 +134,12 @@ pub fn absentee(node: &NodeName, out: &Out) -> String {
         Out::Behind => "far behind for sync_timeout",
         Out::Diverged => "has WAL that this primary lacks",
         Out::Joining => "catching up",
+        Out::Disowned(pid) => {
+            return format!(
+                "{node} (it does not stream, yet the receiver of sender {pid} uses its name; if that is a copy of it, \
+                 stop the copy: see client_addr in pg_stat_replication)"
+            );
+        }
         Out::Doubtful(pids) => return format!("{node} ({})", doubt(node, pids)),
     };
     format!("{node} ({why})")
@@ -160,7 +173,7 @@ mod tests {
         let standings = [(node("a"), a), (node("b"), b)].into();
         Outcome {
             own: node("p"),
-            connected: counting(&standings),
+            connected: super::super::standbys::counting(&standings),
             wish: ON,
             setting: Some(setting),
             claim: Some(claim),

@@ -10,8 +10,10 @@ use crate::cluster::{Cluster, blind, finish, here, ledger, members, scores};
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::files::promise;
+use crate::instance::position::by_files;
 use crate::policy::election::absence::came_back;
 use crate::policy::election::candidacy::{Disqualification, Objection, OnRecord, may_fetch, objection};
+use crate::policy::election::confirmed::lapses_at;
 use crate::policy::election::doubt::{Facts, doubts_in_minority, doubts_on_return};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::not_streaming::{Step, step};
@@ -23,7 +25,7 @@ use crate::survey::node::Node;
 use crate::survey::rejoin::Comparison;
 use crate::survey::timeline::Timelines;
 use crate::sys::{Deadline, ms_since_boot, utc_now};
-use crate::types::{Failure, NodeName, Score, Timeline, Vote};
+use crate::types::{Failure, NodeName, Position, Score, Timeline, Vote};
 
 /// The time limit for all queries of one decision.
 pub(super) const QUESTIONS: Duration = Duration::from_secs(8);
@@ -107,7 +109,8 @@ impl<'a> Exclusion<'a> {
     }
 
     /// The objection to promoting this node, if any. A node that has just come back and may have been passed over first
-    /// disqualifies itself; a last primary that did so reinstates itself once all nodes are back.
+    /// disqualifies itself; a last primary that did so reinstates itself once all nodes are back, and so does a
+    /// node that commits have waited for.
     pub(crate) fn settle_objection(
         &self,
         own: &NodeName,
@@ -120,18 +123,24 @@ impl<'a> Exclusion<'a> {
         }
         let timeline = self.timelines.own_timeline(deadline).known();
         let mut on_record = self.ledger.on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
-        let is_judged = !on_record.lacks.contains_key(own);
+        let lapses_at = lapses_at(own, durable);
+        let is_judged = !on_record.lacks.contains_key(own) || lapses_at.is_some();
         if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
             let lacks = self.record_doubt(own, came_back(own, &on_record), &on_record, deadline)?;
             // Only once, so that an administrator can reinstate the node.
             here::publish(self.cluster, deadline).map_err(Failure::of)?;
             on_record.lacks.insert(own.clone(), lacks);
         } else if self.ledger.may_reinstate_itself(own, durable, &on_record, deadline)? {
-            finish(ledger::begin_writing_disqualification(self.cluster, own, None), deadline).map_err(Failure::of)?;
+            self.reinstate(own, &mut on_record, deadline)?;
             log::info!(
                 "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
             );
-            on_record.lacks.remove(own);
+        } else if let Some(confirmed) = lapses_at.filter(|confirmed| self.has_reached(*confirmed, deadline)) {
+            self.reinstate(own, &mut on_record, deadline)?;
+            log::info!(
+                "{own} is no longer disqualified: the record of synchronous commits still names it, and it has the WAL \
+                 up to {confirmed}, which the standbys had confirmed"
+            );
         }
         if is_judged {
             self.notes.change(|notes| notes.cut_off_ms = None);
@@ -145,6 +154,15 @@ impl<'a> Exclusion<'a> {
             self.remember_lost_timeline(theirs);
         }
         Ok(found)
+    }
+
+    fn reinstate(&self, own: &NodeName, on_record: &mut OnRecord, deadline: Deadline) -> Result<(), Failure> {
+        on_record.lacks.remove(own);
+        finish(ledger::begin_writing_disqualification(self.cluster, own, None), deadline).map_err(Failure::of)
+    }
+
+    fn has_reached(&self, position: Position, deadline: Deadline) -> bool {
+        by_files::vote(self.instance, deadline.at_most(TIME / 2)).at_least() >= Some(position)
     }
 
     /// Keeps the last primary's timeline number from being reused. An administrator who gives up that primary removes

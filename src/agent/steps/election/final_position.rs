@@ -111,7 +111,7 @@ impl<'a> FinalPositions<'a> {
         let excluding = if restarts { None } else { self.begin_lowering_score(&own) };
         let system = control.map(|control| control.system);
         match left {
-            Some((at, true)) => self.record_permanently(&own, at, system),
+            Some((at, true)) => self.record_permanently(&own, at, system, self.notes.load().sync.confirmed),
             Some((at, false)) => self.finish_publishing(self.begin_publishing(at, system)),
             None => self.withdraw_vote(&own),
         }
@@ -125,7 +125,7 @@ impl<'a> FinalPositions<'a> {
     pub(crate) fn record_unstopped(&self) {
         let (Ok(own), control) = (self.node.name(), self.control_of_stopped(Ended::Before, true)) else { return };
         if let Some((at, _)) = self.find(Ended::Before, control.as_ref(), &own, false) {
-            self.record_permanently(&own, at, control.map(|control| control.system));
+            self.record_permanently(&own, at, control.map(|control| control.system), None);
         }
     }
 
@@ -280,9 +280,9 @@ impl<'a> FinalPositions<'a> {
 
     /// Puts the position on record. The permanent attribute replaces the private one, so that a single command can
     /// discard it.
-    fn record_permanently(&self, own: &NodeName, at: Position, system: Option<SystemId>) {
+    fn record_permanently(&self, own: &NodeName, at: Position, system: Option<SystemId>, confirmed: Option<Position>) {
         match finish(
-            ledger::begin_writing_final_position(self.cluster, own, Some((at, system))),
+            ledger::begin_writing_final_position(self.cluster, own, Some((at, system, confirmed))),
             self.deadline.at_most(2 * STEP),
         ) {
             Ok(()) => {
@@ -302,7 +302,7 @@ impl<'a> FinalPositions<'a> {
     pub(crate) fn record_published_position(&self) {
         let Ok(own) = self.node.name() else { return };
         if let Some((at, system)) = self.ledger.reported(&own).or_warn(None) {
-            self.record_permanently(&own, at, system);
+            self.record_permanently(&own, at, system, None);
         }
     }
 

@@ -191,7 +191,8 @@ impl<'a> Disqualifications<'a> {
         reinstate: &[NodeName],
         deadline: Deadline,
     ) -> Vec<(NodeName, bool)> {
-        let from = look.at;
+        // Under `sync`, a node that has as much may lack no acknowledged commit.
+        let from = self.notes.load().sync.confirmed.or(look.at);
         let lacks = disqualify
             .into_iter()
             .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from, utc_now(), &why))));

@@ -12,10 +12,9 @@ use crate::instance::server::sync::{self, SetError};
 use crate::ocf::Request;
 use crate::policy::sync::known::Known;
 use crate::policy::sync::target::{Wish, at_promotion};
-use crate::policy::sync::waits::has_lasted;
 use crate::survey;
 use crate::survey::node::{Node, ONE_LOOK};
-use crate::sys::{Deadline, ms_since_boot};
+use crate::sys::Deadline;
 use crate::types::{Failure, Gather, Nodes, StandbyNames};
 
 /// How often a standby with an empty setting reads the record.
@@ -52,10 +51,8 @@ impl<'a> Candidate<'a> {
     }
 
     fn fill_setting(&self, wish: &Wish, session: &Session, deadline: Deadline) -> Result<(), Problem> {
-        let look = sync::look(&self.node.instance, Some(session), deadline).map_err(problem)?;
-        if look.setting().is_none_or(|setting| setting.count == 0) {
-            self.orders.forget_checkpointer();
-            if !self.claim_question() {
+        if !self.orders.look(Some(session), deadline).map_err(problem)?.makes_commits_wait() {
+            if !self.notes.take_turn(|notes| &mut notes.asked_for_claim_ms, BETWEEN_LOOKS) {
                 return Ok(());
             }
             let known = survey::sync::known(self.node, deadline).map_err(problem)?;
@@ -67,15 +64,6 @@ impl<'a> Candidate<'a> {
         // The next monitor tries again.
         let _ = self.orders.require_waiting_commits(deadline.at_most(ONE_LOOK / 10));
         Ok(())
-    }
-
-    fn claim_question(&self) -> bool {
-        let now = ms_since_boot();
-        let may = self.notes.load().asked_for_claim_ms.is_none_or(|asked| has_lasted(asked, BETWEEN_LOOKS, now));
-        if may {
-            self.notes.change(|notes| notes.asked_for_claim_ms = Some(now));
-        }
-        may
     }
 
     fn take_back(&self, session: Option<&Session>, deadline: Deadline) -> Result<(), Problem> {
@@ -117,8 +105,7 @@ impl<'a> Candidate<'a> {
         deadline: Deadline,
     ) -> Result<bool, Problem> {
         let instance = &self.node.instance;
-        let look = sync::look(instance, session, deadline.at_most(ONE_LOOK));
-        if !look.is_ok_and(|look| look.setting().is_some_and(|setting| setting.count > 0)) {
+        if self.orders.look(session, deadline.at_most(ONE_LOOK)).is_err() {
             self.orders.forget_checkpointer();
         }
         match self.orders.set(names, deadline.at_most(2 * ONE_LOOK)) {

@@ -6,18 +6,22 @@ use crate::agent::context::Context;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::follow::{Problem, problem};
 use crate::cluster::claim;
-use crate::instance::SqlError;
-use crate::instance::process::progress;
+use crate::instance::process::{processes, progress};
 use crate::instance::server::sync::{self, SetError};
+use crate::instance::{Session, SqlError};
 use crate::policy::sync::checks::PRIVILEGES;
 use crate::policy::sync::membership::obstacle;
+use crate::policy::sync::sending::{Look, Sender};
 use crate::survey;
 use crate::survey::node::Node;
 use crate::sys::{Deadline, Pace};
-use crate::types::{Claim, Nodes, Recorded, StandbyNames, SystemId};
+use crate::types::{Claim, NodeName, Nodes, Recorded, StandbyNames, SystemId};
 
 /// How long one attempt at a confirmation may take.
 const CONFIRMING: Duration = Duration::from_secs(2);
+
+/// How long a dead connection may take to stand out by its silence, and to end.
+const TELLING_APART: Duration = Duration::from_millis(1500);
 
 /// How long Pacemaker may take to write its configuration to disk.
 const SAVING: Duration = Duration::from_secs(1);
@@ -104,6 +108,39 @@ impl<'a> Orders<'a> {
         }
         self.notes.change(|notes| notes.commits_wait_on = server);
         Ok(())
+    }
+
+    /// Looks at the server. That proof is dropped unless the setting is the agent's, and not empty.
+    pub(super) fn look(&self, session: Option<&Session>, deadline: Deadline) -> Result<Look, SqlError> {
+        let look = sync::look(&self.node.instance, session, deadline)?;
+        if !look.makes_commits_wait() {
+            self.forget_checkpointer();
+        }
+        Ok(look)
+    }
+
+    /// Ends the senders of these nodes' dead connections, and returns a later look. New WAL shows which of two is alive.
+    pub(super) fn end_dead_senders(
+        &self,
+        mut look: Look,
+        nodes: &[NodeName],
+        deadline: Deadline,
+    ) -> Result<Look, Problem> {
+        let (mut pace, patience) = (Pace::up_to(Duration::from_millis(200)), deadline.at_most(TELLING_APART));
+        let mut ended = None;
+        while look.has_twins(nodes) {
+            for Sender { pid, name, .. } in look.superseded(nodes) {
+                if ended.replace(*pid) != Some(*pid) {
+                    log::info!("{name} has connected anew; terminating its former WAL sender, process {pid}");
+                }
+                processes::terminate(&self.node.instance, *pid);
+            }
+            if !pace.step(patience) {
+                break;
+            }
+            look = sync::write_barrier(&self.node.instance, deadline).map_err(problem)?;
+        }
+        Ok(look)
     }
 
     /// Drops that proof, for a setting that may be or have been empty.

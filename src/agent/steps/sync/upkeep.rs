@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::orders::{Orders, with_cure};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::Notebook;
+use crate::agent::notes::{Notebook, Notes};
 use crate::agent::steps::follow::{Problem, problem};
 use crate::instance::Session;
 use crate::instance::files::data_directory;
@@ -30,7 +30,7 @@ use crate::policy::sync::words::{Outcome, absentee};
 use crate::survey;
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::sys::{Deadline, Pace, concurrently, ms_since_boot};
-use crate::types::{Claim, Gather, NodeName, Nodes, Recorded, SenderState, StandbyNames, SystemId};
+use crate::types::{Claim, Gather, NodeName, Nodes, Recorded, SenderState, StandbyNames, SystemId, Timeline};
 
 /// The part of an action's time that the steps may take.
 const TIME: Duration = Duration::from_secs(4);
@@ -96,7 +96,7 @@ impl<'a> Upkeep<'a> {
 
     /// The upkeep in a notification. Before a stop, commits stop waiting for the standbys concerned.
     pub(crate) fn on_notification(&self, occasion: Occasion) {
-        if !matches!(Wish::of(&self.request.parameters), Ok(Some(_))) || !self.is_the_clusters_primary() {
+        if !Wish::is_on(&self.request.parameters) || !self.is_the_clusters_primary() {
             return;
         }
         let leaving = if occasion == Occasion::BeforeStop { &self.request.notification.stop[..] } else { &[] };
@@ -125,7 +125,8 @@ impl<'a> Upkeep<'a> {
             self.notes.change(|notes| notes.sync.handover = Some(ms_since_boot()));
             let (mut pace, patience) =
                 (Pace::up_to(TIME / 8), self.node.deadline.at_most(self.node.deadline.remaining() / 3));
-            let is_unfinished = |outcome: Outcome| outcome.problem.is_some();
+            // No monitor runs meanwhile, so this also drops a successor that holds up commits.
+            let is_unfinished = |outcome: Outcome| outcome.may_yet_be_covered(&voters);
             while self.maintain_afresh(Occasion::BeforeHandover, &leaving).is_some_and(is_unfinished)
                 && pace.step(patience)
             {}
@@ -142,7 +143,7 @@ impl<'a> Upkeep<'a> {
 
     /// Logs how many clients a shutdown will leave without an answer.
     pub(crate) fn warn_of_waiters(&self, session: &Session) {
-        let is_on = matches!(Wish::of(&self.request.parameters), Ok(Some(_)));
+        let is_on = Wish::is_on(&self.request.parameters);
         let look = is_on.then(|| sync::look(&self.node.instance, Some(session), self.node.deadline.at_most(ONE_LOOK)));
         if let Some(count @ 1..) = look.and_then(Result::ok).map(|look| look.waiters.len()) {
             log::warn!(
@@ -191,13 +192,19 @@ impl<'a> Upkeep<'a> {
         if look.end.is_none() {
             return Ok(None);
         }
-        let mut run = Run { own, wish, occasion, deadline, memory: self.notes.load().sync, look, confirmed: None };
+        let Notes { sync: memory, flushed, .. } = self.notes.load();
+        let named = look.setting().map(|setting| setting.names).unwrap_or_default();
+        let standbys: Vec<_> = memory.tracks.keys().cloned().chain(named).collect();
+        let look = self.orders.end_dead_senders(look, &standbys, deadline)?;
+        let mut run = Run { own, wish, occasion, deadline, memory, look, confirmed: None };
         let at_rest = run.memory.known.clone().map(|known| run.plan(&known, None));
         let result = match at_rest.filter(|plan| plan.step == Step::Done && !plan.has_question) {
             Some(plan) => Ok((plan, None)),
             None => self.take_steps(&mut run),
         };
-        let Run { own, memory, look, .. } = run;
+        let Run { own, mut memory, look, .. } = run;
+        let kept = result.as_ref().ok().and_then(|(plan, _)| plan.kept.as_ref());
+        memory.note_confirmed(&look, flushed.map(|(timeline, _)| Timeline(timeline)), kept);
         let cancelled = memory.waits.cancelled;
         self.notes.change(|notes| notes.sync = memory);
         let (Plan { standings, connected, kept, is_overdue, .. }, problem) = result?;
@@ -215,11 +222,8 @@ impl<'a> Upkeep<'a> {
     }
 
     fn look(&self, session: Option<&Session>, deadline: Deadline) -> Result<Look, Problem> {
-        let look = sync::look(&self.node.instance, session, deadline);
+        let look = self.orders.look(session, deadline);
         let look = look.map_err(|error| format!("cannot see the synchronous standbys: {error}"))?;
-        if look.setting().is_none_or(|setting| setting.count == 0) {
-            self.orders.forget_checkpointer();
-        }
         match look.senders.iter().any(|sender| sender.state == SenderState::Hidden) {
             true => Err(format!("the agent's role cannot see the synchronous standbys; {PRIVILEGES}")),
             false => Ok(look),
@@ -237,6 +241,10 @@ impl<'a> Upkeep<'a> {
             || survey::sync::membership(self.node, deadline),
         );
         let (system, running) = (system.map_err(problem)?, membership.map_err(problem)?.running);
+        if run.memory.doubts_senders(ms_since_boot()) {
+            let states = survey::sync::states(self.node, deadline.at_most(TIME / 4)).known();
+            states.iter().for_each(|states| run.memory.note_states(&running, states, ms_since_boot()));
+        }
         let mut taken = 0;
         loop {
             let read = survey::sync::known(self.node, deadline).map_err(problem)?;

@@ -21,6 +21,11 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(2);
 /// What the agent says when it refuses a promotion for the record's sake.
 pub(super) const REFUSALS: [&str; 2] = ["may lack acknowledged commits", "has all acknowledged commits"];
 
+/// Every refusal names the command that overrides it.
+fn is_refusal(line: &str) -> bool {
+    line.contains("pgbaton(pgsql)") && line.contains("crm_attribute --type")
+}
+
 /// The looks of one round; they end when this is dropped.
 #[derive(Debug)]
 pub(super) struct Views {
@@ -102,7 +107,7 @@ impl Viewer {
         let mut new = Vec::new();
         for node in self.lab.nodes() {
             let Ok(log) = self.lab.syslog(&node) else { continue };
-            let all: Vec<&str> = log.lines().filter(|line| REFUSALS.iter().any(|words| line.contains(words))).collect();
+            let all: Vec<&str> = log.lines().filter(|line| is_refusal(line)).collect();
             let known = self.logged.insert(node, all.len()).unwrap_or_default();
             new.extend(all.into_iter().skip(known).map(str::to_owned));
         }

@@ -241,6 +241,8 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("sync_agent_killed_at_every_step", sync::interrupted::agent_killed_at_every_step),
     long_scenario("sync_failover_without_cib_write", sync::primary_lost::failover_without_cib_write),
     long_scenario("sync_degraded_primary_lost", sync::primary_lost::degraded_primary_lost),
+    long_scenario("sync_primary_stopped_while_commits_wait", sync::primary_lost::stopped_while_commits_wait),
+    long_scenario("sync_strict_primary_lost_long_after_its_standbys", sync::primary_lost::lost_long_after_its_standbys),
     long_scenario("sync_primary_cut", sync::primary_lost::primary_cut),
     long_scenario("sync_cancelled_wait", sync::primary_lost::cancelled_wait),
     long_scenario("sync_switchover_ten_times", sync::operating::switchover_ten_times),

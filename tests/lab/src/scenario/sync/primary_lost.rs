@@ -78,6 +78,47 @@ pub(crate) fn degraded_primary_lost(lab: &Lab) -> Verdict {
     lab.assert_no_failures()
 }
 
+/// The stopped primary has WAL that no standby has. None of it was acknowledged, so the others go on without it.
+pub(crate) fn stopped_while_commits_wait(lab: &Lab) -> Verdict {
+    let [old, standbys @ ..]: &[String; 3] = &cast(lab)?;
+    lab.keep_much_wal()?;
+    lab.use_sync(ANY_ONE, &[STRICT])?;
+    let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
+    standbys.iter().try_for_each(|standby| lab.stop_receiving(standby))?;
+
+    lab.standby_mode(old, true)?;
+
+    lab.wait_until_logged(&mark, &format!("{old} was stopped with more WAL"))?;
+    standbys.iter().try_for_each(|standby| lab.receive_again(standby))?;
+    lab.wait_for_another_primary(old)?;
+    lab.standby_mode(old, false)?;
+    lab.wait_for_full_strength()?;
+    lab.finish(client)?;
+    lab.assert_no_failures()
+}
+
+/// The standbys are disqualified, yet lack nothing that was acknowledged: commits have waited for them.
+pub(crate) fn lost_long_after_its_standbys(lab: &Lab) -> Verdict {
+    let [old, standbys @ ..]: &[String; 3] = &cast(lab)?;
+    lab.keep_much_wal()?;
+    lab.use_sync(ANY_ONE, &[STRICT])?;
+    let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
+    standbys.iter().try_for_each(|standby| lab.stop_receiving(standby))?;
+    for standby in standbys {
+        lab.wait_until_logged(&mark, &format!("{standby} is not to be promoted"))?;
+    }
+
+    lose_for_now(lab, &[old])?;
+
+    lab.wait_until_logged(&mark, "is no longer disqualified")?;
+    standbys.iter().try_for_each(|standby| lab.receive_again(standby))?;
+    lab.wait_for_another_primary(old)?;
+    bring_back(lab, old)?;
+    lab.wait_for_full_strength()?;
+    lab.finish(client)?;
+    lab.assert_no_failures()
+}
+
 /// The standby's copy of the record is from before the primary went on alone, and would let it be promoted.
 pub(crate) fn two_nodes_device_boots_alone(lab: &Lab) -> Verdict {
     let [old, standby] = &cast(lab)?;
