@@ -7,7 +7,7 @@ mod support;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use support::node::{as_owner, change_notes};
+use support::node::{Node, as_owner, change_notes};
 use support::processes::{await_titled, signal};
 use support::synchronous::{ALL, Trio, setting, waiting_commit};
 use support::wait_until;
@@ -126,7 +126,7 @@ fn strict_commits_wait_and_cancelled_ones_are_counted() {
     trio.srv1.sql("select pg_cancel_backend(pid) from pg_stat_activity where wait_event = 'SyncRep'");
     assert!(cancelled.into_iter().all(|commit| commit.join().unwrap()));
     let commit = waiting_commit(&trio.srv1, 3);
-    let log = trio.await_state("primary, commits wait, 2 waits cancelled");
+    let log = trio.await_state("primary, commits wait, waits cancelled");
     assert_eq!(log.matches("2 commits stopped waiting (cancelled), the last at 0/").count(), 1, "{log}");
     assert_eq!([setting(&trio.srv1), trio.claim()], [BOTH, FULL]);
     trio.srv3.run_as_standby();
@@ -307,9 +307,7 @@ fn a_standby_that_has_connected_anew_is_not_dropped_for_its_dead_sender() {
         trio.parameters.push(("sync_method", method));
         trio.await_claim(FULL);
         // A suspended receiver of the same name and host stands in for the connection that has died.
-        let renamed = trio.srv3.sql("show primary_conninfo").replace("name=srv3", "name=srv2").replace('\'', "''");
-        trio.srv3.sql(&format!("alter system set primary_conninfo = '{renamed}'"));
-        trio.srv3.sql("select pg_reload_conf()");
+        set_upstream(&trio.srv3, &trio.srv3.sql("show primary_conninfo").replace("name=srv3", "name=srv2"));
         let senders = "select count(replay_lsn) from pg_stat_replication where application_name = 'srv2'";
         wait_until("both senders", || trio.srv1.sql(senders) == "2");
         let dead = await_titled(&trio.srv3.data, "postgres: walreceiver");
@@ -323,15 +321,47 @@ fn a_standby_that_has_connected_anew_is_not_dropped_for_its_dead_sender() {
     }
 }
 
+/// srv3 stands in for the copy.
 #[test]
-fn a_receiver_whose_node_does_not_stream_is_a_copy_and_does_not_count() {
-    let trio = Trio::in_sync();
-    trio.cluster.attributes.set_state("srv2", "not streaming");
-    change_notes(&trio.srv1, |notes| notes["sync"]["tracks"]["srv2"]["since"] = 0.into());
-    let log = trio.await_claim("2 srv1,srv3");
-    assert!(log.contains("srv2 (it does not stream, yet the receiver of sender"), "{log}");
-    trio.cluster.attributes.set_state("srv2", "streaming");
+fn a_copy_that_streams_in_place_of_a_standby_does_not_count() {
+    let mut trio = Trio::new();
+    trio.parameters[0].1 = "strict";
     trio.await_claim(FULL);
+    trio.cluster.attributes.set_permanent("srv3", "sync", "no");
+    trio.let_a_minute_pass();
+    trio.await_claim("2 srv1,srv2");
+    let upstream = trio.srv2.sql("show primary_conninfo");
+    set_upstream(&trio.srv2, "host=/nowhere");
+    set_upstream(&trio.srv3, &trio.srv3.sql("show primary_conninfo").replace("name=srv3", "name=srv2"));
+    let names = "select string_agg(application_name, ' ') from pg_stat_replication where replay_lsn is not null";
+    wait_until("the copy alone", || trio.srv1.sql(names) == "srv2");
+    trio.call(&trio.srv2, "monitor").run().expect_code(0);
+    change_notes(&trio.srv2, |notes| notes["unfed"]["since_ms"] = 0.into());
+    let let_time_pass = |track: &mut serde_json::Value| {
+        track["since"] = 0.into();
+        track["identity"]["asked"].get_mut(0).into_iter().for_each(|asked| *asked = 0.into());
+    };
+    let log = trio.monitor_until("the retraction", || {
+        trio.call(&trio.srv2, "monitor").run().expect_code(0);
+        trio.srv1.sql("set synchronous_commit = local; insert into rows values (1)");
+        change_notes(&trio.srv1, |notes| let_time_pass(&mut notes["sync"]["tracks"]["srv2"]));
+        trio.claim() == "1 srv1"
+    });
+    assert!(log.contains("srv2 (it does not stream, yet the receiver of sender"), "{log}");
+    let commit = waiting_commit(&trio.srv1, 2);
+
+    trio.srv3.stop_fast();
+    set_upstream(&trio.srv2, &upstream);
+    trio.monitor_until("the real one", || {
+        trio.call(&trio.srv2, "monitor").run().expect_code(0);
+        trio.claim() == "2 srv1,srv2"
+    });
+    assert!(commit.join().unwrap());
+}
+
+fn set_upstream(standby: &Node, conninfo: &str) {
+    standby.sql(&format!("alter system set primary_conninfo = '{}'", conninfo.replace('\'', "''")));
+    standby.sql("select pg_reload_conf()");
 }
 
 /// No monitor runs during the notification, nor during the checkpoint in it.

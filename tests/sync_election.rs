@@ -119,7 +119,8 @@ fn stop_with_unacknowledged_wal(trio: &Trio, restored: bool) {
 /// Returns what srv1's monitor has seen confirmed. If the standbys are to look `restored`, that is more than they have.
 fn confirm_a_row(trio: &Trio, restored: bool) -> u64 {
     trio.srv1.sql("insert into rows values (1)");
-    ["srv2", "srv3"].iter().for_each(|name| trio.srv1.await_streaming(name));
+    let replayed = "select count(*) from pg_stat_replication where replay_lsn = pg_current_wal_flush_lsn()";
+    wait_until("the replay", || trio.srv1.sql(replayed) == "2");
     trio.monitor();
     let mut confirmed = 0;
     change_notes(&trio.srv1, |notes| {

@@ -8,7 +8,7 @@
 //!
 //! **Malformed texts** are an administrator's typing errors, since no agent writes them. They are ignored with a warning that
 //! quotes name and value, and the readable entries beside them count. So a primary rewrites a malformed record. Any text in
-//! `-lacks`, `-blind` or `-here` counts as the table says.
+//! `-lacks`, `-blind`, `-not-streaming` or `-here` counts as the table says.
 //!
 //! **Newer texts.** Names are `pgbaton-<resource>` and the suffix shown.
 //!
@@ -27,6 +27,7 @@
 //! | `-sync` | [`super::claim`] | no promotion, and the same for a malformed one; a primary replaces it before it changes its setting |
 //! | `-ring` | [`super::claim`] | only its writer reads it |
 //! | `-blind` | [`super::blind`] | every format is valid: only a change of the value counts |
+//! | `-not-streaming` | [`super::not_streaming`] | the same |
 //! | `-here` | [`super::here`] | every format is valid: only its presence counts |
 //!
 //! Only the candidate refuses its promotion for a newer text, and it names the command that removes the text. The election's rules

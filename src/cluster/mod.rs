@@ -12,6 +12,7 @@ pub mod here;
 pub mod hold;
 pub mod ledger;
 pub mod members;
+pub mod not_streaming;
 pub mod oldest;
 pub mod record;
 pub mod reserved;

@@ -34,8 +34,14 @@ use crate::types::Role;
 /// A standby that is further behind than this is catching up: four WAL segments of the usual size.
 const FAR: u64 = 64 << 20;
 
-/// The state of a standby that receives no WAL, for no cause that the agent knows.
-pub const NOT_STREAMING: &str = "not streaming";
+const STREAMING: &str = "streaming";
+const CATCHING_UP: &str = "catching up";
+
+/// Whether a standby that shows this state was receiving WAL from another server.
+#[must_use]
+pub fn shows_streaming(words: &str) -> bool {
+    matches!(words.split(',').next(), Some(STREAMING | CATCHING_UP))
+}
 
 /// What an instance is doing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,9 +88,9 @@ impl Condition {
     pub fn of_standby(streams: bool, paused: bool, behind: u64) -> Self {
         let (words, degraded) = match (paused, streams) {
             (true, _) => ("paused", Some("replay is paused; resume with SELECT pg_wal_replay_resume()")),
-            (_, false) => (NOT_STREAMING, Some("it does not stream from the primary; see PostgreSQL's log")),
-            _ if behind > FAR => ("catching up", None),
-            _ => ("streaming", None),
+            (_, false) => ("not streaming", Some("it does not stream from the primary; see PostgreSQL's log")),
+            _ if behind > FAR => (CATCHING_UP, None),
+            _ => (STREAMING, None),
         };
         Self::standby(words, degraded.map(str::to_owned))
     }

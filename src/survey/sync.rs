@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::fact::{Fact, Unknown};
 use super::node::Node;
-use crate::cluster::{ledger, members, state};
+use crate::cluster::{ledger, members, not_streaming, state};
 use crate::instance::Session;
 use crate::instance::files::{control, settings};
 use crate::instance::server::sync;
@@ -26,9 +26,11 @@ pub fn membership(node: &Node, deadline: Deadline) -> Fact<Membership> {
     members::membership(&node.cluster, deadline).map_err(|e| Unknown(format!("cannot see which nodes are online: {e}")))
 }
 
-/// The state that each node shows.
-pub fn states(node: &Node, deadline: Deadline) -> Fact<BTreeMap<NodeName, String>> {
-    state::read_all(&node.cluster, deadline).map_err(|e| Unknown(format!("cannot read the nodes' states: {e}")))
+/// The state that each node shows, and the heartbeats of standbys that do not stream.
+pub fn states(node: &Node, deadline: Deadline) -> Fact<[BTreeMap<NodeName, String>; 2]> {
+    let unknown = |error| Unknown(format!("cannot read the nodes' states: {error}"));
+    let states = state::read_all(&node.cluster, deadline).map_err(unknown)?;
+    Ok([states, not_streaming::heartbeats(&node.cluster, deadline).map_err(unknown)?])
 }
 
 /// This instance's system identifier.
@@ -48,8 +50,13 @@ pub fn warning(node: &Node, session: &Session, before: &Warning, deadline: Deadl
             settings::read_one(&node.instance, NAME, deadline).ok_or_else(|| unknown("it is not shown".to_owned()))?
         }
     };
-    let of_others = || found.commits.iter().find_map(|(value, whose)| warning_of_commit(value, whose));
-    let text = warning_of_commit(&value, "in the server's configuration").or_else(of_others);
-    let text = text.or_else(|| found.idle_slot.as_deref().map(warning_of_slot));
+    let mut weak = found.commits.iter().filter_map(|(value, whose)| warning_of_commit(value, whose));
+    let commits = warning_of_commit(&value, "in the server's configuration").or_else(|| weak.next());
+    let more = Some(weak.count())
+        .filter(|more| *more > 0)
+        .map(|more| format!("{more} more such values are in pg_db_role_setting"));
+    let texts: Vec<_> =
+        [commits, more, found.idle_slot.as_deref().map(warning_of_slot)].into_iter().flatten().collect();
+    let text = (!texts.is_empty()).then(|| texts.join("; "));
     Ok(Warning { text, checked: Some(ms_since_boot()), commit: (found.loaded, value) })
 }

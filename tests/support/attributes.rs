@@ -71,10 +71,6 @@ impl Attributes {
         self.all(&format!("{}-state", self.resource)).remove(node).unwrap_or_default()
     }
 
-    pub(crate) fn set_state(&self, node: &str, words: &str) {
-        self.set(&format!("{}-state", self.resource), node, words);
-    }
-
     /// The record in the cluster configuration.
     pub(crate) fn record(&self) -> String {
         let name = format!("pgbaton-{}-record", self.resource);

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::identity::Answer;
 use super::known::Known;
 use super::sending::Look;
 use super::standbys::Track;
 use super::waits::{Cancelled, Waits};
-use crate::policy::condition::NOT_STREAMING;
 use crate::policy::election::durable::Durable;
 use crate::types::{Claim, Gather, NodeName, Nodes, Position, Recorded, Timeline};
 
@@ -40,7 +40,7 @@ pub struct Memory {
     pub known: Option<Known>,
     /// There is a record, which `sync=off` has to remove.
     pub has_record: bool,
-    /// How far the standbys have confirmed the WAL, while the setting keeps a claim of several copies.
+    /// How far the standbys have confirmed the WAL under a claim of several copies; `None` once commits do not wait.
     pub confirmed: Option<Position>,
     /// The complaint that was last logged.
     pub logged: Option<String>,
@@ -80,8 +80,14 @@ impl Memory {
 
     /// Takes in what the standbys have confirmed at a look on this timeline; `kept` is the claim that the setting keeps.
     pub fn note_confirmed(&mut self, look: &Look, timeline: Option<Timeline>, kept: Option<&Claim>) {
+        let is_claimed = kept.is_some_and(|claim| claim.copies > 1);
         let now = timeline.zip(look.confirmed_end()).map(|(timeline, end)| Position { timeline, end });
-        self.confirmed = self.confirmed.max(now).filter(|_| kept.is_some_and(|claim| claim.copies > 1));
+        self.confirmed = self.confirmed.max(now.filter(|_| is_claimed)).filter(|_| look.makes_commits_wait());
+    }
+
+    /// Forgets all before a promotion, except what was confirmed: the promotion may fail, and the node be stopped.
+    pub fn begin_anew(&mut self) {
+        *self = Memory { confirmed: self.confirmed, ..Memory::default() };
     }
 
     /// Takes in the configuration, which a monitor has read for another reason. What has changed is read again.
@@ -97,11 +103,10 @@ impl Memory {
         self.tracks.values().any(|track| track.has_question(now))
     }
 
-    /// Takes in the nodes that have an instance, and the state that each node shows.
-    pub fn note_states(&mut self, running: &Nodes, states: &BTreeMap<NodeName, String>, now: u64) {
-        for (node, track) in &mut self.tracks {
-            let denies = states.get(node).is_some_and(|words| words.starts_with(NOT_STREAMING));
-            track.note_answer(running.contains(node) && !denies, now);
+    /// Takes in what the cluster says about those nodes.
+    pub fn note_answers<'a>(&mut self, look: &Look, answer: impl Fn(&NodeName) -> Answer<'a>, now: u64) {
+        for (node, track) in self.tracks.iter_mut().filter(|(_, track)| track.has_question(now)) {
+            track.identity.note(answer(node), look.sender(node).and_then(|sender| sender.replied), now);
         }
     }
 

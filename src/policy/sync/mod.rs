@@ -8,6 +8,7 @@
 pub mod checks;
 pub mod gate;
 pub mod guards;
+pub mod identity;
 pub mod known;
 pub mod membership;
 pub mod memory;

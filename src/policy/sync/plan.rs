@@ -89,8 +89,12 @@ pub fn plan(facts: Facts<'_>) -> Plan {
     let counting = counting(&standings);
     let target = target(wish, &eligible(&standings, known, wish), &counting, named);
     let confirmed = facts.confirmed.filter(|(under, _)| Some(under) == setting.as_ref()).map(|(_, nodes)| nodes);
-    let step =
-        next(next::Facts { own, setting: setting.as_ref(), recorded: &known.recorded, target: &target, confirmed });
+    let step = match known.recorded.claim() {
+        Some(claim) if claim.nodes.iter().any(|node| is_disowned(node, &standings)) => Step::Retract,
+        Some(_) | None => {
+            next(next::Facts { own, setting: setting.as_ref(), recorded: &known.recorded, target: &target, confirmed })
+        }
+    };
     let is_stuck = setting.as_ref().is_some_and(|setting| are_too_few(setting, &standings));
     let kept =
         known.recorded.claim().filter(|claim| may_set(own, setting.as_ref().unwrap_or(&StandbyNames::NONE), claim));
@@ -112,6 +116,11 @@ fn held_up(facts: Facts<'_>, span: Duration) -> Option<Lsn> {
     let by_flush = look.setting().filter(|setting| setting.count > 0 && memory.warning.commit.1 != "remote_apply");
     let is_held_up = |commit: &Lsn| by_flush.as_ref().is_none_or(|setting| !look.has_copies(setting, *commit));
     memory.waits.overdue(span, now).filter(is_held_up).min()
+}
+
+/// The record may count copies that the node does not have.
+fn is_disowned(node: &NodeName, standings: &Standings) -> bool {
+    matches!(standings.get(node), Some(Some(Out::Disowned(_))))
 }
 
 fn eligible(standings: &Standings, known: &Known, wish: &Wish) -> Vec<NodeName> {

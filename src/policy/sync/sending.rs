@@ -118,11 +118,12 @@ impl Look {
         ours.flat_map(|one| self.senders.iter().filter(|other| one.is_twin_of(other)).map(move |other| (one, other)))
     }
 
-    /// How far as many standbys as the setting waits for have flushed the WAL.
+    /// How far as many standbys as the setting waits for have flushed the WAL, and one has replayed it. A position
+    /// that is only flushed may lie inside a record, and so beyond the end of WAL in a standby's files.
     #[must_use]
     pub fn confirmed_end(&self) -> Option<Lsn> {
         let setting = self.setting()?;
-        let ends = setting.names.iter().filter_map(|node| self.sender(node)?.flushed);
+        let ends = setting.names.iter().filter_map(|node| self.sender(node)?.replayed);
         ends.filter(|end| Some(*end) <= self.end && self.holders(&setting.names, *end).len() >= setting.count).max()
     }
 
@@ -254,7 +255,8 @@ pub(super) mod tests {
 
     #[test]
     fn the_confirmed_end_is_on_as_many_named_standbys_as_commits_wait_for() {
-        let senders = [sender("a", 7), sender("b", 5), sender("c", 8), sender("d", 12)];
+        let senders =
+            [Sender { flushed: Some(Lsn(8)), ..sender("a", 7) }, sender("b", 5), sender("c", 8), sender("d", 12)];
         for (count, names, expected) in
             [(1, "ab", Some(7)), (2, "ab", Some(5)), (2, "ae", None), (1, "bd", Some(5)), (0, "", None)]
         {

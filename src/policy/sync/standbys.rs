@@ -3,7 +3,7 @@
 //! | the node | counts |
 //! |---|---|
 //! | is excluded by its attribute, is about to be stopped, has diverged, or shares its name with another receiver | no |
-//! | has had a sender for 30 s, yet says that it does not stream or has no instance: the receiver is a copy of it | no |
+//! | has a sender whose receiver is something else ([`super::identity`]) | no |
 //! | is named, has no sender, and Pacemaker knows that its instance is stopped | no |
 //! | is named, and has had no sender for `sync_timeout` | no |
 //! | a commit has waited for `sync_timeout`, and the node lacks it or is still catching up; if all have flushed it: has not replayed it | no |
@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::identity::Identity;
 use super::sending::{Connection, Look, Sender};
 use super::target::Wish;
 use super::waits::has_lasted;
@@ -27,9 +28,6 @@ use crate::types::{Gather, Lsn, NodeName, Nodes, Rank, SenderState, StandbyNames
 
 /// A standby that lacks more bytes than this is far behind.
 const FAR: u64 = 16 << 20;
-
-/// By this age of its sender, a standby's own monitor has shown that it streams: that takes two runs, 10 s apart.
-const SHOWN: Duration = Duration::from_secs(30);
 
 /// A loss is forgiven after this long without another.
 const FORGIVEN: Duration = Duration::from_secs(600);
@@ -43,8 +41,8 @@ pub struct Track {
     /// Since when it has had that sender, or none.
     since: u64,
     far_since: Option<u64>,
-    /// Whether the node owns up to that sender; `None` until it is asked. A denial outlasts the sender.
-    is_owned: Option<bool>,
+    /// Whether that sender is the node's.
+    pub identity: Identity,
     losses: u32,
     lost_at: u64,
 }
@@ -58,7 +56,7 @@ impl Track {
         if track.sender.map(|(pid, _)| pid) != sender.map(|sender| sender.pid) {
             track.sender = sender.map(|sender| (sender.pid, end));
             track.since = if sender.is_some() { now } else { since };
-            track.is_owned.take_if(|is_owned| *is_owned);
+            track.identity = track.identity.of_next_sender();
         }
         track.far_since = sender.is_some_and(|sender| is_far(sender, end)).then(|| track.far_since.unwrap_or(now));
         if has_lasted(track.lost_at, FORGIVEN, now) {
@@ -74,18 +72,10 @@ impl Track {
         (self.losses, self.lost_at) = (self.losses.saturating_add(1), now);
     }
 
-    /// Whether to find out if the receiver is this node's standby. A restored copy of it uses the same name, and may
-    /// have taken its slot, so that the two are never connected together.
+    /// Whether to find out if the receiver is this node's standby.
     #[must_use]
     pub fn has_question(&self, now: u64) -> bool {
-        self.sender.is_some() && self.is_owned.map_or(has_lasted(self.since, SHOWN, now), |is_owned| !is_owned)
-    }
-
-    /// Takes in whether the node has an instance that may be streaming.
-    pub fn note_answer(&mut self, may_stream: bool, now: u64) {
-        if self.has_question(now) {
-            self.is_owned = Some(may_stream);
-        }
+        self.sender.is_some() && self.identity.has_question(self.since, now)
     }
 
     fn probation(&self) -> Duration {
@@ -208,7 +198,7 @@ fn standing(node: &NodeName, track: &Track, facts: Facts<'_>) -> Option<Out> {
         _ if facts.ranks.get(node) == Some(&Rank::Excluded) => Some(Out::Excluded),
         _ if facts.look.claims_too_much(node) => Some(Out::Diverged),
         Connection::Doubtful(pids) => Some(Out::Doubtful(pids)),
-        Connection::One(sender) if track.is_owned == Some(false) => Some(Out::Disowned(sender.pid)),
+        Connection::One(sender) if track.identity.is_disowned() => Some(Out::Disowned(sender.pid)),
         _ if facts.leaving.contains(node) => Some(Out::Leaving),
         Connection::None if is_stopped => Some(Out::Stopped),
         Connection::None => {
@@ -230,7 +220,7 @@ fn will_do(node: &NodeName, track: &Track, facts: Facts<'_>) -> bool {
     let Some(sender) = facts.look.sender(node).filter(|_| !facts.look.claims_too_much(node)) else { return false };
     let is_excluded = facts.ranks.get(node) == Some(&Rank::Excluded);
     match facts.hands_over {
-        _ if track.is_owned == Some(false) => false,
+        _ if track.identity.is_disowned() => false,
         true => sender.state == SenderState::Streaming && !facts.leaving.contains(node),
         false => facts.wish.is_strict && !is_excluded && has_caught_up(sender, track),
     }

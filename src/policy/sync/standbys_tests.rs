@@ -102,21 +102,6 @@ fn a_standby_that_is_far_behind_is_needed_beside_one_that_is_no_better() {
 }
 
 #[test]
-fn a_receiver_does_not_count_while_its_node_denies_streaming() {
-    let (mut primary, again) = (Primary::naming("a"), Sender { pid: 1, ..sender("a", 5) });
-    let mut answered = |seconds: u64, sender: &Sender, may_stream| {
-        primary.at(seconds, 5, std::slice::from_ref(sender));
-        primary.tracks.get_mut(&node("a")).unwrap().note_answer(may_stream, 1_000_000 + seconds * 1000);
-        primary.at(seconds, 5, std::slice::from_ref(sender))[0].clone()
-    };
-    assert_eq!([0, 29].map(|seconds| answered(seconds, &sender("a", 5), false)), [None, None]);
-    assert_eq!(answered(30, &sender("a", 5), false), Some(Out::Disowned(97)));
-    assert_eq!(answered(32, &again, false), Some(Out::Disowned(1)));
-    assert_eq!([answered(34, &again, true), answered(99, &again, false)], [None, None]);
-    assert_eq!([100, 130].map(|seconds| answered(seconds, &sender("a", 5), false)), [None, Some(Out::Disowned(97))]);
-}
-
-#[test]
 fn a_standby_joins_when_it_has_replayed_what_existed_and_later_after_each_loss() {
     let mut primary = Primary::naming("");
     assert_eq!(primary.at(0, 9, &[sender("a", 5)]), [Some(Out::Joining), Some(Out::Missing)]);

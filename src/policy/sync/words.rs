@@ -50,7 +50,7 @@ impl Outcome {
             (Some(_), _) if self.setting == Some(StandbyNames::NONE) => Some(
                 "commits wait until the checkpointer has read the empty synchronous_standby_names; it is busy or suspended".to_owned(),
             ),
-            (Some(names), _) if self.wish.is_strict => Some(format!(
+            (Some(names), _) if self.wish.is_strict && self.problem.is_none() => Some(format!(
                 "commits wait: sync=strict needs {wanted} of {names}, and too few stream: {others}; start a standby, or \
                  set sync=on, which restarts the instances"
             )),
@@ -75,7 +75,8 @@ impl Outcome {
             (None, 0) => "primary, not in sync".to_owned(),
             (None, _) => format!("primary, {in_sync} of {possible} in sync"),
         };
-        words.extend(self.cancelled.map(|cancelled| format!(", {} waits cancelled", cancelled.count)));
+        // Without their number: a state that changes with every monitor is never shown.
+        words.extend(self.cancelled.map(|_| ", waits cancelled"));
         let cancelled = self.cancelled.map(|_| "cancelled commits are visible, and no standby has them yet".to_owned());
         let reasons = [self.complaint(), cancelled, warning, plain.and_then(|plain| plain.degraded)];
         let reasons: Vec<_> = reasons.into_iter().flatten().collect();
@@ -202,7 +203,7 @@ mod tests {
             ),
             (Outcome { problem: Some("no quorum".to_owned()), ..waiting }, "commits wait", Some("alone: no quorum")),
             (strict, "commits wait", Some("sync=strict needs 1 of a")),
-            (cancelled, "commits wait, 3 waits cancelled", Some("cancelled commits are visible")),
+            (cancelled, "commits wait, waits cancelled", Some("cancelled commits are visible")),
         ] {
             let Condition { words: found, degraded, .. } = outcome.condition(None, None);
             assert_eq!(found, format!("primary, {words}"));

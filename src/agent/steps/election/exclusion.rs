@@ -6,11 +6,12 @@ use super::lineage::Lineage;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::{NotStreamingNote, Notebook, time_since};
-use crate::cluster::{Cluster, blind, finish, here, ledger, members, scores};
+use crate::cluster::{Cluster, blind, finish, here, ledger, members, not_streaming, scores};
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::files::promise;
 use crate::instance::position::by_files;
+use crate::ocf::Request;
 use crate::policy::election::absence::came_back;
 use crate::policy::election::candidacy::{Disqualification, Objection, OnRecord, may_fetch, objection};
 use crate::policy::election::confirmed::lapses_at;
@@ -20,6 +21,7 @@ use crate::policy::election::not_streaming::{Step, step};
 use crate::policy::election::scores::GRACE;
 use crate::policy::election::unreadable::objection_to_all;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
+use crate::policy::sync::target::Wish;
 use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
 use crate::survey::rejoin::Comparison;
@@ -35,6 +37,7 @@ pub(crate) const TIME: Duration = Duration::from_secs(3);
 
 /// Disqualifies this node from promotion, and reinstates it.
 pub(crate) struct Exclusion<'a> {
+    request: &'a Request,
     node: &'a Node,
     instance: &'a Instance,
     cluster: &'a Cluster,
@@ -50,6 +53,7 @@ impl<'a> Exclusion<'a> {
     #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
+            request: &context.request,
             node: &context.node,
             instance: &context.node.instance,
             cluster: &context.node.cluster,
@@ -72,6 +76,10 @@ impl<'a> Exclusion<'a> {
         let note = noted.unwrap_or_else(|| NotStreamingNote { since_ms: now, ..NotStreamingNote::default() });
         let away = Duration::from_millis(now - note.since_ms);
         let asks = streams == Some(false) && away >= GRACE;
+        if asks && Wish::is_on(&self.request.parameters) {
+            // The primary may take something else for this standby. The next monitor tries again.
+            let _ = not_streaming::publish(self.cluster, self.deadline.at_most(TIME / 3));
+        }
         let said = if asks { blind::heartbeats(self.cluster, self.deadline.at_most(TIME)).ok() } else { None };
         let said = said.unwrap_or_else(|| note.words.clone());
         let after = match step(streams, away, &note.words, &said) {

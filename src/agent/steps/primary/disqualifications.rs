@@ -192,7 +192,8 @@ impl<'a> Disqualifications<'a> {
         deadline: Deadline,
     ) -> Vec<(NodeName, bool)> {
         // Under `sync`, a node that has as much may lack no acknowledged commit.
-        let from = self.notes.load().sync.confirmed.or(look.at);
+        let is_current = |confirmed: &Position| look.at.is_some_and(|at| at.timeline == confirmed.timeline);
+        let from = self.notes.load().sync.confirmed.filter(is_current).or(look.at);
         let lacks = disqualify
             .into_iter()
             .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from, utc_now(), &why))));

@@ -82,7 +82,7 @@ impl<'a> Candidate<'a> {
         session: Option<&Session>,
         deadline: Deadline,
     ) -> Result<bool, Failure> {
-        self.notes.change(|notes| notes.sync = Default::default());
+        self.notes.change(|notes| notes.sync.begin_anew());
         let wish = Wish::of(&self.request.parameters);
         let names = at_promotion(&self.node.name()?, known, wish.as_ref().ok().and_then(Option::as_ref), trusted);
         let prepared = match names {

@@ -18,6 +18,7 @@ use crate::ocf::Request;
 use crate::policy::condition::Condition;
 use crate::policy::sync::checks::{PRIVILEGES, complaint_of_instance};
 use crate::policy::sync::guards::covers;
+use crate::policy::sync::identity::Answer;
 use crate::policy::sync::known::Known;
 use crate::policy::sync::memory::Memory;
 use crate::policy::sync::next::Step;
@@ -165,7 +166,10 @@ impl<'a> Upkeep<'a> {
         let result = match Wish::of(&self.request.parameters) {
             Ok(Some(wish)) => self.run(wish, session, occasion, deadline),
             Ok(None) => self.take_back(session, deadline).map(|()| None),
-            Err(failure) => Err(format!("{failure}; until then nothing about synchronous commits is changed")),
+            Err(failure) => {
+                self.notes.change(|notes| notes.sync.confirmed = None);
+                Err(format!("{failure}; until then nothing about synchronous commits is changed"))
+            }
         };
         let outcome = result.as_ref().ok().and_then(Option::as_ref);
         let complaint = outcome.map_or(result.as_ref().err().cloned(), Outcome::complaint);
@@ -241,10 +245,7 @@ impl<'a> Upkeep<'a> {
             || survey::sync::membership(self.node, deadline),
         );
         let (system, running) = (system.map_err(problem)?, membership.map_err(problem)?.running);
-        if run.memory.doubts_senders(ms_since_boot()) {
-            let states = survey::sync::states(self.node, deadline.at_most(TIME / 4)).known();
-            states.iter().for_each(|states| run.memory.note_states(&running, states, ms_since_boot()));
-        }
+        self.ask_about_senders(run, &running);
         let mut taken = 0;
         loop {
             let read = survey::sync::known(self.node, deadline).map_err(problem)?;
@@ -263,6 +264,20 @@ impl<'a> Upkeep<'a> {
         }
     }
 
+    fn ask_about_senders(&self, run: &mut Run, running: &Nodes) {
+        let now = ms_since_boot();
+        let ask = || survey::sync::states(self.node, run.deadline.at_most(TIME / 4));
+        let Some([states, heartbeats]) = run.memory.doubts_senders(now).then(ask).and_then(Fallback::known) else {
+            return;
+        };
+        let answer = |node: &NodeName| Answer {
+            runs: running.contains(node),
+            state: states.get(node),
+            heartbeat: heartbeats.get(node),
+        };
+        run.memory.note_answers(&run.look, answer, now);
+    }
+
     fn take(&self, plan: &Plan, run: &mut Run, system: SystemId, recorded: &Recorded) -> Result<(), Problem> {
         if matches!(plan.step, Step::Record(_)) && matches!(recorded, Recorded::Claim(other, _) if *other != system) {
             log::warn!("the record of synchronous commits is about another database; replacing it");
@@ -272,7 +287,7 @@ impl<'a> Upkeep<'a> {
             Step::Record(claim) => self.orders.record(system, claim, run.deadline),
             Step::Retract => {
                 self.orders.record(system, &Claim::alone(&run.own), run.deadline)?;
-                log::warn!("{}", retraction(recorded, run));
+                log::warn!("{}", retraction(recorded, run, plan));
                 Ok(())
             }
             Step::Confirm => {
@@ -343,9 +358,12 @@ impl<'a> Upkeep<'a> {
     }
 }
 
-fn retraction(recorded: &Recorded, run: &Run) -> String {
+fn retraction(recorded: &Recorded, run: &Run, plan: &Plan) -> String {
     let (own, names) = (&run.own, run.look.names.escape_debug());
     match recorded {
+        Recorded::Claim(_, claim) if plan.kept.is_some() => format!(
+            "a receiver outside of the cluster has confirmed commits in a node's name, so they may not be on {claim}"
+        ),
         Recorded::Claim(_, claim) => format!(
             "synchronous_standby_names ('{names}') or the record of synchronous commits ({claim}) was changed by \
              somebody; setting both again, and commits since then may be on {own} alone"

@@ -193,9 +193,9 @@ pub(crate) fn cancelled_wait(lab: &Lab) -> Verdict {
 
     let impatient = cancel_waits(lab, old)?;
 
-    lab.wait_until_logged(&mark, "stopped waiting (cancelled)")?;
-    let counted = format!("{CANCELLED} waits cancelled");
-    lab.wait_until(&counted, WAITS_LIMIT, |state| state.words.get(old).is_some_and(|words| words.contains(&counted)))?;
+    lab.wait_until_logged(&mark, "commits stopped waiting (cancelled)")?;
+    let counted = "waits cancelled";
+    lab.wait_until(counted, WAITS_LIMIT, |state| state.words.get(old).is_some_and(|words| words.contains(counted)))?;
     assert_record_written(lab, &mark, 0)?;
     lose_for_now(lab, &[old])?;
     standbys.iter().try_for_each(|standby| lab.receive_again(standby))?;
