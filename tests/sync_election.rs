@@ -148,10 +148,27 @@ fn it_does_if_the_standbys_have_less_than_they_had_confirmed() {
     trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(1).expect_reason("srv1 was stopped with WAL up to");
 }
 
+/// In maintenance mode, an administrator has released the commits.
+#[test]
+fn it_does_if_no_monitor_has_run_for_long() {
+    let trio = Trio::in_sync();
+    confirm_a_row(&trio, false);
+    let standbys = [&trio.srv2, &trio.srv3];
+    standbys.iter().for_each(|standby| standby.stop_fast());
+    trio.srv1.sql("alter system set synchronous_standby_names = ''");
+    trio.srv1.sql("select pg_reload_conf()");
+    trio.srv1.sql("insert into rows values (2)");
+    change_notes(&trio.srv1, |notes| notes["watched_ms"] = (-3_600_000).into());
+    trio.lose(&[&trio.srv1]);
+    trio.call(&trio.srv1, "stop").run().expect_code(0);
+    standbys.iter().for_each(|standby| standby.run_as_standby());
+    trio.promote(&standbys).expect_code(1).expect_reason("srv1 was stopped with WAL up to");
+}
+
 /// Under `strict` a standby that is away stays on record. It may come back restored from an old backup.
 #[test]
 fn a_disqualification_lapses_for_a_standby_that_commits_waited_for_unless_it_has_lost_wal() {
-    for restored in [false, true] {
+    for (restored, is_started_by_agent) in [(false, true), (false, false), (true, true)] {
         let mut trio = Trio::new();
         trio.parameters[0].1 = "strict";
         trio.await_claim("2 srv1,srv2,srv3");
@@ -164,9 +181,12 @@ fn a_disqualification_lapses_for_a_standby_that_commits_waited_for_unless_it_has
         assert_ne!(trio.cluster.attributes.permanent("srv2", "lacks"), "");
         trio.lose(&[&trio.srv1]);
         for standby in [&trio.srv2, &trio.srv3] {
-            trio.call(standby, "start").run().expect_code(0);
+            match is_started_by_agent {
+                true => drop(trio.call(standby, "start").run().expect_code(0)),
+                false => standby.run_as_standby(),
+            }
         }
-        assert_eq!(trio.cluster.attributes.permanent("srv2", "lacks").is_empty(), !restored);
+        assert_eq!(trio.cluster.attributes.permanent("srv2", "lacks").is_empty(), !restored && is_started_by_agent);
         trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(i32::from(restored));
     }
 }

@@ -10,7 +10,7 @@
 //! | lacks that timeline, and was away since | no |
 //! | any of these, and a node without objection has reported no more WAL | yes: the comparison decides |
 //! | was disqualified, but received all WAL of the last primary at its clean stop | yes: that reinstated it |
-//! | was disqualified while commits waited for it | yes: it reinstates itself ([`super::confirmed`]) |
+//! | was disqualified while commits waited for it | yes, if it has lost no WAL ([`super::confirmed`]) |
 //!
 //! A node that may not be promoted is still a candidate if it can fetch what it lacks from one that may
 //! ([`may_fetch`]).

@@ -17,7 +17,7 @@ use std::cell::OnceCell;
 
 use super::ballots::{Ballots, final_positions, others_among, unheard_primary};
 use super::candidacy::OnRecord;
-use super::confirmed::is_unacknowledged;
+use super::confirmed::{is_unacknowledged, lapses_at};
 use super::coverage::covered;
 use super::durable::Durable;
 use super::final_position::fork_binds;
@@ -96,12 +96,21 @@ pub fn verdict<Q: Questions>(round: Round<'_>, ask: &Q) -> Result<Verdict, Q::Er
     let can_fetch = is_reloadable && !has_diverged(own, &votes, record);
     let poll = Poll { own, votes: &votes, final_positions, absent: &absent, timed_out, insists, can_fetch };
     let reaches = votes.iter().map(|(_, vote)| vote).chain([own]).filter_map(Vote::reach);
-    let on_record = ask.on_record(durable, reaches.map(|reach| reach.position.timeline))?;
+    let mut on_record = ask.on_record(durable, reaches.map(|reach| reach.position.timeline))?;
+    on_record.lacks.retain(|node, _| !has_lapsed(node, round, &votes));
     let mut verdict = covered(judge(candidate, &poll, &on_record), &recorded, candidate, &votes);
     if let Verdict::Promote(grounds) = &mut verdict {
         grounds.others.extend(lapsed.iter().map(|(node, left)| (node.clone(), Ground::Unacknowledged(*left))));
     }
     Ok(verdict)
+}
+
+/// Whether a node has voted the position with which its disqualification lapses. It reinstates itself only while it has
+/// no score, and a primary that is lost may not have taken that away.
+fn has_lapsed(node: &NodeName, round: Round<'_>, votes: &[(NodeName, Vote)]) -> bool {
+    let of_voter = votes.iter().find(|(voter, _)| voter == node).map(|(_, vote)| vote);
+    let reach = if node == round.candidate { Some(round.vote) } else { of_voter }.and_then(Vote::reach);
+    reach.zip(lapses_at(node, round.durable)).is_some_and(|(reach, confirmed)| reach.position >= confirmed)
 }
 
 /// The refusal that comes before any comparison of positions.

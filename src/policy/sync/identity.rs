@@ -5,7 +5,7 @@
 //!
 //! | the node | the receiver is |
 //! |---|---|
-//! | runs an instance, and shows that it streams | its standby; it is not asked about again |
+//! | runs an instance, and shows that it streams | its standby. In maintenance mode that state may be old, so the node is asked again at its next start, and every ten minutes |
 //! | denies it twice, and the receiver has replied in between | something else, until the first row applies |
 //! | anything else | taken for its standby meanwhile |
 //!
@@ -24,6 +24,9 @@ const FIRST_QUESTION: Duration = Duration::from_secs(45);
 
 /// An idle receiver replies this often (`wal_receiver_status_interval`).
 const BETWEEN_QUESTIONS: Duration = Duration::from_secs(10);
+
+/// A question costs as much as ten monitors at rest.
+const BETWEEN_REVIEWS: Duration = Duration::from_secs(600);
 
 /// What is known of the receiver of one sender. Times are milliseconds since boot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,9 +59,9 @@ pub struct Answer<'a> {
 }
 
 impl Identity {
-    /// What is known of the next sender of that name: a copy reconnects, too.
+    /// What is left when the sender is a new one, or the node's instance is. A copy reconnects, too.
     #[must_use]
-    pub fn of_next_sender(self) -> Identity {
+    pub fn renewed(self) -> Identity {
         if self.is_disowned() { self } else { Identity::default() }
     }
 
@@ -72,9 +75,9 @@ impl Identity {
     #[must_use]
     pub fn has_question(&self, since: u64, now: u64) -> bool {
         match (self.verdict, &self.asked) {
-            (Verdict::Owned, _) => false,
             (Verdict::Disowned, _) => true,
-            (Verdict::Open | Verdict::Denied(_), None) => has_lasted(since, FIRST_QUESTION, now),
+            (_, None) => has_lasted(since, FIRST_QUESTION, now),
+            (Verdict::Owned, Some((asked, _))) => has_lasted(*asked, BETWEEN_REVIEWS, now),
             (Verdict::Open | Verdict::Denied(_), Some((asked, _))) => has_lasted(*asked, BETWEEN_QUESTIONS, now),
         }
     }
@@ -85,9 +88,10 @@ impl Identity {
         let denies = !answer.runs || answer.heartbeat.is_some_and(is_new);
         self.verdict = match self.verdict {
             _ if !denies && answer.state.is_some_and(|words| shows_streaming(words)) => Verdict::Owned,
-            Verdict::Open if denies => Verdict::Denied(replied),
+            Verdict::Open | Verdict::Owned if denies => Verdict::Denied(replied),
+            Verdict::Owned => Verdict::Open,
             Verdict::Denied(before) if denies && replied != before => Verdict::Disowned,
-            same @ (Verdict::Open | Verdict::Denied(_) | Verdict::Disowned | Verdict::Owned) => same,
+            same @ (Verdict::Open | Verdict::Denied(_) | Verdict::Disowned) => same,
         };
         self.asked = Some((now, answer.heartbeat.cloned()));
     }
@@ -116,6 +120,7 @@ mod tests {
             (&[("down", "", 1), ("down", "", 1)], false),
             (&[("down", "", 1), ("", "", 2)], false),
             (&[(NOT, "a", 1), (NOT, "b", 2), (NOT, "b", 3), (NOT, "c", 4)], true),
+            (&[("streaming", "", 1), (NOT, "a", 2), (NOT, "b", 3)], true),
             (&[(NOT, "a", 1), (NOT, "b", 1), (NOT, "c", 1)], false),
             (&[(NOT, "a", 1), (NOT, "a", 2), (NOT, "a", 3)], false),
             (&[(NOT, "a", 1), (NOT, "", 2), (NOT, "", 3)], false),
@@ -125,7 +130,7 @@ mod tests {
         ] {
             let identity = after(answers);
             assert_eq!(identity.is_disowned(), expected, "{answers:?}");
-            assert_eq!(identity.of_next_sender().is_disowned(), expected);
+            assert_eq!(identity.renewed().is_disowned(), expected);
         }
     }
 
@@ -135,6 +140,7 @@ mod tests {
         assert_eq!(asks(after(&[])), [false, false, true]);
         assert_eq!(asks(after(&[("recovering", "", 1)])), [false, true, true]);
         assert_eq!(asks(after(&[("catching up", "a", 1)])), [false; 3]);
-        assert_eq!(asks(after(&[("streaming", "", 1)]).of_next_sender()), [false, false, true]);
+        assert!(after(&[("streaming", "", 1)]).has_question(0, 600_000));
+        assert_eq!(asks(after(&[("streaming", "", 1)]).renewed()), [false, false, true]);
     }
 }

@@ -130,5 +130,8 @@ impl Memory {
     /// Notes that these nodes were started.
     pub fn note_started(&mut self, nodes: &[NodeName]) {
         self.leaving.retain(|node, _| !nodes.contains(node));
+        for (_, track) in self.tracks.iter_mut().filter(|(node, _)| nodes.contains(node)) {
+            track.identity = track.identity.clone().renewed();
+        }
     }
 }

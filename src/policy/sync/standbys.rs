@@ -56,7 +56,7 @@ impl Track {
         if track.sender.map(|(pid, _)| pid) != sender.map(|sender| sender.pid) {
             track.sender = sender.map(|sender| (sender.pid, end));
             track.since = if sender.is_some() { now } else { since };
-            track.identity = track.identity.of_next_sender();
+            track.identity = track.identity.renewed();
         }
         track.far_since = sender.is_some_and(|sender| is_far(sender, end)).then(|| track.far_since.unwrap_or(now));
         if has_lasted(track.lost_at, FORGIVEN, now) {

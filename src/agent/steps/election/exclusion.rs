@@ -204,7 +204,9 @@ impl<'a> Exclusion<'a> {
         among: &[NodeName],
         mut durable: Durable,
     ) -> Result<Durable, Failure> {
-        let on_record = durable.on_record();
+        let mut on_record = durable.on_record();
+        // A disqualification that may lapse does not stand in for the doubt.
+        on_record.lacks.retain(|node, _| lapses_at(node, &durable).is_none());
         let doubted = || self.notes.load().doubted_timeline.map(Timeline);
         let covers_them = || self.ledger.last_primary_covers_absent((own, vote.at_least()), among, &durable);
         let present = || members::present(self.deadline).map_err(Failure::of);

@@ -65,7 +65,12 @@ impl<'a> Unmonitored<'a> {
     /// precede the next recurring monitor and that starts the server, has it started, or votes.
     pub(crate) fn disqualify_if_unmonitored(&self) {
         let watched = self.notes.load().watched_ms;
-        if went_unmonitored(watched, now()) && !processes::is_running(self.instance) {
+        let has_gap = went_unmonitored(watched, now());
+        if has_gap {
+            // Somebody may have let a primary's commits go on alone meanwhile.
+            self.notes.change(|notes| notes.sync.confirmed = None);
+        }
+        if has_gap && !processes::is_running(self.instance) {
             if let Err(failure) = self.disqualify_unmonitored() {
                 return log::warn!("cannot record yet that this standby may lack WAL: {failure}");
             }

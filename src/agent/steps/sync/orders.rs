@@ -120,12 +120,7 @@ impl<'a> Orders<'a> {
     }
 
     /// Ends the senders of these nodes' dead connections, and returns a later look. New WAL shows which of two is alive.
-    pub(super) fn end_dead_senders(
-        &self,
-        mut look: Look,
-        nodes: &[NodeName],
-        deadline: Deadline,
-    ) -> Result<Look, Problem> {
+    pub(super) fn end_dead_senders(&self, mut look: Look, nodes: &[NodeName], deadline: Deadline) -> Look {
         let (mut pace, patience) = (Pace::up_to(Duration::from_millis(200)), deadline.at_most(TELLING_APART));
         let mut ended = None;
         while look.has_twins(nodes) {
@@ -135,12 +130,11 @@ impl<'a> Orders<'a> {
                 }
                 processes::terminate(&self.node.instance, *pid);
             }
-            if !pace.step(patience) {
-                break;
-            }
-            look = sync::write_barrier(&self.node.instance, deadline).map_err(problem)?;
+            let later = pace.step(patience).then(|| sync::write_barrier(&self.node.instance, patience).ok());
+            let Some(later) = later.flatten() else { break };
+            look = later;
         }
-        Ok(look)
+        look
     }
 
     /// Drops that proof, for a setting that may be or have been empty.

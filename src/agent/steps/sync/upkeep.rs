@@ -199,7 +199,7 @@ impl<'a> Upkeep<'a> {
         let Notes { sync: memory, flushed, .. } = self.notes.load();
         let named = look.setting().map(|setting| setting.names).unwrap_or_default();
         let standbys: Vec<_> = memory.tracks.keys().cloned().chain(named).collect();
-        let look = self.orders.end_dead_senders(look, &standbys, deadline)?;
+        let look = self.orders.end_dead_senders(look, &standbys, deadline);
         let mut run = Run { own, wish, occasion, deadline, memory, look, confirmed: None };
         let at_rest = run.memory.known.clone().map(|known| run.plan(&known, None));
         let result = match at_rest.filter(|plan| plan.step == Step::Done && !plan.has_question) {

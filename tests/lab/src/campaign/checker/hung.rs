@@ -64,12 +64,16 @@ fn promised(case: &Case<'_>) -> Micros {
     }
 }
 
-/// The round's one fault, if it hit one standby and nothing came of it for another node.
+/// The round's one fault, if it hit one standby and no other node failed.
 fn only_fault_of_a_standby<'a>(case: &Case<'a>) -> Option<&'a Strike> {
     let [strike] = &case.round.strikes[..] else { return None };
     let [victim] = &strike.nodes[..] else { return None };
+    let aftermath = &case.round.aftermath;
+    let needed_a_person = |node: &String| aftermath.manual_steps.iter().any(|step| step.contains(node));
+    let has_failed = |node: &String| aftermath.power_lost.contains(node) || needed_a_person(node);
+    // Without slots, the load alone can make all standbys lose WAL that they need.
     let has_spread =
-        !case.round.promotions.is_empty() || case.round.aftermath.power_lost.iter().any(|lost| lost != victim);
+        !case.round.promotions.is_empty() || case.campaign.nodes.iter().any(|node| node != victim && has_failed(node));
     (!strike.hit_primary && !has_spread).then_some(strike)
 }
 
@@ -134,6 +138,15 @@ mod tests {
         }
         assert_eq!([16, 17].map(|seconds| count(&beside(Kind::KillAll, "db2", 0, seconds))), [0, 1], "two faults");
         assert_eq!(count(&waited("commits=any", 40)), 0, "nothing is promised of the user's own setting");
+    }
+
+    #[test]
+    fn a_standby_that_had_to_be_rebuilt_could_not_be_relied_on() {
+        for (rebuilt, found) in [("db2", 1), ("db3", 0)] {
+            let mut case = waited("sync=on", 11).only_struck(Kind::StandbyMode, "db2");
+            case.0.rounds[0].aftermath.manual_steps.push(format!("{rebuilt}: rebuilt by pg_basebackup"));
+            assert_eq!(count(&case), found, "{rebuilt}");
+        }
     }
 
     #[test]
