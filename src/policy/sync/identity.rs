@@ -88,6 +88,8 @@ impl Identity {
         let denies = !answer.runs || answer.heartbeat.is_some_and(is_new);
         self.verdict = match self.verdict {
             _ if !denies && answer.state.is_some_and(|words| shows_streaming(words)) => Verdict::Owned,
+            // Pacemaker was stopped there, and has left the server running.
+            Verdict::Owned if !answer.runs => Verdict::Owned,
             Verdict::Open | Verdict::Owned if denies => Verdict::Denied(replied),
             Verdict::Owned => Verdict::Open,
             Verdict::Denied(before) if denies && replied != before => Verdict::Disowned,
@@ -121,6 +123,7 @@ mod tests {
             (&[("down", "", 1), ("", "", 2)], false),
             (&[(NOT, "a", 1), (NOT, "b", 2), (NOT, "b", 3), (NOT, "c", 4)], true),
             (&[("streaming", "", 1), (NOT, "a", 2), (NOT, "b", 3)], true),
+            (&[("streaming", "", 1), ("down", "", 2), ("down", "", 3)], false),
             (&[(NOT, "a", 1), (NOT, "b", 1), (NOT, "c", 1)], false),
             (&[(NOT, "a", 1), (NOT, "a", 2), (NOT, "a", 3)], false),
             (&[(NOT, "a", 1), (NOT, "", 2), (NOT, "", 3)], false),

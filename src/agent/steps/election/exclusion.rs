@@ -106,7 +106,8 @@ impl<'a> Exclusion<'a> {
     /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
     pub(crate) fn disqualify_self(&self, why: String, deadline: Deadline) -> Result<(), Failure> {
         let own = self.node.name()?;
-        if ledger::read(self.cluster, deadline).map_err(Failure::of)?.lacks.contains_key(&own) {
+        let durable = ledger::read(self.cluster, deadline).map_err(Failure::of)?;
+        if durable.lacks.contains_key(&own) && lapses_at(&own, &durable).is_none() {
             return Ok(());
         }
         let lacks = Disqualification { from: None, since: utc_now(), why };

@@ -57,25 +57,29 @@ impl<'a> Unmonitored<'a> {
         let now = now();
         let is_fresh = |watched| (0..BETWEEN_NOTES_MS).contains(&(now - watched));
         if !self.notes.load().watched_ms.is_some_and(is_fresh) {
-            self.notes.change(|notes| notes.watched_ms = Some(now));
+            self.note_watched(Some(now));
         }
+    }
+
+    /// While no monitor ran, somebody may have let a primary's commits go on alone.
+    fn note_watched(&self, watched: Option<i64>) {
+        self.notes.change(|notes| {
+            notes.sync.confirmed.take_if(|_| went_unmonitored(notes.watched_ms, now()));
+            notes.watched_ms = watched;
+        });
     }
 
     /// Disqualifies this standby if its server is down after a period without monitors. Called by every action that may
     /// precede the next recurring monitor and that starts the server, has it started, or votes.
     pub(crate) fn disqualify_if_unmonitored(&self) {
         let watched = self.notes.load().watched_ms;
-        let has_gap = went_unmonitored(watched, now());
-        if has_gap {
-            // Somebody may have let a primary's commits go on alone meanwhile.
-            self.notes.change(|notes| notes.sync.confirmed = None);
-        }
-        if has_gap && !processes::is_running(self.instance) {
+        if went_unmonitored(watched, now()) && !processes::is_running(self.instance) {
             if let Err(failure) = self.disqualify_unmonitored() {
+                self.note_watched(watched);
                 return log::warn!("cannot record yet that this standby may lack WAL: {failure}");
             }
         }
-        self.notes.change(|notes| notes.watched_ms = None);
+        self.note_watched(None);
     }
 
     /// For a probe that found the server down: disqualifies a standby in maintenance mode, or records the last
