@@ -144,7 +144,7 @@ impl<'a> Exclusion<'a> {
             log::info!(
                 "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
             );
-        } else if let Some(confirmed) = lapses_at.filter(|confirmed| self.has_reached(*confirmed, deadline)) {
+        } else if let Some(confirmed) = lapses_at.filter(|confirmed| self.has_reached(*confirmed, durable, deadline)) {
             self.reinstate(own, &mut on_record, deadline)?;
             log::info!(
                 "{own} is no longer disqualified: the record of synchronous commits still names it, and it has the WAL \
@@ -170,8 +170,10 @@ impl<'a> Exclusion<'a> {
         finish(ledger::begin_writing_disqualification(self.cluster, own, None), deadline).map_err(Failure::of)
     }
 
-    fn has_reached(&self, position: Position, deadline: Deadline) -> bool {
-        by_files::vote(self.instance, deadline.at_most(TIME / 2)).at_least() >= Some(position)
+    /// WAL of a manually created timeline does not count.
+    fn has_reached(&self, position: Position, durable: &Durable, deadline: Deadline) -> bool {
+        let found = by_files::vote(self.instance, deadline.at_most(TIME / 2));
+        self.lineage.limit_to_cluster_history(found, durable).reach().is_some_and(|reach| reach.position >= position)
     }
 
     /// Keeps the last primary's timeline number from being reused. An administrator who gives up that primary removes
