@@ -2,9 +2,11 @@
 //!
 //! Only the spellings `-n -U -D -Q -A -N -p -R` are used: others were removed in Pacemaker 3.0.2.
 
+use std::collections::BTreeMap;
+
 use super::{Cluster, ClusterError, bounded, complete};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::NodeName;
+use crate::types::{Gather, NodeName};
 
 /// An attribute's value on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +28,11 @@ pub(super) fn read(name: &str, deadline: Deadline) -> Result<Vec<Entry>, Cluster
         return Ok(Vec::new());
     }
     Err(ClusterError::Output("attrd_updater -Q"))
+}
+
+/// The same, as each node's value.
+pub(super) fn by_node(name: &str, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
+    Ok(read(name, deadline)?.into_iter().map(|entry| (entry.node, entry.value)).into_map())
 }
 
 /// Makes the attribute daemon write all its attributes to the cluster configuration again. When a controller dies, its

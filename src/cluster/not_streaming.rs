@@ -5,15 +5,14 @@ use std::collections::BTreeMap;
 
 use super::{Cluster, ClusterError, attributes, complete};
 use crate::sys::{Deadline, ms_since_boot};
-use crate::types::{Gather, NodeName};
+use crate::types::NodeName;
 
 /// The last heartbeat of each such standby.
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn heartbeats(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
-    let entries = attributes::read(&name(cluster), deadline)?;
-    Ok(entries.into_iter().map(|entry| (entry.node, entry.value)).into_map())
+    attributes::by_node(&name(cluster), deadline)
 }
 
 /// Publishes a new heartbeat of this node.

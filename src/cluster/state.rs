@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::{Gather, NodeName};
+use crate::types::NodeName;
 
 /// Shows in a few words what this node's instance is doing, as the public attribute `<resource>-state`. `None` removes
 /// it.
@@ -20,8 +20,7 @@ pub fn show(cluster: &Cluster, words: Option<&str>, deadline: Deadline) -> Resul
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
-    let entries = attributes::read(&state_name(cluster), deadline)?;
-    Ok(entries.into_iter().map(|entry| (entry.node, entry.value)).into_map())
+    attributes::by_node(&state_name(cluster), deadline)
 }
 
 /// Starts [`show`] without waiting for it.

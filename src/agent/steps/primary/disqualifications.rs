@@ -193,10 +193,10 @@ impl<'a> Disqualifications<'a> {
     ) -> Vec<(NodeName, bool)> {
         // Under `sync`, a node that has as much may lack no acknowledged commit.
         let is_current = |confirmed: &Position| look.at.is_some_and(|at| at.timeline == confirmed.timeline);
-        let from = self.notes.load().sync.confirmed.filter(is_current).or(look.at);
+        let from = || self.notes.load().sync.confirmed.filter(is_current).or(look.at);
         let lacks = disqualify
             .into_iter()
-            .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from, utc_now(), &why))));
+            .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from(), utc_now(), &why))));
         let changes = lacks.chain(reinstate.iter().map(|node| (node.clone(), None)));
         let begun: Vec<_> = changes
             .map(|(node, lacks)| {
