@@ -172,6 +172,47 @@ fn an_archive_with_the_history_of_a_timeline_that_was_given_up_keeps_nobody_from
     });
 }
 
+/// A server whose timeline is a sibling of the foreign one does not end: it waits for the segment of its checkpoint on
+/// that timeline. A slow archive delivers the history only when the start has returned.
+#[test]
+fn a_server_that_waits_for_its_checkpoint_on_a_timeline_that_was_given_up_is_restarted() {
+    for action in ["start", "monitor", "promote"] {
+        let cluster = Cluster::new();
+        let archive = empty_archive(&cluster, "archive");
+        let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
+        let [standby] = &standbys[..] else { panic!("one standby") };
+        primary.sql("create table row as select 1 as n");
+        primary.await_streaming("srv2");
+        let fork = primary.sql("select pg_current_wal_insert_lsn()");
+        primary.crash();
+        cluster.attributes.lose_all_of("srv1");
+        standby.sql("select pg_promote()");
+        standby.sql("select pg_switch_wal()");
+        standby.stop_fast();
+        fs::write(archive.join("00000003.history"), format!("1\t{fork}\tno recovery target specified\n")).unwrap();
+        let released = archive.join("released");
+        let slowly = format!("until test -e {}; do sleep 0.1; done; cp", released.display());
+        standby.configure(&restore_from(&archive).replace("cp", &slowly));
+        if action != "start" {
+            standby.call("start").timeout(6_000).run_to_the_end().expect_code(0);
+        }
+        fs::write(released, "").unwrap();
+
+        if action == "promote" {
+            let promotion = Promotion::new(standby, &["srv2"]);
+            promotion.announce(&[standby]);
+            promotion.promote().expect_code(0);
+        } else {
+            wait_until("the server is restarted", || {
+                let called = standby.call(action).timeout(60_000).run_to_the_end().expect_code(0);
+                called.logged("restarting it on timeline 2 only: restore_command finds 00000003.history") == 1
+            });
+            assert_eq!(standby.seen(), Seen::Standby);
+        }
+        assert_eq!(standby.sql("select n from row"), "1");
+    }
+}
+
 /// A standby fetches the history of a new timeline before it follows it. When that one is given up, because its primary was lost at once or
 /// two of them were one too many, the standby still has the file.
 #[test]

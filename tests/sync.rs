@@ -302,23 +302,63 @@ fn a_name_in_another_encoding_fails_no_monitor() {
 
 #[test]
 fn a_standby_that_has_connected_anew_is_not_dropped_for_its_dead_sender() {
-    for method in ["any", "first"] {
+    for (method, is_sender) in [("any", false), ("first", false), ("any", true)] {
         let mut trio = Trio::new();
         trio.parameters.push(("sync_method", method));
         trio.await_claim(FULL);
-        // A suspended receiver of the same name and host stands in for the connection that has died.
+        // A suspended receiver or sender of the same name and host stands in for the connection that has died.
         set_upstream(&trio.srv3, &trio.srv3.sql("show primary_conninfo").replace("name=srv3", "name=srv2"));
         let senders = "select count(replay_lsn) from pg_stat_replication where application_name = 'srv2'";
         wait_until("both senders", || trio.srv1.sql(senders) == "2");
-        let dead = await_titled(&trio.srv3.data, "postgres: walreceiver");
-        signal(dead, Signal::SIGSTOP);
+        let receiver = await_titled(&trio.srv3.data, "postgres: walreceiver");
+        signal(receiver, Signal::SIGSTOP);
+        if is_sender {
+            signal(sender(&trio, "order by backend_start desc limit 1"), Signal::SIGSTOP);
+        }
         let answer = trio.monitor();
         assert_eq!(answer.logged("srv2 has connected anew"), 1, "{answer:#?}");
         assert_eq!([answer.logged("no longer wait for srv2"), answer.logged("receivers call themselves")], [0, 0]);
         assert_eq!(trio.srv1.sql(senders), "1");
         trio.srv1.sql("insert into rows values (1)");
-        signal(dead, Signal::SIGCONT);
+        signal(receiver, Signal::SIGCONT);
     }
+}
+
+fn sender(trio: &Trio, which: &str) -> i32 {
+    trio.srv1.sql(&format!("select pid from pg_stat_replication {which}")).parse().unwrap()
+}
+
+/// Between equal priorities PostgreSQL prefers the sender in the lower slot, so each of the two is tried.
+#[test]
+fn a_sender_that_hangs_does_not_keep_its_priority() {
+    for first in ["srv2", "srv3"] {
+        let mut trio = Trio::new();
+        trio.parameters.push(("sync_method", "first"));
+        trio.cluster.attributes.set_permanent(first, "sync", "1");
+        trio.await_claim(FULL);
+        let hanging = sender(&trio, &format!("where application_name = '{first}'"));
+        signal(hanging, Signal::SIGSTOP);
+        let commit = waiting_commit(&trio.srv1, 1);
+        trio.monitor_until("the commit", || commit.is_finished());
+        signal(hanging, Signal::SIGCONT);
+        trio.monitor_until("the order", || setting(&trio.srv1).starts_with(&format!("FIRST 1 ({first}, ")));
+    }
+}
+
+/// A node that is fenced by hand sends no reset, and no stop is announced.
+#[test]
+fn commits_do_not_wait_for_the_lingering_connection_of_a_fenced_standby() {
+    let mut trio = Trio::in_sync();
+    trio.parameters[1].1 = "60";
+    trio.lose(&[&trio.srv3]);
+    trio.await_claim("2 srv1,srv2");
+    let receiver = await_titled(&trio.srv2.data, "postgres: walreceiver");
+    signal(receiver, Signal::SIGSTOP);
+    trio.cluster.attributes.set_running(&["srv1"]);
+    let commit = waiting_commit(&trio.srv1, 1);
+    let log = trio.monitor_until("the commit", || commit.is_finished());
+    assert!(log.contains("srv2 (not running in the cluster)"), "{log}");
+    signal(receiver, Signal::SIGCONT);
 }
 
 /// srv3 stands in for the copy.

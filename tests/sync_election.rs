@@ -151,35 +151,69 @@ fn it_does_if_the_standbys_have_less_than_they_had_confirmed() {
 /// In maintenance mode, an administrator has released the commits.
 #[test]
 fn it_does_if_no_monitor_has_run_for_long() {
-    let trio = Trio::in_sync();
-    confirm_a_row(&trio, false);
-    let standbys = [&trio.srv2, &trio.srv3];
-    standbys.iter().for_each(|standby| standby.stop_fast());
-    trio.srv1.sql("alter system set synchronous_standby_names = ''");
-    trio.srv1.sql("select pg_reload_conf()");
-    trio.srv1.sql("insert into rows values (2)");
-    change_notes(&trio.srv1, |notes| notes["watched_ms"] = (-3_600_000).into());
-    trio.lose(&[&trio.srv1]);
-    trio.call(&trio.srv1, "stop").run().expect_code(0);
-    standbys.iter().for_each(|standby| standby.run_as_standby());
-    trio.promote(&standbys).expect_code(1).expect_reason("srv1 was stopped with WAL up to");
+    for is_monitored_again in [false, true] {
+        let trio = Trio::in_sync();
+        let names = trio.srv1.sql("show synchronous_standby_names");
+        confirm_a_row(&trio, false);
+        let standbys = [&trio.srv2, &trio.srv3];
+        standbys.iter().for_each(|standby| standby.stop_fast());
+        trio.srv1.sql("alter system set synchronous_standby_names = ''");
+        trio.srv1.sql("select pg_reload_conf()");
+        trio.srv1.sql("insert into rows values (2)");
+        change_notes(&trio.srv1, |notes| notes["watched_ms"] = (-3_600_000).into());
+        if is_monitored_again {
+            trio.srv1.sql(&format!("alter system set synchronous_standby_names = '{names}'"));
+            trio.srv1.sql("select pg_reload_conf()");
+            trio.monitor();
+        }
+        trio.lose(&[&trio.srv1]);
+        trio.call(&trio.srv1, "stop").run().expect_code(0);
+        standbys.iter().for_each(|standby| standby.run_as_standby());
+        trio.promote(&standbys).expect_code(1).expect_reason("srv1 was stopped with WAL up to");
+    }
 }
 
-/// Under `strict` a standby that is away stays on record. It may come back restored from an old backup.
+/// Under `strict` a standby that is away stays on record. Here both were, and then the primary was lost.
+fn with_disqualified_standbys(restored: bool) -> Trio {
+    let mut trio = Trio::new();
+    trio.parameters[0].1 = "strict";
+    trio.await_claim("2 srv1,srv2,srv3");
+    confirm_a_row(&trio, restored);
+    trio.lose(&[&trio.srv2, &trio.srv3]);
+    drop(waiting_commit(&trio.srv1, 2));
+    trio.await_state("primary, commits wait");
+    change_notes(&trio.srv1, |notes| notes["missing"] = serde_json::json!({"srv2": 0, "srv3": 0}));
+    trio.monitor();
+    assert_ne!(trio.cluster.attributes.permanent("srv2", "lacks"), "");
+    trio.lose(&[&trio.srv1]);
+    trio
+}
+
+#[test]
+fn a_nodes_own_doubt_replaces_a_disqualification_that_would_lapse() {
+    let trio = with_disqualified_standbys(false);
+    change_notes(&trio.srv2, |notes| notes["watched_ms"] = (-3_600_000).into());
+    trio.call(&trio.srv2, "start").run().expect_code(0);
+    let lacks = trio.cluster.attributes.permanent("srv2", "lacks");
+    assert!(lacks.contains("monitor"), "{lacks}");
+}
+
+#[test]
+fn wal_of_a_manual_promotion_lifts_no_disqualification() {
+    let trio = with_disqualified_standbys(true);
+    trio.srv2.run_as_standby();
+    trio.srv2.sql("select pg_promote()");
+    trio.srv2.stop_fast();
+    let started = trio.call(&trio.srv2, "start").run().expect_code(0);
+    assert_eq!(started.logged("no longer disqualified"), 0, "{started:#?}");
+    assert_ne!(trio.cluster.attributes.permanent("srv2", "lacks"), "");
+}
+
+/// It may come back restored from an old backup.
 #[test]
 fn a_disqualification_lapses_for_a_standby_that_commits_waited_for_unless_it_has_lost_wal() {
     for (restored, is_started_by_agent) in [(false, true), (false, false), (true, true)] {
-        let mut trio = Trio::new();
-        trio.parameters[0].1 = "strict";
-        trio.await_claim("2 srv1,srv2,srv3");
-        confirm_a_row(&trio, restored);
-        trio.lose(&[&trio.srv2, &trio.srv3]);
-        drop(waiting_commit(&trio.srv1, 2));
-        trio.await_state("primary, commits wait");
-        change_notes(&trio.srv1, |notes| notes["missing"] = serde_json::json!({"srv2": 0, "srv3": 0}));
-        trio.monitor();
-        assert_ne!(trio.cluster.attributes.permanent("srv2", "lacks"), "");
-        trio.lose(&[&trio.srv1]);
+        let trio = with_disqualified_standbys(restored);
         for standby in [&trio.srv2, &trio.srv3] {
             match is_started_by_agent {
                 true => drop(trio.call(standby, "start").run().expect_code(0)),

@@ -143,7 +143,10 @@ impl<'a> Monitor<'a> {
                             let waiting = self.sync.look_after_restricted();
                             waiting.or(self.blind.look_after(role))
                         }
-                        (Role::Standby, None) => self.blind.look_after(role),
+                        (Role::Standby, None) => {
+                            self.standby.look_after_restricted();
+                            self.blind.look_after(role)
+                        }
                     };
                     condition.or(login_refused).map_or(healthy(role), |condition| self.report.publish(&condition))
                 }
@@ -199,7 +202,7 @@ impl<'a> Monitor<'a> {
             Answer::Failed(code, why) => Err(Failure::new(code, why)),
             _ if self.request.meta.probe || !self.request.in_cluster() => Ok(healthy(role)),
             _ => {
-                if let Some(condition) = self.repair.drop_overrides_if_closed()? {
+                if let Some(condition) = self.repair.repair_closed()? {
                     return Ok(self.report.publish(&condition));
                 }
                 let why_not = if role == Role::Standby { self.candidacy.stand_while_recovering() } else { None };

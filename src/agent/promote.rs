@@ -72,6 +72,10 @@ impl<'a> Promote<'a> {
             let mut step = next(&found.state);
             if found.state == State::Starting && Instant::now() >= look {
                 look = Instant::now() + BETWEEN_LOOKS;
+                if self.relaunch.leave_foreign_timeline(&mut launched)? {
+                    watch = None;
+                    continue;
+                }
                 if self.positions.is_replayed_but_closed() {
                     log::warn!("the server has replayed its WAL but accepts no connections yet; promoting it anyway");
                     step = Step::Elect;

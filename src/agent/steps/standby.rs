@@ -94,6 +94,13 @@ impl<'a> Standby<'a> {
         }
     }
 
+    /// The part of that which needs no login.
+    pub(crate) fn look_after_restricted(&self) {
+        if progress::streams_by_title(self.instance) == Some(true) {
+            self.forget_decided_election();
+        }
+    }
+
     /// The condition to report.
     fn condition_of(&self, following: &Following, session: &Session, deadline: Deadline) -> Condition {
         let condition = server::replay_condition(self.instance, following, session, deadline);

@@ -48,9 +48,12 @@ pub fn take_out_of_session(instance: &Instance) {
     }
 }
 
-/// Terminates a server process as `pg_terminate_backend` does, regardless of the privileges of the agent's role.
+/// Terminates a server process as `pg_terminate_backend` does, regardless of the privileges of the agent's role. A
+/// suspended one is resumed for that.
 pub fn terminate(instance: &Instance, pid: i32) {
-    of(instance).send(pid, Signal::SIGTERM);
+    let processes = of(instance);
+    processes.send(pid, Signal::SIGTERM);
+    processes.send(pid, Signal::SIGCONT);
 }
 
 /// The live postmaster's process id.

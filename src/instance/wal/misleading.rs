@@ -6,7 +6,9 @@
 //! come from a primary that has since been abandoned: the WAL receiver fetches them before it learns whether it may
 //! stream.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 use std::{fs, io};
 
 use super::end::{Begin, end_of_files};
@@ -17,7 +19,7 @@ use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::control::ControlData;
 use crate::sys::Deadline;
-use crate::types::{Lsn, Position, Stretch, Timeline};
+use crate::types::{History, Lsn, Position, Stretch, Timeline};
 
 /// Removes the misleading history files and returns their paths. The server fetches again any that it needs.
 ///
@@ -45,6 +47,29 @@ pub fn younger_timelines(instance: &Instance, own: Timeline) -> Vec<Stretch> {
     let found = histories(&pg_wal).unwrap_or_default().into_iter();
     let found = found.filter(|(timeline, name)| *timeline > own && !is_placeholder(&pg_wal.join(name)));
     found.filter_map(|(timeline, _)| Some(read_history(&pg_wal, timeline).ok()?.last())).collect()
+}
+
+/// The history files that a server of this `age` has fetched before beginning its recovery, each with its own age. It
+/// writes the control file when it begins (`StartupXLOG`); there are none from then on.
+#[must_use]
+pub fn fetched_before_recovery(instance: &Instance, age: Duration) -> Vec<(History, Duration)> {
+    let data = instance.data_directory();
+    if unchanged_for(&data.join("global/pg_control")).is_none_or(|unchanged| unchanged < age) {
+        return Vec::new();
+    }
+    let pg_wal = data.join("pg_wal");
+    let fetched = |(timeline, name): (Timeline, String)| {
+        let unchanged = unchanged_for(&pg_wal.join(name)).filter(|unchanged| *unchanged < age)?;
+        Some((read_history(&pg_wal, timeline).ok()?, unchanged))
+    };
+    histories(&pg_wal).unwrap_or_default().into_iter().filter_map(fetched).collect()
+}
+
+/// By the inode, since a `restore_command` may preserve the time of the last modification.
+fn unchanged_for(path: &Path) -> Option<Duration> {
+    let file = fs::metadata(path).ok()?;
+    let changed = Duration::new(file.ctime().try_into().ok()?, file.ctime_nsec().try_into().ok()?);
+    (SystemTime::UNIX_EPOCH + changed).elapsed().ok()
 }
 
 /// The history files, newest timeline first.

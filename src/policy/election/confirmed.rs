@@ -33,6 +33,11 @@ pub fn lapses_at(node: &NodeName, durable: &Durable) -> Option<Position> {
     durable.lacks.get(node)?.from
 }
 
+/// That position, if the node has reached it by its `vote`, which is asked only where something can lapse.
+pub fn lapsed_at(node: &NodeName, durable: &Durable, vote: impl FnOnce() -> Option<Position>) -> Option<Position> {
+    lapses_at(node, durable).filter(|confirmed| vote().is_some_and(|reached| reached >= *confirmed))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -17,7 +17,7 @@ use std::cell::OnceCell;
 
 use super::ballots::{Ballots, final_positions, others_among, unheard_primary};
 use super::candidacy::OnRecord;
-use super::confirmed::{is_unacknowledged, lapses_at};
+use super::confirmed::{is_unacknowledged, lapsed_at};
 use super::coverage::covered;
 use super::durable::Durable;
 use super::final_position::fork_binds;
@@ -110,7 +110,7 @@ pub fn verdict<Q: Questions>(round: Round<'_>, ask: &Q) -> Result<Verdict, Q::Er
 fn has_lapsed(node: &NodeName, round: Round<'_>, votes: &[(NodeName, Vote)]) -> bool {
     let of_voter = votes.iter().find(|(voter, _)| voter == node).map(|(_, vote)| vote);
     let reach = if node == round.candidate { Some(round.vote) } else { of_voter }.and_then(Vote::reach);
-    reach.zip(lapses_at(node, round.durable)).is_some_and(|(reach, confirmed)| reach.position >= confirmed)
+    lapsed_at(node, round.durable, || Some(reach?.position)).is_some()
 }
 
 /// The refusal that comes before any comparison of positions.

@@ -7,6 +7,9 @@
 //! |---|---|
 //! | has to follow a primary | one of the newer ones, or its own, that the primary's history does not have |
 //! | is about to be promoted | a newer one that begins where its WAL ends, or later |
+//! | has not begun its recovery | a newer one, just fetched, that forked before its checkpoint |
+
+use std::time::Duration;
 
 use crate::types::{History, Position, Stretch, Timeline};
 
@@ -23,6 +26,21 @@ pub fn abandoned(own: Position, younger: &[Stretch], primary: &History) -> Optio
 #[must_use]
 pub fn ahead(own: Position, younger: &[Stretch]) -> Option<Timeline> {
     younger.iter().find(|it| it.begin >= own.end).map(|it| it.timeline)
+}
+
+/// A server that finds its checkpoint begins its recovery, or exits, this soon after it has fetched a history.
+const TO_BEGIN: Duration = Duration::from_secs(1);
+
+/// The abandoned timeline of a server that has `fetched` these histories, each so long ago, and not begun its recovery.
+/// It looks for its `checkpoint` only in the files of its target's history (`XLogFileReadAnyTLI`), and as a standby it
+/// waits for them without end.
+#[must_use]
+pub fn hides_checkpoint(checkpoint: Position, fetched: &[(History, Duration)]) -> Option<Timeline> {
+    let is_foreign = |history: &History| {
+        history.last().timeline > checkpoint.timeline && history.timeline_at(checkpoint.end) != checkpoint.timeline
+    };
+    let found = fetched.iter().find(|(history, age)| *age >= TO_BEGIN && is_foreign(history));
+    found.map(|(history, _)| history.last().timeline)
 }
 
 #[cfg(test)]
@@ -45,6 +63,21 @@ mod tests {
                 younger.map(|(number, begin)| Stretch { timeline: Timeline(number), begin: Lsn(begin), id: None });
             assert_eq!(abandoned(own, younger.as_slice(), &primary), to_follow.map(Timeline), "{own} {younger:?}");
             assert_eq!(ahead(own, younger.as_slice()), to_promote.map(Timeline), "{own} {younger:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_newer_history_without_the_checkpoint_hides_it() {
+        for (history, seconds, expected) in [
+            ("1@0/0 2@0/50 3@0/80", 1, Some(3)),
+            ("1@0/0 3@0/200", 1, Some(3)),
+            ("1@0/0 2@0/50 3@0/80", 0, None),
+            ("1@0/0 2@0/50 3@0/200", 1, None),
+            ("1@0/0 2@0/50", 1, None),
+        ] {
+            let fetched = [(history.parse().unwrap(), Duration::from_secs(seconds))];
+            let checkpoint = Position { timeline: Timeline(2), end: Lsn(0x100) };
+            assert_eq!(hides_checkpoint(checkpoint, &fetched), expected.map(Timeline), "{history}");
         }
     }
 }

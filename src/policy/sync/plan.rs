@@ -17,7 +17,7 @@ use super::next::{self, Step, next};
 use super::sending::Look;
 use super::standbys::{self, Out, Standings, are_too_few, counting, judge};
 use super::target::{Wish, in_order, target};
-use crate::types::{Claim, Gather, Lsn, NodeName, Nodes, StandbyNames};
+use crate::types::{Claim, Gather, Lsn, NodeName, Nodes, StandbyNames, SyncMethod};
 
 /// A commit that has waited longer than between two monitors shows that a confirmation would wait in vain, too, and
 /// only delay the next look.
@@ -72,7 +72,8 @@ pub struct Plan {
     pub connected: Nodes,
     /// A commit has waited for `sync_timeout`.
     pub is_overdue: bool,
-    /// A named standby has no sender, and Pacemaker may know that it will not come back; or a sender may not be its node's.
+    /// A named standby has no sender or does not confirm, and Pacemaker may know that it is gone; or a sender may not be its
+    /// node's.
     pub has_question: bool,
 }
 
@@ -80,13 +81,26 @@ pub struct Plan {
 #[must_use]
 pub fn plan(facts: Facts<'_>) -> Plan {
     let Facts { own, wish, look, memory, known, running, now, .. } = facts;
-    let (setting, overdue) = (look.setting(), held_up(facts, wish.timeout));
+    let (setting, overdue, stalled) = (look.setting(), held_up(facts, wish.timeout), held_up(facts, STALLED));
     let named = setting.as_ref().map_or(&[][..], |setting| &setting.names);
     let (tracks, ranks, leaving) = (&memory.tracks, &known.ranks, &memory.leaving());
     let hands_over = memory.handover.is_some();
-    let standings =
-        judge(standbys::Facts { hands_over, wish, look, named, tracks, ranks, leaving, running, overdue, now });
+    let standings = judge(standbys::Facts {
+        hands_over,
+        wish,
+        look,
+        named,
+        tracks,
+        ranks,
+        leaving,
+        running,
+        overdue,
+        stalled,
+        now,
+    });
     let counting = counting(&standings);
+    let method = if look.has_stale_sender() { SyncMethod::Any } else { wish.method };
+    let wish = &Wish { method, ..*wish };
     let target = target(wish, &eligible(&standings, known, wish), &counting, named);
     let confirmed = facts.confirmed.filter(|(under, _)| Some(under) == setting.as_ref()).map(|(_, nodes)| nodes);
     let step = match known.recorded.claim() {
@@ -98,12 +112,12 @@ pub fn plan(facts: Facts<'_>) -> Plan {
     let is_stuck = setting.as_ref().is_some_and(|setting| are_too_few(setting, &standings));
     let kept =
         known.recorded.claim().filter(|claim| may_set(own, setting.as_ref().unwrap_or(&StandbyNames::NONE), claim));
+    let is_silent = |node| look.sender(node).is_none_or(|sender| sender.flushed < stalled);
     Plan {
         step: if is_due(&step, is_stuck, &target, facts) { step } else { Step::Done },
         kept: kept.cloned(),
         is_overdue: overdue.is_some(),
-        has_question: memory.doubts_senders(now)
-            || named.iter().any(|node| counting.contains(node) && look.sender(node).is_none()),
+        has_question: memory.doubts_senders(now) || named.iter().any(|node| counting.contains(node) && is_silent(node)),
         connected: counting.iter().filter(|node| look.sender(node).is_some()).cloned().into_set(),
         standings,
     }

@@ -83,6 +83,15 @@ impl Look {
         self.setting().is_some_and(|setting| setting.count > 0)
     }
 
+    /// Whether a sender that the setting does not name still takes itself to be named. Only a sender updates its
+    /// priority (`SyncRepInitConfig` in syncrep.c), so under `FIRST` one that hangs keeps its place and holds up commits.
+    #[must_use]
+    pub fn has_stale_sender(&self) -> bool {
+        let names = self.setting().map(|setting| setting.names).unwrap_or_default();
+        let is_meant = |sender: &Sender| names.iter().any(|node| sender.name.eq_ignore_ascii_case(node.as_str()));
+        self.senders.iter().any(|sender| sender.is_named && sender.sends() && !is_meant(sender))
+    }
+
     /// What is connected under this node's name.
     #[must_use]
     pub fn connection(&self, node: &NodeName) -> Connection<'_> {

@@ -5,6 +5,7 @@
 //! | is excluded by its attribute, is about to be stopped, has diverged, or shares its name with another receiver | no |
 //! | has a sender whose receiver is something else ([`super::identity`]) | no |
 //! | is named, has no sender, and Pacemaker knows that its instance is stopped | no |
+//! | the same with a sender that lacks a commit which has stalled: a fenced node's connection lingers | no |
 //! | is named, and has had no sender for `sync_timeout` | no |
 //! | a commit has waited for `sync_timeout`, and the node lacks it or is still catching up; if all have flushed it: has not replayed it | no |
 //! | is named, and has been far behind for `sync_timeout` while enough others are not | no |
@@ -146,6 +147,8 @@ pub struct Facts<'a> {
     pub running: Option<&'a Nodes>,
     /// The position of a commit that has waited for `sync_timeout`.
     pub overdue: Option<Lsn>,
+    /// The position of one that has waited longer than between two monitors.
+    pub stalled: Option<Lsn>,
     /// The time.
     pub now: u64,
 }
@@ -205,6 +208,7 @@ fn standing(node: &NodeName, track: &Track, facts: Facts<'_>) -> Option<Out> {
             let is_over = facts.overdue.is_some() || has_lasted(track.since, facts.wish.timeout, facts.now);
             (!is_named || is_over).then_some(Out::Missing)
         }
+        Connection::One(sender) if is_stopped && sender.flushed < facts.stalled => Some(Out::Stopped),
         Connection::One(sender) if is_named => holds_up(sender, facts).then_some(Out::HoldsUp),
         // It may be another node, restored from a backup of this one.
         Connection::One(_) if is_stopped => Some(Out::Stopped),

@@ -13,6 +13,7 @@ struct Primary {
     leaving: Nodes,
     running: Option<Nodes>,
     overdue: Option<Lsn>,
+    stalled: Option<Lsn>,
 }
 
 impl Primary {
@@ -40,6 +41,7 @@ impl Primary {
             leaving,
             running,
             overdue,
+            stalled: self.stalled,
             now,
         });
         ["a", "b"].map(|name| standings[&node(name)].clone())
@@ -55,7 +57,10 @@ fn a_named_standby_is_missed_after_the_timeout_or_at_once_if_it_is_stopped() {
     assert_eq!(primary.at(10, 5, &only_a), [None, Some(Out::Missing)]);
     let mut primary = Primary { running: Some(Nodes::new()), ..Primary::naming("ab") };
     assert_eq!(primary.at(0, 5, &only_a), [None, Some(Out::Stopped)], "a sender outweighs Pacemaker's view");
-    primary.named = "";
+    primary.stalled = Some(Lsn(9));
+    assert_eq!(primary.at(1, 9, &only_a)[0], Some(Out::Stopped), "unless commits wait for it");
+    assert_eq!(primary.at(1, 9, &[sender("a", 9)])[0], None);
+    (primary.named, primary.stalled) = ("", None);
     assert_eq!(primary.at(2, 5, &only_a)[0], Some(Out::Stopped), "but does not suffice to join");
 }
 

@@ -100,10 +100,11 @@ pub fn target(wish: &Wish, eligible: &[NodeName], counting: &Nodes, named: &[Nod
 
 /// The voters that cannot confirm a commit which they lack. A standby with WAL beyond the fork reports the end of that
 /// as flushed (`WalReceiverMain`), and its sender compares no timelines before it releases commits. A voter with a long
-/// replay ahead is left out too: it connects only after that, and commits would wait for it meanwhile.
+/// replay ahead is left out too: it connects only after that, and commits would wait for it meanwhile. So is one
+/// whose disk stalls: it may have written more than it has flushed and voted.
 #[must_use]
 pub fn trusted(ours: Position, votes: &[(NodeName, Vote)]) -> Nodes {
-    let is_ready = |reach: &Reach| !reach.replaying && reach.to_replay <= REPLAY_TOLERANCE;
+    let is_ready = |reach: &Reach| !reach.replaying && reach.to_replay <= REPLAY_TOLERANCE && reach.unfit.is_none();
     let is_behind = |vote: &Vote| vote.reach().is_some_and(|reach| reach.end() <= ours.end && is_ready(reach));
     votes.iter().filter(|(_, vote)| is_behind(vote)).map(|(node, _)| node.clone()).into_set()
 }
@@ -194,8 +195,9 @@ pub(super) mod tests {
             Vote::At(at(1, 10).into()),
             Vote::Silent,
             Vote::At(Reach { replaying: true, ..at(2, 9).into() }),
+            Vote::At(Reach { unfit: Some("its disk stalls".to_owned()), ..at(2, 5).into() }),
         ];
-        let votes: Vec<_> = nodes::<Vec<_>>("abcde").into_iter().zip(votes).collect();
+        let votes: Vec<_> = nodes::<Vec<_>>("abcdef").into_iter().zip(votes).collect();
         assert_eq!(trusted(at(2, 9), &votes), nodes("ab"));
     }
 

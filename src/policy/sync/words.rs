@@ -61,6 +61,9 @@ impl Outcome {
             (None, copies) if copies < wanted => {
                 Some(format!("commits are known to be on {copies} standbys, and sync_standbys is {wanted}: {others}"))
             }
+            (None, _) if self.in_sync() < wanted && self.problem.is_none() => {
+                Some("commits wait for a standby that has disconnected, until it is back or sync_timeout".to_owned())
+            }
             (None, _) => self.problem.clone().or_else(|| self.namesakes()),
         }
     }
@@ -68,12 +71,11 @@ impl Outcome {
     /// The state and the reason, given those of the primary without regard to synchronous commits.
     #[must_use]
     pub fn condition(&self, plain: Option<Condition>, warning: Option<String>) -> Condition {
-        let in_sync = self.claim.iter().flat_map(|claim| claim.nodes.intersection(&self.connected)).count();
         let possible = self.standings.values().filter(|out| **out != Some(Out::Excluded)).count();
         let mut words = match (self.waits_for(), self.copies_on_standbys()) {
             (Some(_), _) => "primary, commits wait".to_owned(),
             (None, 0) => "primary, not in sync".to_owned(),
-            (None, _) => format!("primary, {in_sync} of {possible} in sync"),
+            (None, _) => format!("primary, {} of {possible} in sync", self.in_sync()),
         };
         // Without their number: a state that changes with every monitor is never shown.
         words.extend(self.cancelled.map(|_| ", waits cancelled"));
@@ -94,6 +96,10 @@ impl Outcome {
     pub fn may_yet_be_covered(&self, voters: &Nodes) -> bool {
         let is_covered = self.claim.as_ref().is_some_and(|claim| covers(voters, claim));
         self.problem.is_some() || !(is_covered || self.connected.is_empty() || self.commits_wait())
+    }
+
+    fn in_sync(&self) -> usize {
+        self.claim.iter().flat_map(|claim| claim.nodes.intersection(&self.connected)).count()
     }
 
     fn copies_on_standbys(&self) -> usize {
@@ -191,6 +197,7 @@ mod tests {
         let waiting = outcome(any(1, "a"), claim(2, "ap"), gone(), gone());
         let strict = Outcome { wish: Wish { is_strict: true, ..ON }, ..waiting.clone() };
         let cancelled = Outcome { cancelled: Some(Cancelled { count: 3, last: Lsn(9) }), ..strict.clone() };
+        let disconnected = Outcome { connected: Nodes::new(), ..outcome(any(1, "a"), claim(2, "ap"), None, gone()) };
         for (outcome, words, reason) in [
             (outcome(any(1, "ab"), claim(2, "abp"), None, None), "2 of 2 in sync", None),
             (outcome(any(1, "a"), claim(2, "ap"), None, gone()), "1 of 2 in sync", None),
@@ -202,6 +209,7 @@ mod tests {
                 Some("by p alone: a (not connected), b"),
             ),
             (Outcome { problem: Some("no quorum".to_owned()), ..waiting }, "commits wait", Some("alone: no quorum")),
+            (disconnected, "0 of 2 in sync", Some("has disconnected")),
             (strict, "commits wait", Some("sync=strict needs 1 of a")),
             (cancelled, "commits wait, waits cancelled", Some("cancelled commits are visible")),
         ] {

@@ -14,7 +14,7 @@ use crate::instance::position::by_files;
 use crate::ocf::Request;
 use crate::policy::election::absence::came_back;
 use crate::policy::election::candidacy::{Disqualification, Objection, OnRecord, may_fetch, objection};
-use crate::policy::election::confirmed::lapses_at;
+use crate::policy::election::confirmed::{lapsed_at, lapses_at};
 use crate::policy::election::doubt::{Facts, doubts_in_minority, doubts_on_return};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::not_streaming::{Step, step};
@@ -132,8 +132,7 @@ impl<'a> Exclusion<'a> {
         }
         let timeline = self.timelines.own_timeline(deadline).known();
         let mut on_record = self.ledger.on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
-        let lapses_at = lapses_at(own, durable);
-        let is_judged = !on_record.lacks.contains_key(own) || lapses_at.is_some();
+        let is_judged = !on_record.lacks.contains_key(own) || lapses_at(own, durable).is_some();
         if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
             let lacks = self.record_doubt(own, came_back(own, &on_record), &on_record, deadline)?;
             // Only once, so that an administrator can reinstate the node.
@@ -144,7 +143,7 @@ impl<'a> Exclusion<'a> {
             log::info!(
                 "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
             );
-        } else if let Some(confirmed) = lapses_at.filter(|confirmed| self.has_reached(*confirmed, durable, deadline)) {
+        } else if let Some(confirmed) = lapsed_at(own, durable, || self.reached(durable, deadline)) {
             self.reinstate(own, &mut on_record, deadline)?;
             log::info!(
                 "{own} is no longer disqualified: the record of synchronous commits still names it, and it has the WAL \
@@ -171,9 +170,9 @@ impl<'a> Exclusion<'a> {
     }
 
     /// WAL of a manually created timeline does not count.
-    fn has_reached(&self, position: Position, durable: &Durable, deadline: Deadline) -> bool {
+    fn reached(&self, durable: &Durable, deadline: Deadline) -> Option<Position> {
         let found = by_files::vote(self.instance, deadline.at_most(TIME / 2));
-        self.lineage.limit_to_cluster_history(found, durable).reach().is_some_and(|reach| reach.position >= position)
+        Some(self.lineage.limit_to_cluster_history(found, durable).reach()?.position)
     }
 
     /// Keeps the last primary's timeline number from being reused. An administrator who gives up that primary removes

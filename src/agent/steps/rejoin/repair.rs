@@ -98,8 +98,7 @@ impl<'a> Repair<'a> {
         );
         let mut launching = Launching::default();
         self.relaunch.keep_to(&mut launching, wanted)?;
-        self.launch.launch_standby(Check::Nothing, launching)?;
-        Ok(Some(Condition::standby("starting", None)))
+        self.restart(launching)
     }
 
     /// Restarts a standby without its archive if only a hanging archive keeps it from following: PostgreSQL tries the
@@ -113,13 +112,32 @@ impl<'a> Repair<'a> {
         }
         let mut launching = Launching::default();
         self.relaunch.leave_archive(&mut launching)?;
+        self.restart(launching)
+    }
+
+    /// Restarts a standby that accepts no connections and never will, as it was started.
+    pub(crate) fn repair_closed(&self) -> Result<Option<Condition>, Failure> {
+        self.leave_foreign_timeline()?.map_or_else(|| self.drop_overrides_if_closed(), |done| Ok(Some(done)))
+    }
+
+    /// A slow archive delivers the foreign history only after the start has returned.
+    fn leave_foreign_timeline(&self) -> Result<Option<Condition>, Failure> {
+        let mut launching = Launching::default();
+        if !self.relaunch.leave_foreign_timeline(&mut launching)? {
+            return Ok(None);
+        }
+        self.restart(launching)
+    }
+
+    /// Starts a server that was stopped for a relaunch.
+    fn restart(&self, launching: Launching) -> Result<Option<Condition>, Failure> {
         self.launch.launch_standby(Check::Nothing, launching)?;
         Ok(Some(Condition::standby("starting", None)))
     }
 
     /// Drops the overrides of a standby that has replayed all its WAL and still accepts no connections. It may be
     /// waiting for the end of a transaction that only a later timeline contains.
-    pub(crate) fn drop_overrides_if_closed(&self) -> Result<Option<Condition>, Failure> {
+    fn drop_overrides_if_closed(&self) -> Result<Option<Condition>, Failure> {
         if options::overrides(self.instance).is_none() || !self.positions.is_replayed_but_closed() {
             return Ok(None);
         }
@@ -170,6 +188,9 @@ impl<'a> Repair<'a> {
     /// Repairs a rewound or cloned instance whose server would wait forever for WAL that the primary removed before
     /// sending it, or never had.
     pub(crate) fn repair_recovering(&self, marker: &Marker) -> Result<Option<Condition>, Failure> {
+        if let Some(condition) = self.leave_foreign_timeline()? {
+            return Ok(Some(condition));
+        }
         if !self.candidacy.note_stream(false) {
             return Ok(None);
         }

@@ -115,6 +115,10 @@ impl<'a> Launch<'a> {
                     recovery = None;
                     continue;
                 }
+                if self.relaunch.leave_foreign_timeline(&mut launched)? {
+                    recovery = None;
+                    continue;
+                }
                 let fetches = progress::fetches_for(self.instance).is_some();
                 let recovery = Recovery { waited: since.elapsed(), idle: watch.idle_for(), fetches };
                 if is_left_to_itself(recovery, time, self.deadline.remaining()) {

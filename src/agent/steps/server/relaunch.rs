@@ -2,6 +2,7 @@
 
 use super::overrides::Overrides;
 use super::shutdown::Shutdown;
+use super::target_timeline::TargetTimeline;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notebook, RelaunchNote};
@@ -77,6 +78,7 @@ pub(crate) struct Relaunch<'a> {
     deadline: Deadline,
     overrides: Overrides<'a>,
     shutdown: Shutdown<'a>,
+    target_timeline: TargetTimeline<'a>,
     timelines: Timelines<'a>,
 }
 
@@ -90,6 +92,7 @@ impl<'a> Relaunch<'a> {
             deadline: context.node.deadline,
             overrides: Overrides::new(context),
             shutdown: Shutdown::new(context),
+            target_timeline: TargetTimeline::new(context),
             timelines: Timelines::new(&context.node),
         }
     }
@@ -105,6 +108,12 @@ impl<'a> Relaunch<'a> {
     pub(crate) fn keep_to(&self, launching: &mut Launching, timeline: Timeline) -> Result<(), Failure> {
         launching.overrides = Some(Override::OnTimeline(timeline));
         self.stop_for_relaunch(launching)
+    }
+
+    /// Does so for a starting server that cannot find its checkpoint. Returns whether it did.
+    pub(crate) fn leave_foreign_timeline(&self, launching: &mut Launching) -> Result<bool, Failure> {
+        let Some(own) = self.target_timeline.misses_checkpoint() else { return Ok(false) };
+        self.keep_to(launching, own).map(|()| true)
     }
 
     /// The options with which a failed promotion had to start the server, as long as no node is promoted. Replay may

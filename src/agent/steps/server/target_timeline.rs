@@ -6,14 +6,15 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::instance::process::options;
-use crate::instance::wal::misleading;
+use crate::instance::files::control;
+use crate::instance::process::{options, progress};
+use crate::instance::wal::{misleading, timelines};
 use crate::instance::{Instance, Session};
-use crate::policy::lifecycle::target_timeline::ahead;
+use crate::policy::lifecycle::target_timeline::{ahead, hides_checkpoint};
 use crate::survey::node::ONE_LOOK;
 use crate::survey::position::Positions;
 use crate::sys::{Deadline, Pace};
-use crate::types::Timeline;
+use crate::types::{Lsn, Position, Timeline};
 
 /// Detects a server that targets an abandoned timeline.
 pub(crate) struct TargetTimeline<'a> {
@@ -53,5 +54,25 @@ impl<'a> TargetTimeline<'a> {
              current timeline"
         );
         Some(own.timeline)
+    }
+
+    /// The own timeline of a starting server, if it waits for its checkpoint on an abandoned one.
+    pub(crate) fn misses_checkpoint(&self) -> Option<Timeline> {
+        let fetched = misleading::fetched_before_recovery(self.instance, progress::age(self.instance)?);
+        if fetched.is_empty() || progress::fetches_for(self.instance).is_some() {
+            return None;
+        }
+        let control = control::read(self.instance, self.deadline.at_most(ONE_LOOK)).ok()?;
+        let checkpoint = Position { timeline: control.timeline, end: Lsn(control.checkpoint.0 + 1) };
+        let foreign = hides_checkpoint(checkpoint, &fetched)?;
+        let own = timelines::youngest_timeline(self.instance, &control);
+        (!options::keeps_to(self.instance, own)).then(|| {
+            log::warn!(
+                "the server waits for its checkpoint; restarting it on timeline {own} only: restore_command finds \
+                 {:08X}.history, of a timeline foreign to this instance",
+                foreign.0
+            );
+            own
+        })
     }
 }
