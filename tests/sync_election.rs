@@ -112,7 +112,7 @@ fn stop_with_unacknowledged_wal(trio: &Trio, restored: bool) {
     drop(waiting_commit(&trio.srv1, 2));
     trio.lose(&[&trio.srv1]);
     trio.call(&trio.srv1, "stop").run().expect_code(0);
-    assert!(trio.cluster.attributes.permanent("srv1", "left").starts_with("2 "), "{confirmed}");
+    assert!(trio.cluster.attributes.permanent("srv1", "left").starts_with("3 "), "{confirmed}");
     standbys.iter().for_each(|standby| standby.run_as_standby());
 }
 
@@ -179,6 +179,7 @@ fn with_disqualified_standbys(restored: bool) -> Trio {
     trio.parameters[0].1 = "strict";
     trio.await_claim("2 srv1,srv2,srv3");
     confirm_a_row(&trio, restored);
+    trio.call(&trio.srv2, "monitor").run().expect_code(0);
     trio.lose(&[&trio.srv2, &trio.srv3]);
     drop(waiting_commit(&trio.srv1, 2));
     trio.await_state("primary, commits wait");
@@ -227,13 +228,10 @@ fn a_disqualification_lapses_for_a_standby_that_commits_waited_for_unless_it_has
 
 #[test]
 fn no_reader_sees_a_row_that_only_the_candidate_has() {
-    let mut trio = Trio::in_sync();
-    trio.parameters.push(("follow", "promoted"));
-    trio.cluster.attributes.set_address("srv2", trio.srv2.sockets.to_str().unwrap());
+    let trio = with_gate();
     only_srv2_has_the_row(&trio);
     let startup = await_titled(&trio.srv3.data, "postgres: startup");
     // Without its startup process, srv3 starts no receiver.
-    trio.parameters[0].1 = "strict";
     signal(startup, Signal::SIGSTOP);
     trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(1).expect_reason("srv3 did not fetch it in time");
     signal(startup, Signal::SIGCONT);
@@ -304,4 +302,73 @@ fn leaving_strict_without_standbys_leaves_a_primary() {
         lists.iter().fold(call, |call, list| call.meta(&format!("notify_{list}_uname"), "srv1")).run().expect_code(0);
         assert_eq!(trio.claim(), claim);
     }
+}
+
+/// A firewall keeps the standbys from a node that was never the primary before.
+#[test]
+fn a_primary_that_no_standby_has_ever_reached_keeps_nobody_from_promotion() {
+    for is_stopped in [true, false] {
+        let mut trio = Trio::in_sync();
+        trio.parameters[0].1 = "strict";
+        trio.srv1.stop_fast();
+        trio.cluster.take_address_away();
+        trio.cluster.attributes.lose_all_of("srv1");
+        trio.srv1.run_as_standby();
+        trio.promote(&[&trio.srv2, &trio.srv1, &trio.srv3]).expect_code(0);
+        trio.cluster.attributes.set_promoted(&["srv2"]);
+        let monitor = trio.call(&trio.srv2, "monitor");
+        monitor.run().expect_code(8);
+        if is_stopped {
+            trio.call(&trio.srv2, "stop").run().expect_code(0);
+        } else {
+            change_notes(&trio.srv2, |notes| notes["missing"] = serde_json::json!({"srv1": 0, "srv3": 0}));
+            monitor.run().expect_code(8);
+            assert_ne!(trio.cluster.attributes.permanent("srv1", "lacks"), "");
+            trio.srv2.crash();
+        }
+        trio.cluster.attributes.set_promoted(&[]);
+        trio.cluster.attributes.set_running(&["srv1", "srv3"]);
+        trio.cluster.attributes.lose_all_of("srv2");
+        trio.promote(&[&trio.srv1, &trio.srv3]).expect_code(0);
+    }
+}
+
+/// Under `strict`, with `follow=promoted`.
+fn with_gate() -> Trio {
+    let mut trio = Trio::in_sync();
+    trio.parameters = vec![("sync", "strict"), ("follow", "promoted")];
+    trio.cluster.attributes.set_address("srv2", trio.srv2.sockets.to_str().unwrap());
+    trio
+}
+
+#[test]
+fn the_loss_of_the_agents_session_does_not_open_the_gate() {
+    let trio = with_gate();
+    only_srv2_has_the_row(&trio);
+    signal(await_titled(&trio.srv3.data, "postgres: startup"), Signal::SIGSTOP);
+    let end_it = "select count(pg_terminate_backend(pid)) from pg_stat_activity \
+        where pid <> pg_backend_pid() and query like '%as waiters%'";
+    std::thread::scope(|scope| {
+        scope.spawn(|| wait_until("the gate", || trio.srv2.sql(end_it) != "0"));
+        trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(1).expect_reason("srv3 did not fetch it in time");
+    });
+}
+
+/// It needs a primary to be cloned from.
+#[test]
+fn the_gate_does_not_wait_for_a_voter_whose_wal_is_gone() {
+    let trio = with_gate();
+    trio.srv3.stop_fast();
+    trio.srv2.sql("alter system set wal_keep_size = 0");
+    trio.srv2.sql("select pg_reload_conf()");
+    for _ in 0..3 {
+        trio.srv1.sql("select pg_switch_wal()");
+        trio.srv1.sql("checkpoint");
+        trio.srv1.sql("set synchronous_commit = remote_apply; insert into rows values (1)");
+        trio.srv2.sql("checkpoint");
+    }
+    trio.lose(&[&trio.srv1]);
+    trio.srv3.run_as_standby();
+    let answer = trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(0);
+    assert_eq!(answer.logged("too few standbys can fetch it now"), 1, "{answer:#?}");
 }

@@ -366,6 +366,9 @@ impl Notes {
     }
 }
 
+/// The text that was last read or written, with its meaning. A monitor loads the notes a dozen times.
+static LAST: Mutex<Option<(String, Notes)>> = Mutex::new(None);
+
 /// The file in which the notes of one resource are kept.
 #[derive(Debug)]
 pub(super) struct Notebook {
@@ -379,8 +382,6 @@ impl Notebook {
 
     /// Reads the notes; missing ones are empty.
     pub(crate) fn load(&self) -> Notes {
-        // Cached, because a monitor loads the notes a dozen times.
-        static LAST: Mutex<Option<(String, Notes)>> = Mutex::new(None);
         let text = read_text(&self.path).unwrap_or_default();
         let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(before, _)| *before != text);
@@ -445,7 +446,9 @@ impl Notebook {
         let temporary = self.path.with_extension(format!("{}.tmp", std::process::id()));
         let _ = fs::remove_file(&temporary);
         let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
-        file.write_all(&serde_json::to_vec(notes)?)?;
+        let text = serde_json::to_string(notes)?;
+        file.write_all(text.as_bytes())?;
+        *LAST.lock().unwrap_or_else(PoisonError::into_inner) = Some((text, notes.clone()));
         fs::rename(&temporary, &self.path)
     }
 }

@@ -5,6 +5,7 @@
 //! |---|---|---|
 //! | `pgbaton-<resource>-left` | `1 <timeline> <lsn> <time> [<system identifier>]` | final position: the node was stopped, and has the WAL record that begins there |
 //! | the same | `2 <timeline> <lsn> <time> <system identifier> <lsn>` | the same of a primary, whose synchronous standbys had confirmed its WAL up to the second LSN |
+//! | the same | `3`, the same, and `<timeline>` | with the timeline of that LSN; without it, a reader demands no less WAL of a candidate |
 //! | the same | `1 <timeline> <lsn> given-up` | an administrator has given up the node's WAL up to there |
 //! | `pgbaton-<resource>-lacks` | `1 <timeline or -> <lsn or -> <time> <why>` | disqualification: the node lacks what was written after that position |
 //!
@@ -72,8 +73,7 @@ fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
                 }
                 Some(at) => {
                     let system = value.split_whitespace().nth(4).and_then(|word| word.parse().ok());
-                    let confirmed = value.split_whitespace().nth(5).and_then(|word| word.parse().ok());
-                    durable.confirmed.extend(confirmed.map(|end| (node.clone(), Position { end, ..at })));
+                    durable.confirmed.extend(confirmed(value, at).map(|confirmed| (node.clone(), confirmed)));
                     durable.final_positions.push((node, at, system));
                 }
                 None => {}
@@ -108,11 +108,16 @@ pub fn begin_writing_final_position(
     write_permanent(&left_name(cluster), node, value.as_deref())
 }
 
-/// A position that was confirmed on another timeline is from an earlier time as a primary, and is left out.
+fn confirmed(text: &str, left: Position) -> Option<Position> {
+    let mut words = text.split_whitespace().skip(5);
+    let end = words.next()?.parse().ok()?;
+    Some(Position { end, timeline: words.next().map_or(Some(left.timeline), |word| word.parse().ok())? })
+}
+
 fn final_position_text(at: Position, system: Option<SystemId>, confirmed: Option<Position>) -> String {
     let common = format!("{} {} {}", at.timeline, at.end, utc_now());
-    match (system, confirmed.filter(|confirmed| confirmed.timeline == at.timeline)) {
-        (Some(system), Some(confirmed)) => format!("2 {common} {system} {}", confirmed.end),
+    match (system, confirmed) {
+        (Some(system), Some(confirmed)) => format!("3 {common} {system} {} {}", confirmed.end, confirmed.timeline),
         (Some(system), None) => format!("1 {common} {system}"),
         (None, _) => format!("1 {common}"),
     }
@@ -287,10 +292,11 @@ mod tests {
     }
 
     #[test]
-    fn a_confirmed_position_is_kept_only_with_its_timeline_and_database() {
+    fn a_confirmed_position_is_kept_only_with_its_database() {
         let on = |timeline, end| Position { timeline: Timeline(timeline), end: Lsn(end) };
+        assert_eq!(confirmed("2 3 0/9 noon 7 0/5", on(3, 9)), Some(on(3, 5)));
         for (system, confirmed, is_kept) in
-            [(Some(SystemId(7)), on(3, 5), true), (Some(SystemId(7)), on(2, 5), false), (None, on(3, 5), false)]
+            [(Some(SystemId(7)), on(3, 5), true), (Some(SystemId(7)), on(2, 5), true), (None, on(3, 5), false)]
         {
             let value = final_position_text(on(3, 9), system, Some(confirmed));
             let pair = format!("<nvpair name='pgbaton-pgsql-left' value='{value}'/>");

@@ -12,6 +12,9 @@
 //! [`flaws`] removes one rule at a time, and expects a counterexample. `--nocapture` prints these, and the numbers of
 //! states.
 //!
+//! The elections know no final positions and, outside of [`copies`], no disqualifications. So the record alone is shown
+//! to suffice, which is what lets those two objections lapse.
+//!
 //! Not modelled: time, the order of names under `FIRST`, and a write that is in flight when the ring breaks.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]

@@ -32,7 +32,7 @@ pub fn terminate_blocking_clients(
     if !replay_waits_for_clients(instance) {
         return Ok(0);
     }
-    let own = session.map(|session| session.backend(deadline)).transpose()?;
+    let own = session.map(|session| session.backend_and_role(deadline)).transpose()?.map(|(pid, _)| pid);
     let processes = processes::of(instance);
     let is_in_the_way = |pid: &i32| Some(*pid) != own && is_client(&title(*pid));
     let clients: Vec<_> = processes.all().into_iter().filter(is_in_the_way).collect();

@@ -11,6 +11,7 @@ use crate::instance::files::pidfile::{self, PidFile};
 use crate::instance::process::processes;
 use crate::policy::login::address::{Place, places};
 use crate::sys::Deadline;
+use crate::types::Role;
 
 /// Connects to this instance's server.
 ///
@@ -18,15 +19,17 @@ use crate::sys::Deadline;
 /// When there is no connection at the deadline.
 pub fn connect(instance: &Instance, deadline: Deadline) -> Result<Session, SqlError> {
     connect_by(instance, pidfile::read(instance).as_ref(), &instance.parameters.pgdatabase, deadline)
+        .map(|(session, _)| session)
 }
 
-/// Like [`connect`], with a `postmaster.pid` that was already read, and to the given database.
+/// Like [`connect`], with a `postmaster.pid` that was already read, and to the given database. Also returns the
+/// server's role.
 pub(super) fn connect_by(
     instance: &Instance,
     file: Option<&PidFile>,
     database: &str,
     deadline: Deadline,
-) -> Result<Session, SqlError> {
+) -> Result<(Session, Role), SqlError> {
     let places = where_to_ask(instance, file);
     let mut problem = None;
     for (number, place) in places.iter().enumerate() {
@@ -36,9 +39,9 @@ pub(super) fn connect_by(
         let found =
             session::log_in(instance, place, database, part).and_then(|session| proven(instance, place, session, part));
         match found {
-            Ok(session) => {
+            Ok(found) => {
                 remark_on_other_place(instance, place, file);
-                return Ok(session);
+                return Ok(found);
             }
             Err(error) if place.is_certain && is_final(&error) => return Err(error),
             Err(error) if problem.is_none() || place.is_certain => problem = Some(error),
@@ -75,11 +78,16 @@ fn where_to_ask(instance: &Instance, file: Option<&PidFile>) -> Vec<Place> {
 
 /// Checks that a session leads to this instance. Unless the address is certain, the backend must be a process of this
 /// data directory.
-fn proven(instance: &Instance, place: &Place, session: Session, deadline: Deadline) -> Result<Session, SqlError> {
-    let backend = session.backend(deadline)?;
+fn proven(
+    instance: &Instance,
+    place: &Place,
+    session: Session,
+    deadline: Deadline,
+) -> Result<(Session, Role), SqlError> {
+    let (backend, role) = session.backend_and_role(deadline)?;
     let processes = processes::of(instance);
     let is_ours = if place.is_certain { !processes.is_strangers(backend) } else { processes.is_server(backend) };
-    if is_ours { Ok(session) } else { Err(SqlError::Stranger(format!("{}:{}", place.host, place.port))) }
+    if is_ours { Ok((session, role)) } else { Err(SqlError::Stranger(format!("{}:{}", place.host, place.port))) }
 }
 
 /// Remarks if the server listens elsewhere than configured. It may listen in several directories, of which

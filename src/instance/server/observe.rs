@@ -13,7 +13,7 @@ use crate::instance::process::procfs::{is_suspended, postmaster_among};
 use crate::policy::login::refusal::other_database;
 use crate::policy::login::unanswered::{Attempt, Diagnosis, diagnose};
 use crate::sys::Deadline;
-use crate::types::{PostmasterStatus, Role, State};
+use crate::types::{PostmasterStatus, State};
 
 /// What was found, with the connection if there is one.
 #[derive(Debug)]
@@ -64,21 +64,10 @@ fn ask(instance: &Instance, postmaster: i32, file: Option<&PidFile>, deadline: D
     if matches!(status, PostmasterStatus::Starting | PostmasterStatus::Standby) {
         return Observation::without_session(State::Starting);
     }
-    match ask_in(instance, &instance.parameters.pgdatabase, file, deadline) {
+    match connect::connect_by(instance, file, &instance.parameters.pgdatabase, deadline) {
         Ok((session, role)) => Observation { state: State::Running(role), session: Some(session) },
         Err(error) => Observation::without_session(without_answer(instance, status, error, file, deadline)),
     }
-}
-
-fn ask_in(
-    instance: &Instance,
-    database: &str,
-    file: Option<&PidFile>,
-    deadline: Deadline,
-) -> Result<(Session, Role), SqlError> {
-    let session = connect::connect_by(instance, file, database, deadline)?;
-    let role = if session.is_in_recovery(deadline)? { Role::Standby } else { Role::Primary };
-    Ok((session, role))
 }
 
 /// The state of a server whose postmaster is alive but gave no answer.
@@ -113,7 +102,7 @@ fn without_answer(
 /// The state of a server that reports it cannot work. Trying another database shows whether only one is affected.
 fn failing(instance: &Instance, why: &str, file: Option<&PidFile>, deadline: Deadline) -> State {
     let another = other_database(&instance.parameters.pgdatabase);
-    match ask_in(instance, another, file, shortly(deadline)) {
+    match connect::connect_by(instance, file, another, shortly(deadline)) {
         Ok((_, role)) => State::Restricted { role, why: why.to_owned() },
         Err(_) => State::Silent {
             was: control::role_by_files(instance, shortly(deadline)),

@@ -20,7 +20,7 @@ use crate::instance::process::processes;
 use crate::policy::login::address::Place;
 use crate::policy::settings::Settings;
 use crate::sys::Deadline;
-use crate::types::Gather;
+use crate::types::{Gather, Role};
 
 /// The time allowed for the server's first reply after a failed connection, even if the deadline has passed.
 const FIRST_REPLY: Duration = Duration::from_millis(500);
@@ -184,13 +184,17 @@ impl Session {
         }
     }
 
-    /// The server process of this session.
+    /// The server process of this session, and the server's role. Every monitor needs both, so they share a query.
     ///
     /// # Errors
     /// As [`Session::query`].
-    pub(super) fn backend(&self, deadline: Deadline) -> Result<i32, SqlError> {
-        let pid = self.value("select pg_backend_pid()", deadline)?.and_then(|pid| pid.parse().ok());
-        pid.ok_or_else(|| SqlError::Broken("pg_backend_pid() returned no usable result".to_owned()))
+    pub(super) fn backend_and_role(&self, deadline: Deadline) -> Result<(i32, Role), SqlError> {
+        let row = self.row("select pg_backend_pid() as pid, pg_is_in_recovery() as recovers", deadline)?;
+        match row.as_ref().and_then(|row| row.get("pid").zip(row.text("recovers"))) {
+            Some((pid, "t")) => Ok((pid, Role::Standby)),
+            Some((pid, "f")) => Ok((pid, Role::Primary)),
+            other => Err(SqlError::Broken(format!("pg_backend_pid() and pg_is_in_recovery() answered {other:?}"))),
+        }
     }
 
     fn receive(&self, deadline: Deadline) -> Result<Vec<Row>, SqlError> {

@@ -31,16 +31,19 @@ pub fn ahead(own: Position, younger: &[Stretch]) -> Option<Timeline> {
 /// A server that finds its checkpoint begins its recovery, or exits, this soon after it has fetched a history.
 const TO_BEGIN: Duration = Duration::from_secs(1);
 
+/// While `restore_command` runs it may be fetching the other histories; but a slow one may run without a pause.
+const TO_FETCH: Duration = Duration::from_secs(10);
+
 /// The abandoned timeline of a server that has `fetched` these histories, each so long ago, and not begun its recovery.
 /// It looks for its `checkpoint` only in the files of its target's history (`XLogFileReadAnyTLI`), and as a standby it
 /// waits for them without end.
 #[must_use]
-pub fn hides_checkpoint(checkpoint: Position, fetched: &[(History, Duration)]) -> Option<Timeline> {
+pub fn hides_checkpoint(checkpoint: Position, fetched: &[(History, Duration)], fetches: bool) -> Option<Timeline> {
     let is_foreign = |history: &History| {
         history.last().timeline > checkpoint.timeline && history.timeline_at(checkpoint.end) != checkpoint.timeline
     };
-    let found = fetched.iter().find(|(history, age)| *age >= TO_BEGIN && is_foreign(history));
-    found.map(|(history, _)| history.last().timeline)
+    let (target, age) = fetched.iter().max_by_key(|(history, _)| history.last().timeline)?;
+    (*age >= if fetches { TO_FETCH } else { TO_BEGIN } && is_foreign(target)).then(|| target.last().timeline)
 }
 
 #[cfg(test)]
@@ -71,13 +74,15 @@ mod tests {
         for (history, seconds, expected) in [
             ("1@0/0 2@0/50 3@0/80", 1, Some(3)),
             ("1@0/0 3@0/200", 1, Some(3)),
+            ("1@0/0 3@0/200", 10, Some(3)),
             ("1@0/0 2@0/50 3@0/80", 0, None),
             ("1@0/0 2@0/50 3@0/200", 1, None),
             ("1@0/0 2@0/50", 1, None),
         ] {
             let fetched = [(history.parse().unwrap(), Duration::from_secs(seconds))];
             let checkpoint = Position { timeline: Timeline(2), end: Lsn(0x100) };
-            assert_eq!(hides_checkpoint(checkpoint, &fetched), expected.map(Timeline), "{history}");
+            assert_eq!(hides_checkpoint(checkpoint, &fetched, false), expected.map(Timeline), "{history}");
+            assert_eq!(hides_checkpoint(checkpoint, &fetched, true).is_some(), seconds == 10, "{history}");
         }
     }
 }

@@ -8,9 +8,9 @@
 //! |---|---|
 //! | enough have all of its WAL | goes ahead |
 //! | enough would, once they have fetched it | waits for them |
-//! | are too few | goes ahead with a warning: others may need a primary to be rewound or cloned from |
+//! | are too few, without those that are unfit or lack WAL that the candidate has removed | goes ahead with a warning: others may need a primary to be rewound or cloned from |
 
-use crate::types::{Claim, NodeName, Position, Vote};
+use crate::types::{Claim, Lsn, NodeName, Position, Vote};
 
 /// What the candidate waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,19 +23,19 @@ pub enum Gate {
     Unattainable,
 }
 
-/// Decides for a candidate at `ours`, by the votes of the others.
+/// Decides for a candidate at `ours`, by the votes of the others. Where its `oldest` WAL begins is asked only if needed.
 #[must_use]
-pub fn gate(claim: &Claim, ours: Position, votes: &[(NodeName, Vote)]) -> Gate {
+pub fn gate(claim: &Claim, ours: Position, votes: &[(NodeName, Vote)], oldest: impl FnOnce() -> Option<Lsn>) -> Gate {
     let known = votes.iter().filter_map(|(node, vote)| Some((node, vote.reach()?)));
     let needed = (claim.copies - 1).saturating_sub(known.clone().filter(|(_, reach)| reach.position >= ours).count());
-    let behind = known.filter(|(_, reach)| reach.position < ours && reach.unfit.is_none());
-    let behind = behind.filter(|(_, reach)| reach.position.timeline == ours.timeline);
-    let behind: Vec<_> = behind.map(|(node, _)| node.clone()).collect();
-    match needed {
-        0 => Gate::Open,
-        needed if needed <= behind.len() => Gate::Awaits(needed, behind),
-        _ => Gate::Unattainable,
+    if needed == 0 {
+        return Gate::Open;
     }
+    let oldest = oldest();
+    let behind = known.filter(|(_, reach)| reach.position < ours && reach.unfit.is_none());
+    let behind = behind.filter(|(_, reach)| reach.position.timeline == ours.timeline && Some(reach.end()) >= oldest);
+    let behind: Vec<_> = behind.map(|(node, _)| node.clone()).collect();
+    if needed <= behind.len() { Gate::Awaits(needed, behind) } else { Gate::Unattainable }
 }
 
 /// Whether a voter streams from the candidate before the promotion. Only on a common timeline can that lead it nowhere
@@ -51,7 +51,7 @@ pub fn attaches(own: &Vote, candidate: &Vote) -> bool {
 mod tests {
     use super::super::target::tests::{claim, node, nodes};
     use super::*;
-    use crate::types::{Lsn, Timeline};
+    use crate::types::Timeline;
 
     fn at(timeline: u32, end: u64) -> Vote {
         Vote::At(Position { timeline: Timeline(timeline), end: Lsn(end) }.into())
@@ -65,9 +65,10 @@ mod tests {
             (2, at(2, 9), at(2, 5), Gate::Open),
             (2, at(2, 5), at(2, 5), Gate::Awaits(1, nodes("ab"))),
             (3, at(2, 9), at(2, 5), Gate::Awaits(1, nodes("b"))),
+            (2, at(2, 4), at(2, 5), Gate::Awaits(1, nodes("b"))),
             (2, at(1, 5), Vote::Void, Gate::Unattainable),
         ] {
-            assert_eq!(gate(&claim(copies, "abq"), ours, &[(node("a"), a), (node("b"), b)]), expected);
+            assert_eq!(gate(&claim(copies, "abq"), ours, &[(node("a"), a), (node("b"), b)], || Some(Lsn(5))), expected);
         }
     }
 

@@ -10,7 +10,7 @@ use super::sending::Look;
 use super::standbys::Track;
 use super::waits::{Cancelled, Waits};
 use crate::policy::election::durable::Durable;
-use crate::types::{Claim, Gather, NodeName, Nodes, Position, Recorded, Timeline};
+use crate::types::{Claim, Gather, Lsn, NodeName, Nodes, Position, Recorded, Timeline};
 
 /// A change is dated back to the previous look, but by no more than the usual interval of a monitor.
 const INTERVAL_MS: u64 = 2000;
@@ -42,6 +42,8 @@ pub struct Memory {
     pub has_record: bool,
     /// How far the standbys have confirmed the WAL under a claim of several copies; `None` once commits do not wait.
     pub confirmed: Option<Position>,
+    /// Where the WAL ended at the election. What a standby reports up to there is of earlier timelines.
+    fork: Option<Lsn>,
     /// The complaint that was last logged.
     pub logged: Option<String>,
     /// What else weakens synchronous commits.
@@ -81,13 +83,17 @@ impl Memory {
     /// Takes in what the standbys have confirmed at a look on this timeline; `kept` is the claim that the setting keeps.
     pub fn note_confirmed(&mut self, look: &Look, timeline: Option<Timeline>, kept: Option<&Claim>) {
         let is_claimed = kept.is_some_and(|claim| claim.copies > 1);
-        let now = timeline.zip(look.confirmed_end()).map(|(timeline, end)| Position { timeline, end });
+        let end = look.confirmed_end().filter(|end| Some(*end) > self.fork);
+        let now = timeline.zip(end).map(|(timeline, end)| Position { timeline, end });
         self.confirmed = self.confirmed.max(now.filter(|_| is_claimed)).filter(|_| look.makes_commits_wait());
     }
 
-    /// Forgets all before a promotion, except what was confirmed: the promotion may fail, and the node be stopped.
-    pub fn begin_anew(&mut self) {
-        *self = Memory { confirmed: self.confirmed, ..Memory::default() };
+    /// Forgets all before a promotion at `ours`. No standby may ever reach the new primary, so that position stands in for
+    /// what was confirmed. The last primary knows better: its WAL may end in commits that still waited.
+    pub fn begin_anew(&mut self, ours: Position, claim: Option<&Claim>, was_last_primary: bool) {
+        let confirmed = self.confirmed.filter(|_| was_last_primary).unwrap_or(ours);
+        let confirmed = claim.filter(|claim| claim.copies > 1).map(|_| confirmed);
+        *self = Memory { confirmed, fork: Some(ours.end), ..Memory::default() };
     }
 
     /// Takes in the configuration, which a monitor has read for another reason. What has changed is read again.
@@ -132,6 +138,32 @@ impl Memory {
         self.leaving.retain(|node, _| !nodes.contains(node));
         for (_, track) in self.tracks.iter_mut().filter(|(node, _)| nodes.contains(node)) {
             track.identity = track.identity.clone().renewed();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::sending::tests::{look, sender};
+    use super::super::target::tests::{any, claim};
+    use super::*;
+
+    fn on(timeline: u32, end: u64) -> Position {
+        Position { timeline: Timeline(timeline), end: Lsn(end) }
+    }
+
+    #[test]
+    fn the_election_stands_in_until_a_standby_has_passed_the_fork() {
+        for (copies, was_last, replayed, expected) in [
+            (2, false, 50, Some(on(1, 50))),
+            (2, false, 51, Some(on(2, 51))),
+            (2, true, 40, Some(on(1, 30))),
+            (1, true, 51, None),
+        ] {
+            let (mut memory, claim) = (Memory { confirmed: Some(on(1, 30)), ..Memory::default() }, claim(copies, "ap"));
+            memory.begin_anew(on(1, 50), Some(&claim), was_last);
+            memory.note_confirmed(&look(&any(1, "a"), 99, &[sender("a", replayed)]), Some(Timeline(2)), Some(&claim));
+            assert_eq!(memory.confirmed, expected, "{copies} {was_last} {replayed}");
         }
     }
 }

@@ -123,12 +123,11 @@ pub fn plan(facts: Facts<'_>) -> Plan {
     }
 }
 
-/// The oldest commit that the standbys have held up for so long. One that waits for its replay counts only if the
-/// server's own configuration asks for that: any session can, and can hold up the replay, too.
+/// The oldest commit that the standbys have held up for so long.
 fn held_up(facts: Facts<'_>, span: Duration) -> Option<Lsn> {
     let Facts { look, memory, now, .. } = facts;
-    let by_flush = look.setting().filter(|setting| setting.count > 0 && memory.warning.commit.1 != "remote_apply");
-    let is_held_up = |commit: &Lsn| by_flush.as_ref().is_none_or(|setting| !look.has_copies(setting, *commit));
+    let setting = look.setting().filter(|setting| setting.count > 0);
+    let is_held_up = |commit: &Lsn| setting.as_ref().is_none_or(|setting| !look.has_copies(setting, *commit));
     memory.waits.overdue(span, now).filter(is_held_up).min()
 }
 

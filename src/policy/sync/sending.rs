@@ -13,6 +13,9 @@ pub struct Look {
     pub names: String,
     /// The agent has taken that setting over.
     pub is_managed: bool,
+    /// The server's own `synchronous_commit` is `remote_apply`. The agent's session overrides that setting, so this is
+    /// filled in from the notes.
+    pub awaits_replay: bool,
     /// The WAL senders.
     pub senders: Vec<Sender>,
     /// The commits that wait for a standby, each by a text that identifies it, with its position if that is shown.
@@ -34,6 +37,8 @@ pub struct Sender {
     pub replayed: Option<Lsn>,
     /// It takes itself to be named in the setting. It learns of a change only when it reads the configuration.
     pub is_named: bool,
+    /// Under `FIRST`, commits wait for this very sender. One that hangs may have that place by an earlier setting.
+    pub is_needed: bool,
     /// The receiver's address.
     pub host: String,
     /// The time of its last reply, in milliseconds by its own clock.
@@ -165,13 +170,22 @@ impl Look {
         self.senders.iter().filter(|sender| sender.is_named && sender.flushed >= Some(commit)).count()
     }
 
-    /// Whether the standbys have flushed what a commit at this position waits for.
+    /// Up to where a standby has done what commits wait for. Its replay counts only if the server's own configuration
+    /// asks for that: any session can, and can hold up the replay, too.
+    #[must_use]
+    pub fn progress(&self, sender: &Sender) -> Option<Lsn> {
+        if self.awaits_replay { sender.replayed } else { sender.flushed }
+    }
+
+    /// Whether the standbys have done what a commit at this position waits for.
     #[must_use]
     pub fn has_copies(&self, setting: &StandbyNames, commit: Lsn) -> bool {
         let senders = setting.names.iter().filter_map(|node| self.sender(node));
         let streaming = senders.filter(|sender| sender.state == SenderState::Streaming);
         let asked = streaming.take(if setting.method == SyncMethod::First { setting.count } else { usize::MAX });
-        asked.filter(|sender| sender.flushed >= Some(commit)).count() >= setting.count
+        let has_it = |sender: &Sender| self.progress(sender) >= Some(commit);
+        asked.filter(|sender| has_it(sender)).count() >= setting.count
+            && self.senders.iter().filter(|sender| sender.is_needed).all(has_it)
     }
 
     /// Whether enough standbys of the setting are connected to confirm a commit.
@@ -216,6 +230,7 @@ pub(super) mod tests {
             flushed: at,
             replayed: at,
             is_named: true,
+            is_needed: false,
             host: String::new(),
             replied: Some(0),
         }
@@ -223,7 +238,7 @@ pub(super) mod tests {
 
     pub(in crate::policy) fn look(setting: &StandbyNames, end: u64, senders: &[Sender]) -> Look {
         let (names, senders) = (setting.to_string(), senders.to_vec());
-        Look { end: Some(Lsn(end)), names, is_managed: true, senders, waiters: BTreeMap::new() }
+        Look { end: Some(Lsn(end)), names, is_managed: true, awaits_replay: false, senders, waiters: BTreeMap::new() }
     }
 
     #[test]

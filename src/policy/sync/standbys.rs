@@ -7,10 +7,11 @@
 //! | is named, has no sender, and Pacemaker knows that its instance is stopped | no |
 //! | the same with a sender that lacks a commit which has stalled: a fenced node's connection lingers | no |
 //! | is named, and has had no sender for `sync_timeout` | no |
-//! | a commit has waited for `sync_timeout`, and the node lacks it or is still catching up; if all have flushed it: has not replayed it | no |
+//! | a commit has waited for `sync_timeout`, and the node lacks it or is still catching up; under `remote_apply`: has not replayed it | no |
 //! | is named, and has been far behind for `sync_timeout` while enough others are not | no |
 //! | is named | yes |
 //! | has no instance that Pacemaker knows of | no |
+//! | has not replayed what the previous monitor saw, under `remote_apply` | no |
 //! | streams, is not far behind, and has replayed what existed when it connected | yes; after a loss only when it has streamed for a while |
 //!
 //! The replay shows that a rewound standby is consistent. The while is 5 s, and doubles with every loss up to a minute.
@@ -30,6 +31,9 @@ use crate::types::{Gather, Lsn, NodeName, Nodes, Rank, SenderState, StandbyNames
 /// A standby that lacks more bytes than this is far behind.
 const FAR: u64 = 16 << 20;
 
+/// Looks that are closer together are those of one monitor.
+const BETWEEN_MARKS: Duration = Duration::from_secs(1);
+
 /// A loss is forgiven after this long without another.
 const FORGIVEN: Duration = Duration::from_secs(600);
 
@@ -37,11 +41,15 @@ const FORGIVEN: Duration = Duration::from_secs(600);
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Track {
-    /// Its sender's process, and the end of WAL when that was first seen or last failed.
+    /// Its sender's process, and the WAL that it has to replay before it counts.
     sender: Option<(i32, Lsn)>,
     /// Since when it has had that sender, or none.
     since: u64,
     far_since: Option<u64>,
+    /// The end of WAL that the latest monitor saw, and when.
+    mark: Option<(Lsn, u64)>,
+    /// It had not replayed the mark before that one.
+    trails: bool,
     /// Whether that sender is the node's.
     pub identity: Identity,
     losses: u32,
@@ -60,17 +68,24 @@ impl Track {
             track.identity = track.identity.renewed();
         }
         track.far_since = sender.is_some_and(|sender| is_far(sender, end)).then(|| track.far_since.unwrap_or(now));
+        if track.mark.is_none_or(|(_, at)| has_lasted(at, BETWEEN_MARKS, now)) {
+            track.trails = sender.and_then(|sender| sender.replayed) < track.mark.map(|(mark, _)| mark);
+            track.mark = Some((end, now));
+        }
         if has_lasted(track.lost_at, FORGIVEN, now) {
             track.losses = 0;
         }
         track
     }
 
-    /// Notes that the standby was dropped through its own fault when the WAL ended at `end`.
-    pub fn note_loss(&mut self, end: Lsn, now: u64) {
-        self.sender = self.sender.map(|(pid, _)| (pid, end));
-        self.since = if self.sender.is_some() { now } else { self.since };
-        (self.losses, self.lost_at) = (self.losses.saturating_add(1), now);
+    /// Notes that the standby was dropped. Its sender may be that of a connection that has died, so it has to report
+    /// the `barrier`, which is later WAL.
+    pub fn note_dropped(&mut self, why: &Out, barrier: Lsn, now: u64) {
+        self.sender = self.sender.map(|(pid, _)| (pid, barrier));
+        if why.is_loss() {
+            self.since = if self.sender.is_some() { now } else { self.since };
+            (self.losses, self.lost_at) = (self.losses.saturating_add(1), now);
+        }
     }
 
     /// Whether to find out if the receiver is this node's standby.
@@ -111,8 +126,7 @@ pub enum Out {
 
 impl Out {
     /// Whether the standby failed, as opposed to being taken out.
-    #[must_use]
-    pub fn is_loss(&self) -> bool {
+    fn is_loss(&self) -> bool {
         matches!(self, Out::Stopped | Out::Missing | Out::HoldsUp | Out::Behind)
     }
 
@@ -212,6 +226,7 @@ fn standing(node: &NodeName, track: &Track, facts: Facts<'_>) -> Option<Out> {
         Connection::One(sender) if is_named => holds_up(sender, facts).then_some(Out::HoldsUp),
         // It may be another node, restored from a backup of this one.
         Connection::One(_) if is_stopped => Some(Out::Stopped),
+        Connection::One(_) if facts.look.awaits_replay && track.trails => Some(Out::Joining),
         Connection::One(sender) => {
             let is_ready = has_caught_up(sender, track) && has_lasted(track.since, track.probation(), facts.now);
             (!is_ready).then_some(Out::Joining)
@@ -230,13 +245,10 @@ fn will_do(node: &NodeName, track: &Track, facts: Facts<'_>) -> bool {
     }
 }
 
-/// A commit that all have flushed waits for its replay (`remote_apply`).
 fn holds_up(sender: &Sender, facts: Facts<'_>) -> bool {
     let Some(commit) = facts.overdue else { return false };
-    let all_have_flushed = facts.look.holders(facts.named, commit).len() == facts.named.len();
-    let progress = if all_have_flushed { sender.replayed } else { sender.flushed };
     // A sender that is catching up releases no commit (`SyncRepReleaseWaiters`).
-    progress < Some(commit) || sender.state != SenderState::Streaming
+    facts.look.progress(sender) < Some(commit) || sender.state != SenderState::Streaming
 }
 
 fn has_caught_up(sender: &Sender, track: &Track) -> bool {

@@ -7,6 +7,7 @@ use super::*;
 struct Primary {
     is_strict: bool,
     hands_over: bool,
+    awaits_replay: bool,
     named: &'static str,
     tracks: BTreeMap<NodeName, Track>,
     ranks: BTreeMap<NodeName, Rank>,
@@ -24,7 +25,7 @@ impl Primary {
     /// The standings of `a` and `b` at a look after so many seconds, two after the previous one.
     fn at(&mut self, seconds: u64, end: u64, senders: &[Sender]) -> [Option<Out>; 2] {
         let (setting, now) = (any(1, self.named), 1_000_000 + seconds * 1000);
-        let look = look(&setting, end, senders);
+        let look = Look { awaits_replay: self.awaits_replay, ..look(&setting, end, senders) };
         for node in nodes::<Vec<_>>("ab") {
             let track = Track::after(self.tracks.get(&node), &node, &look, (now - 2000, now));
             self.tracks.insert(node, track);
@@ -76,15 +77,18 @@ fn an_administrator_or_a_namesake_takes_a_standby_out_at_once() {
 }
 
 #[test]
-fn an_overdue_commit_is_blamed_on_who_lacks_it_and_only_then_on_who_has_not_replayed_it() {
+fn an_overdue_commit_is_blamed_on_who_lacks_it_or_under_remote_apply_has_not_replayed_it() {
     let paused = Sender { replayed: Some(Lsn(5)), ..sender("a", 9) };
-    for (senders, expected) in [
-        (vec![paused.clone(), sender("b", 5)], [None, Some(Out::HoldsUp)]),
-        (vec![paused.clone()], [None, Some(Out::Missing)]),
-        (vec![Sender { state: SenderState::Catchup, ..sender("a", 9) }, sender("b", 9)], [Some(Out::HoldsUp), None]),
-        (vec![paused, sender("b", 9)], [Some(Out::HoldsUp), None]),
+    let catching_up = Sender { state: SenderState::Catchup, ..sender("a", 9) };
+    for (awaits_replay, senders, expected) in [
+        (false, vec![paused.clone(), sender("b", 5)], [None, Some(Out::HoldsUp)]),
+        (false, vec![paused.clone()], [None, Some(Out::Missing)]),
+        (false, vec![catching_up, sender("b", 9)], [Some(Out::HoldsUp), None]),
+        (true, vec![paused.clone(), sender("b", 9)], [Some(Out::HoldsUp), None]),
+        (true, vec![paused, sender("b", 5)], [Some(Out::HoldsUp), Some(Out::HoldsUp)]),
     ] {
-        assert_eq!(Primary { overdue: Some(Lsn(9)), ..Primary::naming("ab") }.at(0, 9, &senders), expected);
+        let mut primary = Primary { awaits_replay, overdue: Some(Lsn(9)), ..Primary::naming("ab") };
+        assert_eq!(primary.at(0, 9, &senders), expected);
     }
 }
 
@@ -115,7 +119,7 @@ fn a_standby_joins_when_it_has_replayed_what_existed_and_later_after_each_loss()
     assert_eq!(primary.at(4, 20, &[sender("a", 9)])[0], None);
     let mut now = 4;
     for probation in [5, 10, 20, 40, 60, 60] {
-        primary.tracks.get_mut(&node("a")).unwrap().note_loss(Lsn(20), 1_000_000 + now * 1000);
+        primary.tracks.get_mut(&node("a")).unwrap().note_dropped(&Out::HoldsUp, Lsn(20), 1_000_000 + now * 1000);
         now += probation;
         assert_eq!(primary.at(now - 1, 20, &[sender("a", 20)])[0], Some(Out::Joining), "{probation}");
         assert_eq!(primary.at(now, 20, &[sender("a", 19)])[0], Some(Out::Joining));
@@ -127,7 +131,7 @@ fn a_standby_joins_when_it_has_replayed_what_existed_and_later_after_each_loss()
 fn strict_commits_do_not_wait_for_the_end_of_a_probation() {
     let mut primary = Primary { is_strict: true, ..Primary::naming("b") };
     primary.at(0, 5, &[sender("a", 5), sender("b", 5)]);
-    primary.tracks.get_mut(&node("a")).unwrap().note_loss(Lsn(5), 1_000_000);
+    primary.tracks.get_mut(&node("a")).unwrap().note_dropped(&Out::HoldsUp, Lsn(5), 1_000_000);
     assert_eq!(primary.at(1, 5, &[sender("a", 5), sender("b", 5)]), [Some(Out::Joining), None]);
     primary.running = Some(nodes("a"));
     assert_eq!(primary.at(2, 5, &[sender("a", 5)]), [None, Some(Out::Stopped)]);

@@ -27,7 +27,7 @@ pub struct Waits {
     /// The oldest cancelled wait whose commit is not replicated yet. It ages on, or impatient clients would keep a
     /// standby that hangs from being dropped.
     abandoned: Option<Wait>,
-    /// The setting and the senders at the last look.
+    /// The setting and the named senders at the last look.
     seen: (String, Vec<i32>),
     /// The cancelled commits that are not replicated yet.
     pub cancelled: Option<Cancelled>,
@@ -39,6 +39,8 @@ struct Wait {
     /// The end of WAL when it was first seen: the commit lies before that.
     end: Lsn,
     commit: Option<Lsn>,
+    /// WAL from after the last change of the setting. Only a reply releases a commit, even one that the standby has.
+    barrier: Option<Lsn>,
 }
 
 /// Commits that stopped waiting before a standby had them.
@@ -56,12 +58,13 @@ impl Waits {
         let setting = look.setting();
         let is_replicated =
             |commit: Lsn| setting.as_ref().is_none_or(|setting| look.confirmations(commit) >= setting.count);
-        let seen = (look.names.clone(), look.senders.iter().map(|sender| sender.pid).collect());
+        let named = look.senders.iter().filter(|sender| sender.is_named);
+        let seen = (look.names.clone(), named.map(|sender| sender.pid).collect());
         let gone = self.waiting.iter().filter(|(id, _)| seen == self.seen && !look.waiters.contains_key(*id));
         let gone: Vec<_> = gone.map(|(_, wait)| *wait).collect();
         let alone: Vec<_> = gone.iter().filter_map(|wait| wait.commit).filter(|at| !is_replicated(*at)).collect();
         let new = alone.iter().max().map(|last| Cancelled { count: alone.len(), last: *last });
-        // Under `first`, another standby may have a commit that would still wait.
+        // Under `first` or `remote_apply`, a standby may have a commit that would still wait.
         let would_wait =
             |wait: &Wait| setting.as_ref().zip(wait.commit).is_some_and(|(it, at)| !look.has_copies(it, at));
         self.abandoned = self.abandoned.into_iter().chain(gone).filter(would_wait).min_by_key(|wait| wait.since);
@@ -69,7 +72,12 @@ impl Waits {
         self.cancelled = all.reduce(|a, b| Cancelled { count: a.count + b.count, last: a.last.max(b.last) });
         let wait = |id, commit| Wait {
             commit,
-            ..self.waiting.get(id).copied().unwrap_or(Wait { since, end: look.end.unwrap_or(Lsn(0)), commit })
+            ..self.waiting.get(id).copied().unwrap_or(Wait {
+                since,
+                end: look.end.unwrap_or(Lsn(0)),
+                commit,
+                barrier: None,
+            })
         };
         self.waiting = look.waiters.iter().map(|(id, commit)| (id.clone(), wait(id, *commit))).into_map();
         self.seen = seen;
@@ -80,12 +88,14 @@ impl Waits {
     pub fn overdue(&self, timeout: Duration, now: u64) -> impl Iterator<Item = Lsn> {
         let waits =
             self.waiting.values().chain(&self.abandoned).filter(move |wait| has_lasted(wait.since, timeout, now));
-        waits.map(|wait| wait.commit.unwrap_or(wait.end))
+        waits.map(|wait| wait.barrier.or(wait.commit).unwrap_or(wait.end))
     }
 
-    /// After a change of the setting, gives the commits a second to notice it before another standby is blamed.
-    pub fn grant_respite(&mut self, timeout: Duration, now: u64) {
+    /// After a change of the setting, gives the commits a second to notice it before another standby is blamed. The
+    /// standbys have to reply to the `barrier` for that.
+    pub fn grant_respite(&mut self, barrier: Lsn, timeout: Duration, now: u64) {
         let ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+        self.waiting.values_mut().for_each(|wait| wait.barrier = Some(barrier));
         let earliest = (now + 1000).saturating_sub(ms);
         self.waiting.values_mut().chain(&mut self.abandoned).for_each(|wait| wait.since = wait.since.max(earliest));
     }
@@ -151,7 +161,7 @@ mod tests {
         assert_eq!([9999, 10_000].map(|now| waits.overdue(ON.timeout, now).min()), [None, Some(Lsn(10))]);
         waits.observe(&waiting(&[20], 10), 4000);
         assert_eq!([10_000, 12_000].map(|now| waits.overdue(ON.timeout, now).min()), [None, Some(Lsn(20))]);
-        waits.grant_respite(ON.timeout, 12_000);
-        assert_eq!([12_999, 13_000].map(|now| waits.overdue(ON.timeout, now).min()), [None, Some(Lsn(20))]);
+        waits.grant_respite(Lsn(100), ON.timeout, 12_000);
+        assert_eq!([12_999, 13_000].map(|now| waits.overdue(ON.timeout, now).min()), [None, Some(Lsn(100))]);
     }
 }

@@ -186,6 +186,8 @@ impl<'a> Confirmation<'a> {
     /// needs a restart. It precedes the reservation, so that a refusal uses up no timeline.
     fn secure_commits(&self, round: Round<'_>, grounds: &Grounds, session: Option<&Session>) -> Result<bool, Failure> {
         self.gate.await_copies(round, grounds, session, self.before_promotion())?;
+        let was_last = round.durable.record.as_ref().is_some_and(|record| record.primary == *round.candidate);
+        self.notes.change(|notes| notes.sync.begin_anew(grounds.ours, grounds.claim.as_ref(), was_last));
         let recorded = if grounds.claim.is_some() { round.durable.claim.clone() } else { Recorded::Absent };
         let known = Known { recorded, ..Known::of(round.durable) };
         let trusted = trusted(grounds.ours, &others_among(round.candidate, round.among, round.ballots));

@@ -192,8 +192,7 @@ impl<'a> Disqualifications<'a> {
         deadline: Deadline,
     ) -> Vec<(NodeName, bool)> {
         // Under `sync`, a node that has as much may lack no acknowledged commit.
-        let is_current = |confirmed: &Position| look.at.is_some_and(|at| at.timeline == confirmed.timeline);
-        let from = || self.notes.load().sync.confirmed.filter(is_current).or(look.at);
+        let from = || look.at.map(|at| self.notes.load().sync.confirmed.unwrap_or(at));
         let lacks = disqualify
             .into_iter()
             .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from(), utc_now(), &why))));

@@ -59,12 +59,12 @@ impl<'a> TargetTimeline<'a> {
     /// The own timeline of a starting server, if it waits for its checkpoint on an abandoned one.
     pub(crate) fn misses_checkpoint(&self) -> Option<Timeline> {
         let fetched = misleading::fetched_before_recovery(self.instance, progress::age(self.instance)?);
-        if fetched.is_empty() || progress::fetches_for(self.instance).is_some() {
+        if fetched.is_empty() {
             return None;
         }
         let control = control::read(self.instance, self.deadline.at_most(ONE_LOOK)).ok()?;
         let checkpoint = Position { timeline: control.timeline, end: Lsn(control.checkpoint.0 + 1) };
-        let foreign = hides_checkpoint(checkpoint, &fetched)?;
+        let foreign = hides_checkpoint(checkpoint, &fetched, progress::fetches_for(self.instance).is_some())?;
         let own = timelines::youngest_timeline(self.instance, &control);
         (!options::keeps_to(self.instance, own)).then(|| {
             log::warn!(

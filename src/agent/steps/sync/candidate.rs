@@ -46,7 +46,8 @@ impl<'a> Candidate<'a> {
             let problem = prepared.err();
             let new = problem.iter().filter(|_| notes.sync.logged != problem);
             new.for_each(|problem| log::warn!("this standby is not ready for synchronous commits: {problem}"));
-            notes.sync.logged = problem;
+            // Another node knows now what is confirmed.
+            (notes.sync.logged, notes.sync.confirmed) = (problem, None);
         });
     }
 
@@ -82,7 +83,6 @@ impl<'a> Candidate<'a> {
         session: Option<&Session>,
         deadline: Deadline,
     ) -> Result<bool, Failure> {
-        self.notes.change(|notes| notes.sync.begin_anew());
         let wish = Wish::of(&self.request.parameters);
         let names = at_promotion(&self.node.name()?, known, wish.as_ref().ok().and_then(Option::as_ref), trusted);
         let prepared = match names {

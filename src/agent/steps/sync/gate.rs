@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::follow::Follower;
-use crate::instance::server::sync;
+use crate::instance::server::{standbys, sync};
 use crate::instance::{Session, SqlError};
 use crate::ocf::Request;
 use crate::policy::election::ballots::{others_among, vote_of};
@@ -84,7 +84,9 @@ impl<'a> Gate<'a> {
     ) -> Result<(), Failure> {
         let Some((wish, claim)) = self.wish().zip(grounds.claim.as_ref()) else { return Ok(()) };
         let ours = grounds.ours;
-        let (lack, refuses) = match gate(claim, ours, &others_among(round.candidate, round.among, round.ballots)) {
+        let votes = others_among(round.candidate, round.among, round.ballots);
+        let oldest = || standbys::oldest_wal(session?, deadline.at_most(ONE_LOOK)).ok()?;
+        let (lack, refuses) = match gate(claim, ours, &votes, oldest) {
             gate::Gate::Open => return Ok(()),
             gate::Gate::Unattainable => ("too few standbys can fetch it now".to_owned(), false),
             gate::Gate::Awaits(needed, nodes) => {
@@ -100,27 +102,33 @@ impl<'a> Gate<'a> {
         let what = format!("the WAL up to {ours} has too few copies: {lack}");
         if refuses {
             return Err(Failure::generic(format!(
-                "not promoted: {what}; see the standbys' logs, or set sync=on, which restarts the instances"
+                "not promoted: {what}; see the standbys' logs, end any pause or delay of their replay, or set \
+                 sync=on, which restarts the instances"
             )));
         }
         log::warn!("{what}; promoting anyway: readers may see rows that no standby has yet");
         Ok(())
     }
 
+    /// Fails only if the server has never answered.
     fn await_holders(
         &self,
         (needed, nodes): (usize, &[NodeName]),
         ours: Position,
-        session: Option<&Session>,
+        mut session: Option<&Session>,
         patience: Deadline,
     ) -> Result<bool, SqlError> {
-        let look = || sync::look(&self.node.instance, session, self.node.deadline.at_most(ONE_LOOK));
-        let mut pace = Pace::up_to(Duration::from_millis(50));
-        while look()?.holders(nodes, ours.end).len() < needed {
+        let (mut pace, mut has_answered) = (Pace::up_to(Duration::from_millis(50)), session.is_some());
+        loop {
+            match sync::look(&self.node.instance, session, self.node.deadline.at_most(ONE_LOOK)) {
+                Ok(look) if look.holders(nodes, ours.end).len() >= needed => return Ok(true),
+                Ok(_) => has_answered = true,
+                Err(_) if has_answered => session = None,
+                Err(error) => return Err(error),
+            }
             if !pace.step(patience) {
                 return Ok(false);
             }
         }
-        Ok(true)
     }
 }

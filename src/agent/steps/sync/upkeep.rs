@@ -31,7 +31,7 @@ use crate::policy::sync::words::{Outcome, absentee};
 use crate::survey;
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::sys::{Deadline, Pace, concurrently, ms_since_boot};
-use crate::types::{Claim, Gather, NodeName, Nodes, Recorded, SenderState, StandbyNames, SystemId, Timeline};
+use crate::types::{Claim, Gather, Lsn, NodeName, Nodes, Recorded, SenderState, StandbyNames, SystemId, Timeline};
 
 /// The part of an action's time that the steps may take.
 const TIME: Duration = Duration::from_secs(4);
@@ -56,6 +56,7 @@ struct Run {
 impl Run {
     fn plan(&mut self, known: &Known, running: Option<&Nodes>) -> Plan {
         let (now, named) = (ms_since_boot(), self.look.setting().unwrap_or(StandbyNames::NONE).names);
+        self.look.awaits_replay = self.memory.warning.commit.1 == "remote_apply";
         // A remote node is not among the known ones.
         let others = known.nodes.iter().chain(&named).chain(running.into_iter().flatten());
         if let Some(cancelled) = self.memory.observe(&self.look, others.filter(|node| **node != self.own), now) {
@@ -304,14 +305,16 @@ impl<'a> Upkeep<'a> {
         run.confirmed = None;
         self.orders.set(names, run.deadline).map_err(with_cure)?;
         let (now, before) = (ms_since_boot(), run.look.setting().unwrap_or(StandbyNames::NONE));
-        run.memory.waits.grant_respite(run.wish.timeout, now);
+        // The first byte of the WAL that is written below.
+        let barrier = Lsn(run.look.end.map_or(0, |end| end.0.saturating_add(1)));
+        run.memory.waits.grant_respite(barrier, run.wish.timeout, now);
         let dropped = before.names.iter().filter(|node| !names.names.contains(node));
         for (node, out) in dropped.filter_map(|node| Some((node, plan.standings.get(node)?.as_ref()?))) {
             log::info!("commits no longer wait for {}", absentee(node, out));
             // An announced handover would name it again at once.
             run.memory.handover.take_if(|_| *out == Out::HoldsUp);
-            if let Some((track, end)) = run.memory.tracks.get_mut(node).filter(|_| out.is_loss()).zip(run.look.end) {
-                track.note_loss(end, now);
+            if let Some(track) = run.memory.tracks.get_mut(node) {
+                track.note_dropped(out, barrier, now);
             }
         }
         sync::write_barrier(&self.node.instance, run.deadline).map(drop).map_err(problem)
