@@ -126,7 +126,7 @@ campaign: lab-deps lab-build lab-stage
 # and back; only that one needs git's history. It is built once.
 RELEASED = 1f3711a0e99edf11011e85782693ac10e56e0419
 RELEASED_TREE = $(TARGET)/lab/released-$(RELEASED)
-UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade sync_upgrade,$(SCENARIOS)),$(if $(SHORT),,yes))
+UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade sync_upgrade sync_monitor_costs_what_it_did,$(SCENARIOS)),$(if $(SHORT),,yes))
 .PHONY: lab-released
 lab-released:
 	@test -x $(RELEASED_TREE)/install$(OCF_DIR)/postgresql || \

@@ -1,5 +1,6 @@
 //! What one monitor costs, in the environment that Pacemaker gives it.
 
+use std::thread;
 use std::time::Duration;
 
 use roxmltree::Document;
@@ -9,14 +10,14 @@ use super::contender::Contender;
 use super::in_node::Runs;
 use super::series::Series;
 use super::stage::{Stage, wait_until_idle};
-use crate::cluster::node_shell::run_on;
+use crate::cluster::node_shell::{check_on, run_on};
 use crate::cluster::state::RESOURCE;
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::harness::Lab;
 use crate::paths;
 
 const RUNS: usize = 15;
-const LIMIT: Duration = Duration::from_secs(120);
+const LIMIT: Duration = Duration::from_secs(300);
 /// Between two monitors of a primary: pgbaton's interval. An agent that does not ask the same each time is measured at the
 /// pace that it runs at.
 const PACE_MS: &str = "2000";
@@ -106,14 +107,46 @@ pub(super) fn run_monitor(lab: &Lab, contender: Contender, primary: &str) -> Res
     run(lab, contender, primary, true, &["--runs", "0"]).map(drop)
 }
 
+/// The mean CPU, in milliseconds, of two versions that monitor one primary in turns, each with a copy of the notes. Pacemaker's
+/// own monitors must be at rest.
+pub(crate) fn side_by_side(lab: &Lab, primary: &str, programs: [&str; 2]) -> Result<[f64; 2]> {
+    // Until the primary has asked about its new senders; then two whole minutes, since some things are done once in each.
+    const UNTIL_REST: usize = 25;
+    const AT_REST: usize = 60;
+    let mean = |turn: u8| {
+        let (notes, runs) = (format!("/run/notes-{turn}"), (UNTIL_REST + AT_REST).to_string());
+        check_on(primary, &["cp", "--archive", "/run/resource-agents", &notes])?;
+        thread::sleep(Duration::from_secs(turn.into()));
+        let options = ["--runs", &runs, "--pace-ms", PACE_MS, "--set", &format!("HA_RSCTMP={notes}")];
+        let agent = [programs[usize::from(turn)], "ocf"];
+        let Runs { code, cpu_ms, .. } = run_as(lab, (Contender::Pgbaton, &agent), primary, true, &options)?;
+        let mean = Series::of(cpu_ms[UNTIL_REST..].to_vec()).mean().filter(|_| code == RUNNING_PROMOTED);
+        mean.ok_or_else(|| Error::Unexpected(format!("the monitor of {} ended with {code}", agent[0])))
+    };
+    thread::scope(|scope| {
+        let second = scope.spawn(|| mean(1));
+        Ok([mean(0)?, second.join().unwrap_or_else(|_| unexpected("a measurement has panicked"))?])
+    })
+}
+
 fn run(lab: &Lab, contender: Contender, node: &str, promoted: bool, options: &[&str]) -> Result<Runs> {
+    run_as(lab, (contender, &[&contender.program()]), node, promoted, options)
+}
+
+fn run_as(
+    lab: &Lab,
+    (contender, agent): (Contender, &[&str]),
+    node: &str,
+    promoted: bool,
+    options: &[&str],
+) -> Result<Runs> {
     let mut command = vec![paths::SELF.to_owned(), "bench-agent".to_owned()];
     command.extend(options.iter().map(|&option| option.to_owned()));
     for variable in environment(lab, contender, node, promoted)? {
         command.extend(["--set".to_owned(), variable]);
     }
-    command.extend(["--".to_owned(), contender.program(), "monitor".to_owned()]);
-    let command: Vec<_> = command.iter().map(String::as_str).collect();
+    let mut command: Vec<_> = command.iter().map(String::as_str).collect();
+    command.extend([&["--"], agent, &["monitor"]].concat());
     let output = run_on(node, &command, LIMIT)?;
     if output.code != 0 {
         return Err(Error::Program {

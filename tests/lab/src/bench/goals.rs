@@ -46,19 +46,10 @@ pub(super) fn judge(table: &Table) -> Vec<Goal> {
         goals.extend([Measure::Switchover, Measure::Crash, Measure::NodeLoss].map(|measure| as_before(table, measure)));
     }
     if let Some(found) = of(table, Contender::Synchronous) {
-        goals.extend(with_sync(table, found));
+        let switchover = median(&found.outages_ms, Measure::Switchover);
+        goals.push(at_most("sync=on, switchover outage, ms", switchover, SYNCHRONOUS_SWITCHOVER_MS));
     }
     goals
-}
-
-fn with_sync(table: &Table, found: &Findings) -> [Goal; 2] {
-    let without = of(table, Contender::Pgbaton).and_then(|without| cpu(without, true));
-    let percent = cpu(found, true).zip(without).map(|(with, without)| 100.0 * with / without);
-    let switchover = median(&found.outages_ms, Measure::Switchover);
-    [
-        at_most("sync=on, monitor on the primary: CPU in percent of sync=off", percent, (100.0 * AS_BEFORE).round()),
-        at_most("sync=on, switchover outage, ms", switchover, SYNCHRONOUS_SWITCHOVER_MS),
-    ]
 }
 
 fn as_before(table: &Table, measure: Measure) -> Goal {

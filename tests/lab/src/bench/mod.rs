@@ -1,7 +1,7 @@
 //! `lab bench`: this agent beside the two others, in the same lab, under the same client.
 
 pub(crate) mod contender;
-mod cost;
+pub(crate) mod cost;
 mod goals;
 mod in_node;
 mod outage;

@@ -1,5 +1,6 @@
 //! What a scenario has in its hands: the lab, a writing client, and a cluster at full strength to begin with.
 
+mod activity;
 mod ambush;
 mod ballast;
 mod changes;

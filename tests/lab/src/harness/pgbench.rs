@@ -70,12 +70,29 @@ impl Lab {
 
     /// Transactions per second of that many clients on the primary's node, which write as fast as they can.
     pub(crate) fn pgbench_rate(&self, clients: u32, time: Duration) -> Result<f64> {
+        let said = self.run_pgbench(clients, time, &[])?;
+        let rate = said.lines().find_map(|line| line.strip_prefix("tps = ")?.split(' ').next()?.parse().ok());
+        rate.ok_or_else(|| Error::Unexpected(format!("pgbench tells no rate: {said}")))
+    }
+
+    /// When each transaction of such a run has ended, since the epoch and in order.
+    pub(crate) fn pgbench_commits(&self, clients: u32, time: Duration) -> Result<Vec<Duration>> {
+        self.run_pgbench(clients, time, &["--log", "--log-prefix=/tmp/commits"])?;
+        let log = check_on(&self.primary()?, &["sh", "-c", "cut -d' ' -f5,6 /tmp/commits.* && rm /tmp/commits.*"])?;
+        let end = |line: &str| {
+            let (seconds, micros) = line.split_once(' ')?;
+            Some(Duration::from_secs(seconds.parse().ok()?) + Duration::from_micros(micros.parse().ok()?))
+        };
+        let mut ends: Vec<_> = log.lines().filter_map(end).collect();
+        ends.sort();
+        Ok(ends)
+    }
+
+    fn run_pgbench(&self, clients: u32, time: Duration, options: &[&str]) -> Result<String> {
         let (program, clients) = (self.pgbench(), format!("--client={clients}"));
         let seconds = format!("--time={}", time.as_secs());
         let run = ["runuser", "-u", "postgres", "--", &program, "--no-vacuum", &clients, &seconds];
-        let said = check_on_within(&self.primary()?, &run, time + END_LIMIT)?;
-        let rate = said.lines().find_map(|line| line.strip_prefix("tps = ")?.split(' ').next()?.parse().ok());
-        rate.ok_or_else(|| Error::Unexpected(format!("pgbench tells no rate: {said}")))
+        check_on_within(&self.primary()?, &[&run, options].concat(), time + END_LIMIT)
     }
 
     /// Waits until pgbench has committed that many transactions more.

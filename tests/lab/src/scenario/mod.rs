@@ -246,7 +246,7 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("sync_primary_cut", sync::primary_lost::primary_cut),
     long_scenario("sync_cancelled_wait", sync::primary_lost::cancelled_wait),
     long_scenario("sync_switchover_ten_times", sync::operating::switchover_ten_times),
-    long_scenario("sync_costs_what_postgresql_costs", sync::operating::costs_what_postgresql_costs),
+    long_scenario("sync_costs_what_postgresql_costs", sync::cost::costs_what_postgresql_costs),
     // Instances of their own.
     Scenario {
         checksums: false,
@@ -299,6 +299,11 @@ pub(crate) const ALL: &[Scenario] = &[
         ..long_scenario("upgrade_and_downgrade", upgrade_and_downgrade::upgrade_and_downgrade)
     },
     Scenario { upgrades: true, fresh: true, ..long_scenario("sync_upgrade", sync::versions::upgrade) },
+    Scenario {
+        upgrades: true,
+        fresh: true,
+        ..long_scenario("sync_monitor_costs_what_it_did", sync::cost::monitor_costs_what_it_did)
+    },
     Scenario {
         nodes: Some(readme_from_bare_machines::NODES),
         bare: true,

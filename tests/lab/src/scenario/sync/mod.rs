@@ -1,5 +1,6 @@
 //! Synchronous commits that the agent manages, and what these stories have in common.
 
+pub(super) mod cost;
 pub(super) mod five_nodes;
 pub(super) mod interrupted;
 pub(super) mod meddling;
