@@ -34,11 +34,12 @@ LAB_OPTIONS ?=
 .PHONY: build install lab-deps lab-build lab-check lab-stage lab lab-down demo lab-scenarios bench
 
 # A panic ends the program: nobody looks for the tables of an unwinding, an eighth of it.
+# Nor is it worth loading libgcc_s for the unwinder in every monitor.
 UNWINDING = $(TARGET)/without-unwinding.ld
 build: has-cargo
 	@mkdir -p $(TARGET)
 	@echo 'SECTIONS { /DISCARD/ : { *(.eh_frame) *(.gcc_except_table .gcc_except_table.*) } } INSERT AFTER .text;' >$(UNWINDING)
-	$(CARGO) rustc --release --locked --bin pgbaton -- -C link-arg=-Wl,--no-eh-frame-hdr,-T,$(abspath $(UNWINDING))
+	$(CARGO) rustc --release --locked --bin pgbaton -- -l static:-bundle=gcc_eh -C link-arg=-Wl,--no-eh-frame-hdr,-T,$(abspath $(UNWINDING))
 
 # Pacemaker may call the agent at any moment: a name never stands for half a file.
 install:

@@ -8,6 +8,7 @@ use nix::sys::signal::Signal;
 use support::node::{Node, Seen, change_notes};
 use support::processes::{await_titled, signal};
 use support::synchronous::{Trio, setting, waiting_commit};
+use support::transition::Promotion;
 use support::wait_until;
 
 /// Row 1 is acknowledged, and only srv2 has received it. srv3 runs, and the primary is lost.
@@ -371,4 +372,18 @@ fn the_gate_does_not_wait_for_a_voter_whose_wal_is_gone() {
     trio.srv3.run_as_standby();
     let answer = trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(0);
     assert_eq!(answer.logged("too few standbys can fetch it now"), 1, "{answer:#?}");
+}
+
+#[test]
+fn a_voter_that_refused_the_agents_login_attaches_in_its_next_monitor() {
+    let trio = with_gate();
+    only_srv2_has_the_row(&trio);
+    let promotion = Promotion::new(&trio.srv2, &["srv2", "srv3"]);
+    for (voter, role) in [(&trio.srv2, "postgres"), (&trio.srv3, "unknown")] {
+        let call = promotion.told(trio.call(voter, "notify")).parameter("pguser", role);
+        call.meta("notify_type", "pre").meta("notify_operation", "promote").run().expect_code(0);
+    }
+    let answer = trio.call(&trio.srv3, "monitor").run().expect_code(0);
+    assert_eq!(answer.logged("the address of the candidate srv2"), 1, "{answer:#?}");
+    wait_until("the row on srv3", || rows(&trio.srv3) == "1");
 }

@@ -72,6 +72,8 @@ pub struct Plan {
     pub connected: Nodes,
     /// A commit has waited for `sync_timeout`.
     pub is_overdue: bool,
+    /// A commit waits although the standbys have it. When the first one has gone, only a reply of the next releases it.
+    pub needs_reply: bool,
     /// A named standby has no sender or does not confirm, and Pacemaker may know that it is gone; or a sender may not be its
     /// node's.
     pub has_question: bool,
@@ -112,23 +114,24 @@ pub fn plan(facts: Facts<'_>) -> Plan {
     let is_stuck = setting.as_ref().is_some_and(|setting| are_too_few(setting, &standings));
     let kept =
         known.recorded.claim().filter(|claim| may_set(own, setting.as_ref().unwrap_or(&StandbyNames::NONE), claim));
-    let is_silent = |node| look.sender(node).is_none_or(|sender| sender.flushed < stalled);
+    let is_silent = |node| look.sender(node).is_none_or(|sender| look.progress(sender) < stalled);
     Plan {
         step: if is_due(&step, is_stuck, &target, facts) { step } else { Step::Done },
         kept: kept.cloned(),
         is_overdue: overdue.is_some(),
+        needs_reply: stalled.is_none() && memory.waits.overdue(STALLED, now).next().is_some(),
         has_question: memory.doubts_senders(now) || named.iter().any(|node| counting.contains(node) && is_silent(node)),
         connected: counting.iter().filter(|node| look.sender(node).is_some()).cloned().into_set(),
         standings,
     }
 }
 
-/// The oldest commit that the standbys have held up for so long.
+/// The latest commit that the standbys have held up for so long.
 fn held_up(facts: Facts<'_>, span: Duration) -> Option<Lsn> {
     let Facts { look, memory, now, .. } = facts;
     let setting = look.setting().filter(|setting| setting.count > 0);
     let is_held_up = |commit: &Lsn| setting.as_ref().is_none_or(|setting| !look.has_copies(setting, *commit));
-    memory.waits.overdue(span, now).filter(is_held_up).min()
+    memory.waits.overdue(span, now).filter(is_held_up).max()
 }
 
 /// The record may count copies that the node does not have.
@@ -175,6 +178,35 @@ mod tests {
         let (memory, known, running) = (&memory, &known, Some(&nodes("ap")));
         plan(Facts { own: &own, wish: &ON, occasion, look: &look, memory, known, running, confirmed: None, now: ms })
             .step
+    }
+
+    /// The plan of `p` when the commits at 7 and 9 have waited so long.
+    fn after_waiting(ms: u64, look: Look, running: &str) -> Plan {
+        let look = Look { waiters: [7, 9].map(|at| (at.to_string(), Some(Lsn(at)))).into(), ..look };
+        let (own, mut memory, known) = (&node("p"), Memory::default(), &Known::default());
+        memory.observe(&look, nodes::<Nodes>("ab").iter(), 0);
+        let (occasion, running) = (Occasion::Monitor, Some(&nodes(running)));
+        plan(Facts { own, wish: &ON, occasion, look: &look, memory: &memory, known, running, confirmed: None, now: ms })
+    }
+
+    #[test]
+    fn all_standbys_that_hold_up_a_commit_are_dropped_at_once() {
+        let plan = after_waiting(10_000, look(&any(2, "ab"), 9, &[sender("a", 5), sender("b", 8)]), "ab");
+        assert_eq!((counting(&plan.standings), plan.needs_reply), (Nodes::new(), false));
+    }
+
+    #[test]
+    fn commits_do_not_wait_for_the_replay_of_a_fenced_node() {
+        let mut look = Look { awaits_replay: true, ..look(&any(1, "a"), 9, &[sender("a", 9)]) };
+        look.senders[0].replayed = Some(Lsn(5));
+        assert!(after_waiting(3000, look.clone(), "a").has_question);
+        assert_eq!(after_waiting(3000, look, "").standings[&node("a")], Some(Out::Stopped));
+    }
+
+    #[test]
+    fn a_standby_is_made_to_reply_if_commits_that_it_has_keep_waiting() {
+        let needs_reply = |ms| after_waiting(ms, look(&any(1, "ab"), 9, &[sender("b", 9)]), "ab").needs_reply;
+        assert_eq!([2000, 3000].map(needs_reply), [false, true]);
     }
 
     #[test]

@@ -222,7 +222,7 @@ fn standing(node: &NodeName, track: &Track, facts: Facts<'_>) -> Option<Out> {
             let is_over = facts.overdue.is_some() || has_lasted(track.since, facts.wish.timeout, facts.now);
             (!is_named || is_over).then_some(Out::Missing)
         }
-        Connection::One(sender) if is_stopped && sender.flushed < facts.stalled => Some(Out::Stopped),
+        Connection::One(sender) if is_stopped && facts.look.progress(sender) < facts.stalled => Some(Out::Stopped),
         Connection::One(sender) if is_named => holds_up(sender, facts).then_some(Out::HoldsUp),
         // It may be another node, restored from a backup of this one.
         Connection::One(_) if is_stopped => Some(Out::Stopped),

@@ -212,7 +212,11 @@ impl<'a> Upkeep<'a> {
         memory.note_confirmed(&look, flushed.map(|(timeline, _)| Timeline(timeline)), kept);
         let cancelled = memory.waits.cancelled;
         self.notes.change(|notes| notes.sync = memory);
-        let (Plan { standings, connected, kept, is_overdue, .. }, problem) = result?;
+        let (Plan { standings, connected, kept, is_overdue, needs_reply, .. }, problem) = result?;
+        if needs_reply {
+            // The next monitor tries again.
+            let _ = sync::write_barrier(&self.node.instance, deadline);
+        }
         Ok(Some(Outcome {
             own,
             wish,
