@@ -387,3 +387,16 @@ fn a_voter_that_refused_the_agents_login_attaches_in_its_next_monitor() {
     assert_eq!(answer.logged("the address of the candidate srv2"), 1, "{answer:#?}");
     wait_until("the row on srv3", || rows(&trio.srv3) == "1");
 }
+
+#[test]
+fn a_former_primary_that_streams_vouches_for_nothing() {
+    let trio = Trio::in_sync();
+    trio.call(&trio.srv2, "monitor").run().expect_code(0);
+    trio.srv1.sql("insert into rows values (1)");
+    await_titled(&trio.srv2.data, "postgres: walreceiver streaming");
+    for role in ["postgres", "unknown"] {
+        change_notes(&trio.srv2, |notes| notes["sync"]["confirmed"] = serde_json::json!({"timeline": 1, "end": 9}));
+        trio.call(&trio.srv2, "monitor").parameter("pguser", role).run().expect_code(0);
+        change_notes(&trio.srv2, |notes| assert!(notes["sync"]["confirmed"].is_null(), "{role}"));
+    }
+}

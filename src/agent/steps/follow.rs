@@ -66,11 +66,8 @@ impl<'a> Follower<'a> {
 
     /// Follows a node that is about to be promoted. Should it not be, a monitor finds the one that is.
     pub(crate) fn follow_candidate(&self, candidate: &NodeName) {
-        let deadline = self.deadline.at_most(PATIENCE);
-        // Without the note, the next monitor tries again.
-        let Some(session) = self.session_of_standby(deadline) else { return };
         self.notes.change(|notes| notes.follows_candidate = true);
-        self.note_problem(self.follow(&session, Some(std::slice::from_ref(candidate)), deadline));
+        self.note_problem(self.follow_by_itself(Some(std::slice::from_ref(candidate))));
     }
 
     /// Rechecks the upstream after a start on any node: an old primary that is back as a standby looks like a valid
@@ -130,12 +127,11 @@ impl<'a> Follower<'a> {
 
     fn follow_by_itself(&self, promoted: Option<&[NodeName]>) -> Result<(), Problem> {
         let deadline = self.deadline.at_most(PATIENCE);
-        self.session_of_standby(deadline).map_or(Ok(()), |session| self.follow(&session, promoted, deadline))
-    }
-
-    fn session_of_standby(&self, deadline: Deadline) -> Option<Session> {
         let found = observe::observe(self.instance, deadline.at_most(Duration::from_secs(2)));
-        found.session.filter(|_| found.state == State::Running(Role::Standby))
+        match (found.state, found.session) {
+            (State::Running(Role::Standby), Some(session)) => self.follow(&session, promoted, deadline),
+            _ => Ok(()),
+        }
     }
 
     /// Makes the standby follow the promoted node, unless it does already. Without `promoted`, the cluster is asked.

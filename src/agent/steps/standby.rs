@@ -72,7 +72,7 @@ impl<'a> Standby<'a> {
             self.exclusion.track_stream_or_disqualify(Some(true));
             self.candidacy.note_here(Role::Standby, following.timeline);
             self.lineage.promise_what_is_followed(following.timeline);
-            self.forget_decided_election();
+            self.forget_what_is_past();
             self.sync.prepare_ahead(session);
         } else {
             self.exclusion.track_stream_or_disqualify(if following.from_itself {
@@ -97,8 +97,14 @@ impl<'a> Standby<'a> {
     /// The part of that which needs no login.
     pub(crate) fn look_after_restricted(&self) {
         if progress::streams_by_title(self.instance) == Some(true) {
-            self.forget_decided_election();
+            self.forget_what_is_past();
         }
+    }
+
+    /// For a standby that streams: its upstream now knows what is confirmed.
+    fn forget_what_is_past(&self) {
+        self.notes.change(|notes| notes.sync.confirmed = None);
+        self.forget_decided_election();
     }
 
     /// The condition to report.

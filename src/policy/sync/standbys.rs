@@ -15,7 +15,8 @@
 //! | streams, is not far behind, and has replayed what existed when it connected | yes; after a loss only when it has streamed for a while |
 //!
 //! The replay shows that a rewound standby is consistent. The while is 5 s, and doubles with every loss up to a minute.
-//! It is waived when too few count under `strict`. When too few count before a handover, all that stream do.
+//! It is waived when too few count under `strict`, and so is an announced stop, which may have been called off. When too
+//! few count before a handover, all that stream do.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -176,7 +177,7 @@ pub fn judge(facts: Facts<'_>) -> Standings {
         let stand_ins = facts.tracks.iter().filter(|(node, track)| will_do(node, track, facts));
         for (node, _) in stand_ins {
             let out = standings.entry(node.clone()).or_default();
-            if matches!(out, Some(Out::Joining | Out::Excluded)) {
+            if matches!(out, Some(Out::Joining | Out::Excluded | Out::Leaving)) {
                 let named = facts.look.sender(node).filter(|_| facts.named.contains(node));
                 *out = named.is_some_and(|sender| holds_up(sender, facts)).then_some(Out::HoldsUp);
             }
@@ -234,7 +235,7 @@ fn standing(node: &NodeName, track: &Track, facts: Facts<'_>) -> Option<Out> {
     }
 }
 
-/// Whether a standby that is not ready, or is excluded, counts because too few others do.
+/// Whether a standby that is not ready, excluded or leaving counts because too few others do.
 fn will_do(node: &NodeName, track: &Track, facts: Facts<'_>) -> bool {
     let Some(sender) = facts.look.sender(node).filter(|_| !facts.look.claims_too_much(node)) else { return false };
     let is_excluded = facts.ranks.get(node) == Some(&Rank::Excluded);

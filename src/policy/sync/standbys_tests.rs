@@ -155,3 +155,11 @@ fn an_excluded_successor_is_dropped_like_any_other() {
     let mut primary = Primary { ranks, hands_over: true, overdue: Some(Lsn(9)), ..Primary::naming("a") };
     assert_eq!(primary.at(0, 9, &[sender("a", 5)])[0], Some(Out::HoldsUp));
 }
+
+#[test]
+fn strict_commits_do_not_wait_for_a_stop_that_was_called_off() {
+    let mut primary =
+        Primary { is_strict: true, leaving: nodes("b"), running: Some(nodes("b")), ..Primary::naming("a") };
+    assert_eq!(primary.at(0, 5, &[sender("a", 5), sender("b", 5)]), [None, Some(Out::Leaving)]);
+    assert_eq!(primary.at(2, 5, &[sender("b", 5)]), [Some(Out::Stopped), None]);
+}

@@ -46,8 +46,7 @@ impl<'a> Candidate<'a> {
             let problem = prepared.err();
             let new = problem.iter().filter(|_| notes.sync.logged != problem);
             new.for_each(|problem| log::warn!("this standby is not ready for synchronous commits: {problem}"));
-            // Another node knows now what is confirmed.
-            (notes.sync.logged, notes.sync.confirmed) = (problem, None);
+            notes.sync.logged = problem;
         });
     }
 

@@ -50,10 +50,9 @@ impl<'a> Gate<'a> {
         }
     }
 
-    /// For a monitor during an election: does that now, if the candidate had not voted in time.
+    /// For a monitor during an election: does that again. It may have failed, or the candidate have voted too late.
     pub(crate) fn attach_late(&self) {
-        let notes = self.notes.load();
-        let candidate = notes.picked.filter(|_| !notes.follows_candidate).and_then(|name| name.parse().ok());
+        let candidate = self.notes.load().picked.and_then(|name| name.parse().ok());
         candidate.iter().for_each(|candidate| self.attach(candidate, Duration::ZERO));
     }
 

@@ -24,7 +24,7 @@ impl Client {
     }
 
     /// The longest time from one acknowledgement to the next: with a commit that failed, it is longer than any commit.
-    fn longest_gap(&self, from: usize) -> Duration {
+    pub(crate) fn longest_gap(&self, from: usize) -> Duration {
         self.look(|history| {
             let pairs = history.acks.windows(2).skip(from.saturating_sub(1));
             pairs.map(|pair| pair[1].ack - pair[0].ack).max().unwrap_or_default()

@@ -101,14 +101,17 @@ impl Kills<'_> {
         self.lab.run(&self.primary, &["rm", KILLED]).map(drop)
     }
 
-    /// Standbys that keep up have every row, whatever the setting is. So the record's standbys are suspended, but for one fewer than
-    /// it needs: a row that is acknowledged then is on too few nodes.
+    /// Standbys that keep up have every row, whatever the setting is. So the senders to the record's standbys are suspended, but for
+    /// one fewer than it needs: a row that is acknowledged then is on too few nodes. A suspended receiver would fail its node's monitor.
     fn holders_under_strain(&self, record: &Record) -> Result<(i64, Vec<String>)> {
         let standbys = record.nodes.iter().filter(|node| **node != self.primary);
         let suspended: Vec<_> = standbys.skip(record.copies.saturating_sub(2)).cloned().collect();
-        // One that is stopped has no receiver.
+        let names = suspended.join("', '");
+        let senders = format!("select pid from pg_stat_replication where application_name in ('{names}')");
+        let senders = self.lab.sql(&self.primary, &senders)?;
+        // One may have ended with its standby.
         let signal = |signal| {
-            suspended.iter().for_each(|node| drop(self.lab.signal_process(node, "walreceiver", signal)));
+            senders.lines().for_each(|pid| drop(self.lab.run(&self.primary, &["kill", "-s", signal, pid])));
         };
         signal("STOP");
         let _ = self.client.wait_for_rows_within(5, CHANCE);

@@ -45,11 +45,17 @@ pub(crate) fn switched_on_while_rows_are_written(lab: &Lab) -> Verdict {
 pub(crate) fn switchover_ten_times(lab: &Lab) -> Verdict {
     lab.use_sync(ANY_ONE, &[ON])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
+    // The patient one may sit out its socket's timeout on the node that the address has left.
+    let (impatient, mut outages) = (lab.writing_client()?, Vec::new());
+    impatient.wait_for_rows(1)?;
 
     for round in 1..=SWITCHOVERS {
         let next = after(lab, &lab.primary()?)?;
+        let before = impatient.acknowledged();
         lab.switch_over_to(&next)?;
         client.wait_for_rows(50)?;
+        impatient.wait_for_rows(1)?;
+        outages.push(impatient.longest_gap(before).as_millis());
         let longest = client.longest_commit(0);
         if longest >= FIRST_COMMIT {
             return unexpected(format!(
@@ -61,6 +67,8 @@ pub(crate) fn switchover_ten_times(lab: &Lab) -> Verdict {
 
     lab.wait_until_all_in_sync(ANY_ONE)?;
     assert_record_written(lab, &mark, 0)?;
+    lab.remark(format!("outages of {outages:?} ms"));
+    impatient.stop()?.assert_nothing_lost()?;
     lab.finish(client)?;
     lab.assert_no_failures()
 }
