@@ -49,20 +49,19 @@ pub fn younger_timelines(instance: &Instance, own: Timeline) -> Vec<Stretch> {
     found.filter_map(|(timeline, _)| Some(read_history(&pg_wal, timeline).ok()?.last())).collect()
 }
 
-/// The history files that a server of this `age` has fetched before beginning its recovery, each with its own age. It
-/// writes the control file when it begins (`StartupXLOG`); there are none from then on.
+/// The history that a server of this `age` has fetched as its target, until it begins its recovery and writes the control
+/// file (`StartupXLOG`). It fetches the file anew with each attempt to find its checkpoint.
 #[must_use]
-pub fn fetched_before_recovery(instance: &Instance, age: Duration) -> Vec<(History, Duration)> {
+pub fn target_before_recovery(instance: &Instance, age: Duration) -> Option<History> {
     let data = instance.data_directory();
-    if unchanged_for(&data.join("global/pg_control")).is_none_or(|unchanged| unchanged < age) {
-        return Vec::new();
-    }
+    unchanged_for(&data.join("global/pg_control")).filter(|unchanged| *unchanged >= age)?;
     let pg_wal = data.join("pg_wal");
-    let fetched = |(timeline, name): (Timeline, String)| {
-        let unchanged = unchanged_for(&pg_wal.join(name)).filter(|unchanged| *unchanged < age)?;
-        Some((read_history(&pg_wal, timeline).ok()?, unchanged))
-    };
-    histories(&pg_wal).unwrap_or_default().into_iter().filter_map(fetched).collect()
+    let all = histories(&pg_wal).ok()?;
+    let is_fetched = |name: &str| unchanged_for(&pg_wal.join(name)).is_some_and(|unchanged| unchanged < age);
+    let (newest, _) = all.iter().find(|(_, name)| is_fetched(name))?;
+    // The search for the target also goes through files that are not archived (`findNewestTimeLine`).
+    let has_next = all.iter().any(|(timeline, _)| Some(timeline.0) == newest.0.checked_add(1));
+    read_history(&pg_wal, *newest).ok().filter(|_| !has_next)
 }
 
 /// By the inode, since a `restore_command` may preserve the time of the last modification.

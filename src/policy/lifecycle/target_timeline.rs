@@ -9,8 +9,6 @@
 //! | is about to be promoted | a newer one that begins where its WAL ends, or later |
 //! | has not begun its recovery | a newer one, just fetched, that forked before its checkpoint |
 
-use std::time::Duration;
-
 use crate::types::{History, Position, Stretch, Timeline};
 
 /// The abandoned timeline of a standby at `own` that has the histories of these `younger` timelines and must follow
@@ -28,22 +26,11 @@ pub fn ahead(own: Position, younger: &[Stretch]) -> Option<Timeline> {
     younger.iter().find(|it| it.begin >= own.end).map(|it| it.timeline)
 }
 
-/// A server that finds its checkpoint begins its recovery, or exits, this soon after it has fetched a history.
-const TO_BEGIN: Duration = Duration::from_secs(1);
-
-/// While `restore_command` runs it may be fetching the other histories; but a slow one may run without a pause.
-const TO_FETCH: Duration = Duration::from_secs(10);
-
-/// The abandoned timeline of a server that has `fetched` these histories, each so long ago, and not begun its recovery.
-/// It looks for its `checkpoint` only in the files of its target's history (`XLogFileReadAnyTLI`), and as a standby it
-/// waits for them without end.
+/// Whether the history that a starting server targets is an abandoned one. The server looks for its `checkpoint` only in
+/// the files of that history (`XLogFileReadAnyTLI`), and as a standby it waits for them without end.
 #[must_use]
-pub fn hides_checkpoint(checkpoint: Position, fetched: &[(History, Duration)], fetches: bool) -> Option<Timeline> {
-    let is_foreign = |history: &History| {
-        history.last().timeline > checkpoint.timeline && history.timeline_at(checkpoint.end) != checkpoint.timeline
-    };
-    let (target, age) = fetched.iter().max_by_key(|(history, _)| history.last().timeline)?;
-    (*age >= if fetches { TO_FETCH } else { TO_BEGIN } && is_foreign(target)).then(|| target.last().timeline)
+pub fn hides_checkpoint(checkpoint: Position, target: &History) -> bool {
+    target.last().timeline > checkpoint.timeline && target.timeline_at(checkpoint.end) != checkpoint.timeline
 }
 
 #[cfg(test)]
@@ -71,18 +58,14 @@ mod tests {
 
     #[test]
     fn only_a_newer_history_without_the_checkpoint_hides_it() {
-        for (history, seconds, expected) in [
-            ("1@0/0 2@0/50 3@0/80", 1, Some(3)),
-            ("1@0/0 3@0/200", 1, Some(3)),
-            ("1@0/0 3@0/200", 10, Some(3)),
-            ("1@0/0 2@0/50 3@0/80", 0, None),
-            ("1@0/0 2@0/50 3@0/200", 1, None),
-            ("1@0/0 2@0/50", 1, None),
+        for (history, expected) in [
+            ("1@0/0 2@0/50 3@0/80", true),
+            ("1@0/0 3@0/200", true),
+            ("1@0/0 2@0/50 3@0/200", false),
+            ("1@0/0 2@0/50", false),
         ] {
-            let fetched = [(history.parse().unwrap(), Duration::from_secs(seconds))];
             let checkpoint = Position { timeline: Timeline(2), end: Lsn(0x100) };
-            assert_eq!(hides_checkpoint(checkpoint, &fetched, false), expected.map(Timeline), "{history}");
-            assert_eq!(hides_checkpoint(checkpoint, &fetched, true).is_some(), seconds == 10, "{history}");
+            assert_eq!(hides_checkpoint(checkpoint, &history.parse().unwrap()), expected, "{history}");
         }
     }
 }

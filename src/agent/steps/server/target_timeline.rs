@@ -16,6 +16,9 @@ use crate::survey::position::Positions;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Lsn, Position, Timeline};
 
+/// A server that finds its checkpoint has usually begun its recovery, or exited, at this age.
+const TO_BEGIN: Duration = Duration::from_secs(2);
+
 /// Detects a server that targets an abandoned timeline.
 pub(crate) struct TargetTimeline<'a> {
     instance: &'a Instance,
@@ -58,13 +61,11 @@ impl<'a> TargetTimeline<'a> {
 
     /// The own timeline of a starting server, if it waits for its checkpoint on an abandoned one.
     pub(crate) fn misses_checkpoint(&self) -> Option<Timeline> {
-        let fetched = misleading::fetched_before_recovery(self.instance, progress::age(self.instance)?);
-        if fetched.is_empty() {
-            return None;
-        }
+        let age = progress::age(self.instance).filter(|age| *age >= TO_BEGIN)?;
+        let target = misleading::target_before_recovery(self.instance, age)?;
         let control = control::read(self.instance, self.deadline.at_most(ONE_LOOK)).ok()?;
         let checkpoint = Position { timeline: control.timeline, end: Lsn(control.checkpoint.0 + 1) };
-        let foreign = hides_checkpoint(checkpoint, &fetched, progress::fetches_for(self.instance).is_some())?;
+        let foreign = hides_checkpoint(checkpoint, &target).then(|| target.last().timeline)?;
         let own = timelines::youngest_timeline(self.instance, &control);
         (!options::keeps_to(self.instance, own)).then(|| {
             log::warn!(

@@ -14,19 +14,20 @@ const BALLAST: &str = "ballast";
 
 /// The WAL moves to a tmpfs that takes the place of its directory.
 const MOVE_OUT: &str = "set -e; cd \"$1\"
-    size=$(( $(du --summarize --block-size=1M pg_wal | cut --fields=1) + $2 ))
+    size=$(( $(du --summarize --block-size=1M pg_wal/. | cut --fields=1) + $2 ))
     mount -t tmpfs -o size=${size}m,mode=700 wal /mnt
     cp --archive pg_wal/. /mnt
     mount --move /mnt pg_wal";
 
-/// The WAL moves back to the volume of the data directory.
+/// The WAL moves back to the volume of the data directory. `pg_wal` may be a link.
 const MOVE_BACK: &str = "set -e; cd \"$1\"
     rm --force pg_wal/ballast
-    rm --recursive --force pg_wal.back
-    cp --archive pg_wal pg_wal.back
-    umount pg_wal
-    rm --recursive --force pg_wal
-    mv pg_wal.back pg_wal";
+    wal=$(realpath pg_wal)
+    rm --recursive --force $wal.back
+    cp --archive $wal $wal.back
+    umount $wal
+    rm --recursive --force $wal
+    mv $wal.back $wal";
 
 impl Lab {
     /// Puts the WAL of a standby on a small volume and makes it the primary. Gives back its name.
