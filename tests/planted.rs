@@ -192,9 +192,9 @@ fn a_server_that_waits_for_its_checkpoint_on_a_timeline_that_was_given_up_is_res
         fs::write(archive.join("00000003.history"), format!("1\t{fork}\tno recovery target specified\n")).unwrap();
         let released = archive.join("released");
         let slowly = format!("until test -e {}; do sleep 0.1; done; cp", released.display());
-        standby.configure(&restore_from(&archive).replace("cp", &slowly));
+        standby.configure(&restore_from(&archive).replacen("cp", &slowly, 1));
         if action != "start" {
-            standby.call("start").timeout(6_000).run_to_the_end().expect_code(0);
+            standby.call("start").timeout(6_000).run().expect_code(0);
         }
         fs::write(released, "").unwrap();
 
