@@ -38,8 +38,8 @@ location fence_${node}_elsewhere fence_$node -inf: $node
 END
 done >"$definition"
 
-# For synchronous commits, add sync=on after pgdata, and set wal_retrieve_retry_interval=500ms in PostgreSQL on every node.
-# Adding it later restarts all instances. See pgbaton-sync(7).
+# For synchronous commits, add sync=on after pgdata, and set wal_retrieve_retry_interval=500ms and
+# wal_receiver_status_interval=1s in PostgreSQL on every node. Adding it later restarts all instances. See pgbaton-sync(7).
 cat >>"$definition" <<END
 primitive pgsql $AGENT \\
     params bindir=$BINDIR pgdata=$PGDATA ${START_OPTS:+start_opts='$START_OPTS'} \\

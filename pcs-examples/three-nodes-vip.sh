@@ -60,8 +60,8 @@ for node in $NODES; do
     pcs -f "$cib" constraint location "fence_$node" avoids "$node=INFINITY"
 done
 
-# For synchronous commits, add sync=on after pgdata, and set wal_retrieve_retry_interval=500ms in PostgreSQL on every node.
-# Adding it later restarts all instances. See pgbaton-sync(7).
+# For synchronous commits, add sync=on after pgdata, and set wal_retrieve_retry_interval=500ms and
+# wal_receiver_status_interval=1s in PostgreSQL on every node. Adding it later restarts all instances. See pgbaton-sync(7).
 pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" ${START_OPTS:+start_opts="$START_OPTS"} \
     op start timeout=60s \
     op stop timeout=60s \

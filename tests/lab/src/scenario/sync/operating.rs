@@ -14,6 +14,8 @@ const RELOAD_LIMIT: Duration = Duration::from_secs(5);
 const SWITCHOVERS: usize = 10;
 /// The first commit of a new primary waits until a standby has connected.
 const FIRST_COMMIT: Duration = Duration::from_millis(1500);
+/// As pgbaton-sync(7) asks: a standby that has reached the old primary just before the address left finds out only by sending.
+const REPORT_OFTEN: &str = "wal_receiver_status_interval = '1s'";
 
 /// The user's own setting is hidden, and comes back. Each change restarts the servers, and the longest commit tells what
 /// that costs.
@@ -43,6 +45,7 @@ pub(crate) fn switched_on_while_rows_are_written(lab: &Lab) -> Verdict {
 
 /// The record names no primary, so it stays as it is.
 pub(crate) fn switchover_ten_times(lab: &Lab) -> Verdict {
+    lab.nodes().iter().try_for_each(|node| lab.configure(node, REPORT_OFTEN))?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
     // The patient one may sit out its socket's timeout on the node that the address has left.
