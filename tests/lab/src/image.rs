@@ -18,17 +18,21 @@ const PACKAGES: &[&str] = &[
     "corosync-qnetd",
     "crmsh",
     "gawk",
+    "haproxy",
     "iproute2",
     "iputils-arping",
     "libxml2-utils",
     "pacemaker",
     "pacemaker-cli-utils",
     "pcs",
+    "pgbackrest",
     "postgresql",
     "postgresql-contrib",
     "procps",
+    "prometheus",
     "resource-agents",
     "resource-agents-paf",
+    "xinetd",
 ];
 /// The nodes' data directories are made by the lab, not by the package.
 const NO_MAIN_CLUSTER: &str = "mkdir -p \"$1/etc/postgresql-common/createcluster.d\"; \

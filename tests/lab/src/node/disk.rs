@@ -151,11 +151,17 @@ fn corosync_conf(plan: &Plan) -> String {
         .collect();
     format!(
         "totem {{\n    version: 2\n    cluster_name: lab\n    transport: knet\n    crypto_cipher: aes256\n    \
-         crypto_hash: sha256\n}}\n\nnodelist {{\n{nodes}}}\n\nquorum {{\n    provider: corosync_votequorum\n{}}}\n\n\
+         crypto_hash: sha256\n{}}}\n\nnodelist {{\n{nodes}}}\n\nquorum {{\n    provider: corosync_votequorum\n{}}}\n\n\
          logging {{\n    to_logfile: yes\n    logfile: /var/log/corosync/corosync.log\n    to_syslog: no\n    \
          timestamp: hires\n}}\n",
+        token(),
         votes(plan)
     )
+}
+
+/// Corosync's default, unless LAB_TOKEN gives other milliseconds.
+fn token() -> String {
+    std::env::var("LAB_TOKEN").map(|token| format!("    token: {token}\n")).unwrap_or_default()
 }
 
 fn votes(plan: &Plan) -> String {
