@@ -25,8 +25,8 @@ use roxmltree::Document;
 use super::{Cluster, ClusterError, ballots, bounded, claim, formats, record};
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::durable::Durable;
-use crate::sys::{Deadline, Program, Running, utc_now};
-use crate::types::{NodeName, Position, Stored, SystemId, Timeline};
+use crate::sys::{Deadline, Program, Running, now};
+use crate::types::{Moment, NodeName, Position, Stored, SystemId, Timeline};
 
 /// Stands in place of the time in a final position that was given up.
 const GIVEN_UP: &str = "given-up";
@@ -115,7 +115,7 @@ fn confirmed(text: &str, left: Position) -> Option<Position> {
 }
 
 fn final_position_text(at: Position, system: Option<SystemId>, confirmed: Option<Position>) -> String {
-    let common = format!("{} {} {}", at.timeline, at.end, utc_now());
+    let common = format!("{} {} {}", at.timeline, at.end, Moment::from(now()).compact());
     match (system, confirmed) {
         (Some(system), Some(confirmed)) => format!("3 {common} {system} {} {}", confirmed.end, confirmed.timeline),
         (Some(system), None) => format!("1 {common} {system}"),

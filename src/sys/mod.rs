@@ -35,5 +35,5 @@ pub use program::{Output, Program, ProgramError, Running};
 pub use remarks::Remarks;
 pub use small_file::read_text;
 pub use terminal::for_terminal;
-pub use utc::utc_now;
+pub use utc::now;
 pub use volume::{sync_filesystem_of, sync_reports_errors};

@@ -10,13 +10,13 @@ use super::paths::{links, resolve};
 use super::readme::{FIRST_LINE, LIST, NO_COMMIT, NUMBER, SPARE, text_of};
 use crate::instance::files::io::beside;
 use crate::policy::rejoin::retention;
-use crate::sys::utc_now;
-use crate::types::{Gather, Lsn, Timeline};
+use crate::sys::now;
+use crate::types::{Gather, Lsn, Moment, Timeline};
 
 /// The name of a new kept directory, made of the time, the timeline and the LSN of the fork.
 pub(super) fn new_name(data: &Path, timeline: Timeline, fork: Lsn) -> PathBuf {
     let position = fork.to_string().replace('/', "-");
-    beside(data, &format!(".kept-{}-{timeline}-{position}", utc_now()))
+    beside(data, &format!(".kept-{}-{timeline}-{position}", Moment::from(now()).compact()))
 }
 
 /// Writes the `README.txt` that identifies the directory as the agent's. Its number is higher than all earlier ones,

@@ -26,8 +26,8 @@ use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
 use crate::survey::rejoin::Comparison;
 use crate::survey::timeline::Timelines;
-use crate::sys::{Deadline, ms_since_boot, utc_now};
-use crate::types::{Failure, NodeName, Position, Score, Timeline, Vote};
+use crate::sys::{Deadline, ms_since_boot, now};
+use crate::types::{Failure, Moment, NodeName, Position, Score, Timeline, Vote};
 
 /// The time limit for all queries of one decision.
 pub(super) const QUESTIONS: Duration = Duration::from_secs(8);
@@ -110,7 +110,7 @@ impl<'a> Exclusion<'a> {
         if durable.lacks.contains_key(&own) && lapses_at(&own, &durable).is_none() {
             return Ok(());
         }
-        let lacks = Disqualification { from: None, since: utc_now(), why };
+        let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
         log::warn!("{own} is not to be promoted: {lacks}");
         finish(ledger::begin_writing_disqualification(self.cluster, &own, Some(&lacks)), deadline)
             .map_err(Failure::of)?;
@@ -227,7 +227,7 @@ impl<'a> Exclusion<'a> {
         on_record: &OnRecord,
         deadline: Deadline,
     ) -> Result<Disqualification, Failure> {
-        let lacks = Disqualification { from: None, since: utc_now(), why };
+        let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
         finish(ledger::begin_writing_disqualification(self.cluster, own, Some(&lacks)), deadline)
             .map_err(Failure::of)?;
         self.notes.change(|notes| notes.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));

@@ -16,8 +16,8 @@ use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::is_record_stale;
 use crate::policy::election::scores::Connected;
 use crate::survey::primary::Primaries;
-use crate::sys::{Deadline, ms_since_boot, utc_now};
-use crate::types::{Gather, Lsn, NodeName, Position, Score, Stored, Timeline};
+use crate::sys::{Deadline, ms_since_boot, now};
+use crate::types::{Gather, Lsn, Moment, NodeName, Position, Score, Stored, Timeline};
 
 /// How long one write may take.
 const WRITE: Duration = Duration::from_secs(2);
@@ -193,9 +193,9 @@ impl<'a> Disqualifications<'a> {
     ) -> Vec<(NodeName, bool)> {
         // Under `sync`, a node that has as much may lack no acknowledged commit.
         let from = || look.at.map(|at| self.notes.load().sync.confirmed.unwrap_or(at));
-        let lacks = disqualify
-            .into_iter()
-            .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from(), utc_now(), &why))));
+        let lacks = disqualify.into_iter().map(|(node, why)| {
+            (node, Some(Disqualification::unconfirmed(from(), Moment::from(now()).compact(), &why)))
+        });
         let changes = lacks.chain(reinstate.iter().map(|node| (node.clone(), None)));
         let begun: Vec<_> = changes
             .map(|(node, lacks)| {
