@@ -22,6 +22,7 @@ use monitor::Monitor;
 use notify::Notify;
 use promote::Promote;
 use start::Start;
+use steps::change::requests::Requests;
 use steps::election::catch_up::CatchUp;
 use stop::Stop;
 use validate::Validate;
@@ -46,6 +47,10 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
 fn act(action: Action, context: &Context) -> Outcome {
     if matches!(action, Action::Start | Action::Monitor | Action::Promote | Action::Demote) {
         CatchUp::new(context).restore_interrupted();
+        match action {
+            Action::Monitor if !context.request.meta.probe => Requests::new(context).obey(),
+            _ => Requests::new(context).pass_over(),
+        }
     }
     match action {
         Action::Start => Start::new(context).run(),

@@ -198,6 +198,12 @@ pub(super) struct Notes {
     pub asked_for_claim_ms: Option<u64>,
     /// This standby follows a candidate, which may not have been promoted.
     pub follows_candidate: bool,
+    /// The ids of the last orders for this node, newest first; `None` until an action has looked for one.
+    pub orders: Option<Vec<u64>>,
+    /// The text for the attribute `-about`.
+    pub about: String,
+    /// The attribute has that text.
+    pub about_published: bool,
 }
 
 /// A promotion that was requested. The server may complete it at any moment, whatever became of the requesting action.
@@ -346,7 +352,7 @@ impl SlotNotes {
 impl Notes {
     /// Makes this node publish everything again, because the cluster may have lost it.
     pub(crate) fn publish_all_again(&mut self) {
-        self.published_timeline = None;
+        (self.published_timeline, self.about_published) = (None, false);
         self.published_oldest = self.published_oldest.take().map(|_| String::new());
         (self.state_shown, self.slots.published) = (None, None);
         (self.scores, self.roster) = (None, None);

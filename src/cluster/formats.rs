@@ -23,6 +23,7 @@
 //! | `-timeline` | [`super::record`] | its node counts as a primary of unknown history: nothing is rewound, cloned or withdrawn on account of it |
 //! | `-reserved` | [`super::reserved`] | `promote` fails; otherwise it is ignored with a warning |
 //! | `-oldest` | [`super::oldest`] | ignored with a warning: no standby is cloned for being too far behind |
+//! | `-about` | [`super::about`] | ignored with a warning: only the operator's commands read it |
 //! | `-hold` | [`super::hold`] | ignored with a warning: the standbys' slots stay where they are |
 //! | `-sync` | [`super::claim`] | no promotion, and the same for a malformed one; a primary replaces it before it changes its setting |
 //! | `-ring` | [`super::claim`] | only its writer reads it |

@@ -2,6 +2,7 @@
 //!
 //! It owns the format of every text that agents exchange; [`formats`] lists them, with the rules for other versions.
 
+pub mod about;
 pub mod attributes;
 pub mod ballots;
 pub mod blind;
@@ -30,7 +31,8 @@ use crate::sys::{Deadline, Program, ProgramError, Remarks, Running};
 use crate::types::NodeName;
 
 /// The suffixes of the resource's attribute names.
-const WORDS: [&str; 13] = [
+const WORDS: &[&str] = &[
+    "about",
     "address",
     "announced",
     "blind",

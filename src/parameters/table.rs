@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::entry::Unset::{Empty, SameAs, Value};
 use super::entry::{Content, Entry, Field, parameters, value};
 use super::parsers::{limit, malformed, one_of, positive, seconds};
-use crate::types::{Degraded, Failure, Follow, Rejoin, SyncMethod, SyncMode, UseSlots};
+use crate::types::{Degraded, Failure, Follow, Order, Rejoin, SyncMethod, SyncMode, UseSlots};
 
 parameters! {
     /// The values of the resource's parameters, with the defaults applied.
@@ -255,6 +255,16 @@ parameters! {
             commit. The minimum lets a standby reconnect under PostgreSQL's default `wal_retrieve_retry_interval`. See \
             pgbaton-sync(7).",
         content: Content::Integer,
+    }
+
+    request: String => Option<Order> {
+        parser: |text: &str| if text.is_empty() { Some(None) } else { Order::parse(text).map(Some) },
+        expected: "'TIME restart NODE' or 'TIME clone NODE', with the time in seconds since 1970",
+        default: Empty,
+        reloadable: true,
+        short: "Order for one node; set by `pgbaton restart` and `pgbaton reinit`",
+        long: "An order for one node, which `pgbaton restart` and `pgbaton reinit` set. A running instance obeys it \
+            once, and only within a minute of the time that it names. An old value has no effect and may be removed.",
     }
 
     pub recovery_template: Option<String> {

@@ -1,5 +1,6 @@
 //! The value types that all parts of the agent share.
 
+mod about;
 mod choice;
 mod claim;
 mod conninfo;
@@ -11,6 +12,7 @@ mod lsn;
 mod members;
 mod moment;
 mod node;
+mod order;
 mod record;
 mod score;
 mod server;
@@ -22,6 +24,7 @@ mod units;
 mod version;
 mod vote;
 
+pub use about::{About, Pending};
 pub use choice::{Degraded, Follow, Rejoin, SyncMethod, SyncMode, UseSlots};
 pub use claim::{Claim, Nodes, Rank, Recorded, listed};
 pub use conninfo::{Conninfo, ConninfoError};
@@ -33,6 +36,7 @@ pub use lsn::{Lsn, ParsePositionError, Position, Timeline};
 pub use members::Members;
 pub use moment::{Moment, ParseMomentError};
 pub use node::{NodeName, ParseNodeNameError};
+pub use order::{Order, Reply, Task};
 pub use record::{Record, Stored};
 pub use score::Score;
 pub use server::{ControlState, PostmasterStatus, SenderState};

@@ -5,6 +5,7 @@
 
 pub(crate) mod archiving;
 pub(crate) mod blind;
+pub(crate) mod change;
 pub(crate) mod checks;
 pub(crate) mod election;
 pub(crate) mod elsewhere;

@@ -133,7 +133,7 @@ impl<'a> Report<'a> {
         let is_lost = shown.is_some_and(|(own, shown)| !shown.contains_key(&own));
         // Everything else this node published vanished with it, including its score.
         if is_lost {
-            notes.upstream_trusted_until_ms = 0;
+            (notes.upstream_trusted_until_ms, notes.about_published) = (0, false);
             let reported = if notes.here { here::publish(self.cluster, self.deadline.at_most(CALL)) } else { Ok(()) };
             reported
                 .unwrap_or_else(|error| log::warn!("cannot republish that this node has been in the cluster: {error}"));

@@ -1,0 +1,4 @@
+//! What a change of a reloadable parameter asks for. `reload-agent` is only a hint, so `monitor` does all of it too.
+
+pub(crate) mod about;
+pub(crate) mod requests;

@@ -1,0 +1,84 @@
+//! Obeys the parameter `request`, by the rules of [`crate::policy::change::orders`].
+
+use super::about::Bulletin;
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::ocf::Request;
+use crate::policy::change::orders::{REMEMBERED, Verdict, verdict};
+use crate::sys::now;
+use crate::types::{About, Order, Reply, Task};
+
+/// Takes the orders for this node.
+pub(crate) struct Requests<'a> {
+    request: &'a Request,
+    notes: &'a Notebook,
+    about: Bulletin<'a>,
+}
+
+impl<'a> Requests<'a> {
+    #[inline(never)]
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self { request: &context.request, notes: &context.notes, about: Bulletin::new(context) }
+    }
+
+    /// Makes sure that the present order is never obeyed.
+    pub(crate) fn pass_over(&self) {
+        self.take(false);
+    }
+
+    /// Carries out a new order and publishes the reply. A server that is left down is for the monitor to find.
+    pub(crate) fn obey(&self) {
+        if let Some(order) = self.take(true) {
+            log::info!("obeying the request '{order}'");
+            self.reply(&order, self.carry_out(&order.task));
+        }
+        self.about.publish();
+    }
+
+    fn carry_out(&self, task: &Task) -> Reply {
+        match task {
+            Task::Restart | Task::RestartInPlace => Reply::Refused("this version cannot restart".to_owned()),
+
+            Task::Clone(_) => Reply::Refused("this version cannot clone on request".to_owned()),
+        }
+    }
+
+    /// Notes the order, and returns it if it is to be obeyed.
+    fn take(&self, is_steady: bool) -> Option<Order> {
+        let noted = self.notes.load().orders;
+        if noted.is_none() {
+            self.notes.change(|notes| notes.orders = Some(Vec::new()));
+        }
+        let order = self.request.parameters.request().ok()??;
+        (self.request.meta.node.as_ref() == Some(&order.node)).then_some(())?;
+        match verdict(&order, noted.as_deref(), is_steady, now().as_secs()) {
+            Verdict::Ignore => None,
+            Verdict::Obey => self.note(&order).then_some(order),
+            Verdict::Decline(reply) => {
+                self.note(&order);
+                self.reply(&order, reply);
+                None
+            }
+        }
+    }
+
+    /// Returns whether the note was written. Without it every monitor would obey again.
+    fn note(&self, order: &Order) -> bool {
+        self.notes.change(|notes| {
+            let noted = notes.orders.get_or_insert_default();
+            noted.insert(0, order.id());
+            noted.truncate(REMEMBERED);
+        });
+        self.notes.load().orders.is_some_and(|noted| noted.contains(&order.id()))
+    }
+
+    fn reply(&self, order: &Order, reply: Reply) {
+        match &reply {
+            Reply::Done => {}
+            Reply::Refused(why) => log::warn!("refusing the request '{order}': {why}"),
+            Reply::Failed(why) => log::warn!("the request '{order}' failed: {why}"),
+            Reply::Untimely(now) => log::info!("ignoring the request '{order}': the time here is {now}"),
+        }
+        self.about.note(About { reply: Some((order.id(), reply)), ..self.about.noted() });
+    }
+}

@@ -1,0 +1,3 @@
+//! Changes to a running cluster: orders, cluster-wide settings, restarts.
+
+pub mod orders;

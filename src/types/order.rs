@@ -1,0 +1,91 @@
+//! What the parameter `request` asks of one node.
+
+use std::fmt;
+
+use super::node::NodeName;
+use super::text::stable_hash;
+
+/// The value of the parameter `request`: `TIME restart NODE [in-place]` or `TIME clone NODE [SOURCE]`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Order {
+    /// When it was given, in seconds since 1970 by the clock of `node`.
+    pub time: u64,
+    /// The node that is to act.
+    pub node: NodeName,
+    /// What it is to do.
+    pub task: Task,
+}
+
+/// What an [`Order`] asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Restart a standby. A node that has been promoted meanwhile refuses.
+    Restart,
+    /// Restart the primary, which keeps its role.
+    RestartInPlace,
+    /// Replace a standby's data by a base backup of this node, or else of the primary.
+    Clone(Option<NodeName>),
+}
+
+impl Order {
+    /// Reads the parameter's value.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Order> {
+        let words: Vec<_> = text.split_whitespace().collect();
+        let [time, kind, node, rest @ ..] = words.as_slice() else { return None };
+        let task = match (*kind, rest) {
+            ("restart", []) => Task::Restart,
+            ("restart", ["in-place"]) => Task::RestartInPlace,
+            ("clone", []) => Task::Clone(None),
+            ("clone", [source]) => Task::Clone(Some(source.parse().ok()?)),
+            _ => return None,
+        };
+        Some(Order { time: time.parse().ok()?, node: node.parse().ok()?, task })
+    }
+
+    /// The number by which notes and replies refer to it.
+    #[must_use]
+    pub fn id(&self) -> u64 {
+        stable_hash(&self.to_string())
+    }
+}
+
+impl fmt::Display for Order {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Order { time, node, task } = self;
+        match task {
+            Task::Restart => write!(f, "{time} restart {node}"),
+            Task::RestartInPlace => write!(f, "{time} restart {node} in-place"),
+            Task::Clone(None) => write!(f, "{time} clone {node}"),
+            Task::Clone(Some(source)) => write!(f, "{time} clone {node} {source}"),
+        }
+    }
+}
+
+/// What became of an [`Order`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Reply {
+    /// The server was restarted, or the clone has begun.
+    Done,
+    /// Nothing was changed, for this reason.
+    Refused(String),
+    /// It was begun, and failed for this reason.
+    Failed(String),
+    /// Nothing was changed, because the order's time is too far from this reading of the node's clock.
+    Untimely(u64),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_order_is_read_as_it_is_written() {
+        for text in ["7 restart srv1", "7 restart srv1 in-place", "7 clone srv1", "7 clone srv1 srv2"] {
+            assert_eq!(Order::parse(text).unwrap().to_string(), text);
+        }
+        for text in ["", "restart srv1", "now restart srv1", "7 restart srv1 srv2", "7 stop srv1", "v2 7 clone srv1"] {
+            assert_eq!(Order::parse(text), None, "{text}");
+        }
+    }
+}
