@@ -1,8 +1,7 @@
 //! The executable: `pgbaton ocf ACTION` for Pacemaker, anything else for administrators.
 
-use clap::Parser;
 use pgbaton::ocf::{Environment, report};
-use pgbaton::operator::{Command, CommandLine};
+use pgbaton::operator::{Caller, CommandLine};
 use pgbaton::types::Failure;
 use pgbaton::{agent, operator, sys};
 
@@ -26,24 +25,11 @@ fn exit_code() -> i32 {
         let word = arguments.next().unwrap_or_default();
         return ocf(&word.to_string_lossy());
     }
-    match CommandLine::parse().command {
-        Command::Ocf { action } => ocf(&action),
-        Command::Rejoin { ticket } => rejoin(ticket),
-        Command::Abandon { data } => abandon(&data),
-    }
-}
-
-/// `pgbaton abandon`: run by an administrator, as root or as the instance's system user.
-fn abandon(data: &std::path::Path) -> i32 {
-    match operator::abandon(data) {
-        Ok(outcome) => {
-            println!("{}", sys::for_terminal(&outcome));
-            0
-        }
-        Err(failure) => {
-            eprintln!("pgbaton: {}", sys::for_terminal(&failure.to_string()));
-            1
-        }
+    match operator::parse() {
+        Ok(CommandLine { caller: Caller::Operator(command), options }) => operator::run(&options, &command) as i32,
+        Ok(CommandLine { caller: Caller::Ocf { action }, .. }) => ocf(&action),
+        Ok(CommandLine { caller: Caller::Rejoin { ticket }, .. }) => rejoin(ticket),
+        Err(exit) => exit as i32,
     }
 }
 

@@ -22,6 +22,7 @@
 
 use roxmltree::Document;
 
+use super::xml::is_true;
 use super::{Cluster, ClusterError, ballots, bounded, claim, formats, record};
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::durable::Durable;
@@ -43,7 +44,7 @@ pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Durable, ClusterErr
     read_durable(cluster, &text)
 }
 
-fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
+pub(super) fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
     let document = Document::parse(xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;
     let mut durable = Durable::default();
     for pair in document.descendants().filter(|element| element.has_tag_name("nvpair")) {
@@ -196,11 +197,6 @@ fn read_entry<T>(
     parse: fn(&str) -> Option<T>,
 ) -> Option<T> {
     formats::read(cluster, name, node, value.trim(), parse)?.map_err(|why| durable.unreadable.push((entry, why))).ok()
-}
-
-/// As `crm_str_to_boolean` in Pacemaker's strings.c.
-fn is_true(value: &str) -> bool {
-    ["true", "on", "yes", "y", "1"].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
 /// `<revision> <timeline> <lsn>`; the rest is ignored.

@@ -6,6 +6,7 @@ pub mod about;
 pub mod attributes;
 pub mod ballots;
 pub mod blind;
+pub mod cib;
 pub mod claim;
 pub mod commands;
 pub mod formats;
@@ -13,12 +14,15 @@ pub mod here;
 pub mod hold;
 pub mod ledger;
 pub mod members;
+pub mod moves;
 pub mod not_streaming;
 pub mod oldest;
 pub mod record;
 pub mod reserved;
+pub mod scheduler;
 pub mod scores;
 pub mod state;
+pub mod xml;
 
 pub use attributes::Entry;
 pub use members::{Addresses, own_name};
@@ -67,6 +71,9 @@ pub enum ClusterError {
     /// A tool printed something unexpected.
     #[error("unexpected output from {0}")]
     Output(&'static str),
+    /// A tool that was given a CIB failed.
+    #[error("{0} cannot read this CIB; use a node with the newest Pacemaker, or check it with crm_verify")]
+    Rejected(&'static str),
     /// An attribute is in a newer format. The text names it, and the command that removes it.
     #[error("{0}")]
     Unreadable(String),

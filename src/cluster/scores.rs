@@ -64,7 +64,7 @@ fn is_in_configuration(cluster: &Cluster, node: &NodeName, score: Score, deadlin
 }
 
 /// `pcmk_promotion_score_name` in Pacemaker's sources.
-fn score_name(cluster: &Cluster) -> String {
+pub(super) fn score_name(cluster: &Cluster) -> String {
     format!("master-{}", cluster.resource)
 }
 

@@ -31,7 +31,7 @@ pub fn begin_showing(cluster: &Cluster, words: Option<&str>) -> Result<Running, 
     attributes::begin_writing(cluster, &state_name(cluster), words, None, false)
 }
 
-fn state_name(cluster: &Cluster) -> String {
+pub(super) fn state_name(cluster: &Cluster) -> String {
     format!("{}-state", cluster.resource)
 }
 

@@ -1,9 +1,11 @@
 //! The local PostgreSQL: facts read from it, orders given to it. It knows nothing of the cluster.
 //!
 //! The modules are layers, and each uses only those before it: [`files`], [`process`], [`wal`], [`server`], [`rejoin`],
-//! [`position`].
+//! [`position`]. [`peer`] and [`portrait`] use its credentials to ask the servers of other nodes.
 
 pub mod files;
+pub mod peer;
+pub mod portrait;
 pub mod position;
 pub mod process;
 pub mod rejoin;

@@ -1,18 +1,37 @@
 //! `pgbaton abandon`: an administrator gives up the rejoin of an instance.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::error::{Exit, Outcome};
+use super::options::Options;
+use super::output::{Output, Tone, object};
 use crate::instance::Instance;
 use crate::ocf::{Environment, Request};
 use crate::sys::{Deadline, Owner};
 use crate::types::Failure;
 
+/// Abandon an unfinished rewind or clone; destroys nothing
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton abandon /var/lib/postgresql/15/main")]
+pub struct Arguments {
+    /// The data directory; the resource must be stopped on this node
+    data: PathBuf,
+}
+
+/// It is run as root or as the instance's system user.
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let (out, outcome) = (Output::new(options), abandon(&arguments.data)?);
+    out.print(Tone::Plain, &outcome);
+    out.json("abandon", object(vec![("outcome", outcome.into())]));
+    Ok(Exit::Done)
+}
+
 /// Abandons the rejoin of a half rewound or cloned instance and describes the resulting state. Nothing is destroyed.
 ///
 /// # Errors
 /// When the rejoin is still running, or a file cannot be renamed.
-pub fn abandon(data: &Path) -> Result<String, Failure> {
+fn abandon(data: &Path) -> Result<String, Failure> {
     let unknown = || {
         let data = data.display();
         Failure::generic(format!(

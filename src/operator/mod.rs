@@ -1,10 +1,18 @@
-//! Commands for administrators.
+//! Commands for administrators: one module each, with its `Arguments` and its `run`.
 
-mod abandon;
+pub mod abandon;
+pub mod context;
+pub mod error;
+pub mod layout;
+pub mod options;
+pub mod output;
 
-pub use abandon::abandon;
-
+use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
+
+use error::{Exit, Outcome};
+use options::Options;
+use output::{Output, complain, object};
 
 /// The command line.
 #[derive(Debug, Parser)]
@@ -12,26 +20,28 @@ use clap::{Parser, Subcommand};
     name = "pgbaton",
     version,
     about = "PostgreSQL high availability under Pacemaker",
+    after_help = "Example:\n  pgbaton status",
     arg_required_else_help = true
 )]
 pub struct CommandLine {
     /// What to do.
     #[command(subcommand)]
-    pub command: Command,
+    pub caller: Caller,
+    /// How.
+    #[command(flatten)]
+    pub options: Options,
 }
 
-/// The commands.
+/// Who calls: an administrator, Pacemaker, or the agent itself.
 #[derive(Debug, Subcommand)]
-pub enum Command {
+pub enum Caller {
+    #[command(flatten)]
+    Operator(Command),
     /// Run an action of the resource agent, as Pacemaker does
+    #[command(after_help = "Example:\n  pgbaton ocf meta-data")]
     Ocf {
-        /// start, stop, monitor, promote, demote, notify, validate-all, meta-data or methods
+        /// One of the actions that `pgbaton ocf methods` lists
         action: String,
-    },
-    /// Abandon an unfinished rewind or clone; destroys nothing
-    Abandon {
-        /// The data directory; the resource must be stopped on this node
-        data: std::path::PathBuf,
     },
     /// Rewind or clone an instance, as planned by the agent
     #[command(hide = true)]
@@ -39,4 +49,46 @@ pub enum Command {
         /// The ticket number in the marker
         ticket: u64,
     },
+}
+
+/// The administrator's commands.
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    Abandon(abandon::Arguments),
+}
+
+impl Command {
+    fn run(&self, options: &Options) -> Outcome {
+        match self {
+            Command::Abandon(arguments) => abandon::run(options, arguments),
+        }
+    }
+}
+
+/// Reads this process's arguments.
+///
+/// # Errors
+/// The exit code, after help or a complaint has been printed.
+pub fn parse() -> Result<CommandLine, Exit> {
+    CommandLine::try_parse().map_err(|error| {
+        if error.use_stderr() && error.kind() != ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+            let text = error.to_string();
+            let cause = text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
+            complain(&format!("{}; see --help", cause.split_whitespace().collect::<Vec<_>>().join(" ")));
+        } else {
+            let _ = error.print();
+        }
+        if error.use_stderr() { Exit::Usage } else { Exit::Done }
+    })
+}
+
+/// Runs a command, and prints its error if it has one.
+#[must_use]
+pub fn run(options: &Options, command: &Command) -> Exit {
+    command.run(options).unwrap_or_else(|error| {
+        complain(&error.message);
+        let fields = vec![("exit_code", (error.exit as u8).into()), ("message", error.message.into())];
+        Output::new(options).json("error", object(fields));
+        error.exit
+    })
 }

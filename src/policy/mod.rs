@@ -8,6 +8,7 @@ pub mod election;
 pub mod follow;
 pub mod lifecycle;
 pub mod login;
+pub mod overview;
 pub mod rejoin;
 pub mod settings;
 pub mod slots;

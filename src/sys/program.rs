@@ -97,7 +97,7 @@ impl Program {
             Some(owner) => {
                 owner.applied_to(&mut command);
             }
-            None => forget_request(command.env("LC_ALL", "C").current_dir("/")),
+            None => forget_request(with_sbin(&mut command).env("LC_ALL", "C").current_dir("/")),
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
         command
@@ -219,6 +219,12 @@ impl Running {
         let message = last_line(&output.stderr);
         Err(ProgramError::Failed { program, status: output.status, message })
     }
+}
+
+/// Pacemaker's tools are in `/usr/sbin`, which the `PATH` of cron and of ordinary users lacks.
+fn with_sbin(command: &mut Command) -> &mut Command {
+    let path = std::env::var("PATH").ok().filter(|path| !path.is_empty()).unwrap_or_else(|| "/usr/bin".to_owned());
+    if path.split(':').any(|it| it == "/usr/sbin") { command } else { command.env("PATH", path + ":/usr/sbin") }
 }
 
 /// Removes the resource's variables. The cluster's tools take `OCF_RESKEY_CRM_meta_on_node` as the target node even

@@ -11,11 +11,16 @@ use crate::policy::login::passfile::{Wanted, password};
 use crate::types::Conninfo;
 
 /// The database name in the password file's lines for replication.
-pub(super) const REPLICATION: &str = "replication";
+pub(in crate::instance) const REPLICATION: &str = "replication";
 
 /// The replication password for a connection to `database`; `user` applies if `conninfo` names none. `None` also if
 /// libpq finds a password by itself.
-pub(super) fn for_replication_only(conninfo: &Conninfo, database: &str, user: &str, home: &Path) -> Option<String> {
+pub(in crate::instance) fn for_replication_only(
+    conninfo: &Conninfo,
+    database: &str,
+    user: &str,
+    home: &Path,
+) -> Option<String> {
     let file = conninfo.get("passfile").map_or_else(|| home.join(".pgpass"), Into::into);
     let text = read_private(&file).ok()?;
     let list = |key: &str| conninfo.get(key).filter(|value| !value.is_empty()).map(|value| value.split(','));

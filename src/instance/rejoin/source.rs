@@ -21,7 +21,8 @@ use crate::sys::{Deadline, Owner, Program};
 use crate::types::Conninfo;
 
 /// The options that name files. A server resolves them against its working directory, which is the data directory.
-const FILES: [&str; 6] = ["passfile", "sslcert", "sslkey", "sslrootcert", "sslcrl", "sslcrldir"];
+pub(in crate::instance) const FILES: [&str; 6] =
+    ["passfile", "sslcert", "sslkey", "sslrootcert", "sslcrl", "sslcrldir"];
 
 /// How long the source may take for one answer.
 const SHORT: Duration = Duration::from_secs(60);

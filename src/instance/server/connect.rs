@@ -52,7 +52,7 @@ pub(super) fn connect_by(
 }
 
 /// The address that the live postmaster has written to `postmaster.pid`.
-pub(super) fn certain_place(instance: &Instance) -> Option<Place> {
+pub(in crate::instance) fn certain_place(instance: &Instance) -> Option<Place> {
     where_to_ask(instance, pidfile::read(instance).as_ref()).into_iter().find(|place| place.is_certain)
 }
 

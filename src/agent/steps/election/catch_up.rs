@@ -8,16 +8,16 @@ use std::time::{Duration, Instant};
 
 use crate::agent::context::Context;
 use crate::agent::steps::follow;
-use crate::agent::steps::follow::{FIXED, Follower, Problem, parsed, problem};
+use crate::agent::steps::follow::{FIXED, Problem, parsed, problem};
 use crate::agent::steps::server::recovery::CrashRecovery;
 use crate::cluster::{Cluster, ballots, members};
 use crate::instance::position::by_server;
 use crate::instance::process::progress;
 use crate::instance::server::{following, replay, temporary_upstream, upstream};
 use crate::instance::wal::reach;
-use crate::instance::{Instance, Session, TemporaryUpstream};
-use crate::policy::follow::{address, redirected, wanted};
-use crate::sys::{Deadline, Pace, Program};
+use crate::instance::{Instance, Session, TemporaryUpstream, peer};
+use crate::policy::follow::address;
+use crate::sys::{Deadline, Pace};
 use crate::types::{Ballot, Conninfo, Lsn, NodeName, Position, Vote};
 
 /// How long the fetch may make no progress before it is abandoned. A refused connection is retried every
@@ -28,9 +28,6 @@ const STALLED: Duration = Duration::from_secs(8);
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
 
-/// The time limit for resolving a host name.
-const LOOKUP: Duration = Duration::from_secs(2);
-
 /// The time limit for restoring the settings.
 const ENDING: Duration = Duration::from_secs(5);
 
@@ -39,7 +36,6 @@ pub(crate) struct CatchUp<'a> {
     instance: &'a Instance,
     cluster: &'a Cluster,
     deadline: Deadline,
-    follow: Follower<'a>,
     recovery: CrashRecovery<'a>,
 }
 
@@ -49,7 +45,6 @@ impl<'a> CatchUp<'a> {
             instance: &context.node.instance,
             cluster: &context.node.cluster,
             deadline: context.node.deadline,
-            follow: Follower::new(context),
             recovery: CrashRecovery::new(context),
         }
     }
@@ -190,24 +185,7 @@ impl<'a> CatchUp<'a> {
         if upstream.fixed {
             return Err(FIXED.to_owned());
         }
-        let present = parsed(upstream.conninfo)?;
-        // A standby that follows the promoted node by name has passwords and certificates for all nodes.
-        let addresses =
-            if self.follow.follows_promoted() { Vec::new() } else { self.addresses_like(&present, host, deadline) };
-        let redirected = redirected(&present, host, &addresses).or_else(|| wanted(&present, host));
-        // The other node is a standby, which `target_session_attrs` might reject.
-        Ok(redirected.unwrap_or(present).without(&["target_session_attrs"]))
-    }
-
-    /// The addresses of `host`, those of the primary's address family first. That family is known to pass
-    /// `pg_hba.conf`, and libpq tries no other address after a rejection.
-    fn addresses_like(&self, present: &Conninfo, host: &str, deadline: Deadline) -> Vec<String> {
-        let known = present.get("hostaddr").or(present.get("host")).unwrap_or_default();
-        let find = |name: &str| addresses_of(name, deadline.at_most(LOOKUP));
-        let (mut addresses, known) = (find(host), find(known.split(',').next().unwrap_or_default()));
-        let is_long = |address: &String| address.contains(':');
-        addresses.sort_by_key(|address| known.first().is_some_and(|known| is_long(known) != is_long(address)));
-        addresses
+        Ok(peer::conninfo_to(self.instance, &parsed(upstream.conninfo)?, host, deadline))
     }
 
     /// Restores the settings that a killed action left changed. Never fails the action.
@@ -227,14 +205,4 @@ fn end_pause(session: &Session, deadline: Deadline) -> Result<(), Problem> {
         replay::resume(session, deadline).map_err(|e| format!("its replay is paused and cannot be resumed: {e}"))?;
     }
     Ok(())
-}
-
-/// Resolves `host` in a child process, since an unresponsive name server would block this one.
-fn addresses_of(host: &str, deadline: Deadline) -> Vec<String> {
-    if host.starts_with('/') {
-        return Vec::new();
-    }
-    let found = Program::new("getent").args(["ahosts", "--", host]).run(deadline).unwrap_or_default();
-    let streams = found.lines().filter(|line| line.contains("STREAM"));
-    streams.filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect()
 }

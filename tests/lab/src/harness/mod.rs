@@ -18,6 +18,7 @@ mod kills;
 pub(crate) mod lab;
 mod logged;
 mod neighbour;
+pub(crate) mod operator;
 mod pgbench;
 mod processes;
 mod rejoin;

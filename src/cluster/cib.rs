@@ -1,0 +1,145 @@
+//! The whole cluster information base at one moment, and the definition of a resource in it.
+
+use super::xml::Element;
+use super::{Cluster, ClusterError, bounded, ledger, moves};
+use crate::policy::election::durable::Durable;
+use crate::policy::overview::definition::{Definition, Operation, Pairs};
+use crate::sys::{Deadline, MemoryFile, Program, ProgramError};
+use crate::types::{Gather, Role, parse_span};
+
+/// Where Pacemaker keeps the configuration while it does not run.
+pub const ON_DISK: &str = "/var/lib/pacemaker/cib/cib.xml";
+
+/// A copy of the CIB. Changing it changes nothing in the cluster.
+#[derive(Clone, Debug)]
+pub struct Cib {
+    /// The element `cib`.
+    pub root: Element,
+}
+
+impl Cib {
+    /// Asks the running cluster.
+    ///
+    /// # Errors
+    /// When it does not answer.
+    pub fn query(deadline: Deadline) -> Result<Self, ClusterError> {
+        let text = Program::new("cibadmin").arg("--query").run(bounded(deadline))?;
+        Self::parse(&text).ok_or(ClusterError::Output("cibadmin --query"))
+    }
+
+    /// `None` if the text is no CIB.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        Element::parse(text).filter(|root| root.tag == "cib").map(|root| Cib { root })
+    }
+
+    /// The ids of pgbaton's primitives.
+    #[must_use]
+    pub fn resources(&self) -> Vec<&str> {
+        let all = self.root.all("primitive").into_iter();
+        all.filter(|it| self.template(it).unwrap_or(it).get("provider") == "pgbaton").map(|it| it.get("id")).collect()
+    }
+
+    /// A cluster property of any set.
+    #[must_use]
+    pub fn property(&self, name: &str) -> Option<String> {
+        pairs(&self.root.at("configuration/crm_config/cluster_property_set")).remove(name)
+    }
+
+    /// The permanent attributes of each node.
+    #[must_use]
+    pub fn node_attributes(&self) -> Vec<(&str, Pairs)> {
+        let nodes = self.root.at("configuration/nodes/node").into_iter();
+        nodes.map(|node| (node.get("uname"), pairs(&node.at("instance_attributes")))).collect()
+    }
+
+    /// What is on record about a resource. Damaged entries end up in the cluster's remarks.
+    ///
+    /// # Errors
+    /// When it cannot be parsed.
+    pub fn durable(&self, cluster: &Cluster) -> Result<Durable, ClusterError> {
+        let parts = [self.root.at("configuration/crm_config"), self.root.at("configuration/nodes")].concat();
+        let both = parts.into_iter().cloned().fold(Element::new("parts", &[]), Element::with);
+        ledger::read_durable(cluster, &both.to_string())
+    }
+
+    /// The definition of the primitive with this id, of whichever agent.
+    #[must_use]
+    pub fn definition(&self, id: &str) -> Option<Definition> {
+        let outer = self.outermost(id)?;
+        let primitive = outer.all("primitive").into_iter().find(|it| it.get("id") == id)?;
+        let holders: Vec<_> = [Some(primitive), self.template(primitive), Some(outer)].into_iter().flatten().collect();
+        let sets = |tag: &str| holders.iter().flat_map(|holder| holder.at(tag)).collect::<Vec<_>>();
+        let defaults = self.root.at("configuration/rsc_defaults/meta_attributes");
+        let operations = self.template(primitive).into_iter().chain([primitive]).flat_map(|it| it.at("operations/op"));
+        Some(Definition {
+            resource: id.to_owned(),
+            clone: outer.get("id").to_owned(),
+            values: pairs(&sets("instance_attributes")),
+            meta: pairs(&[sets("meta_attributes"), defaults].concat()),
+            operations: operations.map(|op| self.operation(op)).collect(),
+            moves: moves::of(&self.root, &[id, outer.get("id")]),
+            dependents: self.dependents(outer).into_iter().filter(|other| other != id).collect(),
+        })
+    }
+
+    /// This copy as a file for one of Pacemaker's tools. It may hold passwords, so it never reaches a disk.
+    pub(super) fn as_file(&self, tool: &Program) -> Result<MemoryFile, ProgramError> {
+        MemoryFile::with(&self.root.to_string()).map_err(|cause| tool.not_started(cause))
+    }
+
+    fn template(&self, primitive: &Element) -> Option<&Element> {
+        let templates = self.root.at("configuration/resources/template");
+        templates.into_iter().find(|template| template.get("id") == primitive.get("template"))
+    }
+
+    /// The top-level resource that has this id, or a primitive with it.
+    fn outermost(&self, id: &str) -> Option<&Element> {
+        let mut tops = self.root.at("configuration/resources").into_iter().flat_map(|list| &list.children);
+        tops.find(|top| top.get("id") == id || top.all("primitive").iter().any(|it| it.get("id") == id))
+    }
+
+    fn operation(&self, op: &Element) -> Operation {
+        let by_default = || pairs(&self.root.at("configuration/op_defaults/meta_attributes")).remove("timeout");
+        let timeout = Some(op.get("timeout").to_owned()).filter(|text| !text.is_empty()).or_else(by_default);
+        Operation {
+            name: op.get("name").to_owned(),
+            role: role(op.get("role")),
+            interval: parse_span(op.get("interval")).unwrap_or_default(),
+            timeout: timeout.as_deref().and_then(parse_span),
+        }
+    }
+
+    /// The primitives that a chain of colocations ties to this resource.
+    fn dependents(&self, outer: &Element) -> Vec<String> {
+        let colocations = self.root.at("configuration/constraints/rsc_colocation");
+        let mut apart: Vec<_> = colocations.into_iter().map(|it| self.colocated(it)).collect();
+        let mut tied = vec![outer];
+        while let Some(next) = apart.iter().position(|group| group.iter().any(|it| tied.contains(it))) {
+            tied.extend(apart.swap_remove(next));
+        }
+        let ids = tied.iter().flat_map(|top| top.all("primitive")).map(|it| it.get("id").to_owned());
+        ids.into_set().into_iter().collect()
+    }
+
+    fn colocated(&self, constraint: &Element) -> Vec<&Element> {
+        let in_sets = constraint.all("resource_ref").into_iter().map(|it| it.get("id"));
+        in_sets.chain([constraint.get("rsc"), constraint.get("with-rsc")]).filter_map(|id| self.outermost(id)).collect()
+    }
+}
+
+/// The pairs of these sets; the first one that has a name wins. Sets with a rule are left out.
+#[must_use]
+pub fn pairs(sets: &[&Element]) -> Pairs {
+    let plain = sets.iter().rev().filter(|set| set.at("rule").is_empty()).flat_map(|set| set.at("nvpair"));
+    plain.map(|pair| (pair.get("name").to_owned(), pair.get("value").to_owned())).into_map()
+}
+
+/// A role in Pacemaker's present or former words.
+pub(super) fn role(word: &str) -> Option<Role> {
+    match word {
+        "Promoted" | "Master" => Some(Role::Primary),
+        "Unpromoted" | "Slave" | "Started" => Some(Role::Standby),
+        _ => None,
+    }
+}

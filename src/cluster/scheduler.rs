@@ -1,0 +1,188 @@
+//! What Pacemaker's scheduler makes of a CIB: the status by `crm_mon`, and the plan by `crm_simulate`.
+//!
+//! Both tools get a copy, so they describe the same moment, wait for no daemon, and can be asked "what if".
+
+use super::cib::{Cib, role};
+use super::xml::Element;
+use super::{Cluster, ClusterError, bounded, members, scores, state};
+use crate::policy::overview::definition::{Definition, Pairs};
+use crate::policy::overview::pacemaker::{FailedAction, Member, Planned, Presence, Status};
+use crate::sys::{Deadline, Program};
+use crate::types::{Gather, NodeName, Role, Score};
+
+/// The output of `crm_mon`.
+///
+/// # Errors
+/// When the tool fails, as it does for a CIB of a newer Pacemaker.
+pub fn monitor(cib: &Cib, deadline: Deadline) -> Result<Element, ClusterError> {
+    let tool = Program::new("crm_mon").args(["-1", "-r", "--output-as=xml"]);
+    let file = cib.as_file(&tool)?;
+    result("crm_mon", &tool.variable("CIB_file", file.path()), deadline)
+}
+
+/// The status of the cluster and of this resource.
+///
+/// # Errors
+/// As [`monitor`].
+pub fn status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<Status, ClusterError> {
+    let root = monitor(cib, deadline)?;
+    Ok(Reader { root: &root, cib, definition }.status())
+}
+
+/// What Pacemaker would do, if these nodes were lost.
+///
+/// # Errors
+/// When the tool fails, as it does for a CIB of a newer Pacemaker.
+pub fn plan(cib: &Cib, lost: &[NodeName], deadline: Deadline) -> Result<Vec<Planned>, ClusterError> {
+    let tool = Program::new("crm_simulate").args(["--run", "--output-as=xml"]);
+    // Without a file for its output, it would make a shadow CIB.
+    let (input, output) = (cib.as_file(&tool)?, cib.as_file(&tool)?);
+    let tool = tool.args(["--xml-file", &input.path(), "--save-output", &output.path()]);
+    let root = result("crm_simulate", &tool.args(lost.iter().map(|node| format!("--node-fail={node}"))), deadline)?;
+    Ok(root.at("actions").into_iter().flat_map(|list| &list.children).map(planned).collect())
+}
+
+fn result(name: &'static str, tool: &Program, deadline: Deadline) -> Result<Element, ClusterError> {
+    let output = tool.output(bounded(deadline))?;
+    Element::parse(&output.stdout).filter(|_| output.status.success()).ok_or(ClusterError::Rejected(name))
+}
+
+/// See `rsc_action_item_xml` and `node_action_xml` in Pacemaker's pcmk_output.c.
+fn planned(action: &Element) -> Planned {
+    let first = |names: &[&str]| names.iter().map(|name| action.get(name)).find(|it| !it.is_empty()).unwrap_or("");
+    let verb = first(&["action", "task"]).split(' ').next().unwrap_or("").to_ascii_lowercase();
+    Planned {
+        resource: primitive(action.get("resource")).to_owned(),
+        node: first(&["dest", "node", "source"]).to_owned(),
+        ends_promoted: verb != "stop" && role(first(&["next-role", "role"])) == Some(Role::Primary),
+        is_blocked: action.says("blocked"),
+        verb,
+    }
+}
+
+/// An id without the number of a clone's instance.
+fn primitive(id: &str) -> &str {
+    id.split(':').next().unwrap_or(id)
+}
+
+/// Reads the output of `crm_mon`.
+struct Reader<'a> {
+    root: &'a Element,
+    cib: &'a Cib,
+    definition: &'a Definition,
+}
+
+impl Reader<'_> {
+    fn status(&self) -> Status {
+        let says = |path: &str, name: &str| self.root.at(path).iter().any(|element| element.says(name));
+        let (ours, others): (Vec<_>, Vec<_>) = self.root.all("resource").into_iter().partition(|it| self.is_ours(it));
+        let place = |it: &&Element| (primitive(it.get("id")).to_owned(), host(it).filter(|_| doing(it).is_none()));
+        Status {
+            has_quorum: says("summary/current_dc", "with_quorum"),
+            has_fencing: says("summary/cluster_options", "stonith-enabled"),
+            in_maintenance: says("summary/cluster_options", "maintenance-mode"),
+            is_unmanaged: !ours.is_empty() && !ours.iter().any(|instance| instance.says("managed")),
+            members: self.root.at("nodes/node").iter().filter_map(|node| self.member(node, &ours)).collect(),
+            failures: self.root.at("failures/failure").into_iter().map(failure).collect(),
+            others: others.iter().map(place).collect(),
+        }
+    }
+
+    fn is_ours(&self, element: &Element) -> bool {
+        primitive(element.get("id")) == self.definition.resource
+    }
+
+    fn member(&self, node: &Element, instances: &[&Element]) -> Option<Member> {
+        let name: NodeName = node.get("name").parse().ok()?;
+        let instance = instances.iter().copied().find(|instance| host(instance).as_ref() == Some(&name));
+        let (attributes, cluster) = (self.attributes(&name), Cluster::new(&self.definition.resource));
+        let address = attributes.get(&members::address_name(&cluster)).map(|it| it.trim()).filter(|it| !it.is_empty());
+        Some(Member {
+            presence: self.presence(node),
+            is_remote: node.get("type") == "remote",
+            in_standby_mode: node.says("standby"),
+            in_maintenance: node.says("maintenance"),
+            role: instance.and_then(role_of),
+            doing: instance.and_then(doing),
+            has_failed: instance.is_some_and(|instance| instance.says("failed")),
+            is_given_up: self.below("node_history/node", &name).into_iter().any(|it| self.is_exhausted(it)),
+            banned_by: self.ban(&name, false),
+            unpromotable_by: self.ban(&name, true),
+            score: attributes.get(&scores::score_name(&cluster)).and_then(|score| score.parse().ok()),
+            state: attributes.get(&state::state_name(&cluster)).cloned(),
+            address: address.unwrap_or(name.as_str()).to_owned(),
+            attributes,
+            name,
+        })
+    }
+
+    fn presence(&self, node: &Element) -> Presence {
+        let words = [("unclean", Presence::Unclean), ("pending", Presence::Pending), ("online", Presence::Online)];
+        match words.into_iter().find(|(word, _)| node.says(word)) {
+            _ if self.cib.root.at("status/node_state").is_empty() => Presence::Unknown,
+            Some((_, presence)) => presence,
+            None => Presence::Offline,
+        }
+    }
+
+    /// The children of a node's entry in a list.
+    fn below(&self, list: &str, node: &NodeName) -> Vec<&Element> {
+        let entries = self.root.at(list).into_iter().filter(|entry| entry.get("name") == node.as_str());
+        entries.flat_map(|entry| &entry.children).collect()
+    }
+
+    /// `crm_mon` shows none of a node that is away, so the permanent ones are taken from the CIB.
+    fn attributes(&self, node: &NodeName) -> Pairs {
+        let permanent = self.cib.node_attributes().into_iter().filter(|(name, _)| *name == node.as_str());
+        let shown = self.below("node_attributes/node", node).into_iter();
+        let shown = shown.map(|it| (it.get("name").to_owned(), it.get("value").to_owned()));
+        permanent.flat_map(|(_, pairs)| pairs).chain(shown).into_map()
+    }
+
+    fn is_exhausted(&self, history: &Element) -> bool {
+        let number = |name| history.get(name).parse::<Score>().ok().filter(|_| history.get(name) != "0");
+        self.is_ours(history) && number("migration-threshold").is_some_and(|limit| number("fail-count") >= Some(limit))
+    }
+
+    fn ban(&self, node: &NodeName, of_promotion: bool) -> Option<String> {
+        let Definition { resource, clone, .. } = self.definition;
+        let applies = |ban: &&Element| {
+            [resource, clone].iter().any(|id| *id == primitive(ban.get("resource")))
+                && ban.get("node") == node.as_str()
+                && ban.get("weight").parse() == Ok(Score::NEVER)
+                && (ban.says("promoted-only") || ban.says("master_only")) == of_promotion
+        };
+        self.root.at("bans/ban").into_iter().find(applies).map(|ban| ban.get("id").to_owned())
+    }
+}
+
+fn host(resource: &Element) -> Option<NodeName> {
+    resource.at("node").first()?.get("name").parse().ok()
+}
+
+/// While an action is pending, `crm_mon` shows it in place of the role (`native_pending_state` in native.c).
+fn doing(resource: &Element) -> Option<String> {
+    Some(resource.get("role")).filter(|role| role.ends_with("ing")).map(str::to_ascii_lowercase)
+}
+
+fn role_of(instance: &Element) -> Option<Role> {
+    match instance.get("role") {
+        "Demoting" => Some(Role::Primary),
+        "Starting" | "Stopping" | "Promoting" => Some(Role::Standby),
+        word => role(word),
+    }
+}
+
+fn failure(failure: &Element) -> FailedAction {
+    let words = format!("{} ({})", failure.get("exitstatus"), failure.get("status"));
+    let reason = Some(failure.get("exitreason")).filter(|reason| !matches!(*reason, "" | "none"));
+    FailedAction {
+        // The key is `<resource>_<action>_<interval>`.
+        resource: primitive(failure.get("op_key").rsplitn(3, '_').last().unwrap_or("")).to_owned(),
+        action: failure.get("task").to_owned(),
+        node: failure.get("node").to_owned(),
+        reason: reason.map_or(words, str::to_owned),
+        is_degraded: matches!(failure.get("exitcode"), "190" | "191"),
+        call: failure.get("call").to_owned(),
+    }
+}

@@ -1,0 +1,180 @@
+//! Asking the server of any node, with the credentials that this instance has for replication.
+//!
+//! Every node lets the replication role of every other in, so this needs neither ssh nor a daemon. `psql` does the
+//! talking, because only libpq knows all of a connection string, and the replication protocol.
+
+use std::str::FromStr;
+use std::time::Duration;
+
+use super::Instance;
+use super::files::as_owner;
+use super::process::environment;
+use super::rejoin::{passfile, source};
+use super::server::{connect, upstream};
+use crate::policy::follow::{redirected, wanted};
+use crate::sys::{Deadline, Program, ProgramError};
+use crate::types::{Conninfo, Follow, span};
+
+/// The time limit for resolving a host name.
+const LOOKUP: Duration = Duration::from_secs(2);
+
+/// Without the first, whoever may create functions could have them run. With the second, `transaction_read_only` tells
+/// the role.
+const SETTINGS: &str = "-c search_path=pg_catalog -c default_transaction_read_only=off -c statement_timeout=10s";
+
+/// The values of libpq's `replication`. The first takes both SQL and replication commands, the others one of them.
+pub const BOTH: &str = "database";
+/// The connection that a standby makes.
+pub const PHYSICAL: &str = "true";
+/// An ordinary connection.
+pub const SQL: &str = "false";
+
+/// The way to one server.
+#[derive(Clone, Debug)]
+pub struct Route(Conninfo);
+
+/// The columns of all rows of all statements that succeeded, by name.
+#[derive(Clone, Debug, Default)]
+pub struct Answer(Vec<(String, String)>);
+
+impl Answer {
+    /// The values of a column in all rows. Null is empty.
+    #[must_use]
+    pub fn all(&self, column: &str) -> Vec<&str> {
+        self.0.iter().filter(|(name, _)| name == column).map(|(_, value)| value.as_str()).collect()
+    }
+
+    /// The first value of a column.
+    #[must_use]
+    pub fn text(&self, column: &str) -> Option<&str> {
+        self.all(column).first().copied()
+    }
+
+    /// The same, parsed.
+    #[must_use]
+    pub fn get<T: FromStr>(&self, column: &str) -> Option<T> {
+        self.text(column)?.parse().ok()
+    }
+}
+
+impl Route {
+    /// To this instance's server, as the agent's role. `None` if it does not run.
+    #[must_use]
+    pub fn local(instance: &Instance) -> Option<Self> {
+        let (place, owner) = (connect::certain_place(instance)?, instance.owner().ok()?);
+        let to = "".parse::<Conninfo>().ok()?.with("host", &place.host).with("port", &place.port.to_string());
+        // Over a Unix socket, `psql` then sends a password only to a server of the instance's system user.
+        Some(Route(to.with("user", &instance.parameters.pguser).with("requirepeer", owner.name())))
+    }
+
+    /// By `primary_conninfo`, as it stands.
+    ///
+    /// # Errors
+    /// When that is empty or cannot be read.
+    pub fn upstream(instance: &Instance, deadline: Deadline) -> Result<Self, String> {
+        let read = upstream::read_from_files(instance, deadline).map_err(|e| e.to_string())?;
+        let mut conninfo = read.conninfo.map_err(|e| format!("primary_conninfo cannot be used: {e}"))?;
+        if conninfo.expose().trim().is_empty() {
+            return Err("this node has no primary_conninfo".to_owned());
+        }
+        for key in source::FILES {
+            if let Some(file) = conninfo.get(key).filter(|file| !matches!(*file, "" | "system")) {
+                conninfo = conninfo.with(key, &instance.data_directory().join(file).to_string_lossy());
+            }
+        }
+        Ok(Route(conninfo))
+    }
+
+    /// The same credentials for the server on another host.
+    #[must_use]
+    pub fn to(&self, instance: &Instance, host: &str, deadline: Deadline) -> Self {
+        Route(conninfo_to(instance, &self.0, host, deadline))
+    }
+
+    /// Runs the statements over the first of these kinds of connection that the server accepts. A statement that fails
+    /// adds nothing to the answer. None may name a secret: they are arguments of a program.
+    ///
+    /// # Errors
+    /// Why the first kind was refused, or that time ran out.
+    pub fn ask(&self, instance: &Instance, kinds: &[&str], sql: &[String], limit: Deadline) -> Result<Answer, String> {
+        let (patience, mut refusal) = (limit.remaining(), None);
+        for kind in kinds {
+            let statements = sql.iter().filter(|statement| is_understood(kind, statement)).flat_map(|it| ["-c", it]);
+            match self.psql(instance, kind, limit)?.args(statements).output(limit) {
+                Ok(output) if output.status.code() == Some(2) => refusal = refusal.or(Some(cause(&output.stderr))),
+                Ok(output) => return Ok(answer(&output.stdout)),
+                Err(ProgramError::Timeout(_)) => break,
+                Err(error) => return Err(error.to_string()),
+            }
+        }
+        Err(refusal.unwrap_or_else(|| format!("no answer within {}", span(patience))))
+    }
+
+    fn psql(&self, instance: &Instance, kind: &str, deadline: Deadline) -> Result<Program, String> {
+        let owner = instance.owner().map_err(|e| e.to_string())?;
+        let database = if kind == PHYSICAL { passfile::REPLICATION } else { &instance.parameters.pgdatabase };
+        // Not under the node's name, or it would be taken for the standby.
+        let to = self.0.without_secrets().with("application_name", "pgbaton").with("options", SETTINGS);
+        let to = to.with("replication", kind).with("dbname", database).with("connect_timeout", "10");
+        let psql = environment::as_server(instance, Program::new(instance.program("psql")).owned_by(&owner));
+        let psql = psql.args(["-XAtqwx0", "-F", "\x1f", "-d", to.expose()]);
+        let (database, user, home) = (database.to_owned(), owner.name().to_owned(), owner.home().to_owned());
+        let find = move || Ok(passfile::for_replication_only(&to, &database, &user, &home));
+        let password =
+            self.0.get("password").map(str::to_owned).or_else(|| as_owner::run(instance, find, deadline).ok()?);
+        Ok(password.into_iter().fold(psql, |psql, password| psql.variable("PGPASSWORD", password)))
+    }
+}
+
+/// What a connection does not understand would fill the server's log with errors.
+fn is_understood(kind: &str, statement: &str) -> bool {
+    let is_command = statement == "IDENTIFY_SYSTEM";
+    match kind {
+        PHYSICAL => is_command || statement.starts_with("SHOW "),
+        SQL => !is_command,
+        _ => true,
+    }
+}
+
+fn answer(printed: &str) -> Answer {
+    let pairs = printed.split('\0').filter_map(|pair| pair.split_once('\x1f'));
+    Answer(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+}
+
+/// The end of `psql: error: connection to server at "srv2", port 5432 failed: Connection refused`.
+fn cause(stderr: &str) -> String {
+    let line = stderr.lines().next().unwrap_or("psql failed").trim_start_matches("psql: error: ");
+    line.split_once(" failed: ").map_or(line, |(_, cause)| cause).trim_start_matches("FATAL:").trim().to_owned()
+}
+
+/// A connection string for the primary, redirected to `host`.
+#[must_use]
+pub fn conninfo_to(instance: &Instance, present: &Conninfo, host: &str, deadline: Deadline) -> Conninfo {
+    // A standby that follows the promoted node by name has passwords and certificates for all nodes.
+    let by_name = matches!(instance.parameters.follow(), Ok(Follow::Promoted));
+    let addresses = if by_name { Vec::new() } else { addresses_like(present, host, deadline) };
+    let redirected = redirected(present, host, &addresses).or_else(|| wanted(present, host));
+    // The other node may be a standby, which `target_session_attrs` might reject.
+    redirected.as_ref().unwrap_or(present).without(&["target_session_attrs"])
+}
+
+/// The addresses of `host`, those of the primary's address family first. That family is known to pass
+/// `pg_hba.conf`, and libpq tries no other address after a rejection.
+fn addresses_like(present: &Conninfo, host: &str, deadline: Deadline) -> Vec<String> {
+    let known = present.get("hostaddr").or(present.get("host")).unwrap_or_default();
+    let find = |name: &str| addresses_of(name, deadline.at_most(LOOKUP));
+    let (mut addresses, known) = (find(host), find(known.split(',').next().unwrap_or_default()));
+    let is_long = |address: &String| address.contains(':');
+    addresses.sort_by_key(|address| known.first().is_some_and(|known| is_long(known) != is_long(address)));
+    addresses
+}
+
+/// Resolves `host` in a child process, since an unresponsive name server would block this one.
+fn addresses_of(host: &str, deadline: Deadline) -> Vec<String> {
+    if host.starts_with('/') {
+        return Vec::new();
+    }
+    let found = Program::new("getent").args(["ahosts", "--", host]).run(deadline).unwrap_or_default();
+    let streams = found.lines().filter(|line| line.contains("STREAM"));
+    streams.filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect()
+}

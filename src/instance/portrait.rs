@@ -1,0 +1,51 @@
+//! What any node's server is asked for an overview. None of it needs a privilege.
+
+use super::peer::Answer;
+use crate::policy::overview::facts::Server;
+use crate::types::{Position, Role};
+
+/// The first query gives what `IDENTIFY_SYSTEM` does, for when no WAL sender can be had. A receiver's status is null to
+/// a role without `pg_monitor`. `wal_status` exists from version 13 on.
+const STATEMENTS: [&str; 9] = [
+    "IDENTIFY_SYSTEM",
+    "SHOW server_version",
+    "SHOW transaction_read_only",
+    "SHOW recovery_min_apply_delay",
+    "SHOW synchronous_standby_names",
+    "select (pg_control_system()).system_identifier as systemid, \
+     case when standby then greatest((select received_tli from pg_stat_wal_receiver), \
+     (pg_control_recovery()).min_recovery_end_timeline, (pg_control_checkpoint()).timeline_id) \
+     else ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int end as timeline, \
+     case when standby then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) \
+     else pg_current_wal_flush_lsn() end as xlogpos from pg_is_in_recovery() as standby",
+    "select pg_last_wal_replay_lsn() as replayed, pg_is_wal_replay_paused() as paused, \
+     exists (select from pg_stat_wal_receiver where coalesce(status, 'streaming') = 'streaming') as streams \
+     where pg_is_in_recovery()",
+    "select application_name as sender, sync_state from pg_stat_replication",
+    "select slot_name as lost_slot from pg_replication_slots slot where to_jsonb(slot) ->> 'wal_status' = 'lost'",
+];
+
+/// The statements to run.
+#[must_use]
+pub fn statements() -> Vec<String> {
+    STATEMENTS.iter().map(|&statement| statement.to_owned()).collect()
+}
+
+/// Reads their answer; `None` if it lacks the essentials.
+#[must_use]
+pub fn read(answer: &Answer) -> Option<Server> {
+    let all = |column| answer.all(column).into_iter().map(str::to_owned);
+    Some(Server {
+        system: answer.get("systemid")?,
+        version: answer.text("server_version")?.split(' ').next()?.to_owned(),
+        role: if answer.text("transaction_read_only")? == "on" { Role::Standby } else { Role::Primary },
+        position: Position { timeline: answer.get("timeline")?, end: answer.get("xlogpos")? },
+        delay: answer.get("recovery_min_apply_delay").filter(|delay| delay != "0"),
+        replayed: answer.get("replayed"),
+        is_paused: answer.text("paused") == Some("t"),
+        streams: answer.text("streams").map(|streams| streams == "t"),
+        standby_names: answer.get("synchronous_standby_names"),
+        senders: all("sender").zip(all("sync_state")).collect(),
+        lost_slots: all("lost_slot").collect(),
+    })
+}

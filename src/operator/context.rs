@@ -1,0 +1,144 @@
+//! What a command about a resource begins with.
+
+use serde_json::Value;
+
+use super::error::{Error, Exit};
+use super::options::Options;
+use super::output::{Output, text};
+use crate::cluster::cib::Cib;
+use crate::cluster::{Cluster, members};
+use crate::policy::overview::definition::Definition;
+use crate::policy::overview::facts::{Overview, Source};
+use crate::policy::overview::pacemaker::Member;
+use crate::survey::overview;
+use crate::survey::snapshot::{Snapshot, Unavailable, is_root};
+use crate::sys::Deadline;
+use crate::types::{NodeName, excerpt, listed};
+
+/// The resource that is meant, in the CIB of one moment.
+#[derive(Debug)]
+pub struct Context {
+    /// The global options.
+    pub options: Options,
+    /// Where to write.
+    pub out: Output,
+    /// The CIB.
+    pub snapshot: Snapshot,
+    /// The resource.
+    pub definition: Definition,
+    /// Its attributes in the cluster.
+    pub cluster: Cluster,
+}
+
+impl Context {
+    /// For a command that only looks.
+    ///
+    /// # Errors
+    /// When there is no CIB, or not exactly one resource.
+    pub fn to_look(options: &Options, deadline: Deadline) -> Result<Self, Error> {
+        let snapshot = Snapshot::take(options.cib.as_deref(), deadline)?;
+        let named = options.resource.clone().or(std::env::var("PGBATON_RESOURCE").ok()).filter(|it| !it.is_empty());
+        let definition = choose(&snapshot.cib, named.as_deref()).map_err(|error| match snapshot.source {
+            Source::Disk if snapshot.cib.resources().is_empty() => Unavailable::Down.into(),
+            _ => error,
+        })?;
+        let options = Options { resource: Some(definition.resource.clone()), ..options.clone() };
+        let cluster = Cluster::new(&definition.resource).seen_from(snapshot.here.clone());
+        Ok(Context { out: Output::new(&options), options, snapshot, definition, cluster })
+    }
+
+    /// For a command that changes the cluster.
+    ///
+    /// # Errors
+    /// Also without root, a running cluster, or quorum.
+    pub fn to_change(options: &Options) -> Result<Self, Error> {
+        if options.cib.is_some() {
+            return Err(Exit::Usage.because("a saved CIB is only read; leave out --cib to change the cluster"));
+        }
+        if !is_root() {
+            return Err(Exit::Forbidden.because("only root may change the cluster; use sudo"));
+        }
+        let context = Self::to_look(options, options.deadline(5))?.running()?;
+        if !context.snapshot.cib.root.says("have-quorum") || !members::has_quorum(options.deadline(5))? {
+            return Err(
+                Exit::NoQuorum.because("no quorum, so nothing was changed; pgbaton status shows who is missing")
+            );
+        }
+        Ok(context)
+    }
+
+    /// The same resource as it is now.
+    ///
+    /// # Errors
+    /// When the cluster does not answer any more.
+    pub fn again(&self) -> Result<Self, Error> {
+        Self::to_look(&self.options, self.options.deadline(5))?.running()
+    }
+
+    /// Itself, unless the cluster is down.
+    ///
+    /// # Errors
+    /// If it is.
+    pub fn running(self) -> Result<Self, Error> {
+        if self.snapshot.source == Source::Disk { Err(Unavailable::Down.into()) } else { Ok(self) }
+    }
+
+    /// Pacemaker's status, and what all servers say now.
+    ///
+    /// # Errors
+    /// When Pacemaker's tools cannot read the CIB.
+    pub fn overview(&self, deadline: Deadline) -> Result<Overview, Error> {
+        Ok(overview::gather(&self.snapshot, &self.definition, deadline)?)
+    }
+
+    /// How a suggested command begins: `pgbaton`, with `-r` if there are several resources.
+    #[must_use]
+    pub fn program(&self) -> String {
+        match self.snapshot.cib.resources().len() {
+            1 => "pgbaton".to_owned(),
+            _ => format!("pgbaton -r {}", self.definition.resource),
+        }
+    }
+
+    /// Prints a command's object with the fields that all have, if JSON is wanted.
+    pub fn json(&self, command: &str, mut object: Value) {
+        object["seen_from"] = text(self.snapshot.here.as_ref());
+        object["resource"] = self.definition.resource.as_str().into();
+        self.out.json(command, object);
+    }
+
+    /// The exit code of a command that has shown what it could: 102 if the cluster is down, else the given one.
+    #[must_use]
+    pub fn shown(&self, exit: Exit) -> Exit {
+        if self.snapshot.source == Source::Disk { Exit::NoCluster } else { exit }
+    }
+}
+
+/// The node that the user has named.
+///
+/// # Errors
+/// When the cluster has none of that name.
+pub fn named<'a>(overview: &'a Overview, name: &str) -> Result<&'a Member, Error> {
+    overview.status.member(name).ok_or_else(|| {
+        let nodes = listed(overview.status.members.iter().map(|member| &member.name), ", ");
+        Exit::NoSuchNode.because(format!("there is no node '{}'; name one of {nodes}", excerpt(name)))
+    })
+}
+
+/// A resource may be named by its clone. Its name becomes part of paths and queries, so it must be a plain one.
+fn choose(cib: &Cib, named: Option<&str>) -> Result<Definition, Error> {
+    let all = cib.resources();
+    let defined = all.iter().filter(|id| id.parse::<NodeName>().is_ok()).filter_map(|id| cib.definition(id));
+    let mut meant = defined.filter(|it| named.is_none_or(|name| name == it.resource || name == it.clone));
+    let all = all.join(", ");
+    Err(match (meant.next(), meant.next(), named) {
+        (Some(one), None, _) => return Ok(one),
+        (Some(_), ..) => {
+            Exit::SeveralResources.because(format!("there are several resources: {all}; name one with -r"))
+        }
+        (None, _, Some(name)) if !all.is_empty() => {
+            Exit::NoSuchResource.because(format!("pgbaton has no resource '{}'; name one of {all}", excerpt(name)))
+        }
+        (None, ..) => Exit::NoSuchResource.because("no resource uses ocf:pgbaton:postgresql; see pgbaton-setup(7)"),
+    })
+}

@@ -1,0 +1,91 @@
+//! Text within 100 columns: paragraphs, commands and tables.
+
+/// No line is wider, unless a single word is.
+pub const WIDTH: usize = 100;
+
+/// Breaks text at blanks. The first line begins with `label`, and the others are indented as far.
+#[must_use]
+pub fn paragraph(label: &str, text: &str) -> String {
+    fill(label, &mut text.split(' '), "")
+}
+
+/// The same for a command, so that a shell still takes it: lines end with a backslash, and never within quotes.
+#[must_use]
+pub fn command(label: &str, text: &str) -> String {
+    let mut open = None;
+    let mut words = text.split(|c| {
+        open = match (open, c) {
+            (None, '"' | '\'') => Some(c),
+            (open, _) => open.filter(|quote| *quote != c),
+        };
+        c == ' ' && open.is_none()
+    });
+    fill(label, &mut words, " \\")
+}
+
+fn fill(label: &str, words: &mut dyn Iterator<Item = &str>, ending: &str) -> String {
+    let mut text = format!("{label}{}", words.next().unwrap_or(""));
+    let mut column = text.len();
+    for word in words {
+        let fits = column + 1 + word.len() + ending.len() <= WIDTH;
+        text += &if fits { format!(" {word}") } else { format!("{ending}\n{}{word}", " ".repeat(label.len())) };
+        column = word.len() + if fits { column + 1 } else { label.len() };
+    }
+    text
+}
+
+/// The heading and the rows of a table. A title that begins with `>` is aligned right. Where the table is too wide, its
+/// widest cells go on in further lines of the same row.
+#[must_use]
+pub fn table(indent: &str, titles: &[&str], rows: &[Vec<String>]) -> Vec<String> {
+    let heading: Vec<_> = titles.iter().map(|title| title.trim_start_matches('>').to_owned()).collect();
+    let all = || std::iter::once(&heading).chain(rows);
+    let widest = |column: usize| all().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).max();
+    let mut widths: Vec<_> = (0..titles.len()).map(|column| widest(column).unwrap_or(0)).collect();
+    for _ in WIDTH + 2..indent.len() + widths.iter().map(|width| width + 2).sum::<usize>() {
+        widths.iter_mut().max().into_iter().for_each(|width| *width -= 1);
+    }
+    all().map(|cells| row(indent, titles, &widths, cells)).collect()
+}
+
+fn row(indent: &str, titles: &[&str], widths: &[usize], cells: &[String]) -> String {
+    let (mut rests, mut lines) = (cells.iter().map(String::as_str).collect::<Vec<_>>(), Vec::new());
+    while rests.iter().take(titles.len()).any(|rest| !rest.is_empty()) {
+        let mut line = indent.to_owned();
+        for ((rest, &width), title) in rests.iter_mut().zip(widths).zip(titles) {
+            let piece = take(rest, width);
+            line += &if title.starts_with('>') { format!("{piece:>width$}  ") } else { format!("{piece:width$}  ") };
+        }
+        lines.push(line.trim_end().to_owned());
+    }
+    lines.join("\n")
+}
+
+/// Takes as many words as fit, or as much of the first one.
+fn take<'a>(rest: &mut &'a str, width: usize) -> &'a str {
+    let beyond = rest.char_indices().nth(width.max(1));
+    let end = beyond.map_or(rest.len(), |(end, c)| rest[..end + c.len_utf8()].rfind(' ').unwrap_or(end));
+    let (piece, tail) = rest.split_at(end);
+    *rest = tail.trim_start();
+    piece
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_is_never_broken_within_quotes() {
+        let long = "x".repeat(88);
+        assert_eq!(command("  ", &format!("{long} -v \"1 2 it's\" -q")), format!("  {long} -v \\\n  \"1 2 it's\" -q"));
+    }
+
+    #[test]
+    fn a_table_is_aligned_and_loses_nothing_to_its_width() {
+        let rows = [vec!["srv1".to_owned(), "8".to_owned(), "ok".to_owned()]];
+        assert_eq!(table(" ", &["N", ">TL", "WHY"], &rows), [" N     TL  WHY", " srv1   8  ok"]);
+        let wide = table("", &["N", "WHY"], &[vec!["n".repeat(80), "word ".repeat(40)]]).join("\n");
+        assert!(wide.lines().all(|line| line.len() <= WIDTH));
+        assert_eq!((wide.matches('n').count(), wide.matches("word").count()), (80, 40));
+    }
+}

@@ -1,0 +1,55 @@
+//! The options that all commands share.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+
+use crate::sys::Deadline;
+use crate::types::parse_span;
+
+// clap would show a doc comment as the program's description.
+#[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Global options")]
+pub struct Options {
+    /// The resource, if there are several [env: PGBATON_RESOURCE]
+    #[arg(short, long, global = true)]
+    pub resource: Option<String>,
+    /// Print one JSON object
+    #[arg(long, global = true)]
+    pub json: bool,
+    /// When to use colours
+    #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
+    pub color: Color,
+    /// How long one look at the cluster may take
+    #[arg(long, global = true, value_name = "SECONDS", value_parser = duration)]
+    pub timeout: Option<Duration>,
+    /// Read a saved CIB instead of the cluster
+    #[arg(long, global = true, value_name = "FILE")]
+    pub cib: Option<PathBuf>,
+}
+
+/// When to use colours.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Color {
+    Auto,
+    Always,
+    Never,
+}
+
+impl Options {
+    /// The end of a look that begins now and takes at most so many seconds, unless `--timeout` says otherwise.
+    #[must_use]
+    pub fn deadline(&self, seconds: u64) -> Deadline {
+        Deadline::after(self.timeout.unwrap_or(Duration::from_secs(seconds)))
+    }
+}
+
+/// Parses an argument that is a span of time.
+///
+/// # Errors
+/// When it is none, zero, or more than a year.
+pub fn duration(text: &str) -> Result<Duration, &'static str> {
+    let is_sensible = |time: &Duration| !time.is_zero() && time.as_secs() <= 366 * 86_400;
+    parse_span(text).filter(is_sensible).ok_or("give a time like 90s, 30min or 2h")
+}

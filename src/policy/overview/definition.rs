@@ -1,0 +1,77 @@
+//! A resource as the cluster configuration defines it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::parameters::Parameters;
+use crate::types::{Moment, NodeName, Role};
+
+/// Names with their values.
+pub type Pairs = BTreeMap<String, String>;
+
+/// One resource. Sets of attributes that depend on a rule are left out.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Definition {
+    /// The primitive's id.
+    pub resource: String,
+    /// The id of the clone around it; the primitive's own if there is none.
+    pub clone: String,
+    /// The parameters that are set.
+    pub values: Pairs,
+    /// The meta attributes, with those inherited from the clone and the defaults.
+    pub meta: Pairs,
+    /// Its operations.
+    pub operations: Vec<Operation>,
+    /// The constraints that moves, bans and switchovers have made.
+    pub moves: Vec<Move>,
+    /// The primitives that constraints tie to it, directly or not, such as the virtual address.
+    pub dependents: Vec<String>,
+}
+
+impl Definition {
+    /// The parameters as the agent reads them.
+    #[must_use]
+    pub fn parameters(&self) -> Parameters {
+        Parameters::read(|name| self.values.get(name).map(|value| value.trim()).filter(|value| !value.is_empty()))
+    }
+}
+
+/// An `op` of the definition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Operation {
+    /// The action.
+    pub name: String,
+    /// The role that it is limited to.
+    pub role: Option<Role>,
+    /// Zero unless it recurs.
+    pub interval: Duration,
+    /// Its own timeout, else that of `op_defaults`; `None` for Pacemaker's default or an unknown notation.
+    pub timeout: Option<Duration>,
+}
+
+/// A location constraint that is meant to be temporary.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Move {
+    /// Its id.
+    pub id: String,
+    /// The resource that it names: the clone or the primitive.
+    pub resource: String,
+    /// The node.
+    pub node: NodeName,
+    /// Whether it keeps the resource away from the node, rather than there.
+    pub is_ban: bool,
+    /// Whether it concerns only the promoted role.
+    pub is_for_primary: bool,
+    /// Whether `pgbaton switchover` made it.
+    pub is_switchover: bool,
+    /// The end of its lifetime.
+    pub until: Option<Moment>,
+}
+
+impl Move {
+    /// Whether it has no effect any more.
+    #[must_use]
+    pub fn has_expired(&self, now: Moment) -> bool {
+        self.until.is_some_and(|until| until <= now)
+    }
+}

@@ -1,0 +1,139 @@
+//! Everything that one look at the cluster has found. Its parts are some milliseconds apart.
+
+use super::definition::Definition;
+use super::pacemaker::{Member, Status};
+use crate::policy::election::durable::Durable;
+use crate::types::{Lsn, Moment, NodeName, Position, Role, SystemId};
+
+/// Where the cluster configuration was read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// From the running cluster.
+    Live,
+    /// From this node's disk, because the cluster does not run here.
+    Disk,
+    /// From a file that the user named. It may be any cluster's, so no server is asked.
+    File,
+}
+
+/// The cluster and its servers.
+#[derive(Clone, Debug)]
+pub struct Overview {
+    /// When it was gathered.
+    pub at: Moment,
+    /// Where the configuration came from.
+    pub source: Source,
+    /// The node that looked.
+    pub here: Option<NodeName>,
+    /// The resource.
+    pub definition: Definition,
+    /// What Pacemaker knows.
+    pub status: Status,
+    /// What is on record.
+    pub durable: Durable,
+    /// What the servers said. Nodes that are known to run none are not asked.
+    pub servers: Vec<(NodeName, Result<Server, Silence>)>,
+}
+
+/// Why a server has said nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Silence {
+    /// This node or this user cannot ask. That says nothing about the server.
+    NotAsked(String),
+    /// It refused the connection, or did not answer.
+    NoAnswer(String),
+}
+
+impl Silence {
+    /// The reason.
+    #[must_use]
+    pub fn why(&self) -> &str {
+        let (Silence::NotAsked(why) | Silence::NoAnswer(why)) = self;
+        why
+    }
+}
+
+/// What a server says about itself. Without SQL, only the first five fields are known.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Server {
+    /// Its system identifier.
+    pub system: SystemId,
+    /// Its version, as in `15.8`.
+    pub version: String,
+    /// Its role.
+    pub role: Role,
+    /// The end of its WAL. A standby that is still replaying after a restart may have more on disk.
+    pub position: Position,
+    /// `recovery_min_apply_delay`, unless it is zero.
+    pub delay: Option<String>,
+    /// How far a standby has replayed.
+    pub replayed: Option<Lsn>,
+    /// Whether its replay is paused.
+    pub is_paused: bool,
+    /// Whether it has a WAL receiver that streams.
+    pub streams: Option<bool>,
+    /// `synchronous_standby_names`.
+    pub standby_names: Option<String>,
+    /// The `application_name` and `sync_state` of its WAL senders. Only `pg_monitor` sees the latter.
+    pub senders: Vec<(String, String)>,
+    /// The slots whose WAL it has removed.
+    pub lost_slots: Vec<String>,
+}
+
+impl Overview {
+    /// The answer of that node's server, if it was to be asked.
+    #[must_use]
+    pub fn answer(&self, node: &NodeName) -> Option<&Result<Server, Silence>> {
+        self.servers.iter().find(|(name, _)| name == node).map(|(_, answer)| answer)
+    }
+
+    /// What that node's server has said.
+    #[must_use]
+    pub fn server(&self, node: &NodeName) -> Option<&Server> {
+        self.answer(node)?.as_ref().ok()
+    }
+
+    /// The role of a node's instance: what its server says, else what Pacemaker believes.
+    #[must_use]
+    pub fn role(&self, member: &Member) -> Option<Role> {
+        self.server(&member.name).map(|server| server.role).or(member.role)
+    }
+
+    /// The nodes that are, or may still be, primaries.
+    #[must_use]
+    pub fn primaries(&self) -> Vec<&Member> {
+        self.status.members.iter().filter(|member| self.role(member) == Some(Role::Primary)).collect()
+    }
+
+    /// The only primary.
+    #[must_use]
+    pub fn primary(&self) -> Option<&Member> {
+        if let [one] = self.primaries()[..] { Some(one) } else { None }
+    }
+
+    /// Whether a standby receives WAL: by its server's word, else by its agent's.
+    #[must_use]
+    pub fn streams(&self, member: &Member) -> bool {
+        let shown = || member.state.as_deref().is_some_and(crate::policy::condition::shows_streaming);
+        match self.answer(&member.name) {
+            Some(Ok(server)) => server.role == Role::Standby && server.streams.unwrap_or_else(shown),
+            Some(Err(Silence::NotAsked(_))) => member.role == Some(Role::Standby) && shown(),
+            Some(Err(Silence::NoAnswer(_))) | None => false,
+        }
+    }
+
+    /// The bytes of the primary's WAL that a standby has not received.
+    #[must_use]
+    pub fn behind(&self, node: &NodeName) -> Option<u64> {
+        let (primary, standby) = (self.server(&self.primary()?.name)?, self.server(node)?);
+        let is_comparable = standby.role == Role::Standby && standby.system == primary.system;
+        is_comparable.then(|| primary.position.end.bytes_beyond(standby.position.end))
+    }
+
+    /// The bytes that a standby has received and not replayed.
+    #[must_use]
+    pub fn unreplayed(&self, node: &NodeName) -> Option<u64> {
+        let server = self.server(node)?;
+        Some(server.position.end.bytes_beyond(server.replayed?))
+    }
+}

@@ -1,0 +1,99 @@
+//! One look at the whole cluster: Pacemaker's status, the record, and every node's server.
+
+use std::sync::mpsc;
+use std::time::Duration;
+
+use super::snapshot::{Snapshot, is_root};
+use crate::cluster::{Cluster, ClusterError, scheduler};
+use crate::instance::Instance;
+use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL};
+use crate::instance::portrait;
+use crate::policy::overview::definition::Definition;
+use crate::policy::overview::facts::{Overview, Silence, Source};
+use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::sys::{Deadline, now};
+use crate::types::NodeName;
+
+/// Gathers the overview. The servers get two thirds of the time, so that the caller can still tell who did not answer.
+///
+/// # Errors
+/// When Pacemaker's tools cannot read the CIB.
+pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
+    let mut overview = without_servers(snapshot, definition, deadline)?;
+    let is_unwatched = |member: &Member| overview.status.is_unmanaged || member.in_maintenance;
+    let may_run = |member: &&Member| match member.presence {
+        Presence::Online => member.role.is_some() || is_unwatched(member),
+        Presence::Offline => is_unwatched(member),
+        Presence::Pending | Presence::Unclean | Presence::Unknown => true,
+    };
+    let members: Vec<_> = overview.status.members.iter().filter(may_run).collect();
+    let answers = ask(&overview, &members, &portrait::statements(), deadline.at_most(deadline.remaining() * 2 / 3));
+    let read = |answer| portrait::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".to_owned()));
+    overview.servers = answers.into_iter().map(|(node, answer)| (node, answer.and_then(read))).collect();
+    Ok(overview)
+}
+
+/// The same without asking any server.
+///
+/// # Errors
+/// As [`gather`].
+pub fn without_servers(from: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
+    Ok(Overview {
+        at: now().into(),
+        source: from.source,
+        here: from.here.clone(),
+        definition: definition.clone(),
+        status: scheduler::status(&from.cib, definition, deadline)?,
+        durable: from.cib.durable(&Cluster::new(&definition.resource))?,
+        servers: Vec::new(),
+    })
+}
+
+/// Runs statements on the servers of these nodes, all at once. Where only replication is let in, `IDENTIFY_SYSTEM` and
+/// `SHOW name` are answered. It returns in time even if this node's disk hangs.
+#[must_use]
+pub fn ask(
+    overview: &Overview,
+    members: &[&Member],
+    statements: &[String],
+    deadline: Deadline,
+) -> Vec<(NodeName, Result<Answer, Silence>)> {
+    let begin = |member: &&Member| {
+        let (sender, receiver) = mpsc::channel();
+        let host = (overview.here.as_ref() != Some(&member.name)).then(|| member.address.clone());
+        let (source, definition, statements) = (overview.source, overview.definition.clone(), statements.to_vec());
+        let work =
+            move || sender.send(instance(source, &definition).and_then(|it| one(&it, host, &statements, deadline)));
+        let _ = std::thread::Builder::new().spawn(work);
+        (member.name.clone(), receiver)
+    };
+    let begun: Vec<_> = members.iter().map(begin).collect();
+    let end = Deadline::after(deadline.remaining() + Duration::from_millis(200));
+    let stuck = |_| Err(Silence::NotAsked("this node's own files cannot be read in time".to_owned()));
+    begun.into_iter().map(|(node, answer)| (node, answer.recv_timeout(end.remaining()).unwrap_or_else(stuck))).collect()
+}
+
+/// The local instance, if this user can run its programs. Never for a file, whose parameters could name any program.
+///
+/// # Errors
+/// Why not.
+pub fn instance(source: Source, definition: &Definition) -> Result<Instance, Silence> {
+    let instance = Instance::new(&definition.parameters(), &definition.resource);
+    let is_owner = || instance.owner().is_ok_and(|owner| owner.uid() == nix::unistd::geteuid().as_raw());
+    let why = match source {
+        Source::File => "the CIB is from a file",
+        _ if !instance.program("psql").exists() => "no psql here",
+        _ if !is_root() && !is_owner() => "that needs root",
+        _ => return Ok(instance),
+    };
+    Err(Silence::NotAsked(why.to_owned()))
+}
+
+fn one(instance: &Instance, host: Option<String>, statements: &[String], limit: Deadline) -> Result<Answer, Silence> {
+    let Some(host) = host else {
+        let route = Route::local(instance).ok_or_else(|| Silence::NoAnswer("the server does not run".to_owned()))?;
+        return route.ask(instance, &[BOTH, SQL], statements, limit).map_err(Silence::NoAnswer);
+    };
+    let route = Route::upstream(instance, limit).map_err(Silence::NotAsked)?.to(instance, &host, limit);
+    route.ask(instance, &[BOTH, PHYSICAL, SQL], statements, limit).map_err(Silence::NoAnswer)
+}

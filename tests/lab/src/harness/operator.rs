@@ -1,0 +1,50 @@
+//! An administrator who types `pgbaton` on a node.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::Lab;
+use crate::error::{Result, unexpected};
+use crate::run::Output;
+
+/// Longer than any command waits by default in the lab.
+const LIMIT: Duration = Duration::from_secs(240);
+
+impl Lab {
+    /// Types a line into root's shell.
+    pub(crate) fn type_in(&self, node: &str, line: &str) -> Result<Output> {
+        self.try_run(node, &["bash", "-c", line], LIMIT)
+    }
+
+    /// Types a line that has to end with one of these codes and keep to 100 columns. Gives back stdout, then stderr.
+    pub(crate) fn expect(&self, node: &str, line: &str, codes: &[i32]) -> Result<String> {
+        let Output { code, stdout, stderr } = self.type_in(node, line)?;
+        match stdout.lines().all(|line| line.len() <= 100) {
+            true if codes.contains(&code) => Ok(stdout + &stderr),
+            true => unexpected(format!("`{line}` on {node} ended with {code}, not {codes:?}:\n{stdout}{stderr}")),
+            false => unexpected(format!("`{line}` is wider than 100 columns:\n{stdout}")),
+        }
+    }
+
+    /// The object that `pgbaton --json ARGUMENTS` prints, whatever it ends with.
+    pub(crate) fn json(&self, node: &str, arguments: &str) -> Result<Value> {
+        let Output { stdout, stderr, .. } = self.type_in(node, &format!("pgbaton --json {arguments}"))?;
+        serde_json::from_str(&stdout).or_else(|error| unexpected(format!("{arguments}: {error}:\n{stdout}{stderr}")))
+    }
+
+    /// Makes a user who is in `haclient`, and gives back how a line begins that this user types.
+    pub(crate) fn as_haclient(&self, node: &str) -> Result<&'static str> {
+        self.expect(node, "id -u watcher || useradd --groups haclient watcher", &[0])?;
+        Ok("setpriv --reuid watcher --regid watcher --init-groups env PATH=/usr/bin /usr/sbin/pgbaton")
+    }
+}
+
+/// The text has all these phrases, however its lines are broken and its columns padded.
+pub(crate) fn assert_says(text: &str, phrases: &[&str]) -> Result<()> {
+    let flat = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    match phrases.iter().find(|phrase| !flat.contains(**phrase)) {
+        Some(missing) => unexpected(format!("'{missing}' is not in:\n{text}")),
+        None => Ok(()),
+    }
+}
