@@ -39,7 +39,7 @@ struct Wait {
     /// The end of WAL when it was first seen: the commit lies before that.
     end: Lsn,
     commit: Option<Lsn>,
-    /// WAL from after the last change of the setting. Only a reply releases a commit, even one that the standby has.
+    /// WAL that was written to make the standbys reply. Only a reply releases a commit, even one that the standby has.
     barrier: Option<Lsn>,
 }
 
@@ -91,8 +91,8 @@ impl Waits {
         waits.map(|wait| wait.barrier.or(wait.commit).unwrap_or(wait.end))
     }
 
-    /// After a change of the setting, gives the commits a second to notice it before another standby is blamed. The
-    /// standbys have to reply to the `barrier` for that.
+    /// After a change of the setting or of the needed standby, gives the commits a second to notice it before another
+    /// standby is blamed. The standbys have to reply to the `barrier` for that.
     pub fn grant_respite(&mut self, barrier: Lsn, timeout: Duration, now: u64) {
         let ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         self.waiting.values_mut().for_each(|wait| wait.barrier = Some(barrier));

@@ -207,16 +207,18 @@ impl<'a> Upkeep<'a> {
             Some(plan) => Ok((plan, None)),
             None => self.take_steps(&mut run),
         };
+        if result.as_ref().is_ok_and(|(plan, _)| plan.needs_reply) {
+            // If that fails, the next monitor tries again.
+            if let Ok(barrier) = self.write_barrier(deadline) {
+                run.memory.waits.grant_respite(barrier, wish.timeout, ms_since_boot());
+            }
+        }
         let Run { own, mut memory, look, .. } = run;
         let kept = result.as_ref().ok().and_then(|(plan, _)| plan.kept.as_ref());
         memory.note_confirmed(&look, flushed.map(|(timeline, _)| Timeline(timeline)), kept);
         let cancelled = memory.waits.cancelled;
         self.notes.change(|notes| notes.sync = memory);
-        let (Plan { standings, connected, kept, is_overdue, needs_reply, .. }, problem) = result?;
-        if needs_reply {
-            // The next monitor tries again.
-            let _ = sync::write_barrier(&self.node.instance, deadline);
-        }
+        let (Plan { standings, connected, kept, is_overdue, .. }, problem) = result?;
         Ok(Some(Outcome {
             own,
             wish,
@@ -308,9 +310,10 @@ impl<'a> Upkeep<'a> {
         self.orders.require_lasting(recorded, run.deadline)?;
         run.confirmed = None;
         self.orders.set(names, run.deadline).map_err(with_cure)?;
+        let written = self.write_barrier(run.deadline);
         let (now, before) = (ms_since_boot(), run.look.setting().unwrap_or(StandbyNames::NONE));
-        // The first byte of the WAL that is written below.
-        let barrier = Lsn(run.look.end.map_or(0, |end| end.0.saturating_add(1)));
+        // The setting has changed even if nothing could be written. Then any WAL after the last look has to do.
+        let barrier = written.clone().unwrap_or(Lsn(run.look.end.map_or(0, |end| end.0.saturating_add(1))));
         run.memory.waits.grant_respite(barrier, run.wish.timeout, now);
         let dropped = before.names.iter().filter(|node| !names.names.contains(node));
         for (node, out) in dropped.filter_map(|node| Some((node, plan.standings.get(node)?.as_ref()?))) {
@@ -321,7 +324,13 @@ impl<'a> Upkeep<'a> {
                 track.note_dropped(out, barrier, now);
             }
         }
-        sync::write_barrier(&self.node.instance, run.deadline).map(drop).map_err(problem)
+        written.map(drop)
+    }
+
+    /// Writes WAL, and returns its end. A standby that reports this position has replied since the call.
+    fn write_barrier(&self, deadline: Deadline) -> Result<Lsn, Problem> {
+        let look = sync::write_barrier(&self.node.instance, deadline).map_err(problem)?;
+        look.end.ok_or_else(|| "the server is no longer a primary".to_owned())
     }
 
     /// Under `sync=off`: removes the record, and only then puts the administrator's setting back. The monitor reads the
@@ -347,7 +356,7 @@ impl<'a> Upkeep<'a> {
         if is_managed {
             self.orders.require_lasting(&Recorded::Absent, deadline)?;
             self.orders.restore(deadline)?;
-            sync::write_barrier(&self.node.instance, deadline).map_err(problem)?;
+            self.write_barrier(deadline)?;
         }
         Ok(())
     }
