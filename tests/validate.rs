@@ -197,3 +197,16 @@ fn parameters_and_meta_attributes_that_cannot_work_are_refused() {
     node.call("validate-all").meta("notify", "false").run().expect_code(2).expect_reason("notify=true");
     node.call("validate-all").meta("promoted_max", "2").run().expect_code(2).expect_reason("promoted-max=1");
 }
+
+#[test]
+fn with_sync_standbys_that_are_slow_to_find_a_new_primary_are_told() {
+    let node = Cluster::new().node("srv1");
+    let told = |sync| {
+        let answer = node.call("validate-all").parameter("sync", sync).run().expect_code(0);
+        ["wal_retrieve_retry_interval is", "wal_receiver_status_interval is"].map(|words| answer.logged(words))
+    };
+    node.configure("wal_retrieve_retry_interval = '5s'\nwal_receiver_status_interval = '10s'");
+    assert_eq!([told("off"), told("on")], [[0, 0], [1, 1]]);
+    node.configure("wal_retrieve_retry_interval = '500ms'\nwal_receiver_status_interval = '1s'");
+    assert_eq!(told("on"), [0, 0]);
+}

@@ -14,7 +14,7 @@ use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::policy::login::hba::lets_itself_in;
 use crate::policy::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, is_local};
 use crate::policy::slots::plan::{BOUNDED_FROM, advice};
-use crate::policy::sync::checks::advice_on_retry;
+use crate::policy::sync::checks::{advice_on_retry, advice_on_status};
 use crate::policy::sync::memory::Warning;
 use crate::policy::sync::target::Wish;
 use crate::survey::node::{Node, ONE_LOOK};
@@ -78,7 +78,8 @@ impl<'a> Validate<'a> {
                 self.advice_on_programs(),
                 self.advice_on_upstream(),
                 self.advice_on_listening(),
-                self.advice_on_retry(),
+                self.advice_on_interval("wal_retrieve_retry_interval", advice_on_retry),
+                self.advice_on_interval("wal_receiver_status_interval", advice_on_status),
                 session.and_then(|session| self.advice_on_commits(&session)),
                 self.checks.advice_on_order(),
             ];
@@ -97,10 +98,10 @@ impl<'a> Validate<'a> {
         sync::warning(self.node, session, &Warning::default(), self.deadline).ok()?.text
     }
 
-    fn advice_on_retry(&self) -> Option<String> {
+    fn advice_on_interval(&self, name: &'static str, advice: fn(u64) -> Option<String>) -> Option<String> {
         let parameters = &self.request.parameters;
         (Wish::is_on(parameters) && parameters.follow() == Ok(Follow::Conninfo)).then_some(())?;
-        advice_on_retry(settings::read_one(self.instance, "wal_retrieve_retry_interval", self.deadline)?.parse().ok()?)
+        advice(settings::read_one(self.instance, name, self.deadline)?.parse().ok()?)
     }
 
     fn advise_on_slots(&self) {

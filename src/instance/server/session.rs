@@ -177,11 +177,7 @@ impl Session {
     /// # Errors
     /// When the server refuses or does not answer.
     pub fn is_in_recovery(&self, deadline: Deadline) -> Result<bool, SqlError> {
-        match self.value("select pg_is_in_recovery()", deadline)?.as_deref() {
-            Some("t") => Ok(true),
-            Some("f") => Ok(false),
-            other => Err(SqlError::Broken(format!("pg_is_in_recovery() answered {other:?}"))),
-        }
+        self.backend_and_role(deadline).map(|(_, role)| role == Role::Standby)
     }
 
     /// The server process of this session, and the server's role. Every monitor needs both, so they share a query.

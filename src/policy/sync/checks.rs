@@ -79,6 +79,18 @@ pub fn advice_on_retry(ms: u64) -> Option<String> {
     })
 }
 
+/// The advice for standbys that follow an address with this `wal_receiver_status_interval`, where 0 means never. A
+/// receiver notices that the address has moved only when it sends something.
+#[must_use]
+pub fn advice_on_status(seconds: u64) -> Option<String> {
+    (seconds != 1).then(|| {
+        format!(
+            "wal_receiver_status_interval is {seconds} s: with sync, the first commit on a new primary may wait for a \
+             standby to notice that the address has moved; set it to 1s"
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::target::tests::{node, nodes};
@@ -104,6 +116,12 @@ mod tests {
         let refused =
             ["a", "A", "b", "*", &long, &long[1..]].map(|name| complaint_of_name(&node(name), &all).is_some());
         assert_eq!(refused, [true, true, false, true, true, false]);
+    }
+
+    #[test]
+    fn standbys_should_find_a_new_primary_within_a_second() {
+        assert_eq!([500, 1000, 5000].map(|ms| advice_on_retry(ms).is_some()), [false, false, true]);
+        assert_eq!([0, 1, 10].map(|seconds| advice_on_status(seconds).is_some()), [true, false, true]);
     }
 
     #[test]

@@ -50,7 +50,7 @@ impl Lab {
         thread::scope(|scope| {
             let work = scope.spawn(work);
             while !work.is_finished() {
-                if processes(&groups)?.difference(&resident).any(|pid| is_agent(*pid)) {
+                if processes(&groups)?.difference(&resident).any(|pid| executes_pgbaton(*pid)) {
                     activity.note(UNIX_EPOCH.elapsed().unwrap_or_default());
                 }
                 thread::sleep(STEP);
@@ -64,7 +64,7 @@ fn processes(groups: &[Group]) -> Result<BTreeSet<i32>> {
     Ok(groups.iter().map(Group::processes).collect::<Result<Vec<_>>>()?.into_iter().flatten().collect())
 }
 
-fn is_agent(pid: i32) -> bool {
+fn executes_pgbaton(pid: i32) -> bool {
     fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|program| program.ends_with("pgbaton"))
 }
 

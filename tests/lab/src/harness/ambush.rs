@@ -130,11 +130,11 @@ impl Prey {
     /// The processes that are the agent in this action, as the machine counts them.
     fn agents(&self) -> Result<Vec<i32>> {
         let mut processes = self.group.processes()?;
-        processes.retain(|pid| self.is_agent(*pid));
+        processes.retain(|pid| self.runs_the_action(*pid));
         Ok(processes)
     }
 
-    fn is_agent(&self, pid: i32) -> bool {
+    fn runs_the_action(&self, pid: i32) -> bool {
         let words = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         let words: Vec<_> = words.split(|byte| *byte == 0).collect();
         // An interpreter's name may come first.
