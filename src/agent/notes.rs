@@ -78,6 +78,12 @@ pub(super) struct Notes {
     /// The postmaster that the agent promoted, as in [`PromotionNote`]. It is the cluster's primary for as long as it
     /// lives.
     pub promoted_server: Option<(i32, u64)>,
+    /// When it was promoted, in milliseconds since the Unix epoch, until that is on record.
+    pub promoted_at_ms: Option<u64>,
+    /// The nodes that notifications have shown as promoted since this instance was started.
+    pub seen_promoted: Vec<String>,
+    /// The node to which this primary has announced its handover.
+    pub handover_to: Option<String>,
     /// The monitor has found that this primary was promoted manually.
     pub by_hand: bool,
     /// When the election that is still undecided began.

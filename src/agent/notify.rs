@@ -9,6 +9,7 @@ use super::steps::primary::handover::Handover;
 use super::steps::sync::gate::Gate;
 use super::steps::sync::upkeep::Upkeep;
 use super::steps::transition::Transition;
+use crate::agent::steps::primary::chronicle::Chronicle;
 use crate::instance::Instance;
 use crate::instance::files::signal_file;
 use crate::ocf::{Moment, Operation, Request};
@@ -24,6 +25,7 @@ pub(super) struct Notify<'a> {
     node: &'a Node,
     instance: &'a Instance,
     notes: &'a Notebook,
+    chronicle: Chronicle<'a>,
     election: Election<'a>,
     follow: Follower<'a>,
     gate: Gate<'a>,
@@ -40,6 +42,7 @@ impl<'a> Notify<'a> {
             node: &context.node,
             instance: &context.node.instance,
             notes: &context.notes,
+            chronicle: Chronicle::new(context),
             election: Election::new(context),
             follow: Follower::new(context),
             gate: Gate::new(context),
@@ -57,7 +60,10 @@ impl<'a> Notify<'a> {
     pub(crate) fn run(&self) -> Outcome {
         let event = self.request.notification.event;
         if let Some((Moment::Post, operation)) = event {
-            self.notes.change(|notes| outdate(notes, operation));
+            self.notes.change(|notes| {
+                outdate(notes, operation);
+                self.note_promoted(notes, operation);
+            });
         }
         match event {
             Some((Moment::Pre, Operation::Promote)) => {
@@ -68,8 +74,9 @@ impl<'a> Notify<'a> {
             Some((Moment::Pre, Operation::Demote)) => {
                 // The checkpoint may keep the checkpointer from reading a setting; the successor may connect only after it.
                 self.sync.prepare_handover();
-                self.handover.prepare_demotion();
+                let successor = self.handover.prepare_demotion();
                 self.sync.prepare_handover();
+                successor.iter().for_each(|node| self.chronicle.announce_handover(node));
             }
             Some((Moment::Post, Operation::Start)) => {
                 self.notes.change(|notes| notes.sync.note_started(&self.request.notification.start));
@@ -80,6 +87,17 @@ impl<'a> Notify<'a> {
             Some((Moment::Pre, Operation::Start) | (Moment::Post, Operation::Demote)) | None => {}
         }
         Ok(ExitCode::Success)
+    }
+
+    /// Notes the primaries that this instance has run beside, which tells a failover from a cold start.
+    fn note_promoted(&self, notes: &mut Notes, done: Operation) {
+        let planned = &self.request.notification;
+        let is_new = done == Operation::Promote && !self.transition.is_candidate();
+        for node in planned.promoted.iter().chain(planned.promote.iter().filter(|_| is_new)).map(ToString::to_string) {
+            if !notes.seen_promoted.contains(&node) {
+                notes.seen_promoted.push(node);
+            }
+        }
     }
 
     /// Follows the promoted node and closes the election once it is decided. The promotion may have failed, and the

@@ -106,6 +106,7 @@ impl<'a> Stop<'a> {
             if !restarts {
                 notes.forget_election();
                 notes.relaunch = None;
+                notes.seen_promoted.clear();
             }
         });
         if !restarts && self.request.in_cluster() {

@@ -4,10 +4,10 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::record::{property_tool, property_words, set_name};
+use super::record::{property_tool, property_words, property_xml, write_properties};
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::sys::{Deadline, Pace, Program, ms_since_boot, read_text};
-use crate::types::{Claim, Gather, NodeName, Rank, Recorded, SystemId, excerpt, for_xml, listed};
+use crate::types::{Claim, Gather, NodeName, Rank, Recorded, SystemId, excerpt, listed};
 
 /// This node's copy of the configuration. A child of the daemon writes it after the change was confirmed.
 const ON_DISK: &str = "/var/lib/pacemaker/cib/cib.xml";
@@ -44,13 +44,12 @@ fn text(system: SystemId, claim: &Claim) -> String {
 /// When the write fails. It may still take effect.
 pub fn write(cluster: &Cluster, system: SystemId, claim: &Claim, deadline: Deadline) -> Result<(), ClusterError> {
     let version = admin_epoch(deadline)?.saturating_add(1);
-    let [set, name, value] = [set_name(cluster), name(cluster), text(system, claim)].map(|text| for_xml(&text));
-    // The id is the one that `crm_attribute` gives.
-    let pair = format!(r#"<nvpair id="{set}-{name}" name="{name}" value="{value}"/>"#);
-    let properties =
-        format!(r#"<crm_config><cluster_property_set id="{set}">{pair}</cluster_property_set></crm_config>"#);
-    let change = format!(r#"<cib admin_epoch="{version}"><configuration>{properties}</configuration></cib>"#);
-    Ok(Program::new("cibadmin").args(["--modify", "--xml-text", &change]).run(bounded(deadline)).map(drop)?)
+    write_properties(
+        cluster,
+        &property_xml(cluster, None, &name(cluster), &text(system, claim)),
+        Some(version),
+        deadline,
+    )
 }
 
 fn admin_epoch(deadline: Deadline) -> Result<u32, ClusterError> {

@@ -26,6 +26,8 @@
 //! | `-about` | [`super::about`] | ignored with a warning: only the operator's commands read it |
 //! | `-hold` | [`super::hold`] | ignored with a warning: the standbys' slots stay where they are |
 //! | `-sync` | [`super::claim`] | no promotion, and the same for a malformed one; a primary replaces it before it changes its setting |
+//! | `-ledger` | [`super::promotions`] | it is neither shown nor replaced: promotions are not entered |
+//! | `-handover`, `-intent` | [`super::handover`] | ignored: the entry in the ledger says less |
 //! | `-ring` | [`super::claim`] | only its writer reads it |
 //! | `-blind` | [`super::blind`] | every format is valid: only a change of the value counts |
 //! | `-not-streaming` | [`super::not_streaming`] | the same |
@@ -77,7 +79,20 @@ fn ignored(name: &str, node: Option<&NodeName>, text: &str) -> String {
     }
 }
 
-fn newer_version(text: &str) -> Option<Newer> {
+/// A person's or a program's words as part of a text: short, in printable ASCII, and without what separates entries or
+/// needs quoting in a configuration that `pcs` or `crm` exports.
+pub(super) fn free_text(text: &str) -> String {
+    let harmless = |c: char| match c {
+        ';' => ',',
+        '"' | '`' => '\'',
+        _ if c.is_whitespace() => ' ',
+        _ if c.is_ascii_graphic() && !"\\$".contains(c) => c,
+        _ => '?',
+    };
+    text.trim().chars().take(100).map(harmless).collect()
+}
+
+pub(super) fn newer_version(text: &str) -> Option<Newer> {
     let mark = text.split_whitespace().next()?;
     mark.strip_prefix('v')?.parse().ok().filter(|version| *version > CURRENT).map(Newer)
 }

@@ -10,6 +10,7 @@ pub mod cib;
 pub mod claim;
 pub mod commands;
 pub mod formats;
+pub mod handover;
 pub mod here;
 pub mod hold;
 pub mod ledger;
@@ -17,6 +18,7 @@ pub mod members;
 pub mod moves;
 pub mod not_streaming;
 pub mod oldest;
+pub mod promotions;
 pub mod record;
 pub mod reserved;
 pub mod scheduler;
@@ -40,9 +42,12 @@ const WORDS: &[&str] = &[
     "address",
     "announced",
     "blind",
+    "handover",
     "here",
     "hold",
+    "intent",
     "lacks",
+    "ledger",
     "left",
     "oldest",
     "record",

@@ -13,7 +13,7 @@ use std::str::FromStr;
 use super::formats::{self, unreadable_attribute};
 use super::{Cluster, ClusterError, attributes, bounded};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::{NodeName, Record, Timeline, Versioned};
+use crate::types::{NodeName, Record, Timeline, Versioned, for_xml};
 
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -129,6 +129,26 @@ pub(super) fn remove_announced_command(cluster: &Cluster) -> String {
 #[must_use]
 pub fn write_command(cluster: &Cluster, record: &Record) -> String {
     format!("{} --update \"{record}\"", record_tool_words(cluster).join(" "))
+}
+
+/// A property for [`write_properties`]. By default its id is the one that `crm_attribute` gives.
+pub(super) fn property_xml(cluster: &Cluster, id: Option<&str>, name: &str, value: &str) -> String {
+    let usual = format!("{}-{name}", set_name(cluster));
+    let [id, name, value] = [id.unwrap_or(&usual), name, value].map(for_xml);
+    format!(r#"<nvpair id="{id}" name="{name}" value="{value}"/>"#)
+}
+
+/// Writes properties of the resource's own set in one change, with the configuration's `admin_epoch` if one is given.
+pub(super) fn write_properties(
+    cluster: &Cluster,
+    pairs: &str,
+    admin_epoch: Option<u32>,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let version = admin_epoch.map(|epoch| format!(r#" admin_epoch="{epoch}""#)).unwrap_or_default();
+    let set = format!(r#"<cluster_property_set id="{}">{pairs}</cluster_property_set>"#, for_xml(&set_name(cluster)));
+    let change = format!("<cib{version}><configuration><crm_config>{set}</crm_config></configuration></cib>");
+    Ok(Program::new("cibadmin").args(["--modify", "--xml-text", &change]).run(bounded(deadline)).map(drop)?)
 }
 
 fn record_tool(cluster: &Cluster) -> Program {

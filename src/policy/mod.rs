@@ -13,5 +13,6 @@ pub mod rejoin;
 pub mod settings;
 pub mod slots;
 pub mod stream;
+pub mod succession;
 pub mod sync;
 pub mod wal_end;

@@ -102,8 +102,13 @@ echo '</node_attributes></pacemaker-result>'
 const CIBADMIN: &str = r#"
 if [ "$1" = --modify ]; then
     field() { value=${2#* $1=\"}; printf '%s' "${value%%\"*}"; }
-    mkdir -p "$store/properties" && field admin_epoch "$3" >"$store/admin_epoch" && field value "$3" >"$store/.modified.$$" &&
-        mv "$store/.modified.$$" "$store/properties/$(field name "$3")"
+    mkdir -p "$store/properties"
+    case $3 in *admin_epoch=*) field admin_epoch "$3" >"$store/admin_epoch" ;; esac
+    pairs=$3
+    while [ "${pairs#*<nvpair}" != "$pairs" ]; do
+        pairs=${pairs#*<nvpair}
+        field value "$pairs" >"$store/.modified.$$" && mv "$store/.modified.$$" "$store/properties/$(field name "$pairs")" || exit
+    done
     exit
 fi
 if [ "$3" = /cib ]; then version=$(cat "$store/admin_epoch" 2>/dev/null); echo "<cib admin_epoch=\"${version:-0}\"/>"; exit 0; fi

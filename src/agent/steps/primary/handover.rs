@@ -60,10 +60,12 @@ impl<'a> Handover<'a> {
 
     /// Runs a checkpoint and waits for the successor to connect, while the primary still serves clients. The checkpoint
     /// shortens the shutdown, and a clean shutdown sends its WAL only to standbys that are connected then.
-    pub(crate) fn prepare_demotion(&self) {
-        let Ok(own) = self.node.name() else { return };
+    ///
+    /// If this is a healthy primary that hands over, returns its successor, or this node if none is planned.
+    pub(crate) fn prepare_demotion(&self) -> Option<NodeName> {
+        let own = self.node.name().ok()?;
         if !self.request.notification.demote.contains(&own) {
-            return;
+            return None;
         }
         let stop_planned = self.request.notification.stop.contains(&own);
         self.notes.change(|notes| notes.stop_planned = Some(stop_planned));
@@ -73,11 +75,12 @@ impl<'a> Handover<'a> {
         let serves = serving.is_some() || matches!(self.node.state(), State::Restricted { role: Role::Primary, .. });
         let demoted = Demoted { serves, in_service, stop_planned };
         if defends_score(demoted, || self.transition.is_the_only_primary(&own)) && self.scores.defend_own_score(&own) {
-            return;
+            return None;
         }
-        let Some(session) = serving else { return };
-        let origin = self.provenance.settle_origin(&session, self.deadline.at_most(QUESTIONS));
         let successor = self.request.notification.promote.iter().find(|node| **node != own);
+        let next = (serves && in_service).then(|| successor.unwrap_or(&own).clone());
+        let Some(session) = serving else { return next };
+        let origin = self.provenance.settle_origin(&session, self.deadline.at_most(QUESTIONS));
         let facts = Facts {
             by_hand: matches!(origin, Ok(Origin::ByHand)),
             wal_hangs: self.scores.hanging_wal().is_some(),
@@ -85,14 +88,16 @@ impl<'a> Handover<'a> {
         };
         match checkpoint(facts, || members::has_quorum(self.deadline.at_most(LOOK)).unwrap_or(true)) {
             Checkpoint::Run => self.run_checkpoints(),
-            Checkpoint::Skip => return,
+            Checkpoint::Skip => return None,
             Checkpoint::NoQuorum => {
-                return log::warn!("the cluster has no quorum: stopping the primary without a prior checkpoint");
+                log::warn!("the cluster has no quorum: stopping the primary without a prior checkpoint");
+                return None;
             }
         }
         if let Some(successor) = successor.filter(|_| in_service) {
             self.await_connection_of(successor, &session);
         }
+        next
     }
 
     /// Runs a checkpoint, and a second one after a long one. A failure is a warning.

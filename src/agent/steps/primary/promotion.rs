@@ -24,7 +24,7 @@ use crate::policy::lifecycle::promote::{Followers, Prospect, Step, next, prospec
 use crate::policy::lifecycle::raised::Lower;
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::survey::position::Positions;
-use crate::sys::{Deadline, Pace};
+use crate::sys::{Deadline, Pace, now};
 use crate::types::{Failure, NodeName, Timeline};
 
 /// The outcome of a promotion request, or why none was made.
@@ -174,7 +174,7 @@ impl<'a> Promoter<'a> {
             self.reservation.announce_what_is_not_noted(&reserved);
             self.archiving.doubt_placeholders();
         }
-        self.notes.change(|notes| (notes.promotion, notes.relaunch) = (None, None));
+        self.notes.change(|notes| (notes.promotion, notes.relaunch, notes.promoted_at_ms) = (None, None, now_ms()));
         log::info!("promoted, the server accepts writes");
         Ok(ordered)
     }
@@ -184,7 +184,7 @@ impl<'a> Promoter<'a> {
         let server = progress::postmaster_identity(self.instance);
         self.notes.change(|notes| {
             notes.promotion = server.map(|postmaster| PromotionNote { postmaster, hangs: false });
-            (notes.promoted_server, notes.by_hand) = (server, false);
+            (notes.promoted_server, notes.promoted_at_ms, notes.by_hand) = (server, now_ms(), false);
         });
     }
 
@@ -307,4 +307,8 @@ impl<'a> Promoter<'a> {
         let failed = |error| Failure::generic(format!("the server failed during its promotion: {error}"));
         in_recovery.map(|in_recovery| !in_recovery).map_err(failed)
     }
+}
+
+fn now_ms() -> Option<u64> {
+    now().as_millis().try_into().ok()
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
 use crate::agent::steps::checks::Checks;
+use crate::agent::steps::primary::chronicle::Chronicle;
 use crate::cluster::{Cluster, finish, oldest, record};
 use crate::instance::files::control;
 use crate::instance::server::{archiver, standbys};
@@ -25,6 +26,7 @@ pub(crate) struct Publisher<'a> {
     notes: &'a Notebook,
     deadline: Deadline,
     checks: Checks<'a>,
+    chronicle: Chronicle<'a>,
 }
 
 impl<'a> Publisher<'a> {
@@ -37,19 +39,20 @@ impl<'a> Publisher<'a> {
             notes: &context.notes,
             deadline: context.node.deadline,
             checks: Checks::new(context),
+            chronicle: Chronicle::new(context),
         }
     }
 
     /// Publishes the timeline that this primary writes, once after each promotion. A failure is a warning,
     /// and the next monitor tries again. `read` is what this monitor has found on record, if it has looked.
     pub(crate) fn publish_timeline(&self, timeline: Timeline, read: Option<Durable>, deadline: Deadline) {
-        let before = self.notes.load();
-        if before.published_timeline == Some(timeline.0) {
+        self.chronicle.call_off_handover();
+        if self.notes.load().published_timeline == Some(timeline.0) {
             return;
         }
         match self.write_record(timeline, read, deadline) {
             Ok(()) => {
-                self.notes.save(&Notes { published_timeline: Some(timeline.0), ..before.clone() }, &before);
+                self.notes.change(|notes| (notes.published_timeline, notes.promoted_at_ms) = (Some(timeline.0), None));
                 self.checks.advice_on_order().iter().for_each(|text| log::warn!("{text}"));
             }
             Err(failure) => {
@@ -82,7 +85,9 @@ impl<'a> Publisher<'a> {
         let publishing = record::begin_publishing(self.cluster, Some(&record)).map_err(Failure::of)?;
         if may_write && written.as_ref() != Some(&record) {
             log::info!("the record in the cluster configuration: {record}");
-            record::write(self.cluster, &record, deadline).map_err(Failure::of)?;
+            if !self.chronicle.enter_with_record(&record, known, deadline) {
+                record::write(self.cluster, &record, deadline).map_err(Failure::of)?;
+            }
         }
         publishing.finish(deadline).map(drop).map_err(Failure::of)
     }
@@ -116,7 +121,7 @@ impl<'a> Publisher<'a> {
             }
         }
         self.notes.change(|notes| {
-            notes.published_timeline = None;
+            (notes.published_timeline, notes.promoted_at_ms, notes.handover_to) = (None, None, None);
             (notes.scores, notes.deep_interval_ms) = (None, None);
             // A node's absence from this primary says nothing about the next one.
             notes.missing.clear();

@@ -15,8 +15,8 @@ use crate::scenario::Verdict;
 use crate::wait::{self, Seen};
 
 const FAILOVER_LIMIT: Duration = Duration::from_secs(60);
-/// What a promotion writes without `sync`, too: the last primary, and its timeline ahead of time.
-const OF_ANY_PROMOTION: [&str; 2] = ["pgbaton-pgsql-record", "pgbaton-pgsql-announced"];
+/// What a promotion writes without `sync`, too: the last primary with the ledger, and its timeline ahead of time.
+const OF_ANY_PROMOTION: [&str; 3] = ["pgbaton-pgsql-record", "pgbaton-pgsql-ledger", "pgbaton-pgsql-announced"];
 /// Many times what a promotion takes that waits for nobody.
 const AT_THE_GATE: Duration = Duration::from_secs(3);
 const CANCELLED: i64 = 3;
