@@ -94,6 +94,12 @@ impl Cluster {
         Cluster { resource: resource.to_owned(), own: None, remarks: Remarks::default() }
     }
 
+    /// The resource's name.
+    #[must_use]
+    pub fn resource(&self) -> &str {
+        &self.resource
+    }
+
     /// The texts that were passed over because they are malformed.
     #[must_use]
     pub fn remarks(&self) -> &Remarks {

@@ -156,6 +156,16 @@ pub fn complaints_of_clone(promotable: bool, notify: Option<bool>, promoted_max:
     silent.into_iter().chain(several).collect()
 }
 
+/// The advice on a symmetrical order constraint that starts something after the promotion.
+#[must_use]
+pub fn advice_on_order(order: &str) -> String {
+    format!(
+        "the order constraint {order} is symmetrical: demotion and recovery of the primary wait until the dependent \
+         resources have stopped, and standbys that stream through an address among them miss the last WAL; set \
+         symmetrical=false"
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,6 +3,7 @@
 //!
 //! What the readers in `instance` and `cluster` pass over on the way is a value too: [`node::Node::remarks`].
 
+pub mod advice;
 pub mod directory;
 pub mod election;
 pub mod fact;
@@ -13,6 +14,7 @@ pub mod peers;
 pub mod position;
 pub mod primary;
 pub mod rejoin;
+pub mod requirements;
 pub mod server;
 pub mod snapshot;
 pub mod stage;

@@ -2,20 +2,18 @@
 
 use super::follow::Follower;
 use crate::agent::context::Context;
-use crate::cluster::{Cluster, members, record};
-use crate::instance::files::{data_directory, settings};
+use crate::cluster::{Cluster, record};
 use crate::instance::process::shutdown;
-use crate::instance::server::sync;
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
 use crate::policy::lifecycle::misconfigured::{Verdict, verdict};
 use crate::policy::lifecycle::stop::budget;
-use crate::policy::settings::complaints_of_clone;
-use crate::policy::settings::{NEEDED_TO_START, Settings, complaint_of_version, complaints};
-use crate::policy::sync::checks::{PRIVILEGES, complaint_of_instance, complaint_of_name};
-use crate::policy::sync::target::Wish;
+use crate::policy::settings::{NEEDED_TO_START, advice_on_order, complaints_of_clone};
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::survey::primary::Primaries;
+use crate::survey::requirements::{
+    complaint_of_privileges, complaints_of, complaints_of_settings, complaints_of_start,
+};
 use crate::sys::Deadline;
 use crate::types::{ExitCode, Failure};
 
@@ -46,16 +44,19 @@ impl<'a> Checks<'a> {
     /// Advice on an order constraint that should not be symmetrical.
     pub(crate) fn advice_on_order(&self) -> Option<String> {
         let order = self.cluster.reversed_order(self.deadline.at_most(ONE_LOOK)).ok()??;
-        Some(format!(
-            "the order constraint {order} is symmetrical: demotion and recovery of the primary wait until the \
-             dependent resources have stopped, and standbys that stream through an address among them miss the last \
-             WAL; set symmetrical=false"
-        ))
+        Some(advice_on_order(&order))
     }
 
     /// Fails on the problems that `start` checks for before it starts the server.
     pub(crate) fn refuse_bad_environment(&self) -> Result<(), Failure> {
-        all_in_one(&self.complaints_of_start())
+        all_in_one(&[complaints_of_start(self.node), self.complaints_of_clone()].concat())
+    }
+
+    /// The problems with the clone's options.
+    pub(crate) fn complaints_of_clone(&self) -> Vec<Failure> {
+        let meta = &self.request.meta;
+        let complaints = complaints_of_clone(meta.promotable, meta.notify, meta.promoted_max);
+        complaints.into_iter().map(|text| Failure::new(ExitCode::Arguments, text)).collect()
     }
 
     /// Stops a server that `start` has just started if its settings are unusable. Asking the server takes a
@@ -65,10 +66,10 @@ impl<'a> Checks<'a> {
         let asked = session.and_then(|session| session.settings(&NEEDED_TO_START, self.deadline).ok());
         let complete = asked.filter(|settings| settings.len() == NEEDED_TO_START.len());
         let mut complaints = match complete {
-            Some(settings) => self.complaints_of(&settings),
-            None => self.complaints_of_settings(&NEEDED_TO_START),
+            Some(settings) => complaints_of(self.node, &settings),
+            None => complaints_of_settings(self.node, &NEEDED_TO_START),
         };
-        complaints.extend(session.and_then(|session| self.complaint_of_privileges(session)));
+        complaints.extend(session.and_then(|session| complaint_of_privileges(self.node, session)));
         match self.verdict_on(&complaints) {
             Verdict::Usable => Ok(()),
             Verdict::LeaveRunning => {
@@ -94,7 +95,7 @@ impl<'a> Checks<'a> {
     /// Stops a server with `hot_standby` off. It never accepts connections, so its configuration files are read
     /// instead.
     pub(crate) fn stop_if_not_hot_standby(&self) -> Result<(), Failure> {
-        self.stop_for(&self.complaints_of_settings(&["hot_standby"]))
+        self.stop_for(&complaints_of_settings(self.node, &["hot_standby"]))
     }
 
     /// Stops the server and fails if there are any complaints.
@@ -105,94 +106,6 @@ impl<'a> Checks<'a> {
             ended.map_err(Failure::of)?;
         }
         all_in_one(complaints)
-    }
-
-    /// The problems with the installation, the clone's options and the names.
-    pub(crate) fn complaints_of_start(&self) -> Vec<Failure> {
-        let installed = |text: String| Failure::new(ExitCode::NotInstalled, text);
-        let arguments = |text: &str| Failure::new(ExitCode::Arguments, text);
-        let mut failures: Vec<Failure> =
-            self.instance.configured_owner().err().map(|e| installed(e.to_string())).into_iter().collect();
-        failures.extend(data_directory::missing(self.instance).map(installed));
-        if failures.is_empty() {
-            failures.extend(
-                complaint_of_version(self.instance.data_directory(), &data_directory::version(self.instance))
-                    .map(installed),
-            );
-        }
-        if self.request.parameters.recovery_template.is_some() {
-            failures.push(arguments(
-                "parameter recovery_template is set: PostgreSQL 12 and newer read no recovery.conf; remove the \
-                 parameter and set primary_conninfo in postgresql.conf",
-            ));
-        }
-        let meta = &self.request.meta;
-        failures.extend(
-            complaints_of_clone(meta.promotable, meta.notify, meta.promoted_max).iter().map(|text| arguments(text)),
-        );
-        failures.extend(self.complaint_of_names());
-        failures.extend(self.complaint_of_sync().as_deref().map(arguments));
-        failures
-    }
-
-    /// Why `sync` cannot work on this node.
-    fn complaint_of_sync(&self) -> Option<String> {
-        let parameters = &self.request.parameters;
-        Wish::is_on(parameters).then_some(())?;
-        complaint_of_instance(data_directory::major_version(self.instance), &parameters.start_opts).or_else(|| {
-            let nodes = members::nodes(self.deadline.at_most(ONE_LOOK)).unwrap_or_default();
-            complaint_of_name(&self.node.name().ok()?, &nodes)
-        })
-    }
-
-    /// Whether the agent's role lacks what `sync` needs.
-    pub(crate) fn complaint_of_privileges(&self, session: &Session) -> Option<Failure> {
-        Wish::is_on(&self.request.parameters).then_some(())?;
-        let may = sync::may_set(session, self.deadline.at_most(ONE_LOOK)).unwrap_or(true);
-        let text = || format!("sync cannot change synchronous_standby_names; {PRIVILEGES}");
-        (!may).then(|| Failure::new(ExitCode::NotInstalled, text()))
-    }
-
-    /// A resource or node name that is indistinguishable from another. The list of nodes is read only if this node's
-    /// name is truncated.
-    fn complaint_of_names(&self) -> Option<Failure> {
-        let resource = &self.request.resource;
-        if let Ok(Some(other)) = self.cluster.namesake(self.deadline) {
-            return Some(Failure::new(
-                ExitCode::Arguments,
-                format!(
-                    "the resources {other} and {resource} share the name of a node attribute, pgbaton-{resource}; \
-                     rename one of them"
-                ),
-            ));
-        }
-        let own = self.node.name().ok().filter(|own| own.application_name() != own.as_str())?;
-        let nodes = members::nodes(self.deadline).ok()?;
-        let other = nodes.into_iter().find(|node| *node != own && node.application_name() == own.application_name())?;
-        Some(Failure::new(
-            ExitCode::NotInstalled,
-            format!(
-                "PostgreSQL cannot tell {own} from {other}: it truncates application_name to 63 bytes, and these are \
-                 equal up to there; rename one of the nodes"
-            ),
-        ))
-    }
-
-    /// The problems with these settings, read from the configuration files.
-    pub(crate) fn complaints_of_settings(&self, names: &[&'static str]) -> Vec<Failure> {
-        match settings::read(self.instance, names, self.deadline) {
-            Ok(settings) => self.complaints_of(&settings),
-            Err(error) => vec![Failure::new(ExitCode::NotInstalled, error.to_string())],
-        }
-    }
-
-    fn complaints_of(&self, settings: &Settings) -> Vec<Failure> {
-        match self.node.name() {
-            Ok(node) => {
-                complaints(settings, &node).into_iter().map(|text| Failure::new(ExitCode::NotInstalled, text)).collect()
-            }
-            Err(failure) => vec![failure],
-        }
     }
 }
 
