@@ -3,12 +3,15 @@
 use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, ledger, moves};
 use crate::policy::election::durable::Durable;
-use crate::policy::overview::definition::{Definition, Operation, Pairs};
+use crate::policy::overview::definition::{Definition, Operation, Pairs, Pause};
 use crate::sys::{Deadline, MemoryFile, Program, ProgramError};
-use crate::types::{Gather, Role, parse_span};
+use crate::types::{Gather, Moment, Role, parse_span};
 
 /// Where Pacemaker keeps the configuration while it does not run.
 pub const ON_DISK: &str = "/var/lib/pacemaker/cib/cib.xml";
+
+/// The meta attribute that tells who asked for a pause.
+pub(super) const PAUSED_BY: &str = "pgbaton-paused-by";
 
 /// A copy of the CIB. Changing it changes nothing in the cluster.
 #[derive(Clone, Debug)]
@@ -78,9 +81,18 @@ impl Cib {
             values: pairs(&sets("instance_attributes")),
             meta: pairs(&[sets("meta_attributes"), defaults].concat()),
             operations: operations.map(|op| self.operation(op)).collect(),
+            pause: outer.children.iter().find(|set| set.get("id") == pause_id(id)).map(pause),
             moves: moves::of(&self.root, &[id, outer.get("id")]),
             dependents: self.dependents(outer).into_iter().filter(|other| other != id).collect(),
         })
+    }
+
+    /// Another copy, in which `change` has seen every element.
+    #[must_use]
+    pub fn edited(&self, change: &mut dyn FnMut(&mut Element)) -> Self {
+        let mut copy = self.clone();
+        copy.root.edit(change);
+        copy
     }
 
     /// This copy as a file for one of Pacemaker's tools. It may hold passwords, so it never reaches a disk.
@@ -141,5 +153,32 @@ pub(super) fn role(word: &str) -> Option<Role> {
         "Promoted" | "Master" => Some(Role::Primary),
         "Unpromoted" | "Slave" | "Started" => Some(Role::Standby),
         _ => None,
+    }
+}
+
+/// The id of the set of meta attributes that pauses a resource.
+pub(super) fn pause_id(resource: &str) -> String {
+    format!("pgbaton-{resource}-pause")
+}
+
+fn pause(set: &Element) -> Pause {
+    let by = set.children.iter().find(|pair| pair.get("name") == PAUSED_BY).map_or("", |pair| pair.get("value"));
+    let until = set.at("rule/date_expression").first().and_then(|date| date.get("end").parse().ok());
+    Pause { until, by: by.to_owned() }
+}
+
+/// A rule that holds until then, by the DC's clock. From 2.0.3 on, the scheduler runs again at that time.
+pub(super) fn rule_until(id: &str, until: Moment) -> Element {
+    let (date, end) = (format!("{id}-end"), format!("{}Z", until.plain()));
+    let before = Element::new("date_expression", &[("id", &date), ("operation", "lt"), ("end", &end)]);
+    Element::new("rule", &[("id", id), ("score", "INFINITY")]).with(before)
+}
+
+/// Deletes the element at this path from the cluster's CIB. It is no error if there is none.
+pub(super) fn delete(path: &str, deadline: Deadline) -> Result<(), ClusterError> {
+    match Program::new("cibadmin").args(["--delete", "--xpath", path]).run(bounded(deadline)) {
+        // The exit status when nothing was there: 6, 105 since 2.0.0.
+        Err(ProgramError::Failed { status, .. }) if matches!(status.code(), Some(6 | 105)) => Ok(()),
+        done => Ok(done.map(drop)?),
     }
 }

@@ -1,6 +1,7 @@
 //! The nodes: this node's name, the cluster's members, and the role of each node's instance.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use roxmltree::{Document, Node};
 
@@ -84,6 +85,16 @@ pub fn has_quorum(deadline: Deadline) -> Result<bool, ClusterError> {
         "1" => Ok(true),
         _ => Err(ClusterError::Output("crm_node -q")),
     }
+}
+
+/// How many votes this partition can lose and keep its quorum. `None` if Corosync does not tell, as to anybody but root,
+/// or if a tie breaker has a say.
+#[must_use]
+pub fn spare_votes(deadline: Deadline) -> Option<usize> {
+    let text =
+        Program::new("corosync-quorumtool").arg("-s").output(deadline.at_most(Duration::from_secs(1))).ok()?.stdout;
+    let number = |label| text.lines().find_map(|it| it.strip_prefix(label)?.split_whitespace().next()?.parse().ok());
+    usize::checked_sub(number("Total votes:")?, number("Quorum:")?).filter(|_| !text.contains("AutoTieBreaker"))
 }
 
 /// The nodes that `crm_node -l` lists as lost. Nodes that it does not list, such as remote nodes, are never among them.

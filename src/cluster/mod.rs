@@ -18,6 +18,8 @@ pub mod members;
 pub mod moves;
 pub mod not_streaming;
 pub mod oldest;
+pub mod pause;
+pub mod preference;
 pub mod promotions;
 pub mod record;
 pub mod reserved;

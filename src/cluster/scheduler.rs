@@ -5,6 +5,7 @@
 use super::cib::{Cib, role};
 use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, members, scores, state};
+use crate::policy::election::correction::Scores;
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Planned, Presence, Status};
 use crate::sys::{Deadline, Program};
@@ -29,7 +30,7 @@ pub fn status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<
     Ok(Reader { root: &root, cib, definition }.status())
 }
 
-/// What Pacemaker would do, if these nodes were lost.
+/// What Pacemaker would do, if these nodes were lost. Where it runs its fence devices is left out.
 ///
 /// # Errors
 /// When the tool fails, as it does for a CIB of a newer Pacemaker.
@@ -39,7 +40,27 @@ pub fn plan(cib: &Cib, lost: &[NodeName], deadline: Deadline) -> Result<Vec<Plan
     let (input, output) = (cib.as_file(&tool)?, cib.as_file(&tool)?);
     let tool = tool.args(["--xml-file", &input.path(), "--save-output", &output.path()]);
     let root = result("crm_simulate", &tool.args(lost.iter().map(|node| format!("--node-fail={node}"))), deadline)?;
-    Ok(root.at("actions").into_iter().flat_map(|list| &list.children).map(planned).collect())
+    let primitives = cib.root.all("primitive");
+    let is_device = |id: &str| primitives.iter().any(|it| it.get("id") == id && it.get("class") == "stonith");
+    let steps = root.at("actions").into_iter().flat_map(|list| &list.children).map(planned);
+    Ok(steps.filter(|step| !is_device(&step.resource)).collect())
+}
+
+/// A copy of the CIB with these promotion scores, and with or without quorum.
+#[must_use]
+pub fn supposing(cib: &Cib, cluster: &Cluster, scores: &Scores, has_quorum: bool) -> Cib {
+    let (name, mut score) = (scores::score_name(cluster), None);
+    // The status comes last, and a node's sets of attributes come after its `node_state`.
+    cib.edited(&mut |element| match (element.tag.as_str(), score) {
+        ("cib", _) => element.set("have-quorum", if has_quorum { "1" } else { "0" }),
+        ("node_state", _) => score = element.get("uname").parse().ok().and_then(|node| scores.get(&node)),
+        ("instance_attributes", Some(score)) => {
+            let (id, value) = (format!("{}-{name}", element.get("id")), score.to_string());
+            element.children.retain(|pair| pair.get("name") != name);
+            element.children.push(Element::new("nvpair", &[("id", &id), ("name", &name), ("value", &value)]));
+        }
+        _ => {}
+    })
 }
 
 fn result(name: &'static str, tool: &Program, deadline: Deadline) -> Result<Element, ClusterError> {

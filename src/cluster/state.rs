@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cluster, ClusterError, attributes, bounded, complete};
-use crate::sys::{Deadline, Program, Running};
+use super::{Cluster, ClusterError, attributes, cib, complete};
+use crate::sys::{Deadline, Running};
 use crate::types::NodeName;
 
 /// Shows in a few words what this node's instance is doing, as the public attribute `<resource>-state`. `None` removes
@@ -46,10 +46,5 @@ pub fn unlist_degraded(cluster: &Cluster, node: &NodeName, deadline: Deadline) -
         "//node_state[@uname='{node}']//lrm_resource[@id='{resource}']\
          /lrm_rsc_op[@id='{resource}_last_failure_0'][@rc-code='190' or @rc-code='191']"
     );
-    let output = Program::new("cibadmin").args(["--delete", "--xpath", &path]).output(bounded(deadline))?;
-    // Exit status when nothing was there to delete: 6, 105 since 2.0.0.
-    match output.status.code() {
-        Some(0 | 6 | 105) => Ok(()),
-        _ => Err(ClusterError::Output("cibadmin --delete")),
-    }
+    cib::delete(&path, deadline)
 }

@@ -1,4 +1,4 @@
-//! What any node's server is asked for an overview. None of it needs a privilege.
+//! What any node's server is asked for an overview.
 
 use super::peer::Answer;
 use crate::policy::overview::facts::Server;
@@ -25,7 +25,7 @@ const STATEMENTS: [&str; 9] = [
     "select slot_name as lost_slot from pg_replication_slots slot where to_jsonb(slot) ->> 'wal_status' = 'lost'",
 ];
 
-/// The statements to run.
+/// The statements for [`read`]. They need no privilege.
 #[must_use]
 pub fn statements() -> Vec<String> {
     STATEMENTS.iter().map(|&statement| statement.to_owned()).collect()
@@ -47,5 +47,37 @@ pub fn read(answer: &Answer) -> Option<Server> {
         standby_names: answer.get("synchronous_standby_names"),
         senders: all("sender").zip(all("sync_state")).collect(),
         lost_slots: all("lost_slot").collect(),
+    })
+}
+
+/// What a demotion would cut off, or wait for.
+#[derive(Clone, Copy, Debug)]
+pub struct Work {
+    /// Base backups over the replication protocol.
+    pub backups: u32,
+    /// Clients' transactions that began more than a minute ago.
+    pub old_transactions: u32,
+    /// Files that are ready for the archiver.
+    pub unarchived: u32,
+}
+
+/// The statements for [`work`]. They need `pg_monitor`.
+#[must_use]
+pub fn work_statements() -> Vec<String> {
+    let sql = "select (select count(*) from pg_stat_replication where state = 'backup') as backups, \
+         (select count(*) from pg_stat_activity where backend_type = 'client backend' \
+         and xact_start < now() - interval '60s') as old_transactions, \
+         (select count(*) from pg_ls_archive_statusdir() where name like '%.ready') as unarchived";
+    vec![sql.to_owned()]
+}
+
+/// Reads their answer.
+#[must_use]
+pub fn work(answer: &Answer) -> Option<Work> {
+    let count = |column| answer.get(column);
+    Some(Work {
+        backups: count("backups")?,
+        old_transactions: count("old_transactions")?,
+        unarchived: count("unarchived")?,
     })
 }

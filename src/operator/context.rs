@@ -6,13 +6,13 @@ use super::error::{Error, Exit};
 use super::options::Options;
 use super::output::{Output, text};
 use crate::cluster::cib::Cib;
-use crate::cluster::{Cluster, members};
+use crate::cluster::{Cluster, members, scheduler};
 use crate::policy::overview::definition::Definition;
-use crate::policy::overview::facts::{Overview, Source};
-use crate::policy::overview::pacemaker::Member;
-use crate::survey::overview;
+use crate::policy::overview::facts::{Overview, Published, Source};
+use crate::policy::overview::pacemaker::{Member, Planned};
 use crate::survey::snapshot::{Snapshot, Unavailable, is_root};
-use crate::sys::Deadline;
+use crate::survey::{overview, published};
+use crate::sys::{Deadline, concurrently};
 use crate::types::{NodeName, excerpt, listed};
 
 /// The resource that is meant, in the CIB of one moment.
@@ -60,9 +60,7 @@ impl Context {
         }
         let context = Self::to_look(options, options.deadline(5))?.running()?;
         if !context.snapshot.cib.root.says("have-quorum") || !members::has_quorum(options.deadline(5))? {
-            return Err(
-                Exit::NoQuorum.because("no quorum, so nothing was changed; pgbaton status shows who is missing")
-            );
+            return Err(no_quorum());
         }
         Ok(context)
     }
@@ -91,6 +89,40 @@ impl Context {
         Ok(overview::gather(&self.snapshot, &self.definition, deadline)?)
     }
 
+    /// The same, and what the agents have published.
+    ///
+    /// # Errors
+    /// As [`Self::overview`].
+    pub fn everything(&self, deadline: Deadline) -> Result<(Overview, Published), Error> {
+        let sooner = deadline.at_most(deadline.remaining() * 2 / 3);
+        let read = || published::gather(&self.snapshot, &self.definition.resource, sooner);
+        let (published, overview) = concurrently(read, || self.overview(deadline));
+        Ok((overview?, published))
+    }
+
+    /// Pacemaker's status, without asking any server.
+    ///
+    /// # Errors
+    /// As [`Self::overview`].
+    pub fn glance(&self) -> Result<Overview, Error> {
+        Ok(overview::without_servers(&self.snapshot, &self.definition, self.options.deadline(5))?)
+    }
+
+    /// What Pacemaker would do with this CIB.
+    ///
+    /// # Errors
+    /// As [`Self::overview`].
+    pub fn plan_of(&self, cib: &Cib) -> Result<Vec<Planned>, Error> {
+        Ok(scheduler::plan(cib, &[], self.options.deadline(5))?)
+    }
+
+    /// The person who changes something, as `alice@srv3`.
+    #[must_use]
+    pub fn who(&self) -> String {
+        let user = std::env::var("SUDO_USER").unwrap_or_else(|_| "root".to_owned());
+        format!("{user}@{}", self.snapshot.here.as_ref().map_or("?", NodeName::as_str))
+    }
+
     /// How a suggested command begins: `pgbaton`, with `-r` if there are several resources.
     #[must_use]
     pub fn program(&self) -> String {
@@ -112,6 +144,12 @@ impl Context {
     pub fn shown(&self, exit: Exit) -> Exit {
         if self.snapshot.source == Source::Disk { Exit::NoCluster } else { exit }
     }
+}
+
+/// The error of a command that needs quorum.
+#[must_use]
+pub fn no_quorum() -> Error {
+    Exit::NoQuorum.because("no quorum, so nothing was changed; pgbaton status shows who is missing")
 }
 
 /// The node that the user has named.

@@ -3,9 +3,13 @@
 pub mod abandon;
 pub mod context;
 pub mod error;
+pub mod explain;
 pub mod layout;
 pub mod options;
 pub mod output;
+pub mod pause;
+pub mod status;
+pub mod switchover;
 
 use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
@@ -54,12 +58,22 @@ pub enum Caller {
 /// The administrator's commands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    Status(status::Arguments),
+    Explain(explain::Arguments),
+    Switchover(switchover::Arguments),
+    Pause(pause::PauseArguments),
+    Resume(pause::ResumeArguments),
     Abandon(abandon::Arguments),
 }
 
 impl Command {
     fn run(&self, options: &Options) -> Outcome {
         match self {
+            Command::Status(arguments) => status::run(options, arguments),
+            Command::Explain(arguments) => explain::run(options, arguments),
+            Command::Switchover(arguments) => switchover::run(options, arguments),
+            Command::Pause(arguments) => pause::pause(options, arguments),
+            Command::Resume(arguments) => pause::resume(options, arguments),
             Command::Abandon(arguments) => abandon::run(options, arguments),
         }
     }

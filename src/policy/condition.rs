@@ -43,6 +43,18 @@ pub fn shows_streaming(words: &str) -> bool {
     matches!(words.split(',').next(), Some(STREAMING | CATCHING_UP))
 }
 
+/// Whether an instance that shows this state is being rewound or cloned, or waits for that.
+#[must_use]
+pub fn shows_rejoin(words: &str) -> bool {
+    ["rewinding", "cloning", "waiting for a", "empty"].iter().any(|begin| words.starts_with(begin))
+}
+
+/// Whether only a new copy helps an instance that shows this state.
+#[must_use]
+pub fn shows_need_of_clone(words: &str) -> bool {
+    ["diverged", "too far behind", "cannot be rewound"].iter().any(|begin| words.starts_with(begin))
+}
+
 /// What an instance is doing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Condition {

@@ -13,6 +13,7 @@ pub mod overview;
 pub mod peers;
 pub mod position;
 pub mod primary;
+pub mod published;
 pub mod rejoin;
 pub mod requirements;
 pub mod server;

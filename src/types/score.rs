@@ -29,6 +29,18 @@ impl Score {
         Score((1000_i32.saturating_sub(steps)).max(Self::LAST.0 + 1))
     }
 
+    /// Its value.
+    #[must_use]
+    pub fn number(self) -> i32 {
+        self.0
+    }
+
+    /// Its value for a table.
+    #[must_use]
+    pub fn brief(self) -> String {
+        if self == Score::NEVER { "-INF".to_owned() } else { self.to_string() }
+    }
+
     /// Whether Pacemaker may promote a node with this score.
     #[must_use]
     pub fn allows_promotion(self) -> bool {

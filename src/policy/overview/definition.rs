@@ -1,6 +1,7 @@
 //! A resource as the cluster configuration defines it.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::time::Duration;
 
 use crate::parameters::Parameters;
@@ -26,9 +27,17 @@ pub struct Definition {
     pub moves: Vec<Move>,
     /// The primitives that constraints tie to it, directly or not, such as the virtual address.
     pub dependents: Vec<String>,
+    /// What `pgbaton pause` has left, which may have expired.
+    pub pause: Option<Pause>,
 }
 
 impl Definition {
+    /// Whether this primitive is the resource, or is colocated with it.
+    #[must_use]
+    pub fn concerns(&self, id: &str) -> bool {
+        id == self.resource || self.dependents.iter().any(|dependent| dependent == id)
+    }
+
     /// The parameters as the agent reads them.
     #[must_use]
     pub fn parameters(&self) -> Parameters {
@@ -73,5 +82,29 @@ impl Move {
     #[must_use]
     pub fn has_expired(&self, now: Moment) -> bool {
         self.until.is_some_and(|until| until <= now)
+    }
+}
+
+/// A time in which Pacemaker leaves the instances alone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pause {
+    /// When it ends by itself.
+    pub until: Option<Moment>,
+    /// Who asked for it, and why.
+    pub by: String,
+}
+
+impl Pause {
+    /// Whether it is in effect.
+    #[must_use]
+    pub fn holds(&self, now: Moment) -> bool {
+        self.until.is_none_or(|until| now < until)
+    }
+}
+
+impl fmt::Display for Pause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let end = self.until.map_or("further notice".to_owned(), |until| format!("{} UTC", until.plain()));
+        write!(f, "until {end} ({})", self.by)
     }
 }

@@ -1,9 +1,14 @@
 //! Everything that one look at the cluster has found. Its parts are some milliseconds apart.
 
+use std::collections::BTreeMap;
+
 use super::definition::Definition;
-use super::pacemaker::{Member, Status};
+use super::pacemaker::{Member, Presence, Status};
+use crate::policy::condition::shows_streaming;
+use crate::policy::election::ballots::Ballots;
+use crate::policy::election::correction::Scores;
 use crate::policy::election::durable::Durable;
-use crate::types::{Lsn, Moment, NodeName, Position, Role, SystemId};
+use crate::types::{About, Gather, Lsn, Moment, NodeName, Position, Promotion, Role, SystemId, Timeline};
 
 /// Where the cluster configuration was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,10 +116,53 @@ impl Overview {
         if let [one] = self.primaries()[..] { Some(one) } else { None }
     }
 
+    /// The only primary, if Pacemaker has promoted it and has quorum.
+    #[must_use]
+    pub fn leader(&self) -> Option<&Member> {
+        self.primary().filter(|primary| self.status.has_quorum && self.status.promoted() == Some(primary))
+    }
+
+    /// Whether the CIB says anything about the present.
+    #[must_use]
+    pub fn has_status(&self) -> bool {
+        self.status.members.iter().any(|member| member.presence != Presence::Unknown)
+    }
+
+    /// Whether this node is meant to have an instance. One that is there only for quorum is not.
+    #[must_use]
+    pub fn is_expected(&self, member: &Member) -> bool {
+        let running = self.status.members.iter().filter(|other| other.role.is_some()).count();
+        let limit = self.definition.meta.get("clone-max").and_then(|number| number.parse::<usize>().ok());
+        let is_allowed = member.banned_by.as_ref().is_none_or(|id| id.starts_with("cli-"));
+        member.role.is_some() || (is_allowed && limit.is_none_or(|limit| running < limit))
+    }
+
+    /// The colocated resources, each with a node that it runs on.
+    #[must_use]
+    pub fn dependents(&self) -> Vec<(&str, Option<&NodeName>)> {
+        let place = |id| self.status.others.iter().filter(|(other, _)| other == id).find_map(|(_, node)| node.as_ref());
+        self.definition.dependents.iter().map(|id| (id.as_str(), place(id))).collect()
+    }
+
+    /// The promotion scores.
+    #[must_use]
+    pub fn scores(&self) -> Scores {
+        self.status.members.iter().filter_map(|member| Some((member.name.clone(), member.score?))).into_map()
+    }
+
+    /// Whether a standby's replay is paused: by its server's word, else by its agent's.
+    #[must_use]
+    pub fn is_paused(&self, member: &Member) -> bool {
+        match self.server(&member.name) {
+            Some(server) if server.replayed.is_some() || server.role == Role::Primary => server.is_paused,
+            _ => member.state.as_deref().is_some_and(|words| words.starts_with("paused")),
+        }
+    }
+
     /// Whether a standby receives WAL: by its server's word, else by its agent's.
     #[must_use]
     pub fn streams(&self, member: &Member) -> bool {
-        let shown = || member.state.as_deref().is_some_and(crate::policy::condition::shows_streaming);
+        let shown = || member.state.as_deref().is_some_and(shows_streaming);
         match self.answer(&member.name) {
             Some(Ok(server)) => server.role == Role::Standby && server.streams.unwrap_or_else(shown),
             Some(Err(Silence::NotAsked(_))) => member.role == Some(Role::Standby) && shown(),
@@ -135,5 +183,36 @@ impl Overview {
     pub fn unreplayed(&self, node: &NodeName) -> Option<u64> {
         let server = self.server(node)?;
         Some(server.position.end.bytes_beyond(server.replayed?))
+    }
+}
+
+/// What the agents have published beside the status and the record.
+#[derive(Clone, Debug, Default)]
+pub struct Published {
+    /// What each node tells about its instance.
+    pub about: BTreeMap<NodeName, About>,
+    /// The ballots since the last promotion.
+    pub ballots: Ballots,
+    /// For each node, the newest timeline whose election it took part in.
+    pub witnessed: BTreeMap<NodeName, Timeline>,
+    /// Why these three are not known, if that is so.
+    pub unread: Option<String>,
+    /// The promotion of the primary on record.
+    pub promotion: Option<Promotion>,
+    /// Remarks on the entries that are malformed.
+    pub damaged: Vec<String>,
+}
+
+impl Published {
+    /// What a node tells about its instance, unless that was stopped since.
+    #[must_use]
+    pub fn about(&self, member: &Member) -> Option<&About> {
+        self.about.get(&member.name).filter(|_| member.role.is_some())
+    }
+
+    /// The settings that wait for a restart there.
+    #[must_use]
+    pub fn pending(&self, member: &Member) -> Vec<&str> {
+        self.about(member).iter().flat_map(|about| &about.pending).map(|setting| setting.name.as_str()).collect()
     }
 }

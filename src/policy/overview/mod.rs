@@ -1,5 +1,11 @@
 //! The whole cluster as one node sees it, and what follows from that for an administrator.
 
+pub mod advice;
 pub mod definition;
 pub mod facts;
+pub mod forecast;
+pub mod outlook;
 pub mod pacemaker;
+#[cfg(test)]
+pub(crate) mod sample;
+pub mod switchover;

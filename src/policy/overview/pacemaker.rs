@@ -144,3 +144,10 @@ impl fmt::Display for Planned {
         }
     }
 }
+
+/// A plan as what follows "Pacemaker would".
+#[must_use]
+pub fn in_words(plan: &[Planned]) -> String {
+    let steps: Vec<_> = plan.iter().map(ToString::to_string).collect();
+    if steps.is_empty() { "do nothing".to_owned() } else { steps.join(", ") }
+}

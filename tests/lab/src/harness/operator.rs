@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::Lab;
 use crate::error::{Result, unexpected};
 use crate::run::Output;
+use crate::wait;
 
 /// Longer than any command waits by default in the lab.
 const LIMIT: Duration = Duration::from_secs(240);
@@ -31,6 +32,21 @@ impl Lab {
     pub(crate) fn json(&self, node: &str, arguments: &str) -> Result<Value> {
         let Output { stdout, stderr, .. } = self.type_in(node, &format!("pgbaton --json {arguments}"))?;
         serde_json::from_str(&stdout).or_else(|error| unexpected(format!("{arguments}: {error}:\n{stdout}{stderr}")))
+    }
+
+    /// The primary, then its standbys in the order of their names.
+    pub(crate) fn cast<const NODES: usize>(&self) -> Result<[String; NODES]> {
+        let mut standbys = self.standbys()?;
+        standbys.sort();
+        let all = [vec![self.primary()?], standbys].concat();
+        all.try_into().or_else(|all| unexpected(format!("{NODES} instances expected, there are {all:?}")))
+    }
+
+    /// Waits until `status` finds nothing that needs attention.
+    pub(crate) fn wait_until_all_is_well(&self, node: &str) -> Result<()> {
+        wait::until_true("a status without issues", LIMIT / 4, || {
+            self.expect(node, "pgbaton status", &[0]).map(|_| true)
+        })
     }
 
     /// Makes a user who is in `haclient`, and gives back how a line begins that this user types.

@@ -42,7 +42,7 @@ impl Lab {
     }
 
     /// Puts the WAL of a standby on a small volume. The cluster stops its instance meanwhile.
-    fn give_wal_a_small_volume(&self, standby: &str) -> Result<()> {
+    pub(crate) fn give_wal_a_small_volume(&self, standby: &str) -> Result<()> {
         self.while_stopped(standby, |lab| lab.in_data_directory(standby, MOVE_OUT))
     }
 

@@ -13,6 +13,7 @@ mod directory_of_another_cluster;
 mod empty_data_directory;
 mod names_that_are_prefixes;
 mod node_in_maintenance;
+mod operator;
 mod power_loss_of_a_standbys_node;
 mod power_loss_of_all_after_a_failover;
 mod power_loss_of_the_primarys_node;
@@ -225,6 +226,36 @@ pub(crate) const ALL: &[Scenario] = &[
         "switchover_while_a_standby_is_away_keeps_its_wal",
         primary_changes_while_a_standby_is_away::switchover_while_a_standby_is_away_keeps_its_wal,
     ),
+    // Looking at the cluster, and acting on it.
+    scenario("status_of_a_healthy_cluster", operator::status::of_a_healthy_cluster),
+    long_scenario("status_is_quick", operator::status::is_quick),
+    long_scenario("status_answers_whatever_hangs", operator::status::answers_whatever_hangs),
+    scenario("bad_input_in_a_healthy_cluster", operator::bad_input::in_a_healthy_cluster),
+    scenario("bad_input_with_damaged_entries", operator::bad_input::with_damaged_entries),
+    long_scenario("bad_input_with_two_resources", operator::bad_input::with_two_resources),
+    long_scenario("bad_input_without_a_cluster", operator::bad_input::without_a_cluster),
+    scenario("switchover_by_command", operator::switchover::by_command),
+    long_scenario("switchover_is_refused", operator::switchover::is_refused),
+    long_scenario("switchover_twice_at_once", operator::switchover::twice_at_once),
+    long_scenario("switchover_is_taken_back", operator::switchover::is_taken_back),
+    long_scenario("switchover_leaves_nothing", operator::switchover::leaves_nothing),
+    long_scenario("switchover_costs_what_a_move_costs", operator::switchover::costs_what_a_move_costs),
+    long_scenario("broken_no_primary", operator::broken::no_primary),
+    long_scenario("broken_nobody_may_be_promoted", operator::broken::nobody_may_be_promoted),
+    long_scenario("broken_diverged_and_refused", operator::broken::diverged_and_refused),
+    long_scenario("broken_two_nodes_away", operator::broken::two_nodes_away),
+    long_scenario("broken_replay_paused", operator::broken::replay_paused),
+    long_scenario("broken_slot_lost", operator::broken::slot_lost),
+    long_scenario("broken_disk_full", operator::broken::disk_full),
+    long_scenario("broken_pending_restart", operator::broken::pending_restart),
+    scenario("broken_leftover_ban", operator::broken::leftover_ban),
+    long_scenario("broken_maintenance_left_on", operator::broken::maintenance_left_on),
+    long_scenario("pause_and_resume", operator::switchover::pause_and_resume),
+    long_scenario("explain_predicts_1", operator::prediction::ten_losses::<1>),
+    long_scenario("explain_predicts_2", operator::prediction::ten_losses::<2>),
+    long_scenario("explain_predicts_3", operator::prediction::ten_losses::<3>),
+    long_scenario("explain_predicts_4", operator::prediction::ten_losses::<4>),
+    long_scenario("explain_predicts_5", operator::prediction::ten_losses::<5>),
     // Synchronous commits that the agent manages.
     scenario("sync_switched_on_while_rows_are_written", sync::operating::switched_on_while_rows_are_written),
     long_scenario("sync_standby_stopped_as_planned", sync::standbys::standby_stopped_as_planned),

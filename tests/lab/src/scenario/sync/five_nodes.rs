@@ -1,6 +1,6 @@
 //! Two nodes are lost at once. It takes five for the rest to have quorum: among three, Pacemaker would promote nobody anyway.
 
-use super::{ANY_ONE, ON, bring_back, cast, lose_for_now, wait_for_refusal};
+use super::{ANY_ONE, ON, bring_back, lose_for_now, wait_for_refusal};
 use crate::error::{Result, unexpected};
 use crate::harness::sync::Rule;
 use crate::harness::{Client, Lab};
@@ -11,7 +11,7 @@ pub(crate) const NODES: &[&str] = &["srv1", "srv2", "srv3", "srv4", "srv5"];
 /// Commits wait for two of three standbys; the fifth node only lends its vote. First two standbys are lost, then the primary and one of
 /// the two that have its last rows.
 pub(crate) fn k2_of_three(lab: &Lab) -> Verdict {
-    let [old, holder, survivor, laggard, spare] = &cast(lab)?;
+    let [old, holder, survivor, laggard, spare] = &lab.cast()?;
     lab.keep_much_wal()?;
     lab.stop_standby(spare)?;
     lab.use_sync(Rule::Any(2), &[("sync_standbys", "2"), ON])?;
@@ -62,7 +62,7 @@ pub(crate) fn only_holder_pair_given_up(lab: &Lab) -> Verdict {
 
 /// The primary and the only standby with its last rows are lost, and the others are refused. Gives back that standby.
 fn lose_the_pair(lab: &Lab) -> Result<(Client, String)> {
-    let [old, holder, laggards @ ..]: &[String; 5] = &cast(lab)?;
+    let [old, holder, laggards @ ..]: &[String; 5] = &lab.cast()?;
     lab.keep_much_wal()?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::{ANY_ONE, ON, cast};
+use super::{ANY_ONE, ON};
 use crate::error::unexpected;
 use crate::harness::Lab;
 use crate::harness::sync::Rule;
@@ -18,7 +18,7 @@ const CHANGES: usize = 4;
 
 /// The setting shows the standby, and commits do not wait for it.
 pub(crate) fn checkpointer_suspended_on_return(lab: &Lab) -> Verdict {
-    let [primary, first, last] = &cast(lab)?;
+    let [primary, first, last] = &lab.cast()?;
     lab.stop_standby(first)?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let client = lab.patient_client()?;
@@ -71,7 +71,7 @@ pub(crate) fn checkpointer_suspended_at_promotion(lab: &Lab) -> Verdict {
 
 /// Every order of steps that the primary has: the record first, or the setting first, in monitors and in notifications.
 pub(crate) fn agent_killed_at_every_step(lab: &Lab) -> Verdict {
-    let nodes: [String; 3] = cast(lab)?;
+    let nodes: [String; 3] = lab.cast()?;
     let all @ [primary, first, last] = nodes.each_ref().map(String::as_str);
     lab.use_sync(ANY_ONE, &[ON])?;
     let client = lab.patient_client()?;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{ANY_ONE, ON, RECORD_IS_NOW, bring_back, cast, lose_for_now, record_of_one, wait_for_refusal};
+use super::{ANY_ONE, ON, RECORD_IS_NOW, bring_back, lose_for_now, record_of_one, wait_for_refusal};
 use crate::error::unexpected;
 use crate::harness::Lab;
 use crate::plan::VIP;
@@ -36,7 +36,7 @@ pub(crate) fn setting_emptied_by_hand(lab: &Lab) -> Verdict {
 
 /// PostgreSQL counts senders, not names: `pg_receivewal` would confirm commits in the name of a standby that lacks them.
 pub(crate) fn duplicate_name(lab: &Lab) -> Verdict {
-    let [primary, doubled, other] = &cast(lab)?;
+    let [primary, doubled, other] = &lab.cast()?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
 
@@ -81,7 +81,7 @@ pub(crate) fn record_damaged(lab: &Lab) -> Verdict {
     lab.wait_until_all_in_sync(ANY_ONE)?;
 
     // At rest the primary reads the record once a minute; a notification has it do so at once.
-    let [primary, leaving, staying] = &cast(lab)?;
+    let [primary, leaving, staying] = &lab.cast()?;
     lab.write_sync_record(DAMAGED)?;
     lab.stop_standby(leaving)?;
     lab.wait_for_sync(ANY_ONE, &[primary, staying])?;

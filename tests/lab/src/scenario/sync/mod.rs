@@ -29,14 +29,6 @@ const SECOND_ATTEMPT: Duration = Duration::from_secs(11);
 /// What the agent logs with each write of the record.
 const RECORD_IS_NOW: &str = "record of synchronous commits is now";
 
-/// The primary, then its standbys in the order of their names.
-fn cast<const NODES: usize>(lab: &Lab) -> Result<[String; NODES]> {
-    let mut standbys = lab.standbys()?;
-    standbys.sort();
-    let all = [vec![lab.primary()?], standbys].concat();
-    all.try_into().or_else(|all| unexpected(format!("{NODES} instances expected, there are {all:?}")))
-}
-
 /// The nodes lose their power, and fencing does not give it back.
 fn lose_for_now(lab: &Lab, nodes: &[&str]) -> Verdict {
     nodes.iter().try_for_each(|node| lab.stays_off_after_fencing(node))?;

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::{
-    ANY_ONE, ON, SHORT_BOUND, SHORT_TIMEOUT, STRICT, assert_record_written, bring_back, cast, lose_for_now,
-    wait_for_refusal,
+    ANY_ONE, ON, SHORT_BOUND, SHORT_TIMEOUT, STRICT, assert_record_written, bring_back, lose_for_now, wait_for_refusal,
 };
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
@@ -28,7 +27,7 @@ const WAITS_LIMIT: Duration = Duration::from_secs(15);
 
 /// The record is as true of the new primary as of the old one.
 pub(crate) fn failover_without_cib_write(lab: &Lab) -> Verdict {
-    let [old, others @ ..]: &[String; 3] = &cast(lab)?;
+    let [old, others @ ..]: &[String; 3] = &lab.cast()?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let (client, before) = (lab.patient_client()?, lab.cib()?);
 
@@ -59,7 +58,7 @@ pub(crate) fn failover_without_cib_write(lab: &Lab) -> Verdict {
 
 /// The standbys run, have quorum, and were away for too short a time to be disqualified: only the record refuses them.
 pub(crate) fn degraded_primary_lost(lab: &Lab) -> Verdict {
-    let [old, standbys @ ..]: &[String; 3] = &cast(lab)?;
+    let [old, standbys @ ..]: &[String; 3] = &lab.cast()?;
     lab.use_sync(ANY_ONE, &[SHORT_TIMEOUT, ON])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
     let from = client.acknowledged();
@@ -80,7 +79,7 @@ pub(crate) fn degraded_primary_lost(lab: &Lab) -> Verdict {
 
 /// The stopped primary has WAL that no standby has. None of it was acknowledged, so the others go on without it.
 pub(crate) fn stopped_while_commits_wait(lab: &Lab) -> Verdict {
-    let [old, standbys @ ..]: &[String; 3] = &cast(lab)?;
+    let [old, standbys @ ..]: &[String; 3] = &lab.cast()?;
     lab.keep_much_wal()?;
     lab.use_sync(ANY_ONE, &[STRICT])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
@@ -99,7 +98,7 @@ pub(crate) fn stopped_while_commits_wait(lab: &Lab) -> Verdict {
 
 /// The standbys are disqualified, yet lack nothing that was acknowledged: commits have waited for them.
 pub(crate) fn lost_long_after_its_standbys(lab: &Lab) -> Verdict {
-    let [old, standbys @ ..]: &[String; 3] = &cast(lab)?;
+    let [old, standbys @ ..]: &[String; 3] = &lab.cast()?;
     lab.keep_much_wal()?;
     lab.use_sync(ANY_ONE, &[STRICT])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
@@ -121,7 +120,7 @@ pub(crate) fn lost_long_after_its_standbys(lab: &Lab) -> Verdict {
 
 /// The standby's copy of the record is from before the primary went on alone, and would let it be promoted.
 pub(crate) fn two_nodes_device_boots_alone(lab: &Lab) -> Verdict {
-    let [old, standby] = &cast(lab)?;
+    let [old, standby] = &lab.cast()?;
     lab.keep_much_wal()?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let client = lab.patient_client()?;
@@ -184,7 +183,7 @@ fn assert_own_commit_waits_to_the_end(lab: &Lab, node: &str) -> Verdict {
 
 /// A cancelled wait leaves a row that everybody sees and no standby has.
 pub(crate) fn cancelled_wait(lab: &Lab) -> Verdict {
-    let [old, standbys @ ..]: &[String; 3] = &cast(lab)?;
+    let [old, standbys @ ..]: &[String; 3] = &lab.cast()?;
     lab.keep_much_wal()?;
     // The primary is not to go on alone meanwhile.
     lab.use_sync(ANY_ONE, &[("sync_timeout", "60"), ON])?;
@@ -227,7 +226,7 @@ fn cancel_waits(lab: &Lab, primary: &str) -> Result<i32> {
 /// The crashed primary has a row that no standby has, and is promoted in place. The standbys are kept from it for a while; with
 /// `strict` the gate holds for all of that time, however slow the machine is.
 pub(crate) fn gate(lab: &Lab) -> Verdict {
-    let [primary, standbys @ ..]: &[String; 3] = &cast(lab)?;
+    let [primary, standbys @ ..]: &[String; 3] = &lab.cast()?;
     lab.use_sync(ANY_ONE, &[STRICT])?;
     let (client, number) = (lab.patient_client()?, Ticket::draw().number);
     let first = lab.current_segment(primary)?;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{ANY_ONE, ON, SHORT_BOUND, SHORT_TIMEOUT, STRICT, assert_record_written, cast};
+use super::{ANY_ONE, ON, SHORT_BOUND, SHORT_TIMEOUT, STRICT, assert_record_written};
 use crate::error::{Result, unexpected};
 use crate::harness::sync::Rule;
 use crate::harness::{Client, Lab};
@@ -16,7 +16,7 @@ const DEFAULT_BOUND: Duration = Duration::from_secs(13);
 const STAMP: usize = 23;
 
 pub(crate) fn standby_stopped_as_planned(lab: &Lab) -> Verdict {
-    let [primary, leaving, staying] = &cast(lab)?;
+    let [primary, leaving, staying] = &lab.cast()?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let client = lab.patient_client()?;
 
@@ -29,7 +29,7 @@ pub(crate) fn standby_stopped_as_planned(lab: &Lab) -> Verdict {
 }
 
 pub(crate) fn last_standby_stopped_as_planned(lab: &Lab) -> Verdict {
-    let [primary, first, last] = &cast(lab)?;
+    let [primary, first, last] = &lab.cast()?;
     lab.stop_standby(first)?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let client = lab.patient_client()?;
@@ -80,7 +80,7 @@ fn first_logged_at(lab: &Lab, node: &str, from: usize, words: &str) -> Result<St
 
 /// Whichever comes first ends the wait: the timeout, or Pacemaker's recovery of the standby.
 pub(crate) fn last_standby_killed(lab: &Lab) -> Verdict {
-    let [primary, first, last] = &cast(lab)?;
+    let [primary, first, last] = &lab.cast()?;
     lab.stop_standby(first)?;
     lab.use_sync(ANY_ONE, &[ON])?;
     let client = lab.patient_client()?;
@@ -98,7 +98,7 @@ pub(crate) fn last_standby_killed(lab: &Lab) -> Verdict {
 
 /// It stays connected, and PostgreSQL would wait for it until `wal_sender_timeout`.
 pub(crate) fn standby_receiver_suspended(lab: &Lab) -> Verdict {
-    let [primary, first, second] = &cast(lab)?;
+    let [primary, first, second] = &lab.cast()?;
     lab.use_sync(Rule::First(1), &[SHORT_TIMEOUT, ("sync_method", "first"), ON])?;
     let client = lab.patient_client()?;
 
@@ -127,7 +127,7 @@ fn suspend(lab: &Lab, client: &Client, standby: &str, when: &str, bound: Duratio
 
 /// The standby that comes back is not the one that the commit has been waiting for.
 pub(crate) fn strict_waits(lab: &Lab) -> Verdict {
-    let [primary, first, last] = &cast(lab)?;
+    let [primary, first, last] = &lab.cast()?;
     lab.stop_standby(first)?;
     lab.use_sync(ANY_ONE, &[SHORT_TIMEOUT, STRICT])?;
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);

@@ -1,0 +1,65 @@
+//! A pause: a set of meta attributes of its own on the clone, with `maintenance=true` and a rule that ends it.
+
+use super::cib::{Cib, PAUSED_BY, delete, pause_id, rule_until};
+use super::formats::free_text;
+use super::xml::Element;
+use super::{ClusterError, bounded};
+use crate::policy::overview::definition::{Definition, Pause};
+use crate::sys::{Deadline, Program};
+
+/// A copy of the CIB with this pause, or without any.
+#[must_use]
+pub fn in_copy(cib: &Cib, definition: &Definition, pause: Option<&Pause>) -> Cib {
+    cib.edited(&mut |element| {
+        if is_clone(element, definition) {
+            element.children.retain(|child| child.get("id") != pause_id(&definition.resource));
+            element.children.extend(pause.map(|pause| set(definition, pause)));
+        }
+    })
+}
+
+/// Begins a pause, or replaces the present one without a gap.
+///
+/// # Errors
+/// When the cluster does not answer. It may still take effect.
+pub fn begin(definition: &Definition, pause: &Pause, deadline: Deadline) -> Result<(), ClusterError> {
+    let (verb, path) = match definition.pause {
+        Some(_) => ("--replace", path(definition)),
+        None => ("--create", format!("/cib/configuration/resources/*[@id='{}']", definition.clone)),
+    };
+    let tool = Program::new("cibadmin").args([verb, "--xpath", &path, "--xml-text"]);
+    Ok(tool.arg(set(definition, pause).to_string()).run(bounded(deadline)).map(drop)?)
+}
+
+/// Ends the pause.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn end(definition: &Definition, deadline: Deadline) -> Result<(), ClusterError> {
+    delete(&path(definition), deadline)
+}
+
+/// Whether a recurring monitor of the resource is active on that node. Pacemaker removes its result when it cancels it.
+#[must_use]
+pub fn is_monitored(cib: &Cib, resource: &str, node: &str) -> bool {
+    let states = cib.root.at("status/node_state").into_iter().filter(|state| state.get("uname") == node);
+    let mut results = states.flat_map(|state| state.all("lrm_rsc_op"));
+    results.any(|result| result.get("id").starts_with(&format!("{resource}_monitor_")))
+}
+
+fn is_clone(element: &Element, definition: &Definition) -> bool {
+    element.get("id") == definition.clone && !element.all("primitive").is_empty()
+}
+
+fn path(definition: &Definition) -> String {
+    format!("//meta_attributes[@id='{}']", pause_id(&definition.resource))
+}
+
+fn set(definition: &Definition, pause: &Pause) -> Element {
+    let id = pause_id(&definition.resource);
+    let pair =
+        |name, value| Element::new("nvpair", &[("id", &format!("{id}-{name}")), ("name", name), ("value", value)]);
+    let mut set = Element::new("meta_attributes", &[("id", &id), ("score", "INFINITY")]);
+    set.children.extend(pause.until.map(|until| rule_until(&format!("{id}-rule"), until)));
+    set.with(pair("maintenance", "true")).with(pair(PAUSED_BY, &free_text(&pause.by)))
+}

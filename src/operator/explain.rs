@@ -1,0 +1,228 @@
+//! `pgbaton explain`: what would happen if nodes were lost now, or why there is no primary.
+
+use serde_json::Value;
+
+use super::context::{Context, named};
+use super::error::{Error, Exit, Outcome};
+use super::options::Options;
+use super::output::{Tone, object, text};
+use crate::cluster::{members, scheduler};
+use crate::policy::election::correction::Scores;
+use crate::policy::election::rules::Verdict;
+use crate::policy::election::words::verdict_in_words;
+use crate::policy::overview::facts::{Overview, Source};
+use crate::policy::overview::forecast::{Election, Forecast, promotes};
+use crate::policy::overview::outlook::{self, keeps_quorum, survivor};
+use crate::policy::overview::pacemaker::{Member, in_words};
+use crate::sys::Deadline;
+use crate::types::{NodeName, Score, listed, size};
+
+/// Tell who would be promoted if the primary were lost, or why nobody is
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton explain srv3 --if-lost srv1")]
+pub struct Arguments {
+    /// Also give the election's full verdict on this node
+    node: Option<String>,
+    /// Suppose that this node is lost; may be repeated [default: the primary]
+    #[arg(long, value_name = "NODE")]
+    if_lost: Vec<String>,
+}
+
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let deadline = options.deadline(5);
+    let context = &Context::to_look(options, deadline)?.running()?;
+    let (overview, published) = &context.everything(deadline.at_most(deadline.remaining() * 3 / 5))?;
+    let asked = arguments.node.as_deref().map(|name| named(overview, name)).transpose()?;
+    let lost = lost_nodes(overview, &arguments.if_lost)?;
+    let election = Election::new(overview, published, &lost);
+    let spare = (overview.source == Source::Live).then(|| members::spare_votes(deadline)).flatten();
+    let quorum = keeps_quorum(overview, &lost, spare);
+    let (stays, forecast) = foresee(context, overview, &election, (&lost, quorum != Some(false)), deadline)?;
+    let mut doubts = outlook::doubts(overview, &election, stays.is_none(), quorum);
+    doubts.extend(published.unread.iter().map(|why| format!("the ballots are not known: {why}")));
+    let account = Account { context, overview, election, lost, quorum, stays, forecast, doubts };
+    match context.out.is_json {
+        true => context.json("explain", account.json()),
+        false => account.print(asked),
+    }
+    Ok(account.exit())
+}
+
+fn lost_nodes(overview: &Overview, names: &[String]) -> Result<Vec<NodeName>, Error> {
+    match names {
+        _ if !overview.has_status() => Err(Exit::CannotTell.because("this CIB has no status; use cibadmin --query")),
+        [] => Ok(overview.leader().map(|primary| primary.name.clone()).into_iter().collect()),
+        _ => names.iter().map(|name| Ok(named(overview, name)?.name.clone())).collect(),
+    }
+}
+
+/// The primary if it stays, and what Pacemaker and the election do.
+fn foresee(
+    context: &Context,
+    overview: &Overview,
+    election: &Election<'_>,
+    (lost, has_quorum): (&[NodeName], bool),
+    deadline: Deadline,
+) -> Result<(Option<NodeName>, Forecast), Error> {
+    let schedule = |scores: &Scores| {
+        let supposed = scheduler::supposing(&context.snapshot.cib, &context.cluster, scores, has_quorum);
+        scheduler::plan(&supposed, lost, deadline)
+    };
+    if overview.leader().is_some_and(|primary| !lost.contains(&primary.name)) {
+        let plan = schedule(&overview.scores())?;
+        return Ok((survivor(overview, &plan).cloned(), Forecast { plan, winner: None }));
+    }
+    Ok((None, election.play(&schedule)?))
+}
+
+/// Everything that is told.
+struct Account<'a> {
+    context: &'a Context,
+    overview: &'a Overview,
+    election: Election<'a>,
+    lost: Vec<NodeName>,
+    quorum: Option<bool>,
+    stays: Option<NodeName>,
+    forecast: Forecast,
+    doubts: Vec<String>,
+}
+
+impl Account<'_> {
+    fn primary(&self) -> Option<&NodeName> {
+        self.stays.as_ref().or(self.forecast.winner.as_ref().map(|(node, _)| node))
+    }
+
+    fn exit(&self) -> Exit {
+        let is_open = !self.election.unknown().is_empty() || self.forecast.plan.iter().any(|step| step.ends_promoted);
+        match self.primary() {
+            Some(_) => Exit::Done,
+            None if is_open && self.quorum != Some(false) => Exit::CannotTell,
+            None => Exit::Attention,
+        }
+    }
+
+    fn print(&self, asked: Option<&Member>) {
+        let out = self.context.out;
+        out.say(&match self.lost.len() {
+            0 => "As things are:".to_owned(),
+            count => format!("If {} {} lost now:", listed(&self.lost, " and "), if count == 1 { "is" } else { "are" }),
+        });
+        self.line("Pacemaker", &format!("would {}", in_words(&self.forecast.plan)));
+        self.line("election", &self.result());
+        let rows: Vec<_> = self.candidates().iter().map(|member| self.row(member)).collect();
+        if !rows.is_empty() {
+            out.say("");
+            out.table("  ", &["CANDIDATE", ">TL", "END OF WAL", ">LACKS", ">UNREPLAYED", ">SCORE", "VERDICT"], &rows);
+            out.say("");
+        }
+        self.consequences().iter().for_each(|(label, text)| self.line(label, text));
+        self.doubts.iter().for_each(|doubt| self.line("but", doubt));
+        let is_stuck = self.exit() == Exit::Attention && self.quorum != Some(false);
+        for member in self.candidates().into_iter().filter(|it| asked.map_or(is_stuck, |asked| asked == *it)) {
+            self.print_verdict(member);
+        }
+    }
+
+    /// The command that gives data up is shown only for a loss that has happened.
+    fn print_verdict(&self, member: &Member) {
+        let words = self.in_full(member);
+        let (why, command) = words.rsplit_once(" with: ").map_or((words.as_str(), None), |(why, it)| (why, Some(it)));
+        self.line(member.name.as_str(), why);
+        if let Some(command) = command.filter(|_| self.lost.is_empty()) {
+            self.context.out.command("              with: ", command);
+        }
+    }
+
+    fn line(&self, label: &str, text: &str) {
+        self.context.out.labelled(Tone::Plain, &format!("  {label:11} "), text);
+    }
+
+    fn result(&self) -> String {
+        match (&self.stays, &self.forecast.winner) {
+            (Some(primary), _) => format!("none: {primary} stays the primary"),
+            (_, Some((node, Verdict::CatchUp { from, because, .. }))) => {
+                format!("{node}, after fetching the WAL of {from} ({because})")
+            }
+            (_, Some((node, _))) => format!("{node}: no node that remains has more WAL"),
+            _ if self.quorum == Some(false) => "NO PRIMARY: the nodes that remain have no quorum".to_owned(),
+            _ if self.exit() == Exit::CannotTell => "its result cannot be told from here".to_owned(),
+            _ if self.election.voters.iter().any(|node| promotes(&self.election.verdict(node, false))) => {
+                format!("NO PRIMARY: Pacemaker promotes nobody; see {} status", self.context.program())
+            }
+            _ => "NO PRIMARY: nobody may be promoted".to_owned(),
+        }
+    }
+
+    fn consequences(&self) -> Vec<(&'static str, String)> {
+        match (&self.forecast.winner, &self.stays) {
+            (Some((winner, verdict)), _) => vec![
+                ("lost", outlook::loss(self.overview, winner, verdict)),
+                ("replay", outlook::replay(self.overview, winner, verdict)),
+            ],
+            (_, Some(_)) => Vec::from_iter(outlook::commits(self.overview, &self.lost).map(|it| ("commits", it))),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Nobody is a candidate beside a primary.
+    fn candidates(&self) -> Vec<&Member> {
+        let is_vacant = self.overview.leader().is_none_or(|primary| self.lost.contains(&primary.name));
+        self.overview.status.members.iter().filter(|it| is_vacant && !self.lost.contains(&it.name)).collect()
+    }
+
+    /// The bytes that it lacks of the primary's WAL, or without a primary of the best voter's.
+    fn lacks(&self, node: &NodeName) -> Option<u64> {
+        let best = self.election.voters.iter().filter_map(|voter| self.election.vote(voter).at_least()).max();
+        self.overview.behind(node).or_else(|| Some(best?.end.bytes_beyond(self.election.vote(node).reach()?.end())))
+    }
+
+    fn row(&self, member: &Member) -> Vec<String> {
+        let position = self.election.vote(&member.name).reach().map(|reach| reach.position);
+        let cells = [
+            Some(member.name.to_string()),
+            position.map(|position| position.timeline.to_string()),
+            position.map(|position| position.end.to_string()),
+            self.lacks(&member.name).map(size),
+            self.overview.unreplayed(&member.name).map(size),
+            Some(member.score.map_or("-".to_owned(), Score::brief)),
+            Some(outlook::verdict_in_brief(&self.election, &self.forecast, member)),
+        ];
+        cells.into_iter().map(|cell| cell.unwrap_or_else(|| "?".to_owned())).collect()
+    }
+
+    fn in_full(&self, member: &Member) -> String {
+        let name = &member.name;
+        let own = self.forecast.winner.clone().filter(|(winner, _)| winner == name).map(|(_, verdict)| verdict);
+        let verdict = own.or_else(|| Some(self.election.verdict(name, false)).filter(|verdict| !promotes(verdict)));
+        match verdict.filter(|_| !self.election.vote(name).may_change()) {
+            Some(verdict) => verdict_in_words(&verdict, name, &self.context.cluster),
+            None => outlook::verdict_in_brief(&self.election, &self.forecast, member),
+        }
+    }
+
+    fn json(&self) -> Value {
+        object(vec![
+            ("if_lost", self.lost.iter().map(NodeName::as_str).collect()),
+            ("quorum", self.quorum.into()),
+            ("primary", text(self.primary())),
+            ("election", self.result().into()),
+            ("plan", self.forecast.plan.iter().map(ToString::to_string).collect()),
+            ("candidates", self.candidates().iter().map(|member| self.candidate(member)).collect()),
+            ("consequences", object(self.consequences().into_iter().map(|(name, it)| (name, it.into())).collect())),
+            ("doubts", self.doubts.clone().into()),
+        ])
+    }
+
+    fn candidate(&self, member: &Member) -> Value {
+        let position = self.election.vote(&member.name).reach().map(|reach| reach.position);
+        object(vec![
+            ("name", member.name.as_str().into()),
+            ("timeline", position.map(|position| position.timeline.0).into()),
+            ("end_of_wal", text(position.map(|position| position.end))),
+            ("lacks_bytes", self.lacks(&member.name).into()),
+            ("unreplayed_bytes", self.overview.unreplayed(&member.name).into()),
+            ("score", member.score.map(Score::number).into()),
+            ("verdict", self.in_full(member).into()),
+        ])
+    }
+}

@@ -1,0 +1,126 @@
+//! `pgbaton pause` and `pgbaton resume`: Pacemaker leaves the instances alone for a time.
+
+use std::time::Duration;
+
+use super::context::Context;
+use super::error::{Error, Exit, Outcome};
+use super::options::{Options, duration};
+use super::output::{Tone, confirm, object, text};
+use crate::cluster::{pause, scheduler};
+use crate::policy::overview::definition::Pause;
+use crate::policy::overview::facts::{Overview, Silence};
+use crate::policy::overview::pacemaker::{Member, Presence, in_words};
+use crate::sys::{Deadline, Pace, now};
+
+/// Longer than an action that was under way usually takes.
+const WAIT: Duration = Duration::from_secs(60);
+
+/// Have Pacemaker leave the instances alone: no monitors, no failover
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton pause --for 30min --reason 'storage firmware'")]
+pub struct PauseArguments {
+    /// End the pause by itself after this time [default: only by resume]
+    #[arg(long = "for", value_name = "TIME", value_parser = duration)]
+    time: Option<Duration>,
+    /// Why; status shows it
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// End a pause
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton resume")]
+pub struct ResumeArguments {
+    /// Resume even if Pacemaker will then recover or move something
+    #[arg(short, long)]
+    yes: bool,
+}
+
+pub(super) fn pause(options: &Options, arguments: &PauseArguments) -> Outcome {
+    let out = Context::to_change(options)?.out;
+    let risk = "While paused, a server that dies is not recovered. If the primary's node is lost, no standby is \
+                promoted and the address stops.";
+    out.labelled(Tone::Warning, "", risk);
+    confirm(arguments.yes, "Pause?", "yes")?;
+    let context = Context::to_change(options)?;
+    let reason = arguments.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    let wish = Pause { until: arguments.time.map(|it| (now() + it).into()), by: context.who() + &reason };
+    refuse_surprises(&context, &wish)?;
+    pause::begin(&context.definition, &wish, options.deadline(5))?;
+    out.step("asked Pacemaker to cancel the monitors");
+    await_monitors(&context, false)?;
+    out.step(&format!("paused {wish}"));
+    context.json("pause", object(vec![("until", text(wish.until)), ("by", wish.by.into())]));
+    Ok(Exit::Done)
+}
+
+pub(super) fn resume(options: &Options, arguments: &ResumeArguments) -> Outcome {
+    let context = Context::to_change(options)?;
+    let was_paused = context.definition.pause.is_some();
+    if was_paused {
+        confirm_consequences(&context, arguments.yes)?;
+        pause::end(&context.definition, options.deadline(5))?;
+    }
+    if context.again()?.glance()?.status.is_unmanaged {
+        let program = context.program();
+        return Err(Exit::Attention.because(format!("not paused any more, but still unmanaged; see {program} status")));
+    }
+    await_monitors(&context, true)?;
+    context.out.step(if was_paused { "resumed: the monitors run again" } else { "there is no pause to end" });
+    context.json("resume", object(vec![("was_paused", was_paused.into())]));
+    Ok(Exit::Done)
+}
+
+/// A pause in the middle of a failover would leave the database without a primary.
+fn refuse_surprises(context: &Context, wish: &Pause) -> Result<(), Error> {
+    let (cib, deadline) = (&context.snapshot.cib, context.options.deadline(10));
+    let paused = pause::in_copy(cib, &context.definition, Some(wish));
+    let steps = [context.plan_of(cib)?, context.plan_of(&paused)?].concat();
+    let why = match steps.iter().find(|step| context.definition.concerns(&step.resource) && !step.is_blocked) {
+        Some(step) => format!("Pacemaker is about to {step}; wait until it is done"),
+        None if scheduler::status(&paused, &context.definition, deadline)?.is_unmanaged => return Ok(()),
+        None => "a pause would have no effect; remove the resource's own meta attribute maintenance".to_owned(),
+    };
+    Err(Exit::Refused.because(format!("nothing was changed: {why}")))
+}
+
+/// Whatever was done by hand meanwhile, Pacemaker still goes by the roles that it saw last.
+fn confirm_consequences(context: &Context, yes: bool) -> Result<(), Error> {
+    let overview = context.overview(context.options.deadline(3))?;
+    let mut news: Vec<_> = overview.status.members.iter().filter_map(|it| difference(&overview, it)).collect();
+    let plan = context.plan_of(&pause::in_copy(&context.snapshot.cib, &context.definition, None))?;
+    news.extend((!plan.is_empty()).then(|| format!("Pacemaker will {}", in_words(&plan))));
+    news.iter().for_each(|line| context.out.labelled(Tone::Warning, "warn  ", line));
+    confirm(yes || news.is_empty(), "Resume?", "yes")
+}
+
+fn difference(overview: &Overview, member: &Member) -> Option<String> {
+    let name = &member.name;
+    match overview.answer(name)? {
+        Ok(server) if Some(server.role) != member.role => {
+            Some(format!("{name} is a {} without Pacemaker's knowledge, and may be restarted", server.role))
+        }
+        Err(Silence::NoAnswer(why)) if member.role.is_some() => Some(format!("{name} may be recovered: {why}")),
+        _ => None,
+    }
+}
+
+fn await_monitors(context: &Context, wanted: bool) -> Result<(), Error> {
+    let (deadline, mut pace) = (Deadline::after(WAIT), Pace::up_to(Duration::from_millis(300)));
+    loop {
+        let now = context.again()?;
+        let is_late = |it: &Member| {
+            let is_monitored = pause::is_monitored(&now.snapshot.cib, &now.definition.resource, it.name.as_str());
+            let runs = it.presence == Presence::Online && it.role.is_some() && !it.in_maintenance;
+            runs && (is_monitored != wanted || it.doing.is_some())
+        };
+        let Some(late) = now.glance()?.status.members.into_iter().find(is_late) else { return Ok(()) };
+        if !pace.step(deadline) {
+            let (verb, node) = (if wanted { "started" } else { "cancelled" }, late.name);
+            return Err(Exit::UnderWay.because(format!("still under way: the monitor on {node} is not {verb} yet")));
+        }
+    }
+}

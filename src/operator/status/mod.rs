@@ -1,0 +1,80 @@
+//! `pgbaton status`: the cluster in one table, and the next command for whatever is wrong.
+
+mod json;
+mod report;
+mod text;
+
+use super::context::Context;
+use super::error::{Error, Exit, Outcome};
+use super::options::Options;
+use super::output::{Output, Tone};
+use crate::cluster::preference;
+use crate::policy::overview::advice::issues;
+use crate::policy::overview::facts::Source;
+use crate::survey::snapshot::is_root;
+use report::Report;
+
+/// Show all instances, and what needs attention
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  watch -c pgbaton --color always status")]
+pub struct Arguments {
+    /// Also show versions, parameters and what is on record
+    #[arg(short, long)]
+    verbose: bool,
+    /// Print only the primary's name; exit 1 unless there is exactly one
+    #[arg(long, conflicts_with_all = ["verbose", "nagios", "json"])]
+    primary: bool,
+    /// Print one line, and exit as a Nagios plugin does
+    #[arg(long, conflicts_with_all = ["verbose", "json"])]
+    nagios: bool,
+}
+
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let looked = look(options);
+    if arguments.nagios {
+        return Ok(for_nagios(Output::new(options), looked.map(|(_, report)| report)));
+    }
+    let (context, report) = looked?;
+    if arguments.primary {
+        let out = context.running()?.out;
+        let primary = report.overview.leader().ok_or_else(|| Exit::Attention.because(report.summary()))?;
+        out.print(Tone::Plain, primary.name.as_str());
+        return Ok(Exit::Done);
+    }
+    match context.out.is_json {
+        true => context.json("status", json::of(&report)),
+        false => text::print(&context, &report, arguments.verbose),
+    }
+    Ok(context.shown(report.exit()))
+}
+
+fn look(options: &Options) -> Result<(Context, Report), Error> {
+    let deadline = options.deadline(3);
+    let context = Context::to_look(options, deadline)?;
+    let (mut overview, published) = context.everything(deadline)?;
+    let may_tidy = is_root() && overview.source == Source::Live && overview.status.has_quorum;
+    if may_tidy && preference::sweep(&overview.definition.moves, deadline).unwrap_or(false) {
+        overview.definition.moves.retain(|constraint| !constraint.is_switchover);
+    }
+    let issues = issues(&overview, &published, &context.program());
+    Ok((context, Report { overview, published, issues }))
+}
+
+fn for_nagios(out: Output, report: Result<Report, Error>) -> Exit {
+    let (word, exit) = match &report {
+        Ok(report) if report.issues.iter().any(|issue| issue.is_error) => ("CRITICAL", Exit::NagiosCritical),
+        Ok(report) if report.exit() == Exit::Attention => ("WARNING", Exit::Attention),
+        Ok(report) if report.exit() == Exit::Done => ("OK", Exit::Done),
+        _ => ("UNKNOWN", Exit::NagiosUnknown),
+    };
+    let line = report.map_or_else(
+        |error| error.message,
+        |report| {
+            let worst = report.issues.iter().find(|issue| issue.is_error).or(report.issues.first());
+            worst.map_or_else(|| report.summary(), |issue| issue.text.clone())
+        },
+    );
+    // What follows a bar would be taken for performance data.
+    out.print(Tone::Plain, &format!("{:.100}", format!("PGBATON {word} - {}", line.replace(['|', '\n'], " "))));
+    exit
+}

@@ -1,0 +1,127 @@
+//! What `status` has found, and the words that its text and its JSON share.
+
+use crate::operator::error::Exit;
+use crate::policy::condition::shows_streaming;
+use crate::policy::election::rules::Verdict;
+use crate::policy::overview::advice::Issue;
+use crate::policy::overview::facts::{Overview, Published, Silence};
+use crate::policy::overview::forecast::{Election, promotes};
+use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::types::{Role, Timeline, listed};
+
+pub(super) struct Report {
+    pub(super) overview: Overview,
+    pub(super) published: Published,
+    pub(super) issues: Vec<Issue>,
+}
+
+impl Report {
+    pub(super) fn exit(&self) -> Exit {
+        match self.issues[..] {
+            [] if self.overview.has_status() => Exit::Done,
+            [] => Exit::CannotTell,
+            _ => Exit::Attention,
+        }
+    }
+
+    /// Who takes writes, or what is waited for.
+    pub(super) fn summary(&self) -> String {
+        let overview = &self.overview;
+        match overview.primaries()[..] {
+            [] if !overview.has_status() => "no primary can be seen from here".to_owned(),
+            [] => format!("NO PRIMARY: {}", self.awaited()),
+            [one] => {
+                let others = overview.status.members.iter().filter(|it| *it != one && overview.is_expected(it));
+                let streaming = others.clone().filter(|member| overview.streams(member)).count();
+                format!("{} {}, {streaming} of {} standbys stream", one.name, self.standing(one), others.count())
+            }
+            ref all => format!("SEVERAL PRIMARIES: {}", listed(all.iter().map(|member| &member.name), ", ")),
+        }
+    }
+
+    fn standing(&self, primary: &Member) -> &'static str {
+        match self.overview.answer(&primary.name) {
+            _ if primary.presence == Presence::Unclean => "was the primary and is LOST",
+            Some(Ok(_)) if self.overview.has_status() && !self.overview.status.has_quorum => {
+                "takes writes WITHOUT QUORUM"
+            }
+            Some(Ok(_)) => "takes writes",
+            Some(Err(Silence::NoAnswer(_))) => "is promoted but DOES NOT ANSWER",
+            _ => "is promoted",
+        }
+    }
+
+    fn awaited(&self) -> String {
+        let members = &self.overview.status.members;
+        if !self.overview.status.has_quorum {
+            return "there is no quorum here".to_owned();
+        }
+        if let Some(lost) = members.iter().find(|member| member.presence == Presence::Unclean) {
+            return format!("waiting for the fencing of {}", lost.name);
+        }
+        if let Some((member, doing)) = members.iter().find_map(|it| Some((it, it.doing.as_ref()?))) {
+            return format!("Pacemaker is {doing} {}", member.name);
+        }
+        let election = Election::new(&self.overview, &self.published, &[]);
+        let verdicts = election.voters.iter().map(|node| (node, election.verdict(node, false)));
+        let verdicts = verdicts.filter(|(_, verdict)| !matches!(verdict, Verdict::Yield { .. }));
+        match (&election.unknown()[..], verdicts.max_by_key(|(_, verdict)| promotes(verdict))) {
+            ([], None) => "no instance runs".to_owned(),
+            ([], Some((node, verdict))) if promotes(&verdict) => {
+                format!("Pacemaker has not promoted {node}, which could be")
+            }
+            ([], Some((_, Verdict::DataElsewhere { node, .. }))) => format!("waiting for {node}, which has more WAL"),
+            ([], Some((node, Verdict::Replays { other, .. }))) => {
+                format!("{} is replaying", other.as_ref().unwrap_or(node))
+            }
+            ([], Some(_)) => "no node that is present may be promoted".to_owned(),
+            (unknown, _) => format!("the position of {} is not known", listed(unknown.iter().copied(), ", ")),
+        }
+    }
+
+    /// The agent's words are two monitors old, or as old as a pause, so a server that answers overrules them.
+    pub(super) fn state(&self, member: &Member) -> String {
+        let overview = &self.overview;
+        let shown = member.state.as_deref().filter(|_| !overview.status.is_unmanaged && !member.in_maintenance);
+        let of_primary = |words: &&str| words.starts_with("primary") || matches!(*words, "alone" | "promoted by hand");
+        let is_calm = |words: &&str| of_primary(words) || shows_streaming(words) || *words == "paused";
+        let words = match (overview.answer(&member.name), &member.doing) {
+            _ if !matches!(member.presence, Presence::Online | Presence::Unknown) => {
+                return member.presence.to_string();
+            }
+            (_, Some(doing)) => doing,
+            (Some(Ok(server)), _) if server.role == Role::Primary => shown.filter(of_primary).unwrap_or("primary"),
+            (Some(Ok(_)), _) if overview.is_paused(member) => "paused",
+            (Some(Ok(_)), _) if overview.streams(member) => {
+                shown.filter(|it| shows_streaming(it)).unwrap_or("streaming")
+            }
+            (Some(Ok(_)), _) => shown.filter(|words| !is_calm(words)).unwrap_or("not streaming"),
+            _ if member.has_failed || member.is_given_up => "failed",
+            _ if member.role.is_none() && overview.has_status() => "stopped",
+            (Some(Err(Silence::NoAnswer(_))), _) => shown.filter(|words| !is_calm(words)).unwrap_or("no answer"),
+            _ => shown.unwrap_or("?"),
+        };
+        words.trim_start_matches("primary, ").to_owned()
+    }
+
+    pub(super) fn timeline(&self, member: &Member) -> Option<Timeline> {
+        let asked = self.overview.server(&member.name).map(|server| server.position.timeline);
+        asked.or_else(|| self.published.about(member)?.timeline)
+    }
+
+    pub(super) fn version(&self, member: &Member) -> Option<&String> {
+        let asked = self.overview.server(&member.name).map(|server| &server.version);
+        asked.or_else(|| self.published.about(member)?.version.as_ref())
+    }
+
+    /// A standby's `sync_state` on the primary. Where that is hidden, the setting and the record may still tell.
+    pub(super) fn sync(&self, member: &Member) -> Option<&str> {
+        let primary = self.overview.server(&self.overview.primary().filter(|it| *it != member)?.name)?;
+        let is_claimed = self.overview.durable.claim.claim().map(|claim| claim.nodes.contains(&member.name));
+        match primary.senders.iter().find(|(name, _)| member.name.is_named(name)) {
+            Some((_, state)) if !state.is_empty() => Some(state),
+            _ if primary.standby_names.as_deref() == Some("") => Some("async"),
+            _ => is_claimed.map(|is_claimed| if is_claimed { "sync" } else { "async" }),
+        }
+    }
+}

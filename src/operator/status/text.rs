@@ -1,0 +1,136 @@
+//! The status for people.
+
+use super::report::Report;
+use crate::operator::context::Context;
+use crate::operator::layout;
+use crate::operator::output::{Output, Tone};
+use crate::policy::overview::facts::{Overview, Silence, Source};
+use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::types::{Role, Score, listed, size, span};
+
+const TITLES: [&str; 10] =
+    ["NODE", "ROLE", "STATE", ">TL", "END OF WAL", ">BEHIND", ">UNREPLAYED", "SYNC", ">SCORE", "RESTART"];
+
+pub(super) fn print(context: &Context, report: &Report, verbose: bool) {
+    let (out, overview) = (context.out, &report.overview);
+    let tone = if overview.leader().is_some() { Tone::Plain } else { Tone::Error };
+    out.labelled(tone, &format!("{}: ", overview.definition.resource), &report.summary());
+    out.say(&cluster(context, report));
+    out.say("");
+    table(out, report);
+    out.say("");
+    for issue in &report.issues {
+        out.labelled(if issue.is_error { Tone::Error } else { Tone::Warning }, "! ", &issue.text);
+        out.command(&issue.on.as_ref().map_or("  next: ".to_owned(), |node| format!("  on {node}: ")), &issue.command);
+    }
+    unasked(report).iter().for_each(|line| out.labelled(Tone::Plain, "? ", line));
+    out.say(&footer(report));
+    if verbose {
+        out.say("");
+        details(report).iter().for_each(|(label, text)| out.labelled(Tone::Plain, &format!("{label:12}"), text));
+    }
+}
+
+fn cluster(context: &Context, report: &Report) -> String {
+    let (Overview { status, source, here, .. }, cib) = (&report.overview, &context.snapshot.cib);
+    let online = status.members.iter().filter(|member| member.presence == Presence::Online).count();
+    let quorum = if status.has_quorum { "quorum" } else { "NO QUORUM" };
+    let parts = [
+        report.overview.has_status().then(|| format!("{online} of {} nodes, {quorum}", status.members.len())),
+        Some(if status.has_fencing { "fencing on" } else { "FENCING OFF" }.to_owned()),
+        status.members.iter().find_map(|member| report.version(member)).map(|it| format!("PostgreSQL {it}")),
+        here.as_ref().map(|node| format!("seen from {node}")),
+        (*source != Source::Live).then(|| format!("configuration as of {}", cib.root.get("cib-last-written"))),
+    ];
+    let name = cib.property("cluster-name").unwrap_or_default();
+    format!("cluster {name}: {}", parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
+}
+
+fn table(out: Output, report: &Report) {
+    let members = &report.overview.status.members;
+    let rows: Vec<_> = members.iter().map(|member| row(report, member)).collect();
+    let any_pending = members.iter().any(|member| !report.published.pending(member).is_empty());
+    let lines = layout::table("", &TITLES[..TITLES.len() - usize::from(!any_pending)], &rows);
+    let roles = [None].into_iter().chain(members.iter().map(|member| report.overview.role(member)));
+    for (line, role) in lines.iter().zip(roles) {
+        out.print(if role == Some(Role::Primary) { Tone::Primary } else { Tone::Plain }, line);
+    }
+}
+
+/// `?` stands for what is not known, and `-` for what does not apply.
+fn row(report: &Report, member: &Member) -> Vec<String> {
+    let (overview, name) = (&report.overview, &member.name);
+    let cell =
+        |applies: bool, value: Option<String>| value.unwrap_or_else(|| if applies { "?" } else { "-" }.to_owned());
+    let (may_run, is_standby) = (overview.answer(name).is_some(), overview.role(member) == Some(Role::Standby));
+    let follows = is_standby && overview.primary().is_some();
+    vec![
+        format!("{name}{}", if overview.here.as_ref() == Some(name) { " <" } else { "" }),
+        cell(may_run, overview.role(member).map(|role| role.to_string())),
+        report.state(member),
+        cell(may_run, report.timeline(member).map(|timeline| timeline.to_string())),
+        cell(may_run, overview.server(name).map(|server| server.position.end.to_string())),
+        cell(follows, overview.behind(name).map(size)),
+        cell(is_standby, overview.unreplayed(name).map(size)),
+        cell(follows, report.sync(member).filter(|_| follows).map(str::to_owned)),
+        cell(false, member.score.map(Score::brief)),
+        cell(false, report.published.pending(member).first().map(|_| "pending".to_owned())),
+    ]
+}
+
+/// The reasons for the question marks, unless an issue has given them.
+fn unasked(report: &Report) -> Vec<String> {
+    let silent = report.overview.servers.iter().filter_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
+    let is_told = |node| report.issues.iter().any(|issue| issue.id == "no-answer" && issue.on.as_ref() == Some(node));
+    let silent = silent.filter(|(node, _)| !is_told(node));
+    let mut lines = Vec::new();
+    for (_, silence) in silent.clone() {
+        let nodes = listed(silent.clone().filter(|(_, other)| *other == silence).map(|(node, _)| node), ", ");
+        let verb = if matches!(silence, Silence::NotAsked(_)) { "not asked" } else { "could not be asked" };
+        lines.extend(Some(format!("{nodes} {verb}: {}", silence.why())).filter(|line| !lines.contains(line)));
+    }
+    lines.extend(report.published.unread.iter().map(|why| format!("pending restarts are not known: {why}")));
+    lines
+}
+
+fn footer(report: &Report) -> String {
+    let overview = &report.overview;
+    let places = overview.dependents().into_iter().filter_map(|(id, node)| Some(format!("{id} on {}", node?)));
+    let last = overview.durable.record.as_ref().map(|record| match &report.published.promotion {
+        Some(entry) => {
+            format!("{} was promoted {} ago ({})", entry.node, span(overview.at.since(entry.at)), entry.how_in_words())
+        }
+        None => format!("the last primary on record is {}", record.primary),
+    });
+    places.chain(last).collect::<Vec<_>>().join("; ")
+}
+
+fn details(report: &Report) -> Vec<(&'static str, String)> {
+    let Overview { durable, definition, status, .. } = &report.overview;
+    let parameters: Vec<_> = definition.values.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let mut lines = vec![("parameters", parameters.join(" "))];
+    lines.extend(durable.record.iter().map(|it| {
+        let last = it.history.last();
+        ("record", format!("system {}, timeline {} from {} by {}", it.system, last.timeline, last.begin, it.primary))
+    }));
+    lines.extend(durable.claim.claim().map(|claim| ("commits", format!("each acknowledged one is on {claim}"))));
+    lines.extend(durable.final_positions.iter().map(|(node, at, _)| ("stopped", format!("{node} at {at}"))));
+    lines.extend(durable.lacks.iter().map(|(node, lacks)| ("ruled out", format!("{node}: {lacks}"))));
+    lines.extend(status.members.iter().map(|member| ("node", node_details(report, member))));
+    lines
+}
+
+fn node_details(report: &Report, member: &Member) -> String {
+    let server = report.overview.server(&member.name);
+    let parts = [
+        ("PostgreSQL", report.version(member).cloned()),
+        ("pgbaton", report.published.about(member).map(|about| about.agent.clone())),
+        ("replay delayed by", server.and_then(|server| server.delay.clone())),
+        ("synchronous_standby_names =", server.and_then(|server| server.standby_names.clone())),
+        ("lost slots:", server.map(|server| server.lost_slots.join(" "))),
+        ("banned by", member.banned_by.clone()),
+        ("not promoted because of", member.unpromotable_by.clone()),
+    ];
+    let known = parts.into_iter().filter_map(|(what, value)| Some((what, value.filter(|it| !it.is_empty())?)));
+    known.fold(format!("{}: {}", member.name, member.presence), |text, (what, value)| format!("{text}, {what} {value}"))
+}

@@ -1,0 +1,75 @@
+//! `pgbaton switchover`: move the primary, by a constraint that does not stay.
+
+mod plan;
+mod progress;
+
+use std::time::Duration;
+
+use super::context::Context;
+use super::error::{Error, Exit, Outcome};
+use super::options::{Options, duration};
+use super::output::{confirm, object};
+use crate::types::NodeName;
+use plan::Plan;
+
+/// How long the constraint of a killed command lasts, unless the user says otherwise.
+const LIFETIME: Duration = Duration::from_secs(600);
+
+/// Move the primary to another node
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton switchover --to srv2 --reason 'kernel update'")]
+pub struct Arguments {
+    /// The new primary [default: the best standby]
+    #[arg(long, value_name = "NODE")]
+    to: Option<String>,
+    /// Check and plan, but change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Why; history shows it
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+    /// How long to follow the switchover
+    #[arg(long, value_name = "TIME", value_parser = duration, default_value = "120s")]
+    wait: Duration,
+    /// When the constraint ends by itself, should this command be killed [default: 10min]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    lifetime: Option<Duration>,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let mut context = match arguments.dry_run {
+        true => Context::to_look(options, options.deadline(5))?.running()?,
+        false => Context::to_change(options)?,
+    };
+    let lifetime = arguments.lifetime.unwrap_or(LIFETIME.max(arguments.wait));
+    let mut plan = Plan::make(&context, arguments.to.as_deref(), lifetime)?;
+    let warnings = plan.present(&context);
+    if arguments.dry_run {
+        let (clone, to, seconds) = (&context.definition.clone, &plan.to, lifetime.as_secs());
+        let like = format!("crm_resource -r {clone} --move --promoted --node {to} --lifetime PT{seconds}S");
+        context.out.command("would: ", &like);
+    } else {
+        if !arguments.yes {
+            confirm(false, &format!("Disconnect all clients of {} and promote {}?", plan.from, plan.to), "yes")?;
+            context = Context::to_change(options)?;
+            plan = plan.renewed(&context, lifetime)?;
+        }
+        progress::carry_out(&context, &plan, arguments.reason.as_deref(), arguments.wait)?;
+    }
+    let (from, to) = (plan.from.as_str().into(), plan.to.as_str().into());
+    let fields = vec![("from", from), ("to", to), ("dry_run", arguments.dry_run.into()), ("warnings", warnings.into())];
+    context.json("switchover", object(fields));
+    Ok(Exit::Done)
+}
+
+/// Plans and makes a switchover without asking. Returns the new primary once the old one streams from it.
+///
+/// # Errors
+/// When it is refused, taken back, or still under way after `wait`.
+pub fn carry_out(context: &Context, to: Option<&str>, reason: &str, wait: Duration) -> Result<NodeName, Error> {
+    let plan = Plan::make(context, to, LIFETIME.max(wait))?;
+    progress::carry_out(context, &plan, Some(reason), wait).map(|()| plan.to)
+}

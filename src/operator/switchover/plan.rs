@@ -1,0 +1,97 @@
+//! Everything before the first change: the target, Pacemaker's plan, and what the clients would notice.
+
+use std::time::Duration;
+
+use crate::cluster::moves;
+use crate::cluster::preference::Preference;
+use crate::instance::portrait;
+use crate::operator::context::{Context, named, no_quorum};
+use crate::operator::error::{Error, Exit};
+use crate::operator::output::Tone;
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::pacemaker::{Planned, in_words};
+use crate::policy::overview::switchover::{best, objection, origin, surprise};
+use crate::survey::overview::ask;
+use crate::sys::now;
+use crate::types::{Moment, NodeName, size};
+
+/// A switchover that nothing speaks against.
+pub(super) struct Plan {
+    pub(super) from: NodeName,
+    pub(super) to: NodeName,
+    pub(super) before: Overview,
+    pub(super) preference: Preference,
+    pub(super) until: Moment,
+    steps: Vec<Planned>,
+}
+
+impl Plan {
+    pub(super) fn make(context: &Context, to: Option<&str>, lifetime: Duration) -> Result<Self, Error> {
+        let before = context.overview(context.options.deadline(6))?;
+        let wished = to.map(|name| named(&before, name)).transpose()?;
+        if !before.status.has_quorum {
+            return Err(no_quorum());
+        }
+        let from = origin(&before).map_err(refused)?.name.clone();
+        let target = wished.map_or_else(|| best(&before, &from), Ok).map_err(refused)?;
+        objection(&before, target).map_or(Ok(()), |why| Err(refused(why)))?;
+        let (to, until, cib) = (target.name.clone(), (now() + lifetime).into(), &context.snapshot.cib);
+        let preference = Preference::new(cib, &context.definition.clone, &to, until);
+        let steps = context.plan_of(&preference.added_to(cib))?;
+        surprise(&before, &steps, &from, &to).map_or(Ok(()), |why| Err(refused(why)))?;
+        Ok(Plan { from, to, before, preference, until, steps })
+    }
+
+    /// The same switchover, checked again: a person may take any time to confirm.
+    pub(super) fn renewed(self, context: &Context, lifetime: Duration) -> Result<Self, Error> {
+        let plan = Plan::make(context, Some(self.to.as_str()), lifetime)?;
+        match plan.from == self.from {
+            true => Ok(plan),
+            false => Err(refused(format!("{} has become the primary meanwhile; repeat the command", plan.from))),
+        }
+    }
+
+    /// Prints the checks, and returns the warnings among them.
+    pub(super) fn present(&self, context: &Context) -> Vec<String> {
+        let checks = [self.target(), Ok(format!("Pacemaker would {}, nothing else", in_words(&self.steps)))];
+        let rivals = moves::lasting_preferences(&context.snapshot.cib.root, &context.definition, &self.to).into_iter();
+        let rivals = rivals.map(|id| Err(format!("the constraint {id} may move the primary again afterwards")));
+        let all: Vec<_> = checks.into_iter().chain(self.work_in_hand(context)).chain(rivals).collect();
+        for check in &all {
+            match check {
+                Ok(text) => context.out.labelled(Tone::Plain, "ok    ", text),
+                Err(text) => context.out.labelled(Tone::Warning, "warn  ", text),
+            }
+        }
+        all.into_iter().filter_map(Result::err).collect()
+    }
+
+    fn target(&self) -> Result<String, String> {
+        let to = &self.to;
+        match self.before.behind(to).zip(self.before.unreplayed(to)) {
+            Some((behind, left)) => Ok(format!("{to} streams; behind: {}, unreplayed: {}", size(behind), size(left))),
+            None => Err(format!("{to} streams according to its agent, but its lag is not known here")),
+        }
+    }
+
+    fn work_in_hand(&self, context: &Context) -> Vec<Result<String, String>> {
+        let (from, primary) = (&self.from, Vec::from_iter(self.before.leader()));
+        let answer = ask(&self.before, &primary, &portrait::work_statements(), context.options.deadline(2)).pop();
+        let Some(work) = answer.and_then(|(_, answer)| portrait::work(&answer.ok()?)) else {
+            return vec![Err(format!("backups and transactions on {from} are not known here; that needs pg_monitor"))];
+        };
+        let counts = [
+            (work.backups, "base backups that would be cut off"),
+            (work.old_transactions, "transactions older than 60 s that would be cut off"),
+            (work.unarchived, "WAL segments that wait for the archiver"),
+        ];
+        let found: Vec<_> =
+            counts.iter().filter(|it| it.0 > 0).map(|(count, what)| Err(format!("{what}: {count}"))).collect();
+        let nothing = format!("no base backup, no long transaction and no unarchived WAL on {from}");
+        if found.is_empty() { vec![Ok(nothing)] } else { found }
+    }
+}
+
+pub(super) fn refused(why: String) -> Error {
+    Exit::Refused.because(format!("nothing was changed: {why}"))
+}

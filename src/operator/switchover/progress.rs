@@ -1,0 +1,205 @@
+//! From the constraint to the truth about its effect.
+//!
+//! The constraint is removed at success, at a setback and at an interrupt. If the command is killed, or stops waiting,
+//! it ends with its lifetime.
+
+use std::time::{Duration, Instant};
+
+use super::plan::{Plan, refused};
+use crate::cluster::{handover, preference};
+use crate::operator::context::Context;
+use crate::operator::error::{Error, Exit};
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::switchover::{is_established, setback};
+use crate::survey::published;
+use crate::sys::{Deadline, Interrupts};
+use crate::types::{Intent, NodeName, Role, span};
+
+/// Each look runs two programs, which compete with the switchover itself.
+const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
+
+/// Asks Pacemaker for the switchover and follows it.
+pub(super) fn carry_out(context: &Context, plan: &Plan, reason: Option<&str>, wait: Duration) -> Result<(), Error> {
+    let interrupts = Interrupts::hold().map_err(|e| refused(format!("cannot catch signals: {e}")))?;
+    let (began, deadline) = (Instant::now(), Deadline::after(wait));
+    let mut run = Run { context, plan, interrupts, deadline, told: Vec::new(), last: began, is_asking: true };
+    run.ask(reason)?;
+    let setback = run.await_promotion()?;
+    run.withdraw()?;
+    let primary = run.await_rest()?;
+    if primary != plan.to {
+        run.leave_intent(None);
+        let why = setback.unwrap_or_else(|| "Pacemaker moved it again without the constraint".to_owned());
+        return Err(Exit::Attention.because(format!("taken back: {primary} is the primary, because {why}")));
+    }
+    let gap = run.await_old_primary()?.map(|gap| format!("; no primary for {}", span(gap))).unwrap_or_default();
+    context.out.step(&format!("switched over to {primary} in {}{gap}", span(began.elapsed())));
+    // A rolling restart must not go on after Ctrl-C.
+    setback.map_or(Ok(()), |why| Err(Exit::Attention.because(format!("{primary} is the primary, although {why}"))))
+}
+
+struct Run<'a> {
+    context: &'a Context,
+    plan: &'a Plan,
+    interrupts: Interrupts,
+    deadline: Deadline,
+    /// The steps that were printed, and the time of the last.
+    told: Vec<String>,
+    last: Instant,
+    /// Whether the constraint may exist.
+    is_asking: bool,
+}
+
+impl Run<'_> {
+    fn ask(&mut self, reason: Option<&str>) -> Result<(), Error> {
+        let Plan { to, until, preference, before, .. } = self.plan;
+        preference::sweep(&before.definition.moves, self.limit())?;
+        match preference.create(self.limit()) {
+            Ok(true) => {}
+            Ok(false) => return Err(refused("somebody else has just asked for a move; see pgbaton status".to_owned())),
+            Err(error) => {
+                self.withdraw()?;
+                return Err(
+                    Exit::CannotTell.because(format!("{error}; a switchover may have begun: see pgbaton status"))
+                );
+            }
+        }
+        let (who, why) = (self.context.who(), reason.map(str::to_owned));
+        let leaving = before.durable.record.as_ref().map(|record| record.history.last().timeline);
+        self.leave_intent(leaving.map(|leaving| Intent { leaving, until: *until, who, why }).as_ref());
+        self.tell(format!(
+            "asked Pacemaker to move the primary to {to} (ends by itself at {} UTC)",
+            until.time_of_day()
+        ));
+        Ok(())
+    }
+
+    /// Only the history depends on it.
+    fn leave_intent(&self, intent: Option<&Intent>) {
+        let _ = handover::set_intent(&self.context.cluster, &self.plan.to, intent, self.limit());
+    }
+
+    /// Returns when the constraint has done its work, or with the reason to give it up.
+    fn await_promotion(&mut self) -> Result<Option<String>, Error> {
+        loop {
+            self.pause(&format!("the promotion of {}", self.plan.to))?;
+            if self.interrupts.has_come() {
+                return Ok(Some("the command was interrupted".to_owned()));
+            }
+            let Some((now, seen)) = self.look() else { continue };
+            let setback = setback(&self.plan.before, &seen, &self.plan.to);
+            if setback.is_some() || (is_established(&seen, &self.plan.to) && is_at_rest(&now)) {
+                return Ok(setback);
+            }
+        }
+    }
+
+    /// While a node is being lost, the cluster takes no changes for some seconds.
+    fn withdraw(&mut self) -> Result<(), Error> {
+        let remove = || self.plan.preference.remove(self.limit());
+        let removed = remove().or_else(|_| remove()).or_else(|_| remove());
+        removed.map_err(|error| Exit::CannotTell.because(format!("{error}{}", self.what_is_left())))?;
+        self.is_asking = false;
+        self.tell("constraint removed".to_owned());
+        Ok(())
+    }
+
+    /// The primary, once two looks have found that Pacemaker leaves it alone. An action shows only after it has begun.
+    fn await_rest(&mut self) -> Result<NodeName, Error> {
+        let mut before = None;
+        loop {
+            let seen = self.look().filter(|(now, _)| is_at_rest(now)).map(|(_, seen)| seen);
+            let primary = seen.as_ref().and_then(Overview::leader).filter(|it| it.doing.is_none() && !it.has_failed);
+            match primary.map(|member| member.name.clone()) {
+                Some(name) if before.as_ref() == Some(&name) => return Ok(name),
+                now => before = now,
+            }
+            self.pause("Pacemaker to settle on a primary")?;
+        }
+    }
+
+    /// Returns how long there was no primary, if the ledger has it.
+    fn await_old_primary(&mut self) -> Result<Option<Duration>, Error> {
+        let Plan { from, to, .. } = self.plan;
+        loop {
+            if let Ok((seen, now)) = self.context.again().and_then(|now| Ok((now.overview(self.limit())?, now))) {
+                if seen.leader().is_none_or(|primary| primary.name != *to) {
+                    let text = format!("{to} was promoted, but is not the primary any more; see pgbaton status");
+                    return Err(Exit::Attention.because(text));
+                }
+                if seen.status.member(from.as_str()).is_some_and(|old| seen.streams(old)) {
+                    self.tell(format!("{from} streams from {to}"));
+                    let entry = published::gather(&now.snapshot, &now.definition.resource, self.limit()).promotion;
+                    return Ok(entry.filter(|entry| entry.node == *to).and_then(|entry| entry.without));
+                }
+            }
+            self.pause(&format!("{from} to stream from {to}, which is the primary"))?;
+        }
+    }
+
+    fn look(&mut self) -> Option<(Context, Overview)> {
+        let now = self.context.again().ok()?;
+        let seen = now.glance().ok()?;
+        events(self.plan, &seen).into_iter().for_each(|event| self.tell(event));
+        Some((now, seen))
+    }
+
+    fn tell(&mut self, step: String) {
+        if !self.told.contains(&step) {
+            self.context.out.step(&step);
+            self.told.push(step);
+            self.last = Instant::now();
+        }
+    }
+
+    fn pause(&self, awaited: &str) -> Result<(), Error> {
+        if self.deadline.has_passed() || (!self.is_asking && self.interrupts.has_come()) {
+            let (step, ago) = (self.told.last().map_or("", String::as_str), span(self.last.elapsed()));
+            let left = self.what_is_left();
+            return Err(
+                Exit::UnderWay.because(format!("still under way: waiting for {awaited}; {ago} ago: {step}{left}"))
+            );
+        }
+        std::thread::sleep(BETWEEN_LOOKS);
+        Ok(())
+    }
+
+    fn what_is_left(&self) -> String {
+        let (end, clone, to) = (self.plan.until.time_of_day(), &self.context.definition.clone, &self.plan.to);
+        match self.is_asking {
+            true => format!("; the constraint ends at {end} UTC, or with: crm_resource --clear -r {clone} --node {to}"),
+            false => format!("; follow it with: {} status", self.context.program()),
+        }
+    }
+
+    fn limit(&self) -> Deadline {
+        self.context.options.deadline(5)
+    }
+}
+
+/// Whether Pacemaker plans no change of roles, and nothing for what follows the primary.
+fn is_at_rest(now: &Context) -> bool {
+    let Ok(mut plan) = now.plan_of(&now.snapshot.cib) else { return false };
+    plan.retain(|step| now.definition.concerns(&step.resource) && !step.is_blocked);
+    plan.iter().all(|step| step.resource == now.definition.resource && !step.ends_promoted && step.verb != "demote")
+}
+
+/// What has happened so far, as far as one look shows it.
+fn events(plan: &Plan, seen: &Overview) -> Vec<String> {
+    let (from, mut events) = (&plan.from, Vec::new());
+    let old = seen.status.member(from.as_str());
+    if old.is_some_and(|it| it.doing.as_deref() == Some("demoting")) {
+        events.push(format!("{from} is being demoted: it writes its shutdown checkpoint"));
+    } else if old.is_some_and(|it| it.role == Some(Role::Standby)) {
+        events.push(format!("{from} is demoted"));
+    }
+    let promoting = seen.status.members.iter().filter(|it| it.doing.as_deref() == Some("promoting"));
+    events.extend(promoting.map(|member| format!("{} is being promoted", member.name)));
+    if let Some(record) = seen.durable.record.as_ref().filter(|now| plan.before.durable.record.as_ref() != Some(now)) {
+        let last = record.history.last();
+        events.push(format!("{} takes writes: timeline {} begins at {}", record.primary, last.timeline, last.begin));
+    }
+    let moved = seen.dependents().into_iter().filter(|it| !plan.before.dependents().contains(it));
+    events.extend(moved.filter_map(|(id, node)| Some(format!("{id} on {}", node?))));
+    events
+}

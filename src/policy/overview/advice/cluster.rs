@@ -1,0 +1,126 @@
+//! The issues on Pacemaker's side: nodes, quorum, modes and constraints.
+
+use super::issue::Issue;
+use crate::policy::overview::definition::Move;
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::types::listed;
+
+/// Its unit requires Corosync's.
+const START: &str = "systemctl start pacemaker";
+
+pub(super) struct Advice<'a> {
+    pub(super) overview: &'a Overview,
+    pub(super) program: &'a str,
+}
+
+impl Advice<'_> {
+    pub(super) fn down(&self) -> Issue {
+        let issue = Issue::error("cluster-down", "the cluster does not run on this node".to_owned(), START.to_owned());
+        Issue { on: self.overview.here.clone(), ..issue }
+    }
+
+    pub(super) fn two_primaries(&self) -> Option<Issue> {
+        let primaries = self.overview.primaries();
+        let names = listed(primaries.iter().map(|member| &member.name), " and ");
+        let text = format!("{names} may take writes; stop the server that the cluster did not promote last");
+        (primaries.len() > 1).then(|| Issue::error("two-primaries", text, format!("{} history", self.program)))
+    }
+
+    pub(super) fn node(&self, member: &Member) -> Option<Issue> {
+        let name = &member.name;
+        let remove = |attribute| format!("crm_attribute --type nodes --node {name} --name {attribute} --delete");
+        Some(match member.presence {
+            Presence::Unclean if self.overview.status.has_quorum => {
+                let text = format!("{name} is lost, and nothing is recovered until it is fenced");
+                Issue::error("node-unclean", text, format!("stonith_admin --history {name} --verbose"))
+            }
+            Presence::Unclean | Presence::Offline | Presence::Pending => {
+                let text = format!("{name} is not in the cluster; check its power and network");
+                let start = if member.is_remote { format!("{START}_remote") } else { START.to_owned() };
+                Issue::warning("node-away", text, start).on(name)
+            }
+            _ if member.in_standby_mode => {
+                let text = format!("{name} is in standby mode, so nothing runs there");
+                Issue::warning("node-standby", text, format!("crm_standby --node {name} --delete"))
+            }
+            _ if member.in_maintenance => {
+                let text = format!("{name} is in maintenance mode, so its server is not watched");
+                Issue::warning("node-maintenance", text, remove("maintenance"))
+            }
+            Presence::Online | Presence::Unknown => return None,
+        })
+    }
+
+    pub(super) fn quorum(&self) -> Option<Issue> {
+        let text = "this part of the cluster has no quorum; another part may have it, and a primary".to_owned();
+        let lacks = self.overview.has_status() && !self.overview.status.has_quorum;
+        lacks.then(|| Issue::error("no-quorum", text, "corosync-quorumtool -s".to_owned()))
+    }
+
+    pub(super) fn unmanaged(&self) -> Option<Issue> {
+        let Overview { status, definition, at, .. } = self.overview;
+        let issue = |id, what: &str, cure| Issue::error(id, format!("{what}; there is no failover"), cure);
+        if status.in_maintenance {
+            let cure = "crm_attribute --name maintenance-mode --delete".to_owned();
+            return Some(issue("maintenance", "the cluster is in maintenance mode", cure));
+        }
+        if let Some(pause) = definition.pause.as_ref().filter(|pause| pause.holds(*at)) {
+            return Some(issue("paused", &format!("PAUSED {pause}"), format!("{} resume", self.program)));
+        }
+        let is_set = |(name, harmless): &(&str, &str)| definition.meta.get(*name).is_some_and(|it| it != harmless);
+        let (name, _) = [("maintenance", "false"), ("is-managed", "true")].into_iter().find(is_set)?;
+        status.is_unmanaged.then(|| issue("unmanaged", &format!("{} is unmanaged", definition.clone), self.unset(name)))
+    }
+
+    pub(super) fn target_role(&self) -> Option<Issue> {
+        let role = self.overview.definition.meta.get("target-role")?;
+        let forbids = ["stopped", "unpromoted", "slave"].iter().any(|word| role.eq_ignore_ascii_case(word));
+        let text = format!("target-role={role} allows no primary");
+        forbids.then(|| Issue::error("disabled", text, self.unset("target-role")))
+    }
+
+    /// `crm_resource` looks for the attribute on the clone, too.
+    fn unset(&self, name: &str) -> String {
+        format!("crm_resource -r {} --meta --delete-parameter {name}", self.overview.definition.resource)
+    }
+
+    pub(super) fn constraint(&self, constraint: &Move) -> Issue {
+        let Move { id, node, .. } = constraint;
+        let what = if constraint.is_for_primary { "the primary" } else { "an instance" };
+        let until = constraint.until.map(|end| format!(" until {} UTC", end.plain())).unwrap_or_default();
+        let text = match constraint {
+            _ if constraint.has_expired(self.overview.at) => format!("{id} has expired"),
+            Move { is_switchover: true, .. } => {
+                format!("a switchover is under way, or its command was killed; {node} is preferred{until}")
+            }
+            Move { is_ban: true, .. } => format!("{id} keeps {what} off {node}{until}"),
+            _ => format!("{id} binds {what} to {node}{until}"),
+        };
+        Issue::warning("constraint", text, clear_command(constraint))
+    }
+
+    pub(super) fn no_primary(&self) -> Option<Issue> {
+        let lacks = self.overview.has_status() && self.overview.leader().is_none();
+        let text = "no promoted node is known to take writes".to_owned();
+        lacks.then(|| Issue::error("no-primary", text, format!("{} explain", self.program)))
+    }
+
+    pub(super) fn dependent(&self) -> Option<Issue> {
+        let (id, _) = self.overview.leader().and(self.overview.dependents().into_iter().find(|it| it.1.is_none()))?;
+        let text = format!("{id} does not run, so clients may not reach the database");
+        Some(Issue::warning("dependent-stopped", text, "crm_mon -1 --inactive --failcounts".to_owned()))
+    }
+
+    pub(super) fn fencing(&self) -> Option<Issue> {
+        let text = "fencing is off, so two nodes may come to take writes".to_owned();
+        (!self.overview.status.has_fencing)
+            .then(|| Issue::error("no-fencing", text, format!("{} doctor", self.program)))
+    }
+}
+
+/// The command that removes a constraint, and none about another node.
+#[must_use]
+pub fn clear_command(constraint: &Move) -> String {
+    format!("crm_resource --clear -r {} --node {}", constraint.resource, constraint.node)
+}

@@ -1,0 +1,148 @@
+//! What a forecast means for quorum, commits and clients, and how far it can be trusted.
+
+use super::facts::Overview;
+use super::forecast::{Election, Forecast};
+use super::pacemaker::{Member, Planned, Presence};
+use crate::policy::election::rules::Verdict;
+use crate::types::{NodeName, Score, SyncMode, Vote, listed, size};
+
+/// Whether quorum outlasts the loss; Pacemaker's simulation does not work that out. `spare` is how many votes Corosync
+/// has beyond quorum, each node counting as one. Without it, exactly half of the nodes may or may not be enough.
+#[must_use]
+pub fn keeps_quorum(overview: &Overview, lost: &[NodeName], spare: Option<usize>) -> Option<bool> {
+    let voting = overview.status.members.iter().filter(|member| !member.is_remote);
+    let present = voting.clone().filter(|it| matches!(it.presence, Presence::Online | Presence::Pending));
+    let going = present.clone().filter(|member| lost.contains(&member.name)).count();
+    let (remaining, all) = (present.count() - going, voting.count());
+    match spare {
+        _ if going == 0 || !overview.status.has_quorum => Some(overview.status.has_quorum),
+        Some(spare) => Some(going <= spare),
+        None => (remaining * 2 != all).then_some(remaining * 2 > all),
+    }
+}
+
+/// The primary, unless the plan interrupts it.
+#[must_use]
+pub fn survivor<'a>(overview: &'a Overview, plan: &[Planned]) -> Option<&'a NodeName> {
+    let primary = &overview.leader()?.name;
+    let there = plan.iter().filter(|step| step.node == primary.as_str() && step.verb != "reload");
+    let mut resources = there.map(|step| &step.resource);
+    (!resources.any(|id| id.is_empty() || *id == overview.definition.resource)).then_some(primary)
+}
+
+/// What could make it come otherwise.
+#[must_use]
+pub fn doubts(overview: &Overview, election: &Election<'_>, elects: bool, quorum: Option<bool>) -> Vec<String> {
+    let mut doubts = Vec::new();
+    if quorum.is_none() {
+        doubts.push("half of the nodes have quorum only by two_node, a tie breaker or a quorum device".to_owned());
+    }
+    if !elects || quorum == Some(false) {
+        return doubts;
+    }
+    for node in election.unknown() {
+        let why = if let Vote::Unknown { why, .. } = election.vote(node) { why } else { "no vote".to_owned() };
+        doubts.push(format!("the position of {node} is not known here ({why}); it may win, or be waited for"));
+    }
+    let voters = overview.status.members.iter().filter(|member| election.voters.contains(&member.name));
+    if voters.filter(|member| overview.streams(member)).count() > 1 {
+        doubts.push("while clients write, whichever standby has received most at that instant wins".to_owned());
+    }
+    doubts
+}
+
+/// What is gone after this promotion.
+#[must_use]
+pub fn loss(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> String {
+    let best = if let Verdict::CatchUp { from, .. } = verdict { from } else { winner };
+    let recorded = overview.durable.claim.for_system(|| overview.server(winner).map(|server| server.system));
+    match (recorded.claim(), overview.behind(best).map(size)) {
+        (Some(claim), _) => format!("no synchronous commit that was acknowledged: each is on {claim}"),
+        (None, Some(bytes)) => {
+            format!("what {best} has not received by then: {bytes} at {} UTC", overview.at.time_of_day())
+        }
+        (None, None) => format!("whatever the last primary had not sent to {best}"),
+    }
+}
+
+/// What the winner has to replay.
+#[must_use]
+pub fn replay(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> String {
+    let fetched =
+        if let Verdict::CatchUp { theirs, ours, .. } = verdict { theirs.end.bytes_beyond(ours.end) } else { 0 };
+    match overview.unreplayed(winner).map(|bytes| bytes + fetched) {
+        Some(0) => format!("nothing left before {winner} takes writes"),
+        Some(bytes) => format!("{} before {winner} takes writes", size(bytes)),
+        None => "not known".to_owned(),
+    }
+}
+
+/// What becomes of synchronous commits when the primary stays and these nodes go.
+#[must_use]
+pub fn commits(overview: &Overview, lost: &[NodeName]) -> Option<String> {
+    let Some(claim) = overview.durable.claim.claim() else {
+        let names = overview.server(&overview.leader()?.name)?.standby_names.as_ref().filter(|it| !it.is_empty())?;
+        return Some(format!("wait for as long as synchronous_standby_names = '{names}' is not satisfied"));
+    };
+    let remaining =
+        overview.status.members.iter().filter(|it| claim.nodes.contains(&it.name) && !lost.contains(&it.name));
+    Some(match overview.definition.parameters().sync() {
+        _ if remaining.filter(|member| overview.streams(member)).count() + 1 >= claim.copies => "go on".to_owned(),
+        Ok(SyncMode::Strict) => "WAIT until a standby is back, because of sync=strict".to_owned(),
+        _ => format!("wait for the fencing of {}, then go on with fewer copies", listed(lost, " and ")),
+    })
+}
+
+/// The verdict on a node in a few words.
+#[must_use]
+pub fn verdict_in_brief(election: &Election<'_>, forecast: &Forecast, member: &Member) -> String {
+    let name = &member.name;
+    let winner = forecast.winner.as_ref().map(|(winner, _)| winner);
+    match (election.verdict(name, false), &member.unpromotable_by) {
+        _ if winner == Some(name) => "promoted".to_owned(),
+        _ if member.presence != Presence::Online => member.presence.to_string(),
+        _ if member.role.is_none() => "stopped".to_owned(),
+        (_, Some(constraint)) => format!("banned by {constraint}"),
+        _ if election.vote(name).may_change() => "position not known".to_owned(),
+        (Verdict::Yield { to, .. }, _) => format!("would yield to {to}"),
+        (Verdict::Promote(_) | Verdict::CatchUp { .. }, _) if member.score.is_some_and(Score::allows_promotion) => {
+            "would do, but is not picked".to_owned()
+        }
+        (Verdict::Promote(_) | Verdict::CatchUp { .. }, _) => "would do, but has no score".to_owned(),
+        (Verdict::Wait { .. } | Verdict::Replays { .. }, _) => "has to wait".to_owned(),
+        (Verdict::DataElsewhere { node, .. } | Verdict::DataInFork { node, .. } | Verdict::Hidden { node, .. }, _) => {
+            format!("refused: {node} has more")
+        }
+        (Verdict::AnotherPrimary { node }, _) => format!("refused: {node} takes writes"),
+        (Verdict::Barred { .. }, _) => "refused by the record".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::policy::overview::sample::{changed, node, step};
+
+    #[test]
+    fn quorum_goes_by_corosyncs_votes_or_else_by_the_majority() {
+        let (three, two) = (changed(&[]), changed(&[|it| it.status.members.truncate(2)]));
+        let lost = [node("srv1"), node("srv2")];
+        for (overview, count, spare, expected) in [
+            (&three, 1, None, Some(true)),
+            (&three, 2, None, Some(false)),
+            (&three, 2, Some(2), Some(true)),
+            (&two, 0, None, Some(true)),
+            (&two, 1, None, None),
+            (&two, 1, Some(0), Some(false)),
+        ] {
+            assert_eq!(keeps_quorum(overview, &lost[..count], spare), expected);
+        }
+    }
+
+    #[test]
+    fn a_primary_survives_what_happens_elsewhere() {
+        let survives = |step| survivor(&changed(&[]), &[step]).is_some();
+        assert!(survives(step("fence", "", "srv2")) && survives(step("start", "other", "srv1")));
+        assert!(!survives(step("fence", "", "srv1")) && !survives(step("stop", "pgsql", "srv1")));
+    }
+}

@@ -1,0 +1,99 @@
+//! A healthy cluster of three nodes, for tests to break.
+
+use super::definition::{Definition, Move};
+use super::facts::{Overview, Server, Source};
+use super::pacemaker::{FailedAction, Member, Planned, Presence, Status};
+use crate::policy::election::durable::Durable;
+use crate::types::{Lsn, Moment, NodeName, Position, Role, Score, SystemId, Timeline};
+
+pub(crate) type Change = fn(&mut Overview);
+
+const END: Lsn = Lsn(1 << 30);
+
+/// srv1 is the primary, and srv2 has the better score.
+pub(crate) fn changed(changes: &[Change]) -> Overview {
+    let members =
+        vec![member("srv1", Score::PRIMARY), member("srv2", Score::of_rank(0)), member("srv3", Score::of_rank(1))];
+    let (resource, clone, dependents) = ("pgsql".to_owned(), "pgsql-clone".to_owned(), vec!["vip".to_owned()]);
+    let others = vec![("vip".to_owned(), Some(node("srv1")))];
+    let mut overview = Overview {
+        at: Moment(1000),
+        source: Source::Live,
+        here: Some(node("srv3")),
+        definition: Definition { resource, clone, dependents, ..Definition::default() },
+        durable: Durable { nodes: members.iter().map(|it| it.name.clone()).collect(), ..Durable::default() },
+        servers: members.iter().map(|it| (it.name.clone(), Ok(answer(it.role.unwrap())))).collect(),
+        status: Status { has_quorum: true, has_fencing: true, members, others, ..Status::default() },
+    };
+    changes.iter().for_each(|change| change(&mut overview));
+    overview
+}
+
+pub(crate) fn node(name: &str) -> NodeName {
+    name.parse().unwrap()
+}
+
+pub(crate) fn server(overview: &mut Overview, index: usize) -> &mut Server {
+    overview.servers[index].1.as_mut().unwrap()
+}
+
+/// Stops an instance.
+pub(crate) fn stop(overview: &mut Overview, index: usize) -> &mut Member {
+    let member = &mut overview.status.members[index];
+    overview.servers.retain(|(name, _)| *name != member.name);
+    (member.role, member.state) = (None, None);
+    member
+}
+
+/// Lists a failed start of srv2.
+pub(crate) fn fail(overview: &mut Overview, reason: &str) {
+    let [resource, action, node, reason, call] = ["pgsql", "start", "srv2", reason, "1"].map(str::to_owned);
+    overview.status.failures.push(FailedAction { resource, action, node, reason, call, is_degraded: false });
+}
+
+pub(crate) fn step(verb: &str, resource: &str, node: &str) -> Planned {
+    let [verb, resource, node] = [verb, resource, node].map(str::to_owned);
+    Planned { ends_promoted: verb == "promote", verb, resource, node, is_blocked: false }
+}
+
+pub(crate) fn preference(name: &str) -> Move {
+    let [id, resource] = ["cli-prefer-pgsql-clone", "pgsql-clone"].map(str::to_owned);
+    Move { id, resource, node: node(name), is_ban: false, is_for_primary: true, is_switchover: false, until: None }
+}
+
+fn member(name: &str, score: Score) -> Member {
+    let (role, state) = if score == Score::PRIMARY { (Role::Primary, "primary") } else { (Role::Standby, "streaming") };
+    Member {
+        name: node(name),
+        presence: Presence::Online,
+        is_remote: false,
+        in_standby_mode: false,
+        in_maintenance: false,
+        role: Some(role),
+        doing: None,
+        has_failed: false,
+        is_given_up: false,
+        banned_by: None,
+        unpromotable_by: None,
+        score: Some(score),
+        state: Some(state.to_owned()),
+        address: name.to_owned(),
+        attributes: Default::default(),
+    }
+}
+
+fn answer(role: Role) -> Server {
+    Server {
+        system: SystemId(7),
+        version: "15.8".to_owned(),
+        role,
+        position: Position { timeline: Timeline(8), end: END },
+        delay: None,
+        replayed: (role == Role::Standby).then_some(END),
+        is_paused: false,
+        streams: (role == Role::Standby).then_some(true),
+        standby_names: Some(String::new()),
+        senders: Vec::new(),
+        lost_slots: Vec::new(),
+    }
+}

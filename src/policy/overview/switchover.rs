@@ -1,0 +1,193 @@
+//! May the primary be moved to this node, and when is that over?
+//!
+//! The election guards the data whatever is decided here. These rules spare the clients an outage that leads nowhere.
+
+use std::cmp::Reverse;
+
+use super::advice::clear_command;
+use super::definition::Move;
+use super::facts::{Overview, Published, Silence};
+use super::forecast::{Election, promotes};
+use super::pacemaker::{Member, Planned, Presence};
+use crate::policy::election::rules::REPLAY_TOLERANCE;
+use crate::types::{NodeName, Role, Score, size};
+
+/// The primary, if it can be moved at all.
+///
+/// # Errors
+/// Why not, with the cure.
+pub fn origin(overview: &Overview) -> Result<&Member, String> {
+    let primary = overview.leader().ok_or("there is no primary to move; see pgbaton explain")?;
+    if overview.status.is_unmanaged || primary.in_maintenance {
+        return Err("the primary is paused, unmanaged or in maintenance; see pgbaton status".to_owned());
+    }
+    let is_spent = |it: &Move| it.is_switchover && it.has_expired(overview.at);
+    match overview.definition.moves.iter().find(|it| !it.is_ban && !is_spent(it)) {
+        Some(other) if other.is_switchover => Err(format!(
+            "a switchover to {} is under way; wait for it, or if its command was killed: {}",
+            other.node,
+            clear_command(other)
+        )),
+        Some(other) => Err(format!("{} prefers {}; remove it with: {}", other.id, other.node, clear_command(other))),
+        None => Ok(primary),
+    }
+}
+
+/// Why this node cannot take over, if there is a reason.
+#[must_use]
+pub fn objection(overview: &Overview, target: &Member) -> Option<String> {
+    let name = &target.name;
+    if let Some(id) = target.banned_by.as_ref().or(target.unpromotable_by.as_ref()) {
+        let ban = overview.definition.moves.iter().find(|it| it.id == *id);
+        let cure = ban.map_or("choose another node".to_owned(), |it| format!("remove it with: {}", clear_command(it)));
+        return Some(format!("{id} keeps the primary off {name}; {cure}"));
+    }
+    let backlog = overview.behind(name).unwrap_or(0) + overview.unreplayed(name).unwrap_or(0);
+    let why = match overview.answer(name) {
+        _ if target.role == Some(Role::Primary) => {
+            return Some(format!("{name} is the primary already; name a standby"));
+        }
+        _ if target.presence != Presence::Online => format!("is {}", target.presence),
+        _ if target.in_maintenance => "is in maintenance".to_owned(),
+        _ if target.role.is_none() || target.has_failed => "runs no standby".to_owned(),
+        Some(Err(Silence::NoAnswer(why))) => format!("could not be asked: {why}"),
+        _ if overview.is_paused(target) => "has paused its replay".to_owned(),
+        _ if !overview.streams(target) => "does not stream".to_owned(),
+        _ if backlog > REPLAY_TOLERANCE => format!("has {} to replay before it could take writes", size(backlog)),
+        _ if !target.score.is_some_and(Score::allows_promotion) => "has no promotion score yet".to_owned(),
+        _ => return None,
+    };
+    Some(format!("{name} {why}; see pgbaton status"))
+}
+
+/// The standby to take if none is named: one that is not delayed on purpose, that would win an election, and has the
+/// least to replay.
+///
+/// # Errors
+/// When none can take over.
+pub fn best<'a>(overview: &'a Overview, primary: &NodeName) -> Result<&'a Member, String> {
+    let published = Published::default();
+    let election = Election::new(overview, &published, std::slice::from_ref(primary));
+    let rank = |it: &&Member| {
+        let on_time = overview.server(&it.name).is_none_or(|server| server.delay.is_none());
+        (on_time, promotes(&election.verdict(&it.name, false)), Reverse(overview.unreplayed(&it.name)), it.score)
+    };
+    let mut others = overview.status.members.iter().filter(|member| member.name != *primary);
+    others.clone().filter(|member| objection(overview, member).is_none()).max_by_key(rank).ok_or_else(|| {
+        let first = others.find_map(|member| objection(overview, member));
+        format!("no standby can take over: {}", first.as_deref().unwrap_or("there is no other node"))
+    })
+}
+
+/// Why Pacemaker's plan is not just this switchover, if it is not. Colocated resources may move or restart.
+#[must_use]
+pub fn surprise(overview: &Overview, plan: &[Planned], from: &NodeName, to: &NodeName) -> Option<String> {
+    let definition = &overview.definition;
+    let is = |step: &Planned, verb: &str, node: &NodeName| {
+        step.resource == definition.resource && step.verb == verb && step.node == node.as_str()
+    };
+    let follows = |step: &Planned| definition.dependents.contains(&step.resource) && step.verb != "stop";
+    let is_expected = |it: &Planned| !it.is_blocked && (is(it, "demote", from) || is(it, "promote", to) || follows(it));
+    match plan.iter().find(|step| !is_expected(step)) {
+        Some(step) => Some(format!("Pacemaker would also {step}; wait until it is idle, or check the constraints")),
+        None if plan.iter().any(|step| is(step, "promote", to)) => None,
+        None => Some(format!("Pacemaker would not promote {to}; see the scores with: crm_simulate -Ls")),
+    }
+}
+
+/// Why the constraint is to be removed before the target is promoted, if there is a reason. Left in place, it would
+/// interrupt the clients once more as soon as the target recovers.
+#[must_use]
+pub fn setback(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> {
+    let is_new = |it: &&_| !before.status.failures.contains(it);
+    let mut failures = now.status.failures.iter().filter(is_new).filter(|it| !it.is_degraded);
+    if let Some(failure) = failures.find(|it| it.resource == now.definition.resource && it.node == to.as_str()) {
+        return Some(format!("{} failed on {to}: {}", failure.action, failure.reason));
+    }
+    let timeline = |overview: &Overview| overview.durable.record.as_ref().map(|it| it.history.last().timeline);
+    let recorded = now.durable.record.as_ref().map(|record| &record.primary);
+    let target = now.status.member(to.as_str()).filter(|it| it.presence == Presence::Online && it.role.is_some());
+    Some(match target {
+        None => format!("{to} was lost or stopped"),
+        Some(target) if target.role == Some(Role::Primary) => return None,
+        _ if timeline(now) != timeline(before) && recorded != Some(to) => format!("the election did not confirm {to}"),
+        Some(target) if !target.score.is_some_and(Score::allows_promotion) => format!("{to} lost its promotion score"),
+        _ if now.status.is_unmanaged => "the resource was paused".to_owned(),
+        _ if !now.definition.moves.iter().any(|it| it.is_switchover && !it.has_expired(now.at)) => {
+            "the constraint was removed or has expired".to_owned()
+        }
+        Some(_) => return None,
+    })
+}
+
+/// Whether this node would stay the primary without a constraint. Until its first monitor the old primary has the
+/// higher score.
+#[must_use]
+pub fn is_established(overview: &Overview, node: &NodeName) -> bool {
+    let Some(primary) = overview.status.promoted().filter(|it| it.name == *node && it.doing.is_none()) else {
+        return false;
+    };
+    let is_lower = |other: &Member| other.name == *node || other.role.is_none() || other.score < primary.score;
+    !primary.has_failed && overview.status.members.iter().all(is_lower)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop};
+    use crate::types::{Lsn, Moment};
+
+    #[test]
+    fn a_standby_that_could_not_take_over_at_once_is_refused_and_passed_over() {
+        let table: &[(Change, &str)] = &[
+            (|it| stop(it, 1).presence = Presence::Offline, "srv2 is offline"),
+            (|it| server(it, 1).is_paused = true, "srv2 has paused its replay"),
+            (|it| server(it, 1).streams = Some(false), "srv2 does not stream"),
+            (|it| server(it, 1).replayed = Some(Lsn(0)), "srv2 has 1.0 GB to replay"),
+            (|it| it.status.members[1].score = Some(Score::NEVER), "srv2 has no promotion score"),
+            (|it| it.status.members[1].unpromotable_by = Some("dr".to_owned()), "dr keeps the primary off srv2"),
+        ];
+        assert_eq!(best(&changed(&[]), &node("srv1")).unwrap().name, node("srv2"));
+        for (change, words) in table {
+            let overview = changed(&[*change]);
+            assert!(objection(&overview, &overview.status.members[1]).unwrap().starts_with(words), "{words}");
+            assert_eq!(best(&overview, &node("srv1")).unwrap().name, node("srv3"));
+        }
+    }
+
+    #[test]
+    fn only_a_switchovers_own_expired_constraint_is_no_obstacle() {
+        for (is_switchover, until, may) in [(false, 0, false), (true, 2000, false), (true, 0, true)] {
+            let mut overview = changed(&[]);
+            overview.definition.moves.push(Move { is_switchover, until: Some(Moment(until)), ..preference("srv1") });
+            assert_eq!(origin(&overview).is_ok(), may);
+        }
+    }
+
+    #[test]
+    fn any_other_step_is_a_surprise() {
+        let judge = |plan: &[Planned]| surprise(&changed(&[]), plan, &node("srv1"), &node("srv2"));
+        let plain = [step("demote", "pgsql", "srv1"), step("promote", "pgsql", "srv2"), step("move", "vip", "srv2")];
+        assert_eq!(judge(&plain), None);
+        assert!(judge(&plain[..1]).unwrap().contains("would not promote srv2"));
+        for other in [step("fence", "", "srv3"), step("stop", "vip", "srv1"), step("restart", "pgsql", "srv3")] {
+            assert!(judge(&[plain.to_vec(), vec![other.clone()]].concat()).unwrap().contains(&other.to_string()));
+        }
+    }
+
+    #[test]
+    fn a_target_in_trouble_ends_the_switchover() {
+        let asked: Change = |it| it.definition.moves.push(Move { is_switchover: true, ..preference("srv2") });
+        let table: &[(Change, Option<&str>)] = &[
+            (|_| {}, None),
+            (|it| it.status.members[0].role = Some(Role::Standby), None),
+            (|it| fail(it, "why"), Some("start failed on srv2: why")),
+            (|it| it.status.members[1].presence = Presence::Unclean, Some("srv2 was lost or stopped")),
+            (|it| it.status.members[1].score = Some(Score::NEVER), Some("srv2 lost its promotion score")),
+            (|it| it.definition.moves.clear(), Some("the constraint was removed or has expired")),
+        ];
+        for (change, expected) in table {
+            assert_eq!(setback(&changed(&[]), &changed(&[asked, *change]), &node("srv2")).as_deref(), *expected);
+        }
+    }
+}

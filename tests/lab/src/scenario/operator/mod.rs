@@ -1,0 +1,7 @@
+//! The administrator's commands.
+
+pub(super) mod bad_input;
+pub(super) mod broken;
+pub(super) mod prediction;
+pub(super) mod status;
+pub(super) mod switchover;

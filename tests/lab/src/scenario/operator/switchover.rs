@@ -1,0 +1,146 @@
+//! `switchover`, `pause` and `resume`: each ends with the truth, and leaves nothing behind.
+
+use std::time::Duration;
+
+use crate::error::{Result, unexpected};
+use crate::harness::Lab;
+use crate::harness::operator::assert_says;
+use crate::scenario::Verdict;
+use crate::wait;
+
+const LIMIT: Duration = Duration::from_secs(60);
+const HAS_CONSTRAINT: &str = "cibadmin --query --scope constraints | grep -q cli-prefer";
+
+pub(crate) fn by_command(lab: &Lab) -> Verdict {
+    let [old, new, here] = lab.cast()?;
+    let client = lab.writing_client()?;
+    let plan = lab.expect(&here, &format!("pgbaton switchover --to {new} --dry-run"), &[0])?;
+    assert_says(
+        &plan,
+        &[&format!("demote pgsql on {old}"), &format!("move pgsql-vip to {new}"), "would: crm_resource"],
+    )?;
+    lab.expect(&here, HAS_CONSTRAINT, &[1])?;
+
+    let told = lab.expect(&here, &format!("pgbaton switchover --to {new} --reason 'kernel update' --yes"), &[0])?;
+
+    let (writes, streams) = (format!("{new} takes writes"), format!("{old} streams from {new}"));
+    assert_says(&told, &[&writes, &format!("pgsql-vip on {new}"), &streams, "no primary for"])?;
+    assert_says(&lab.expect(&here, "pgbaton history", &[0])?, &[&format!("root@{here}"), "kernel"])?;
+    lab.wait_for_full_strength()?;
+    assert_says(&lab.expect(&here, "pgbaton status", &[0])?, &[&writes, &format!("(switchover from {old})")])?;
+    client.stop()?.assert_nothing_lost()?;
+    lab.assert_no_failures()
+}
+
+pub(crate) fn is_refused(lab: &Lab) -> Verdict {
+    let [old, new, here] = lab.cast()?;
+    let server = lab.server_of(&old)?;
+    for (obstacle, words) in [
+        (format!("pgsql-clone --move --promoted --node {old} --force"), "cli-prefer-pgsql-clone prefers"),
+        (format!("pgsql-clone --ban --promoted --node {new}"), "keeps the primary off"),
+        (format!("pgsql-vip --ban --node {new}"), "Pacemaker would"),
+    ] {
+        lab.expect(&here, &format!("crm_resource -r {obstacle} >&2"), &[0])?;
+        let told = lab.expect(&here, &format!("pgbaton switchover --to {new} --yes"), &[107]);
+        lab.expect(&here, "for it in clone vip; do crm_resource --clear -r pgsql-$it; done", &[0])?;
+        assert_says(&told?, &[words])?;
+    }
+    lab.expect(&here, "echo no | script -qec 'pgbaton switchover' /dev/null", &[1])?;
+    if lab.server_of(&old)? == server { Ok(()) } else { unexpected("the primary was restarted") }
+}
+
+/// Of two commands at once, one moves the primary.
+pub(crate) fn twice_at_once(lab: &Lab) -> Verdict {
+    let [old, one, other] = lab.cast()?;
+    let timeline = lab.timeline(&old)?;
+    let both = format!("for to in {one} {other}; do (pgbaton switchover --to $to -y; echo exit=$?.) & done; wait");
+    assert_says(&lab.expect(&old, &both, &[0])?, &["exit=0.", "exit=107."])?;
+    lab.wait_for_full_strength()?;
+    if lab.timeline(&lab.primary()?)? == timeline + 1 { Ok(()) } else { unexpected("more than one promotion") }
+}
+
+/// The target's server dies as soon as the constraint is there.
+pub(crate) fn is_taken_back(lab: &Lab) -> Verdict {
+    let [_, target, _] = lab.cast()?;
+    let client = lab.writing_client()?;
+    let sabotage = format!("grep -q asked; pkill -KILL postgres; crm_standby --node {target} --update on");
+    let line = format!("pgbaton switchover --to {target} --yes | {{ {sabotage}; }}; exit $PIPESTATUS");
+    let told = lab.expect(&target, &line, &[1])?;
+    assert_says(&told, &[&format!("taken back: {} is the primary, because", lab.primary()?)])?;
+    lab.expect(&target, HAS_CONSTRAINT, &[1])?;
+    client.wait_for_rows(50)?;
+    client.stop()?.assert_nothing_lost()
+}
+
+/// Interrupted, out of patience, and killed after each step.
+pub(crate) fn leaves_nothing(lab: &Lab) -> Verdict {
+    let (here, client) = (lab.a_standby()?, lab.writing_client()?);
+    let signalled = |signal: &str, after: &str| {
+        let begin = "rm -f /tmp/told; pgbaton switchover --yes --lifetime 12s >/tmp/told &";
+        format!(
+            "{begin} until grep -qs '{after}' /tmp/told; do kill -0 $! || break; sleep 0.02; done; kill -{signal} $!; wait $!"
+        )
+    };
+    let told = lab.expect(&here, &signalled("TERM", "asked"), &[1])?;
+    assert_says(&told, &[&format!("{} is the primary", lab.primary()?), "the command was interrupted"])?;
+    lab.expect(&here, HAS_CONSTRAINT, &[1])?;
+
+    let killed = ["Pacemaker would", "asked", "is demoted"].map(|after| (signalled("KILL", after), 137));
+    for (line, code) in killed.into_iter().chain([("pgbaton switchover -y --lifetime 12s --wait 1ms".to_owned(), 124)])
+    {
+        lab.wait_for_full_strength()?;
+        lab.expect(&here, &line, &[code])?;
+        lab.wait_until_all_is_well(&here)?;
+        lab.expect(&here, HAS_CONSTRAINT, &[1])?;
+    }
+    client.stop()?.assert_nothing_lost()?;
+    lab.assert_no_failures()
+}
+
+/// The two ways take turns, so that each goes in both directions equally often.
+pub(crate) fn costs_what_a_move_costs(lab: &Lab) -> Verdict {
+    let [one, other, here] = lab.cast()?;
+    let mut outages = [Vec::new(), Vec::new()];
+    for round in 0..40 {
+        let (to, way) = ([&other, &one][round % 2], round / 2 % 2);
+        let lines =
+            [format!("pgbaton switchover -y --to {to}"), format!("pcs resource move pgsql-clone {to} --promoted")];
+        outages[way].push(outage_of(lab, &here, &lines[way])?);
+        lab.assert_primary(to)?;
+    }
+    let [ours, theirs] = outages.map(|mut all| *all.select_nth_unstable(10).1);
+    let told = format!("median outage {ours:.2?}, with pcs {theirs:.2?}: {:.3}", ours.div_duration_f64(theirs));
+    lab.remark(told.clone());
+    if ours <= theirs.mul_f64(1.05) { Ok(()) } else { unexpected(told) }
+}
+
+fn outage_of(lab: &Lab, node: &str, line: &str) -> Result<Duration> {
+    let client = lab.writing_client()?;
+    lab.expect(node, &format!("{line} >&2"), &[0])?;
+    client.wait_for_rows(50)?;
+    let report = client.stop()?;
+    report.assert_nothing_lost()?;
+    lab.wait_for_full_strength().map(|()| report.outage())
+}
+
+pub(crate) fn pause_and_resume(lab: &Lab) -> Verdict {
+    let [primary, here, victim] = lab.cast()?;
+    let server = lab.server_of(&primary)?;
+    assert_says(&lab.expect(&here, "pgbaton pause --reason firmware --yes", &[0])?, &["is not recovered"])?;
+    assert_says(&lab.expect(&here, "pgbaton status", &[1])?, &["PAUSED", "firmware", "next: pgbaton resume"])?;
+    assert_says(&lab.expect(&here, "pgbaton explain", &[1])?, &["NO PRIMARY"])?;
+    lab.expect(&here, "pgbaton switchover --yes", &[107])?;
+    lab.expect(&here, "pgbaton pause --for 5s --yes", &[0])?;
+    lab.wait_until_all_is_well(&here)?;
+    lab.wait_for_full_strength()?;
+    lab.assert_no_failures()?;
+
+    lab.expect(&here, "pgbaton pause --yes", &[0])?;
+    lab.signal_server(&victim, "KILL")?;
+    lab.watch("no monitor", Duration::from_secs(11), |state| state.failures.is_empty())?;
+    assert_says(&lab.expect(&here, "pgbaton resume", &[64])?, &[&format!("{victim} may be recovered")])?;
+    lab.expect(&here, "pgbaton resume --yes", &[0])?;
+    wait::until_true("the recovery", LIMIT, || Ok(!lab.is_free_of_postgres(&victim)?))?;
+    lab.wait_for_full_strength()?;
+    if lab.server_of(&primary)? == server { Ok(()) } else { unexpected("the primary was restarted") }
+}
