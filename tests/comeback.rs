@@ -555,7 +555,7 @@ fn what_can_never_be_rewound_is_not_rewound_again_while_its_clone_is_refused() {
     expect_following(&old, &new);
 }
 
-/// The reason says to run pg_basebackup, and somebody does not stop the resource for it.
+/// Somebody runs pg_basebackup, and does not stop the resource for it.
 #[test]
 fn a_directory_that_a_person_fills_is_left_to_the_next_start() {
     let Diverged { cluster, old, new } = left_behind();

@@ -53,7 +53,12 @@ fn act(action: Action, context: &Context) -> Outcome {
         }
     }
     match action {
-        Action::Start => Start::new(context).run(),
+        Action::Start => match Start::new(context).run() {
+            Err(_) if context.request.in_cluster() && Requests::new(context).clone_instead_of_failing() => {
+                Ok(ExitCode::Success)
+            }
+            outcome => outcome,
+        },
         Action::Stop => Stop::new(context).run(),
         Action::Monitor => Monitor::new(context).run(),
         Action::Promote => Promote::new(context).run(),

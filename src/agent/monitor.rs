@@ -22,6 +22,7 @@ use super::steps::slots::upkeep::Slots;
 use super::steps::standby::Standby;
 use super::steps::sync::gate::Gate;
 use super::steps::sync::upkeep::Upkeep;
+use crate::agent::steps::rejoin::listing::Listing;
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
 use crate::instance::process::{launch, processes, progress};
@@ -56,6 +57,7 @@ pub(super) struct Monitor<'a> {
     final_position: FinalPositions<'a>,
     follow: Follower<'a>,
     gate: Gate<'a>,
+    listing: Listing<'a>,
     repair: Repair<'a>,
     provenance: Provenance<'a>,
     recovery: CrashRecovery<'a>,
@@ -84,6 +86,7 @@ impl<'a> Monitor<'a> {
             final_position: FinalPositions::new(context),
             follow: Follower::new(context),
             gate: Gate::new(context),
+            listing: Listing::new(context),
             repair: Repair::new(context),
             provenance: Provenance::new(context),
             recovery: CrashRecovery::new(context),
@@ -106,7 +109,7 @@ impl<'a> Monitor<'a> {
         let probe = self.request.meta.probe;
         if probe {
             // This node may have been out of the cluster while its instance kept running.
-            self.notes.change(|notes| notes.here = false);
+            self.notes.change(|notes| (notes.here, notes.kept_in_doubt) = (false, true));
         }
         launch::cut_log(self.instance);
         let found = match self.rejoin.advance() {
@@ -245,6 +248,7 @@ impl<'a> Monitor<'a> {
         self.archiving.archive_past_partial(session);
         self.archiving.archive_placeholders(session);
         self.unarchived.look_after(session, Role::Primary, false);
+        self.listing.update();
         Ok(condition)
     }
 

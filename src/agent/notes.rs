@@ -161,6 +161,10 @@ pub(super) struct Notes {
     pub looks_without_stream: u32,
     /// It was cloned because it was too far behind, and has neither streamed nor been started by an action since.
     pub cloned_behind: bool,
+    /// The fingerprint of the kept directories that the cluster was last told about.
+    pub kept_listed: String,
+    /// The cluster may have another list, from before a boot.
+    pub kept_in_doubt: bool,
     /// Why this standby cannot follow and does not rejoin, as already logged.
     pub refused: Option<String>,
     /// When this standby last asked the cluster whom to follow.

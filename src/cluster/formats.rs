@@ -28,6 +28,8 @@
 //! | `-sync` | [`super::claim`] | no promotion, and the same for a malformed one; a primary replaces it before it changes its setting |
 //! | `-ledger` | [`super::promotions`] | it is neither shown nor replaced: promotions are not entered |
 //! | `-handover`, `-intent` | [`super::handover`] | ignored: the entry in the ledger says less |
+//! | `-kept` | [`super::kept`] | it is not shown; its node replaces it |
+//! | `-request` | [`super::retry`] | it is not obeyed |
 //! | `-ring` | [`super::claim`] | only its writer reads it |
 //! | `-blind` | [`super::blind`] | every format is valid: only a change of the value counts |
 //! | `-not-streaming` | [`super::not_streaming`] | the same |

@@ -170,7 +170,7 @@ fn removal(name: &str, node: &NodeName) -> String {
     format!("crm_attribute --type nodes --node {node} --name {name} --delete")
 }
 
-fn write_permanent(name: &str, node: &NodeName, value: Option<&str>) -> Result<Running, ClusterError> {
+pub(super) fn write_permanent(name: &str, node: &NodeName, value: Option<&str>) -> Result<Running, ClusterError> {
     let tool = Program::new("crm_attribute").args(["--type", "nodes", "--node", node.as_str(), "--name", name]);
     let tool = match value {
         Some(value) => tool.args(["--update", value]),

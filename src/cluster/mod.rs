@@ -2,6 +2,8 @@
 //!
 //! It owns the format of every text that agents exchange; [`formats`] lists them, with the rules for other versions.
 
+pub mod kept;
+pub mod retry;
 pub mod about;
 pub mod attributes;
 pub mod ballots;
@@ -48,11 +50,13 @@ const WORDS: &[&str] = &[
     "here",
     "hold",
     "intent",
+    "kept",
     "lacks",
     "ledger",
     "left",
     "oldest",
     "record",
+    "request",
     "reserved",
     "ring",
     "sync",

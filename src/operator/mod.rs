@@ -4,6 +4,8 @@ pub mod abandon;
 pub mod context;
 pub mod error;
 pub mod explain;
+pub mod history;
+pub mod kept;
 pub mod layout;
 pub mod options;
 pub mod output;
@@ -63,6 +65,8 @@ pub enum Command {
     Switchover(switchover::Arguments),
     Pause(pause::PauseArguments),
     Resume(pause::ResumeArguments),
+    History(history::Arguments),
+    Kept(kept::Arguments),
     Abandon(abandon::Arguments),
 }
 
@@ -74,6 +78,8 @@ impl Command {
             Command::Switchover(arguments) => switchover::run(options, arguments),
             Command::Pause(arguments) => pause::pause(options, arguments),
             Command::Resume(arguments) => pause::resume(options, arguments),
+            Command::History(arguments) => history::run(options, arguments),
+            Command::Kept(arguments) => kept::run(options, arguments),
             Command::Abandon(arguments) => abandon::run(options, arguments),
         }
     }

@@ -17,7 +17,7 @@ use crate::policy::rejoin::retry::{Attempted, FirstRewind, may_be_behind, source
 use crate::policy::rejoin::standing::Reference;
 use crate::policy::rejoin::standing::{OwnWal, Standing, Trouble, standing_with};
 use crate::sys::Deadline;
-use crate::types::{Failure, History, Lsn, NodeName, Record, Timeline};
+use crate::types::{Failure, History, Lsn, NodeName, Record, Rejoin, Timeline};
 
 /// Compares this instance with a primary.
 #[derive(Debug)]
@@ -83,7 +83,8 @@ impl<'a> Comparison<'a> {
         let system = || control::read(self.instance, self.deadline).ok().map(|control| control.system);
         let source = primary.map_or(Source::Nobody, |primary| source(progress, primary, same, first, system));
         let hopeless = marker.hopeless.clone().filter(|_| same);
-        Ok(Facts { progress, source, rejoin: self.node.parameters.rejoin()?, hopeless })
+        let rejoin = if marker.requested { Rejoin::Clone } else { self.node.parameters.rejoin()? };
+        Ok(Facts { progress, source, rejoin, hopeless })
     }
 
     /// What still keeps this instance from following after an attempt. Its own files alone do not show that it is too

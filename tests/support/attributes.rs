@@ -29,7 +29,7 @@ impl Attributes {
         entries.collect()
     }
 
-    fn set(&self, name: &str, node: &str, value: &str) {
+    pub(crate) fn set(&self, name: &str, node: &str, value: &str) {
         let directory = self.store.join("attributes").join(name);
         fs::create_dir_all(&directory).unwrap();
         fs::write(directory.join(node), value).unwrap();

@@ -100,6 +100,14 @@ impl<'a> Report<'a> {
         reported.unwrap_or(healthy(condition.role))
     }
 
+    /// Publishes a state that the agent has brought about itself, and so needs no second look.
+    pub(crate) fn show_at_once(&self, words: &str) {
+        self.notes.change(|notes| {
+            notes.state_seen = Some(words.to_owned());
+            self.show(words, notes);
+        });
+    }
+
     /// Publishes a state once two monitors in a row have seen it.
     fn show(&self, words: &str, notes: &mut Notes) {
         let [was_seen, was_published] =

@@ -13,6 +13,7 @@ use super::sync::candidate::Candidate;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notebook, Notes};
+use crate::agent::steps::rejoin::listing::Listing;
 use crate::instance::process::progress;
 use crate::instance::{Following, Instance, Session};
 use crate::policy::condition::Condition;
@@ -34,6 +35,7 @@ pub(crate) struct Standby<'a> {
     exclusion: Exclusion<'a>,
     final_position: FinalPositions<'a>,
     lineage: Lineage<'a>,
+    listing: Listing<'a>,
     repair: Repair<'a>,
     overrides: Overrides<'a>,
     sync: Candidate<'a>,
@@ -53,6 +55,7 @@ impl<'a> Standby<'a> {
             exclusion: Exclusion::new(context),
             final_position: FinalPositions::new(context),
             lineage: Lineage::new(context),
+            listing: Listing::new(context),
             repair: Repair::new(context),
             overrides: Overrides::new(context),
             sync: Candidate::new(context),
@@ -74,6 +77,7 @@ impl<'a> Standby<'a> {
             self.lineage.promise_what_is_followed(following.timeline);
             self.forget_what_is_past();
             self.sync.prepare_ahead(session);
+            self.listing.update();
         } else {
             self.exclusion.track_stream_or_disqualify(if following.from_itself {
                 Some(false)

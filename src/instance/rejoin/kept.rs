@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use super::paths::{links, resolve};
+use super::paths::{entries, links, resolve};
 use super::readme::{FIRST_LINE, LIST, NO_COMMIT, NUMBER, SPARE, text_of};
 use crate::instance::files::io::beside;
 use crate::policy::rejoin::retention;
@@ -30,27 +30,27 @@ pub(super) fn write_list(kept: &Path, data: &Path, list: &str) -> io::Result<()>
 
 /// A directory that the agent has kept aside.
 #[derive(Clone, Debug)]
-struct Kept {
+pub(super) struct Kept {
     /// Where it is; a link, when the data directory was one.
-    path: PathBuf,
+    pub(super) path: PathBuf,
     /// The data directory's path that its name begins with.
-    data: PathBuf,
+    pub(super) data: PathBuf,
     /// Its sequence number; 0 if an older agent made it.
     number: u64,
     /// The primary had all of its data.
     is_spare: bool,
     /// It may hold commits that the primary lacks.
-    has_commits: bool,
+    pub(super) has_commits: bool,
 }
 
 impl Kept {
     /// Its path with symbolic links resolved.
-    fn directory(&self) -> PathBuf {
+    pub(super) fn directory(&self) -> PathBuf {
         fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone())
     }
 
     /// Removes it. Its external directories go first: they can be found only while it exists.
-    fn remove(&self) -> io::Result<()> {
+    pub(super) fn remove(&self) -> io::Result<()> {
         let directory = self.directory();
         // Somebody may have copied the directory back, with links to the same external directories.
         let used = links(&self.data).iter().filter_map(|link| fs::canonicalize(link).ok()).into_set();
@@ -59,13 +59,17 @@ impl Kept {
                 fs::remove_dir_all(outside)?;
             }
         }
+        // Its `README.txt` outlasts the bulk, so that an interrupted removal can be repeated.
+        for below in entries(&directory).iter().filter(|path| path.is_dir()) {
+            fs::remove_dir_all(below)?;
+        }
         fs::remove_dir_all(directory)?;
         if self.path.is_symlink() { fs::remove_file(&self.path) } else { Ok(()) }
     }
 }
 
 /// All kept directories of a data directory, oldest first. Only a directory with the agent's `README.txt` counts.
-fn all_kept(data: &Path) -> Vec<Kept> {
+pub(super) fn all_kept(data: &Path) -> Vec<Kept> {
     let mut homes = vec![data.to_owned()];
     homes.extend(Some(resolve(data)).filter(|home| home != data));
     let mut all: Vec<_> = homes.iter().flat_map(|home| kept_beside(home)).collect();

@@ -70,6 +70,12 @@ pub struct Marker {
     pub phase: Phase,
     /// Whether the instance may be cloned when it cannot be rewound.
     pub may_clone: bool,
+    /// An administrator has asked for this clone, so it is finished whatever `rejoin` says.
+    #[serde(default)]
+    pub requested: bool,
+    /// The address of a standby that this attempt copies instead of the primary.
+    #[serde(default)]
+    pub from: Option<String>,
     /// The reason for the rejoin.
     pub why: String,
     /// This node, for `application_name`.
@@ -202,6 +208,8 @@ impl Marker {
             task,
             phase: Phase::Waiting,
             may_clone: rejoin == Rejoin::Clone,
+            requested: false,
+            from: None,
             why: trouble.to_string(),
             node: node.to_string(),
             primary: String::new(),

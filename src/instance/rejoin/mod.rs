@@ -7,6 +7,7 @@
 pub mod abandon;
 pub mod basebackup;
 pub mod hold;
+pub mod inventory;
 pub mod keep_aside;
 mod kept;
 pub mod lock;

@@ -80,8 +80,9 @@ impl Source {
         let text = settings.get("primary_conninfo").map(String::as_str).unwrap_or_default();
         let present: Conninfo = text.parse().map_err(|e| format!("primary_conninfo cannot be used: {e}"))?;
         let own = own_conninfo(&present, instance, marker);
+        let reached = marker.from.as_ref().and_then(|host| wanted(&own, host)).unwrap_or_else(|| own.clone());
         // Not under the node's name: an unfinished copy must neither count as a synchronous standby nor get a score.
-        let conninfo = own.without_secrets().without(&["replication", "dbname", "application_name"]);
+        let conninfo = reached.without_secrets().without(&["replication", "dbname", "application_name"]);
         let mut conninfo = watched(with_settings(&conninfo));
         let data = instance.data_directory();
         let secrets = SecretsFile::create(&own, data)
@@ -180,7 +181,8 @@ impl Source {
         marker: &Marker,
     ) -> Result<(), String> {
         let untouched = if marker.is_untouched() { "; nothing was changed" } else { "" };
-        let failed = |why: String| format!("{} cannot be cloned yet: {why}{untouched}", marker.primary);
+        let source = marker.from.as_ref().unwrap_or(&marker.primary);
+        let failed = |why: String| format!("{source} cannot be cloned yet: {why}{untouched}");
         let conninfo = self.located().with("replication", "true").with("dbname", REPLICATION);
         let identified = self.ask_by(conninfo.expose(), instance, owner, "IDENTIFY_SYSTEM", Deadline::after(SHORT));
         let identified = identified.map_err(failed)?;

@@ -91,7 +91,7 @@ pub struct Facts {
 #[must_use]
 pub fn next(facts: &Facts) -> Attempt {
     const CLONE: &str =
-        "set rejoin=clone to clone it from the primary, or give up with 'pgbaton abandon <data directory>'";
+        "clone it with 'pgbaton reinit NODE' or rejoin=clone, or give up with 'pgbaton abandon <data directory>'";
     let refuse = |why: &str| Attempt::Refuse(format!("{why}; {CLONE}"));
     let half = match facts.progress {
         Progress::Untouched => return Attempt::Replan,

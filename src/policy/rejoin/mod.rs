@@ -9,6 +9,7 @@ pub mod failure;
 pub mod next;
 pub mod placing;
 pub mod repair;
+pub mod requested;
 pub mod retention;
 pub mod retry;
 pub mod standing;

@@ -186,11 +186,11 @@ pub enum Remedy {
 /// Chooses the remedy that the parameter allows.
 #[must_use]
 pub fn remedy(trouble: &Trouble, rejoin: Rejoin) -> Remedy {
-    const REWIND: &str = "set rejoin=rewind to have it kept aside and rewound, or run pg_rewind manually";
-    const CLONE: &str = "stop the resource on this node and run pg_basebackup, or set rejoin=clone to clone it from the primary, \
-     which restarts the instances on all nodes";
-    const ASIDE: &str = "it may have rows that no other node has: stop the resource on this node, move the directory away and run \
-                         pg_basebackup, or set rejoin=clone, which does all that, and restarts the instances on all nodes";
+    const REWIND: &str =
+        "set rejoin=rewind to have it kept aside and rewound by pg_rewind, or clone it with 'pgbaton reinit NODE'";
+    const CLONE: &str = "clone it from the primary with 'pgbaton reinit NODE', or set rejoin=clone";
+    const ASIDE: &str = "it may have rows that no other node has: to have it kept aside and cloned, run 'pgbaton \
+                         reinit NODE' or set rejoin=clone";
     let cure = match (trouble, rejoin) {
         (Trouble::Foreign { .. }, _) => {
             "correct pgdata or datadir; if this is the database to keep, stop the resource on the primary's node \

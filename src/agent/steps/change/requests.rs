@@ -3,6 +3,7 @@
 use super::about::Bulletin;
 use crate::agent::context::Context;
 use crate::agent::notes::Notebook;
+use crate::agent::steps::rejoin::requested::RequestedClone;
 use crate::ocf::Request;
 use crate::policy::change::orders::{REMEMBERED, Verdict, verdict};
 use crate::sys::now;
@@ -13,12 +14,18 @@ pub(crate) struct Requests<'a> {
     request: &'a Request,
     notes: &'a Notebook,
     about: Bulletin<'a>,
+    clone: RequestedClone<'a>,
 }
 
 impl<'a> Requests<'a> {
     #[inline(never)]
     pub(crate) fn new(context: &'a Context) -> Self {
-        Self { request: &context.request, notes: &context.notes, about: Bulletin::new(context) }
+        Self {
+            request: &context.request,
+            notes: &context.notes,
+            about: Bulletin::new(context),
+            clone: RequestedClone::new(context),
+        }
     }
 
     /// Makes sure that the present order is never obeyed.
@@ -39,7 +46,7 @@ impl<'a> Requests<'a> {
         match task {
             Task::Restart | Task::RestartInPlace => Reply::Refused("this version cannot restart".to_owned()),
 
-            Task::Clone(_) => Reply::Refused("this version cannot clone on request".to_owned()),
+            Task::Clone(source) => self.clone.begin(source.as_ref()),
         }
     }
 
@@ -49,7 +56,24 @@ impl<'a> Requests<'a> {
         if noted.is_none() {
             self.notes.change(|notes| notes.orders = Some(Vec::new()));
         }
-        let order = self.request.parameters.request().ok()??;
+        self.admit(self.request.parameters.request().ok()??, noted, is_steady)
+    }
+
+    /// For a start that is about to fail: carries out a clone that was ordered for that case, and returns whether it
+    /// has begun.
+    pub(crate) fn clone_instead_of_failing(&self) -> bool {
+        let order = self.clone.left_for_start().and_then(|order| self.admit(order, self.notes.load().orders, true));
+        let has_begun = order.is_some_and(|order| {
+            log::info!("the instance cannot be started; obeying the request '{order}'");
+            let reply = self.carry_out(&order.task);
+            self.reply(&order, reply.clone());
+            reply == Reply::Done
+        });
+        self.about.publish();
+        has_begun
+    }
+
+    fn admit(&self, order: Order, noted: Option<Vec<u64>>, is_steady: bool) -> Option<Order> {
         (self.request.meta.node.as_ref() == Some(&order.node)).then_some(())?;
         match verdict(&order, noted.as_deref(), is_steady, now().as_secs()) {
             Verdict::Ignore => None,

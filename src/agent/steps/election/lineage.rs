@@ -130,7 +130,7 @@ impl<'a> Lineage<'a> {
             let other = primary.primary;
             return log::warn!(
                 "this standby's timeline {timeline} differs from the one that {other} created with the same number, \
-                 although it streams from that node; clone it again"
+                 although it streams from that node; clone it again with 'pgbaton reinit NODE'"
             );
         }
         if promise::timeline_by_hand(self.instance).is_some_and(|noted| noted.timeline == timeline) {

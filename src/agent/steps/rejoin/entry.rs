@@ -65,7 +65,10 @@ impl<'a> Entry<'a> {
     fn resume(&self, marker: &Marker) -> Result<Preparation, Failure> {
         let primary = self.primaries.promoted().or_warn(None);
         match attempt::next(&self.comparison.attempt_facts(marker, primary.as_ref())?) {
-            Attempt::Replan if self.request.in_cluster() => self.prepare_stopped(Some(marker)),
+            Attempt::Replan if self.request.in_cluster() => {
+                self.planner.call_off_request(marker);
+                self.prepare_stopped(Some(marker))
+            }
             Attempt::Replan => self.planner.remove_marker(),
             Attempt::Wait => {
                 log::warn!("{} cannot continue: there is no primary", in_words(marker));

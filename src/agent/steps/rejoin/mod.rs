@@ -2,8 +2,10 @@
 
 pub(crate) mod archive;
 pub(crate) mod entry;
+pub(crate) mod listing;
 pub(crate) mod monitor;
 pub(crate) mod plan;
 pub(crate) mod repair;
+pub(crate) mod requested;
 pub(crate) mod waiting;
 pub(crate) mod words;

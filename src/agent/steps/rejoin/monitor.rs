@@ -76,6 +76,7 @@ impl<'a> RejoinMonitor<'a> {
             Attempt::Refuse(why) => Err(Failure::generic(why)),
             going @ (Attempt::Resume | Attempt::Clone) => self.planner.next_marker(&going, marker, primary.as_ref()),
             Attempt::Replan => {
+                self.planner.call_off_request(marker);
                 match primary
                     .and_then(|primary| Some((self.comparison.after_attempt(marker, &primary).or_warn(None)?, primary)))
                 {
@@ -116,6 +117,11 @@ impl<'a> RejoinMonitor<'a> {
                 None => Ok(self.waiting.report_progress(marker)),
             },
             AtMonitor::WatchRecovery(marker) => Ok(self.monitor_recovery(marker)?),
+            // The action that took the request was killed before it could stop the server.
+            AtMonitor::StartedByHand(marker) if marker.requested && marker.is_untouched() => {
+                self.planner.remove_marker().err().iter().for_each(|failure| log::warn!("{failure}"));
+                return None;
+            }
             AtMonitor::StartedByHand(marker) => Err(self.refuse_started_by_hand(marker)?),
             AtMonitor::CloneOrWait(marker) => self.waiting.clone_or_keep_waiting(marker),
             AtMonitor::ReportChange => Ok(self.waiting.report_filled()),

@@ -6,6 +6,7 @@ use super::words::{doing, in_words};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::Notebook;
+use crate::agent::steps::change::about::Bulletin;
 use crate::agent::steps::election::lineage::Lineage;
 use crate::cluster::{Cluster, members};
 use crate::instance::Instance;
@@ -23,7 +24,7 @@ use crate::survey::node::Node;
 use crate::survey::primary::Primaries;
 use crate::survey::rejoin::Comparison;
 use crate::sys::{Deadline, Pace};
-use crate::types::{ExitCode, Failure, Follow, NodeName, Record, Rejoin};
+use crate::types::{About, ExitCode, Failure, Follow, NodeName, Record, Rejoin, Reply};
 
 /// How long a worker may take to acquire its lock.
 const WORKER_BEGINS: Duration = Duration::from_secs(3);
@@ -49,6 +50,7 @@ pub(crate) struct Planner<'a> {
     primaries: Primaries<'a>,
     notes: &'a Notebook,
     deadline: Deadline,
+    about: Bulletin<'a>,
     comparison: Comparison<'a>,
     lineage: Lineage<'a>,
 }
@@ -64,6 +66,7 @@ impl<'a> Planner<'a> {
             primaries: Primaries::new(&context.node),
             notes: &context.notes,
             deadline: context.node.deadline,
+            about: Bulletin::new(context),
             comparison: Comparison::new(&context.node),
             lineage: Lineage::new(context),
         }
@@ -101,6 +104,7 @@ impl<'a> Planner<'a> {
             may_clone: rejoin == Rejoin::Clone,
             keep: self.request.parameters.keep_aside()?,
             hopeless: None,
+            from: None,
             ..marker.clone()
         };
         let marker = match attempt {
@@ -114,6 +118,16 @@ impl<'a> Planner<'a> {
             log::info!("{} from {} now instead of {was}", doing(retargeted.task), retargeted.primary);
         }
         Ok(retargeted)
+    }
+
+    /// Takes back the reply that a requested clone has begun, or the return of the old instance would pass for its end.
+    pub(crate) fn call_off_request(&self, untouched: &Marker) {
+        let about = self.about.noted();
+        if let (true, Some((id, Reply::Done))) = (untouched.requested, &about.reply) {
+            let why = untouched.last_failure.as_deref().unwrap_or("it was interrupted before anything was changed");
+            self.about.note(About { reply: Some((*id, Reply::Failed(why.to_owned()))), ..about });
+            self.about.publish();
+        }
     }
 
     /// Removes the marker of a completed rejoin, once the server has answered.

@@ -2,6 +2,8 @@ use super::*;
 
 fn marker() -> Marker {
     Marker {
+        requested: false,
+        from: None,
         version: 2,
         ticket: 0,
         task: Task::Rewind,

@@ -1,0 +1,175 @@
+//! A clone that an administrator has asked for.
+//!
+//! The worker gets one attempt to move the old directory aside. If it fails or is interrupted before that, the request
+//! is over and the instance is treated as it was. From then on the clone is retried like any other.
+
+use std::time::Duration;
+
+use super::plan::Planner;
+use super::words::in_words;
+use crate::agent::context::Context;
+use crate::agent::notes::Notebook;
+use crate::agent::steps::report::Report;
+use crate::agent::steps::server::shutdown::Shutdown;
+use crate::cluster::{ledger, members, retry, state};
+use crate::instance::Instance;
+use crate::instance::files::{control, data_directory, signal_file};
+use crate::instance::process::processes;
+use crate::instance::rejoin::supervisor::{self, Rejoining};
+use crate::instance::rejoin::{Marker, Phase, Task};
+use crate::policy::condition::shows_streaming;
+use crate::policy::follow::address;
+use crate::policy::rejoin::attempt::{self, Attempt};
+use crate::policy::rejoin::requested::{Facts, is_spare, permit};
+use crate::policy::rejoin::standing::Trouble;
+use crate::survey::node::{Node, ONE_LOOK};
+use crate::survey::primary::Primaries;
+use crate::survey::rejoin::Comparison;
+use crate::sys::{Deadline, Pace};
+use crate::types::{self, Failure, NodeName, Order, Record, Recorded, Reply, Role, State, SyncMode};
+
+/// How long the reply waits for the worker's checks of source and space. Pacemaker handles no failure meanwhile.
+const CHECKS: Duration = Duration::from_secs(5);
+
+/// Begins a requested clone.
+pub(crate) struct RequestedClone<'a> {
+    node: &'a Node,
+    instance: &'a Instance,
+    notes: &'a Notebook,
+    deadline: Deadline,
+    comparison: Comparison<'a>,
+    planner: Planner<'a>,
+    primaries: Primaries<'a>,
+    report: Report<'a>,
+    shutdown: Shutdown<'a>,
+}
+
+impl<'a> RequestedClone<'a> {
+    pub(crate) fn new(context: &'a Context) -> Self {
+        Self {
+            node: &context.node,
+            instance: &context.node.instance,
+            notes: &context.notes,
+            deadline: context.node.deadline,
+            comparison: Comparison::new(&context.node),
+            planner: Planner::new(context),
+            primaries: Primaries::new(&context.node),
+            report: Report::new(context),
+            shutdown: Shutdown::new(context),
+        }
+    }
+
+    /// The order to clone that waits for this node's failing start, if there is one.
+    pub(crate) fn left_for_start(&self) -> Option<Order> {
+        let cluster = &self.node.cluster;
+        let order = retry::order(cluster, cluster.given_name()?, self.deadline.at_most(ONE_LOOK)).ok()?;
+        order.filter(|order| matches!(order.task, types::Task::Clone(_)))
+    }
+
+    /// Stops the server and starts the worker, which copies `source` or else the primary.
+    pub(crate) fn begin(&self, source: Option<&NodeName>) -> Reply {
+        match self.plan(source).map(|marker| self.set_to_work(&marker)) {
+            Ok(Ok(())) => Reply::Done,
+            Ok(Err(failure)) => Reply::Failed(failure.to_string()),
+            Err(refusal) => Reply::Refused(refusal.to_string()),
+        }
+    }
+
+    fn plan(&self, source: Option<&NodeName>) -> Result<Marker, Failure> {
+        let (own, cluster) = (self.node.name()?, &self.node.cluster);
+        let primary = self.primaries.promoted().map_err(Failure::of)?;
+        let standby = source.filter(|source| primary.as_ref().is_some_and(|record| record.primary != **source));
+        let facts = Facts {
+            is_primary: self.may_take_writes() || self.primaries.is_promoted(&own)?,
+            primary: primary.as_ref(),
+            system: control::read(self.instance, self.deadline.at_most(ONE_LOOK)).ok().map(|control| control.system),
+            is_at_work: supervisor::is_at_work(self.instance),
+            standby: standby.map(|node| (node, *node != own && self.streams(node))),
+            is_synchronous: self.node.parameters.sync()? != SyncMode::Off
+                || ledger::read(cluster, self.deadline).map_err(Failure::of)?.claim != Recorded::Absent,
+        };
+        let marker = self.marker(permit(facts).map_err(Failure::generic)?)?;
+        let Some(standby) = standby else { return Ok(marker) };
+        let addresses = members::addresses(cluster, self.deadline).map_err(Failure::of)?;
+        Ok(Marker { from: Some(address(standby, &addresses.of_nodes).to_owned()), ..marker })
+    }
+
+    fn may_take_writes(&self) -> bool {
+        match self.node.state() {
+            State::Running(role) => role == Role::Primary,
+            _ => processes::is_running(self.instance) && !signal_file::has_standby_signal(self.instance),
+        }
+    }
+
+    fn streams(&self, node: &NodeName) -> bool {
+        let states = state::read_all(&self.node.cluster, self.deadline).unwrap_or_default();
+        states.get(node).is_some_and(|state| shows_streaming(state))
+    }
+
+    fn marker(&self, primary: &Record) -> Result<Marker, Failure> {
+        let marker = match supervisor::rejoining(self.instance)? {
+            Rejoining::No | Rejoining::Waiting(_) => self.new_marker(primary)?,
+            Rejoining::Interrupted(old) if !old.is_untouched() => self.take_over(old, primary)?,
+            Rejoining::Interrupted(old) | Rejoining::UnderWay(old) | Rejoining::Done(old) => Marker {
+                kept_before: old.first_kept().cloned(),
+                done: old.done_for_next(),
+                restored: old.restored || old.phase == Phase::Done,
+                ..self.new_marker(primary)?
+            },
+        };
+        self.planner.next_marker(&Attempt::Resume, &marker, Some(primary))
+    }
+
+    fn new_marker(&self, primary: &Record) -> Result<Marker, Failure> {
+        let is_empty = data_directory::is_empty(self.instance);
+        let can_follow = || matches!(self.comparison.of_stopped(primary), Ok(None));
+        Ok(Marker {
+            why: "an administrator asked for a new copy".to_owned(),
+            requested: true,
+            was_empty: is_empty,
+            apart: is_empty,
+            spare: is_spare(self.notes.load().state_seen.as_deref(), can_follow),
+            ..self.planner.new_marker(Task::Clone, &Trouble::Empty)?
+        })
+    }
+
+    /// Goes on with a half rewound or half cloned directory, where `rejoin=clone` could.
+    fn take_over(&self, old: Marker, primary: &Record) -> Result<Marker, Failure> {
+        let marker = Marker { requested: true, failures: 0, last_failure: None, ..old };
+        match attempt::next(&self.comparison.attempt_facts(&marker, Some(primary))?) {
+            Attempt::Refuse(why) => Err(Failure::generic(why)),
+            _ if marker.task == Task::Rewind => Ok(marker.clone_instead()),
+            _ => Ok(marker),
+        }
+    }
+
+    /// The marker comes first: with it, a monitor that finds the server down starts it again instead of failing.
+    fn set_to_work(&self, marker: &Marker) -> Result<(), Failure> {
+        supervisor::plan_rejoin(self.instance, marker.clone(), self.deadline)?;
+        if processes::is_running(self.instance) {
+            self.shutdown.stop_for_restart()?;
+        }
+        self.planner.start_worker(marker)?;
+        self.await_checks()?;
+        self.report.show_at_once(&in_words(marker));
+        Ok(())
+    }
+
+    fn await_checks(&self) -> Result<(), Failure> {
+        let patience = self.deadline.at_most(CHECKS.min(self.deadline.remaining() / 2));
+        let mut pace = Pace::up_to(Duration::from_millis(50));
+        loop {
+            match supervisor::rejoining(self.instance)? {
+                Rejoining::Interrupted(marker) if marker.failures > 0 && !marker.is_untouched() => return Ok(()),
+                Rejoining::Interrupted(Marker { last_failure: Some(why), .. }) => return Err(Failure::generic(why)),
+                Rejoining::Interrupted(_) if pace.step(patience) => {}
+                Rejoining::Interrupted(marker) if marker.is_untouched() => {
+                    supervisor::end_worker(self.instance, self.deadline)?;
+                    return Err(Failure::generic("the worker did not begin in time; see the system log"));
+                }
+                Rejoining::UnderWay(marker) if marker.phase == Phase::Planned && pace.step(patience) => {}
+                _ => return Ok(()),
+            }
+        }
+    }
+}

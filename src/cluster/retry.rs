@@ -1,0 +1,58 @@
+//! Reaching an instance that cannot be started, and so has neither a monitor nor a reload.
+//!
+//! An order is left in the node's private attribute `pgbaton-<resource>-request`, in the words of the parameter
+//! `request`. Then Pacemaker is made to try another start, which reads the attribute if it is about to fail.
+
+use super::cib::Cib;
+use super::xml::Element;
+use super::{Cluster, ClusterError, attributes, complete};
+use crate::sys::{Deadline, Program};
+use crate::types::{NodeName, Order};
+
+/// Leaves an order for a node's next failing start. `None` takes it back.
+///
+/// # Errors
+/// When the write fails.
+pub fn set_order(
+    cluster: &Cluster,
+    node: &NodeName,
+    order: Option<&Order>,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let text = order.map(ToString::to_string);
+    complete(attributes::begin_writing(cluster, &name(cluster), text.as_deref(), Some(node), true), deadline)
+}
+
+/// The order that was left for a node.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn order(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<Option<Order>, ClusterError> {
+    Ok(attributes::by_node(&name(cluster), deadline)?.get(node).and_then(|text| Order::parse(text)))
+}
+
+/// Makes Pacemaker forget the resource's failures on a node.
+///
+/// # Errors
+/// When the tool fails.
+pub fn clean_up(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
+    let arguments = ["--cleanup", "--resource", &cluster.resource, "--node", node.as_str()];
+    Ok(Program::new("crm_resource").args(arguments).run(deadline).map(drop)?)
+}
+
+/// The CIB without those failures, for a simulation.
+#[must_use]
+pub fn cleaned_up(cluster: &Cluster, node: &NodeName, mut cib: Cib) -> Cib {
+    let (count, result) = (format!("fail-count-{}#", cluster.resource), format!("{}_last_failure_0", cluster.resource));
+    let stays = |element: &Element| !element.get("name").starts_with(&count) && element.get("id") != result;
+    cib.root.edit(&mut |state| {
+        if state.tag == "node_state" && state.get("uname") == node.as_str() {
+            state.edit(&mut |element| element.children.retain(stays));
+        }
+    });
+    cib
+}
+
+fn name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-request", cluster.resource)
+}

@@ -1,0 +1,125 @@
+//! `pgbaton history`: the ledger of promotions.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::context::Context;
+use super::error::{Exit, Outcome};
+use super::options::Options;
+use super::output::{Tone, object, text};
+use crate::cluster::kept;
+use crate::cluster::promotions::{self, Promotions};
+use crate::policy::overview::facts::Source;
+use crate::sys::now;
+use crate::types::{KeptAside, Moment, NodeName, Promotion, Record, listed, span};
+
+const TITLES: [&str; 8] = [">TL", "PRIMARY", "SINCE (UTC)", "FOR", "HOW", "FORK", "WITHOUT", "WHY"];
+
+/// Show the last promotions: when, how, by whom and why
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton history --last 5")]
+pub struct Arguments {
+    /// Show only so many
+    #[arg(long, value_name = "NUMBER")]
+    last: Option<usize>,
+}
+
+/// An entry, with what only later events tell about it.
+struct Term<'a> {
+    entry: &'a Promotion,
+    /// The time until the next promotion, or until now.
+    lasted: Option<Duration>,
+    /// The nodes that keep commits which this promotion left behind.
+    kept_on: Vec<&'a NodeName>,
+}
+
+/// It needs nothing but the CIB.
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let context = Context::to_look(options, options.deadline(3))?;
+    let (cib, cluster) = (&context.snapshot.cib, &context.cluster);
+    let ledger = promotions::parse(&cib.property(&promotions::name(cluster)).unwrap_or_default()).map_err(|why| {
+        let remove = promotions::remove_command(cluster);
+        Exit::CannotTell.because(format!("the ledger {why}; upgrade pgbaton on this node, or remove it with: {remove}"))
+    })?;
+    let unlisted = cib.durable(cluster)?.record.filter(|record| ledger.of(record).is_none());
+    let until = (context.snapshot.source == Source::Live && unlisted.is_none()).then(|| now().into());
+    let kept = kept::of_nodes(cluster, cib);
+    let mut terms = terms(&ledger.entries, until, &kept);
+    terms.truncate(arguments.last.unwrap_or(usize::MAX));
+    let remarks = remarks(&ledger, unlisted.as_ref(), context.snapshot.source);
+    if context.out.is_json {
+        let promotions = terms.iter().map(json).collect();
+        context.json("history", object(vec![("promotions", promotions), ("remarks", remarks.into())]));
+    } else {
+        match ledger.entries.is_empty() {
+            true => context.out.say("The ledger lists no promotion."),
+            false => context.out.table("", &TITLES, &terms.iter().map(row).collect::<Vec<_>>()),
+        }
+        remarks.iter().for_each(|remark| context.out.labelled(Tone::Warning, "! ", remark));
+    }
+    Ok(context.shown(if ledger.damaged == 0 { Exit::Done } else { Exit::Attention }))
+}
+
+fn terms<'a>(
+    entries: &'a [Promotion],
+    mut until: Option<Moment>,
+    kept: &'a [(NodeName, Option<Vec<KeptAside>>)],
+) -> Vec<Term<'a>> {
+    let term = |entry: &'a Promotion| {
+        let is_left = |kept: &KeptAside| kept.has_commits && kept.fork().is_some_and(|fork| fork.end == entry.fork);
+        let keepers = kept.iter().filter(|(_, list)| list.iter().flatten().any(is_left));
+        let lasted = until.replace(entry.at).map(|end| end.since(entry.at));
+        Term { entry, lasted, kept_on: keepers.map(|(node, _)| node).collect() }
+    };
+    entries.iter().map(term).collect()
+}
+
+fn remarks(ledger: &Promotions, unlisted: Option<&Record>, source: Source) -> Vec<String> {
+    let (damaged, all) = (ledger.damaged, ledger.damaged + ledger.entries.len());
+    let remarks = [
+        (damaged > 0)
+            .then(|| format!("{damaged} of {all} entries cannot be read; the next promotion drops what is damaged")),
+        unlisted.map(|Record { primary, history, .. }| {
+            format!("the last primary on record, {primary} on timeline {}, has no entry", history.last().timeline)
+        }),
+        (source == Source::Disk)
+            .then(|| "the cluster does not run here; other nodes may know of later promotions".into()),
+    ];
+    remarks.into_iter().flatten().collect()
+}
+
+fn row(Term { entry, lasted, kept_on }: &Term) -> Vec<String> {
+    let time = |time: Option<Duration>| time.map_or_else(|| "-".to_owned(), span);
+    let mut why = [entry.who.as_deref(), entry.why.as_deref()].into_iter().flatten().collect::<Vec<_>>().join(": ");
+    if !kept_on.is_empty() {
+        why += &format!("; commits kept aside on {}", listed(kept_on.iter().copied(), ", "));
+    }
+    vec![
+        entry.timeline.to_string(),
+        entry.node.to_string(),
+        entry.at.plain(),
+        time(*lasted),
+        entry.how.words().to_owned(),
+        entry.fork.to_string(),
+        time(entry.without),
+        why.trim_start_matches("; ").to_owned(),
+    ]
+}
+
+fn json(Term { entry, lasted, kept_on }: &Term) -> Value {
+    let ms = |time: Option<Duration>| time.and_then(|time| u64::try_from(time.as_millis()).ok()).into();
+    object(vec![
+        ("timeline", entry.timeline.0.into()),
+        ("primary", entry.node.as_str().into()),
+        ("since", entry.at.to_string().into()),
+        ("for_ms", ms(*lasted)),
+        ("how", entry.how.words().into()),
+        ("fork", entry.fork.to_string().into()),
+        ("previous", text(entry.previous.as_ref())),
+        ("without_primary_ms", ms(entry.without)),
+        ("who", entry.who.clone().into()),
+        ("why", entry.why.clone().into()),
+        ("kept_aside_on", kept_on.iter().map(|node| node.as_str()).collect()),
+    ])
+}

@@ -1,0 +1,199 @@
+//! `pgbaton kept`: the directories that rewinds and clones have kept aside.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::context::Context;
+use super::error::{Error, Exit, Outcome};
+use super::options::Options;
+use super::output::{Tone, confirm, object, text};
+use crate::cluster::kept;
+use crate::instance::Instance;
+use crate::instance::rejoin::inventory::{self, Item};
+use crate::policy::overview::facts::Source;
+use crate::survey::snapshot::is_root;
+use crate::sys::Deadline;
+use crate::types::{KeptAside, NodeName, listed, size};
+
+/// How long a removal may take.
+const REMOVAL: Duration = Duration::from_secs(3600);
+
+/// List, show or remove what rewinds and clones have kept aside
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton kept list")]
+pub struct Arguments {
+    #[command(subcommand)]
+    action: Option<Action>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Action {
+    /// List the directories of all nodes (the default)
+    #[command(after_help = "Example:\n  pgbaton kept list")]
+    List,
+    /// Show what a directory on this node holds, and how to read it
+    #[command(after_help = "Example:\n  pgbaton kept show 20261121T224002Z-7-4F-3000148")]
+    Show {
+        /// Its path, or its name in the list [default: the newest]
+        path: Option<PathBuf>,
+    },
+    /// Remove a directory on this node for good
+    #[command(after_help = "Example:\n  pgbaton kept remove 20261121T224002Z-7-4F-3000148")]
+    Remove {
+        /// Its path, or its name in the list
+        path: PathBuf,
+        /// Do not ask
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+/// None of it needs quorum or a running cluster: a full disk may be why there is none.
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let context = Context::to_look(options, options.deadline(3))?;
+    match &arguments.action {
+        None | Some(Action::List) => Ok(context.shown(list(&context))),
+        Some(Action::Show { path }) => show(&context, path.as_deref()),
+        Some(Action::Remove { path, yes }) => remove(&context, path, *yes),
+    }
+}
+
+fn list(context: &Context) -> Exit {
+    let mut lists = kept::of_nodes(&context.cluster, &context.snapshot.cib);
+    if let (Some(here), Ok(own)) = (&context.snapshot.here, summaries(context)) {
+        lists.retain(|(node, _)| node != here);
+        lists.insert(0, (here.clone(), Some(own)));
+    }
+    let all = || lists.iter().flat_map(|(node, list)| list.iter().flatten().map(move |kept| (node, kept)));
+    let unreadable: Vec<_> = lists.iter().filter(|(_, list)| list.is_none()).map(|(node, _)| node).collect();
+    let rows: Vec<_> = all().map(|(node, kept)| row(node, kept)).collect();
+    if context.out.is_json {
+        let kept = all().map(|(node, kept)| json(Some(node), kept)).collect();
+        let unreadable = unreadable.iter().map(|node| node.as_str()).collect();
+        context.json("kept", object(vec![("kept", kept), ("unreadable", unreadable)]));
+    } else if !rows.is_empty() {
+        context.out.table("", &["NODE", "NAME", ">SIZE", "HOLDS", "LOST COMMITS"], &rows);
+        context.out.command("\nFor more, on that node: ", &format!("{} kept show NAME", context.program()));
+    } else if unreadable.is_empty() {
+        context.out.say("No node reports anything kept aside.");
+    }
+    if unreadable.is_empty() {
+        return Exit::Done;
+    }
+    let nodes = listed(unreadable, ", ");
+    context.out.labelled(Tone::Warning, "! ", &format!("the list of {nodes} cannot be read; run this there as root"));
+    Exit::Attention
+}
+
+fn row(node: &NodeName, kept: &KeptAside) -> Vec<String> {
+    let holds = kept.fork().map_or_else(|| "data directory".to_owned(), |fork| format!("WAL beyond {}", fork.end));
+    let commits = if kept.has_commits { "possibly" } else { "none" };
+    vec![node.to_string(), kept.name.clone(), size_of(kept), holds, commits.to_owned()]
+}
+
+fn size_of(kept: &KeptAside) -> String {
+    kept.bytes.map_or_else(|| "?".to_owned(), size)
+}
+
+fn json(node: Option<&NodeName>, kept: &KeptAside) -> Value {
+    object(vec![
+        ("node", text(node)),
+        ("name", kept.name.as_str().into()),
+        ("since", text(kept.since())),
+        ("bytes", kept.bytes.into()),
+        ("timeline", kept.fork().map(|fork| fork.timeline.0).into()),
+        ("fork", text(kept.fork().map(|fork| fork.end))),
+        ("may_hold_lost_commits", kept.has_commits.into()),
+    ])
+}
+
+fn show(context: &Context, path: Option<&Path>) -> Outcome {
+    let (item, out) = (find(context, path)?, context.out);
+    let (path, waldump) = (item.path().display().to_string(), waldump(context, &item));
+    if out.is_json {
+        let mut all = json(context.snapshot.here.as_ref(), &item.summary);
+        (all["path"], all["pg_waldump"], all["readme"]) = (path.into(), waldump.into(), item.readme.into());
+        context.json("kept-show", all);
+        return Ok(Exit::Done);
+    }
+    out.labelled(Tone::Plain, "path  ", &path);
+    out.labelled(Tone::Plain, "size  ", &size_of(&item.summary));
+    if let Some((fork, waldump)) = item.summary.fork().zip(waldump) {
+        out.labelled(Tone::Plain, "fork  ", &format!("{} on timeline {}", fork.end, fork.timeline));
+        out.command("read  ", &waldump);
+    }
+    item.readme.lines().skip(2).for_each(|line| out.say(&without_sizes(line)));
+    Ok(Exit::Done)
+}
+
+/// Cuts a line of `pg_waldump --stats`, which is 130 columns wide, after the number of records.
+fn without_sizes(line: &str) -> String {
+    let is_statistics = ["Type  ", "Transaction/", "Heap"].iter().any(|begin| line.starts_with(begin));
+    line.split_once(" (").filter(|_| is_statistics).map_or(line, |(counted, _)| counted).trim_end().to_owned()
+}
+
+/// The files are the system user's, so root is not told to parse them.
+fn waldump(context: &Context, item: &Item) -> Option<String> {
+    let (fork, parameters) = (item.summary.fork()?, context.definition.parameters());
+    let [program, wal] = [parameters.bindir.join("pg_waldump"), item.path().join("pg_wal")]
+        .map(|path| format!("'{}'", path.to_string_lossy().replace('\'', "'\"'\"'")));
+    Some(format!("runuser -u {} -- {program} -p {wal} -t {} -s {}", parameters.system_user, fork.timeline, fork.end))
+}
+
+fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
+    let (instance, item) = (local(context)?, find(context, Some(path))?);
+    let (path, size) = (item.path().display().to_string(), size_of(&item.summary));
+    let refuse_if_needed = || match inventory::need_for(&instance, &item) {
+        Some(why) => Err(Exit::Refused.because(format!("{path} was not removed: {why}"))),
+        None => Ok(()),
+    };
+    refuse_if_needed()?;
+    let risk = if item.summary.has_commits { " It may hold the only copy of some commits." } else { "" };
+    confirm(yes, &format!("Remove {path} ({size}) for good?{risk}"), "yes")?;
+    refuse_if_needed()?;
+    inventory::remove(&instance, &item, Deadline::after(REMOVAL))
+        .map_err(|error| Exit::Attention.because(format!("cannot remove all of {path}: {error}; see what is left")))?;
+    context.out.say(&format!("Removed {path} ({size})."));
+    if publish(context).is_none() {
+        context.out.say("Other nodes list it until the instance here runs in the cluster again.");
+    }
+    context.json("kept-remove", object(vec![("path", path.into()), ("bytes", item.summary.bytes.into())]));
+    Ok(Exit::Done)
+}
+
+/// Does what the next monitor would, since none may run here. A change without quorum could outrank the majority's.
+fn publish(context: &Context) -> Option<()> {
+    let (list, now) = (summaries(context).ok()?, Context::to_change(&context.options).ok()?);
+    kept::publish(&now.cluster, now.snapshot.here.as_ref()?, &list, now.options.deadline(5)).ok()
+}
+
+fn local(context: &Context) -> Result<Instance, Error> {
+    if context.snapshot.source == Source::File {
+        return Err(Exit::Usage.because("a saved CIB has only the list; leave out --cib to reach this node's files"));
+    }
+    if !is_root() {
+        return Err(Exit::Forbidden.because("only root may open kept directories; use sudo"));
+    }
+    Ok(Instance::new(&context.definition.parameters(), &context.definition.resource))
+}
+
+fn items(context: &Context) -> Result<Vec<Item>, Error> {
+    inventory::list(&local(context)?, context.options.deadline(3))
+        .map_err(|error| Exit::CannotTell.because(format!("cannot look beside the data directory: {error}")))
+}
+
+fn summaries(context: &Context) -> Result<Vec<KeptAside>, Error> {
+    Ok(items(context)?.into_iter().map(|item| item.summary).collect())
+}
+
+/// Only what the agent has made can be found, whatever path is given.
+fn find(context: &Context, wanted: Option<&Path>) -> Result<Item, Error> {
+    let is_meant = |item: &Item, path: &Path| item.path().ends_with(path) || path == Path::new(&item.summary.name);
+    items(context)?.into_iter().find(|item| wanted.is_none_or(|path| is_meant(item, path))).ok_or_else(|| {
+        let named = wanted.map(|path| format!(" as '{}'", path.display())).unwrap_or_default();
+        let cure = format!("{} kept list shows the names, and the node to run this on", context.program());
+        Exit::Attention.because(format!("nothing is kept aside on this node{named}; {cure}"))
+    })
+}
