@@ -145,6 +145,10 @@ pub(super) struct Notes {
     /// This primary's oldest WAL, as published for a standby that may need it. Empty means that the cluster may have
     /// lost the published value, which still has to be withdrawn.
     pub published_oldest: Option<String>,
+    /// The standbys' lag, as this node last published it.
+    pub published_lag: String,
+    /// When it did.
+    pub published_lag_ms: u64,
     /// The timeline that this standby follows, confirmed as the cluster's.
     pub followed_timeline: Option<u32>,
     /// Roughly when a monitor last found the instance running.
@@ -362,6 +366,7 @@ impl SlotNotes {
 impl Notes {
     /// Makes this node publish everything again, because the cluster may have lost it.
     pub(crate) fn publish_all_again(&mut self) {
+        self.published_lag.clear();
         (self.published_timeline, self.about_published) = (None, false);
         self.published_oldest = self.published_oldest.take().map(|_| String::new());
         (self.state_shown, self.slots.published) = (None, None);

@@ -29,6 +29,7 @@
 //! | `-ledger` | [`super::promotions`] | it is neither shown nor replaced: promotions are not entered |
 //! | `-handover`, `-intent` | [`super::handover`] | ignored: the entry in the ledger says less |
 //! | `-kept` | [`super::kept`] | it is not shown; its node replaces it |
+//! | `-lag` | [`super::lag`] | it is not shown |
 //! | `-request` | [`super::retry`] | it is not obeyed |
 //! | `-ring` | [`super::claim`] | only its writer reads it |
 //! | `-blind` | [`super::blind`] | every format is valid: only a change of the value counts |

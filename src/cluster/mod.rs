@@ -2,8 +2,6 @@
 //!
 //! It owns the format of every text that agents exchange; [`formats`] lists them, with the rules for other versions.
 
-pub mod kept;
-pub mod retry;
 pub mod about;
 pub mod attributes;
 pub mod ballots;
@@ -15,6 +13,8 @@ pub mod formats;
 pub mod handover;
 pub mod here;
 pub mod hold;
+pub mod kept;
+pub mod lag;
 pub mod ledger;
 pub mod members;
 pub mod moves;
@@ -25,6 +25,7 @@ pub mod preference;
 pub mod promotions;
 pub mod record;
 pub mod reserved;
+pub mod retry;
 pub mod scheduler;
 pub mod scores;
 pub mod state;
@@ -52,6 +53,7 @@ const WORDS: &[&str] = &[
     "intent",
     "kept",
     "lacks",
+    "lag",
     "ledger",
     "left",
     "oldest",

@@ -6,6 +6,7 @@ pub mod condition;
 pub mod degraded;
 pub mod election;
 pub mod follow;
+pub mod lag;
 pub mod lifecycle;
 pub mod login;
 pub mod overview;

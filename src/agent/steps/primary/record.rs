@@ -3,18 +3,19 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::agent::notes::{Notebook, Notes};
+use crate::agent::notes::{Notebook, Notes, time_since};
 use crate::agent::steps::checks::Checks;
 use crate::agent::steps::primary::chronicle::Chronicle;
-use crate::cluster::{Cluster, finish, oldest, record};
+use crate::cluster::{Cluster, finish, lag, oldest, record};
 use crate::instance::files::control;
 use crate::instance::server::{archiver, standbys};
 use crate::instance::wal::timelines;
 use crate::instance::{Instance, Sending, Session};
 use crate::ocf::Request;
 use crate::policy::election::durable::Durable;
+use crate::policy::lag::{Lag, is_due};
 use crate::survey::node::Node;
-use crate::sys::{Deadline, Running};
+use crate::sys::{Deadline, Running, ms_since_boot};
 use crate::types::{Failure, Record, Stored, Timeline};
 
 /// Publishes this primary's timeline and oldest WAL.
@@ -143,6 +144,17 @@ impl<'a> Publisher<'a> {
         match finish(oldest::begin_publishing(self.cluster, Some(&oldest)), deadline) {
             Ok(()) => self.notes.save(&Notes { published_oldest: Some(oldest), ..before.clone() }, &before),
             Err(error) => log::warn!("the oldest WAL was not published: {error}"),
+        }
+    }
+
+    /// Publishes the standbys' lag if that is due. After a failure the next monitor tries again.
+    pub(crate) fn publish_lag(&self, lags: &[Lag], before: &Notes, deadline: Deadline) {
+        if !is_due(&lag::parse(&before.published_lag), time_since(before.published_lag_ms), lags) {
+            return;
+        }
+        let text = lag::text(lags);
+        if lag::publish(self.cluster, &text, deadline.at_most(Duration::from_millis(500))).is_ok() {
+            self.notes.change(|notes| (notes.published_lag, notes.published_lag_ms) = (text, ms_since_boot()));
         }
     }
 

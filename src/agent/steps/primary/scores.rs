@@ -19,6 +19,7 @@ use crate::policy::election::followers::{
     count_streaming, expected, is_starting, publishes_oldest_wal, switches_segment,
 };
 use crate::policy::election::scores::{Connected, Plan, View, plan};
+use crate::policy::lag;
 use crate::policy::lifecycle::elsewhere::{ALL, CLOSE};
 use crate::policy::lifecycle::flush::{HANGS, Seen, since};
 use crate::survey::node::Node;
@@ -123,6 +124,7 @@ impl<'a> Scoring<'a> {
         if switches_segment(&connected, before.waits_at_start, running) {
             self.publisher.leave_first_segment(session, sending.timeline, deadline);
         }
+        self.publisher.publish_lag(&lag::bounds(&connected, sending.end), &before, deadline);
         written.map(|()| Condition::of_primary(count_streaming(&expected, &connected), expected.len()))
     }
 

@@ -1,0 +1,67 @@
+//! How far behind are the standbys, for those who may not ask the servers, and when does the primary say so again?
+//!
+//! It publishes upper bounds: 16 MB, 64 MB, 256 MB and so on. Ordinary load stays below the first. A bound that is
+//! exceeded is raised at once, but one is lowered only after [`REST`], so a lag that swings costs few programs.
+
+use std::time::Duration;
+
+use super::election::scores::Connected;
+use crate::types::{Lsn, NodeName};
+
+/// The lowest bound: one WAL segment of the usual size.
+pub const LOWEST: u64 = 16 << 20;
+
+/// For how long bounds that still hold are left alone.
+pub const REST: Duration = Duration::from_secs(60);
+
+/// The bounds for one standby, in bytes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lag {
+    /// The standby.
+    pub node: NodeName,
+    /// It lacks less of the primary's WAL than this.
+    pub behind: u64,
+    /// It has less than this to replay.
+    pub unreplayed: u64,
+}
+
+/// The bounds for the standbys whose positions a primary sees.
+#[must_use]
+pub fn bounds(connected: &[Connected], end: Lsn) -> Vec<Lag> {
+    let lag = |standby: &Connected| {
+        let (behind, unreplayed) =
+            (end.bytes_beyond(standby.flushed?), standby.flushed?.bytes_beyond(standby.replayed?));
+        Some(Lag { node: standby.name.clone(), behind: bound(behind), unreplayed: bound(unreplayed) })
+    };
+    connected.iter().filter_map(lag).collect()
+}
+
+fn bound(bytes: u64) -> u64 {
+    std::iter::successors(Some(LOWEST), |bound| bound.checked_mul(4)).find(|bound| bytes < *bound).unwrap_or(u64::MAX)
+}
+
+/// Whether the bounds that were `published` so long ago are replaced.
+#[must_use]
+pub fn is_due(published: &[Lag], age: Duration, now: &[Lag]) -> bool {
+    let stands = |old: &Lag, new: &Lag| match age < REST {
+        true => old.node == new.node && old.behind >= new.behind && old.unreplayed >= new.unreplayed,
+        false => old == new,
+    };
+    published.len() != now.len() || !now.iter().all(|new| published.iter().any(|old| stands(old, new)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bound_is_raised_at_once_and_lowered_late() {
+        let lag = |mb: u64| [Lag { node: "a".parse().unwrap(), behind: LOWEST, unreplayed: bound(mb << 20) }];
+        for (before, seconds, now, expected) in
+            [(0, 600, 15, false), (15, 0, 16, true), (16, 600, 63, false), (16, 59, 0, false), (16, 60, 0, true)]
+        {
+            assert_eq!(is_due(&lag(before), Duration::from_secs(seconds), &lag(now)), expected, "{before} to {now}");
+        }
+        assert!(is_due(&lag(0), Duration::ZERO, &[]) && !is_due(&[], REST, &[]));
+    }
+}
