@@ -100,7 +100,9 @@ impl Cib {
         MemoryFile::with(&self.root.to_string()).map_err(|cause| tool.not_started(cause))
     }
 
-    fn template(&self, primitive: &Element) -> Option<&Element> {
+    /// The template that a primitive is made from.
+    #[must_use]
+    pub fn template(&self, primitive: &Element) -> Option<&Element> {
         let templates = self.root.at("configuration/resources/template");
         templates.into_iter().find(|template| template.get("id") == primitive.get("template"))
     }
@@ -119,6 +121,7 @@ impl Cib {
             role: role(op.get("role")),
             interval: parse_span(op.get("interval")).unwrap_or_default(),
             timeout: timeout.as_deref().and_then(parse_span),
+            options: pairs(&Vec::from_iter(&op.children)).into_iter().chain(op.attributes().to_vec()).into_map(),
         }
     }
 

@@ -22,12 +22,11 @@
 
 use roxmltree::Document;
 
-use super::xml::is_true;
 use super::{Cluster, ClusterError, ballots, bounded, claim, formats, record};
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::durable::Durable;
 use crate::sys::{Deadline, Program, Running, now};
-use crate::types::{Moment, NodeName, Position, Stored, SystemId, Timeline};
+use crate::types::{Moment, NodeName, Position, Stored, SystemId, Timeline, is_true};
 
 /// Stands in place of the time in a final position that was given up.
 const GIVEN_UP: &str = "given-up";

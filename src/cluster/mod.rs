@@ -9,6 +9,7 @@ pub mod blind;
 pub mod cib;
 pub mod claim;
 pub mod commands;
+pub mod corosync;
 pub mod formats;
 pub mod handover;
 pub mod here;

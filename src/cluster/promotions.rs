@@ -10,11 +10,10 @@ use roxmltree::{Document, Node};
 
 use super::formats::{free_text, newer_version};
 use super::record::{property_words, property_xml, record_name, set_name, write_properties};
-use super::xml::is_true;
 use super::{Cluster, ClusterError, bounded};
 use crate::policy::succession::Causes;
 use crate::sys::{Deadline, Program};
-use crate::types::{NodeName, Promotion, Record, Succession, Versioned};
+use crate::types::{NodeName, Promotion, Record, Succession, Versioned, is_true};
 
 /// The oldest entries are dropped beyond these bounds: every node gets the whole value with each change.
 const MAX_ENTRIES: usize = 40;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::types::for_xml;
+use crate::types::{for_xml, is_true};
 
 /// An element with everything below it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,6 +47,12 @@ impl Element {
     #[must_use]
     pub fn get(&self, name: &str) -> &str {
         self.attributes.iter().find(|(found, _)| found == name).map_or("", |(_, value)| value)
+    }
+
+    /// All attributes, by name and value.
+    #[must_use]
+    pub fn attributes(&self) -> &[(String, String)] {
+        &self.attributes
     }
 
     /// Whether an attribute is true.
@@ -96,12 +102,6 @@ impl fmt::Display for Element {
         self.children.iter().try_for_each(|child| child.fmt(f))?;
         write!(f, "</{}>", self.tag)
     }
-}
-
-/// As `crm_str_to_boolean` in Pacemaker's strings.c.
-#[must_use]
-pub fn is_true(value: &str) -> bool {
-    ["true", "on", "yes", "y", "1"].iter().any(|word| value.eq_ignore_ascii_case(word))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 //! The modules are layers, and each uses only those before it: [`files`], [`process`], [`wal`], [`server`], [`rejoin`],
 //! [`position`]. [`peer`] and [`portrait`] use its credentials to ask the servers of other nodes.
 
+pub mod checkup;
 pub mod files;
 pub mod peer;
 pub mod portrait;

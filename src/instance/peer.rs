@@ -12,8 +12,9 @@ use super::process::environment;
 use super::rejoin::{passfile, source};
 use super::server::{connect, upstream};
 use crate::policy::follow::{redirected, wanted};
+use crate::policy::overview::definition::Pairs;
 use crate::sys::{Deadline, Program, ProgramError};
-use crate::types::{Conninfo, Follow, span};
+use crate::types::{Conninfo, Follow, Gather, span};
 
 /// The time limit for resolving a host name.
 const LOOKUP: Duration = Duration::from_secs(2);
@@ -38,6 +39,12 @@ pub struct Route(Conninfo);
 pub struct Answer(Vec<(String, String)>);
 
 impl Answer {
+    /// The last value of each column.
+    #[must_use]
+    pub fn into_pairs(self) -> Pairs {
+        self.0.into_iter().into_map()
+    }
+
     /// The values of a column in all rows. Null is empty.
     #[must_use]
     pub fn all(&self, column: &str) -> Vec<&str> {
@@ -89,6 +96,12 @@ impl Route {
     #[must_use]
     pub fn to(&self, instance: &Instance, host: &str, deadline: Deadline) -> Self {
         Route(conninfo_to(instance, &self.0, host, deadline))
+    }
+
+    /// The same, but no password is looked up.
+    #[must_use]
+    pub fn without_passfile(&self) -> Self {
+        Route(self.0.with("passfile", "/dev/null/none"))
     }
 
     /// Runs the statements over the first of these kinds of connection that the server accepts. A statement that fails

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::environment::Environment;
 use super::notification::Notification;
 use crate::parameters::Parameters;
-use crate::types::{NodeName, ParseNodeNameError};
+use crate::types::{NodeName, ParseNodeNameError, is_true};
 
 /// What Pacemaker passes about the operation itself.
 #[derive(Clone, Debug)]
@@ -60,11 +60,6 @@ impl Meta {
 fn api_version(environment: &Environment) -> (u32, u32) {
     let part = |name| environment.get(name).and_then(|text| text.parse().ok()).unwrap_or(0);
     (part("OCF_RA_VERSION_MAJOR"), part("OCF_RA_VERSION_MINOR"))
-}
-
-/// Pacemaker's words for true (`crm_str_to_boolean`).
-fn is_true(text: &str) -> bool {
-    ["true", "on", "yes", "y", "1"].iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
 /// Everything that an action was given.

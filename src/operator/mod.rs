@@ -2,6 +2,7 @@
 
 pub mod abandon;
 pub mod context;
+pub mod doctor;
 pub mod error;
 pub mod explain;
 pub mod history;
@@ -62,6 +63,7 @@ pub enum Caller {
 pub enum Command {
     Status(status::Arguments),
     Explain(explain::Arguments),
+    Doctor(doctor::Arguments),
     Switchover(switchover::Arguments),
     Pause(pause::PauseArguments),
     Resume(pause::ResumeArguments),
@@ -75,6 +77,7 @@ impl Command {
         match self {
             Command::Status(arguments) => status::run(options, arguments),
             Command::Explain(arguments) => explain::run(options, arguments),
+            Command::Doctor(arguments) => doctor::run(options, arguments),
             Command::Switchover(arguments) => switchover::run(options, arguments),
             Command::Pause(arguments) => pause::pause(options, arguments),
             Command::Resume(arguments) => pause::resume(options, arguments),

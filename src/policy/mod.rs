@@ -4,6 +4,7 @@
 pub mod change;
 pub mod condition;
 pub mod degraded;
+pub mod doctor;
 pub mod election;
 pub mod follow;
 pub mod lag;

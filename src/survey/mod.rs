@@ -5,6 +5,7 @@
 
 pub mod advice;
 pub mod directory;
+pub mod doctor;
 pub mod election;
 pub mod fact;
 pub mod ledger;

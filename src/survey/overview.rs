@@ -58,12 +58,38 @@ pub fn ask(
     statements: &[String],
     deadline: Deadline,
 ) -> Vec<(NodeName, Result<Answer, Silence>)> {
+    ask_by(Way::Any, overview, members, statements, deadline)
+}
+
+/// How a server is reached.
+#[derive(Clone, Copy, Debug)]
+pub enum Way {
+    /// However it can be.
+    Any,
+    /// Only by this kind of connection and with this node's credentials for replication, even if it is the local one.
+    AsStandby(&'static str),
+}
+
+/// Like [`ask`], in the given way.
+#[must_use]
+pub fn ask_by(
+    way: Way,
+    overview: &Overview,
+    members: &[&Member],
+    statements: &[String],
+    deadline: Deadline,
+) -> Vec<(NodeName, Result<Answer, Silence>)> {
     let begin = |member: &&Member| {
         let (sender, receiver) = mpsc::channel();
-        let host = (overview.here.as_ref() != Some(&member.name)).then(|| member.address.clone());
+        let (host, kinds) = match way {
+            Way::Any if overview.here.as_ref() == Some(&member.name) => (None, vec![BOTH, SQL]),
+            Way::Any => (Some(member.address.clone()), vec![BOTH, PHYSICAL, SQL]),
+            Way::AsStandby(kind) => (Some(member.address.clone()), vec![kind]),
+        };
         let (source, definition, statements) = (overview.source, overview.definition.clone(), statements.to_vec());
-        let work =
-            move || sender.send(instance(source, &definition).and_then(|it| one(&it, host, &statements, deadline)));
+        let ask =
+            move |it| route(&it, host, deadline)?.ask(&it, &kinds, &statements, deadline).map_err(Silence::NoAnswer);
+        let work = move || sender.send(instance(source, &definition).and_then(ask));
         let _ = std::thread::Builder::new().spawn(work);
         (member.name.clone(), receiver)
     };
@@ -89,11 +115,9 @@ pub fn instance(source: Source, definition: &Definition) -> Result<Instance, Sil
     Err(Silence::NotAsked(why.to_owned()))
 }
 
-fn one(instance: &Instance, host: Option<String>, statements: &[String], limit: Deadline) -> Result<Answer, Silence> {
-    let Some(host) = host else {
-        let route = Route::local(instance).ok_or_else(|| Silence::NoAnswer("the server does not run".to_owned()))?;
-        return route.ask(instance, &[BOTH, SQL], statements, limit).map_err(Silence::NoAnswer);
-    };
-    let route = Route::upstream(instance, limit).map_err(Silence::NotAsked)?.to(instance, &host, limit);
-    route.ask(instance, &[BOTH, PHYSICAL, SQL], statements, limit).map_err(Silence::NoAnswer)
+fn route(instance: &Instance, host: Option<String>, limit: Deadline) -> Result<Route, Silence> {
+    match host {
+        Some(host) => Ok(Route::upstream(instance, limit).map_err(Silence::NotAsked)?.to(instance, &host, limit)),
+        None => Route::local(instance).ok_or_else(|| Silence::NoAnswer("the server does not run".to_owned())),
+    }
 }

@@ -18,6 +18,12 @@ pub fn excerpt(text: &str) -> String {
     text.chars().take(40).flat_map(char::escape_default).collect()
 }
 
+/// As `crm_str_to_boolean` in Pacemaker's strings.c.
+#[must_use]
+pub fn is_true(value: &str) -> bool {
+    ["true", "on", "yes", "y", "1"].iter().any(|word| value.eq_ignore_ascii_case(word))
+}
+
 /// FNV-1a. Unlike the standard library's hash, it is the same on every node and in every version of the agent.
 #[must_use]
 pub fn stable_hash(text: &str) -> u64 {
@@ -29,5 +35,5 @@ pub fn stable_hash(text: &str) -> u64 {
 #[must_use]
 pub fn for_shell(text: &str) -> String {
     let is_plain = !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:=,@".contains(c));
-    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', "'\\''")) }
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r#"'"'"'"#)) }
 }

@@ -56,6 +56,8 @@ pub struct Operation {
     pub interval: Duration,
     /// Its own timeout, else that of `op_defaults`; `None` for Pacemaker's default or an unknown notation.
     pub timeout: Option<Duration>,
+    /// All its attributes as they are written, nested ones included.
+    pub options: Pairs,
 }
 
 /// A location constraint that is meant to be temporary.

@@ -8,6 +8,7 @@ mod cib;
 pub(crate) mod client;
 mod commits;
 mod constraints;
+pub(crate) mod doctor;
 pub(crate) mod evidence;
 mod expectations;
 pub(crate) mod full_strength;

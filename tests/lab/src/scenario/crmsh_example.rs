@@ -7,5 +7,6 @@ use crate::harness::Lab;
 pub(super) const EXAMPLE: &str = "three-nodes-vip-crmsh";
 
 pub(super) fn crmsh_example(lab: &Lab) -> Verdict {
+    lab.assert_doctor_is_content()?;
     switchover_and_back(lab)
 }

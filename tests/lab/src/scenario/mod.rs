@@ -108,6 +108,7 @@ const fn long_scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenari
 pub(crate) const ALL: &[Scenario] = &[
     scenario("cold_start", cold_start::cold_start),
     scenario("switchover_and_back", switchover_and_back::switchover_and_back),
+    scenario("doctor_accepts_the_example", operator::doctor::doctor_accepts_the_example),
     scenario("address_after_a_plan_given_up", address_after_a_plan_given_up::address_after_a_plan_given_up),
     scenario("sigkill_of_the_primarys_processes", sigkill_of_the_primarys_processes::sigkill_of_the_primarys_processes),
     scenario("power_loss_of_the_primarys_node", power_loss_of_the_primarys_node::power_loss_of_the_primarys_node),
@@ -335,6 +336,12 @@ pub(crate) const ALL: &[Scenario] = &[
         fresh: true,
         ..long_scenario("sync_monitor_costs_what_it_did", sync::cost::monitor_costs_what_it_did)
     },
+    Scenario {
+        fresh: true,
+        ..long_scenario("doctor_in_a_failing_cluster", operator::doctor::doctor_in_a_failing_cluster)
+    },
+    Scenario { fresh: true, ..long_scenario("doctor_cures_the_cluster", operator::doctor::doctor_cures_the_cluster) },
+    Scenario { fresh: true, ..long_scenario("doctor_cures_postgresql", operator::doctor::doctor_cures_postgresql) },
     Scenario {
         nodes: Some(readme_from_bare_machines::NODES),
         bare: true,

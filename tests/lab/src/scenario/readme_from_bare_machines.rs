@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::Verdict;
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::harness::Lab;
+use crate::harness::doctor::DOCTOR;
 use crate::paths;
 
 pub(super) const NODES: &[&str] = &["srv1", "srv2", "srv3"];
@@ -41,6 +42,7 @@ pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
 
     client.stop()?.assert_nothing_lost()?;
     assert_role_may_rewind(lab)?;
+    ask_the_doctor(lab)?;
     lab.assert_no_failures()
 }
 
@@ -127,4 +129,11 @@ mod tests {
         }
         assert!(steps("# On srv1: this\ntrue\n\nfalse\n").is_err());
     }
+}
+
+/// The cure for the token needs pcsd, which only this cluster has.
+fn ask_the_doctor(lab: &Lab) -> Result<()> {
+    lab.expect("srv1", &format!("pgbaton {DOCTOR} --strict"), &[0])?;
+    lab.expect("srv1", "pcs cluster config update totem token=5000", &[0])?;
+    lab.cure("srv1", &["note token with token=5000 a lost node costs 12 s"])
 }

@@ -7,6 +7,7 @@ use crate::harness::{Client, Lab};
 pub(super) const EXAMPLE: &str = "three-nodes-without-vip";
 
 pub(super) fn three_nodes_without_vip(lab: &Lab) -> Verdict {
+    lab.assert_doctor_is_content()?;
     lab.use_synchronous_commit()?;
     let (first, second) = (lab.primary()?, lab.a_standby()?);
     lab.assert_all_follow(&first)?;

@@ -10,6 +10,8 @@ pub(super) const EXAMPLE: &str = "two-nodes-qdevice";
 const RETURN_LIMIT: Duration = Duration::from_secs(90);
 
 pub(super) fn two_nodes_with_a_quorum_device(lab: &Lab) -> Verdict {
+    lab.assert_doctor_is_content()?;
+    lab.wait_for_grade("srv1", &["two-nodes", "quorum-device"], "ok")?;
     lab.use_synchronous_commit()?;
     let old = lab.primary()?;
     let client = lab.writing_client()?;

@@ -1,0 +1,59 @@
+//! What `doctor` asks any node's server. None of it needs a privilege, and each statement gives one row.
+
+use crate::policy::lifecycle::raised::SIZES;
+
+/// The settings, each with the first version that has it. `SHOW` works on a physical replication connection, too.
+const SETTINGS: [(&str, u32); 12] = [
+    ("archive_mode", 12),
+    ("data_checksums", 12),
+    ("full_page_writes", 12),
+    ("hot_standby_feedback", 12),
+    ("max_slot_wal_keep_size", 13),
+    ("restart_after_crash", 12),
+    ("sync_replication_slots", 17),
+    ("synchronized_standby_slots", 17),
+    ("synchronous_commit", 12),
+    ("wal_log_hints", 12),
+    ("wal_receiver_status_interval", 12),
+    ("wal_retrieve_retry_interval", 12),
+];
+
+/// The statistics outlast a demotion, and the archiver does not.
+const ARCHIVER: &str = "select case when last_failed_time > greatest(last_archived_time, pg_postmaster_start_time()) \
+     then last_failed_wal end as unarchived from pg_stat_archiver";
+
+/// `failover` exists from version 17 on. A standby's copy is temporary until it can be used.
+const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where lasts) as failover_slots, \
+     string_agg(name, ', ' order by name) filter (where lasts is not true) as local_slots \
+     from (select slot_name::text as name, to_jsonb(slot) ->> 'failover' = 'true' as lasts \
+     from pg_replication_slots slot where slot_type = 'logical' and not temporary) as slots";
+
+/// The rights that `pg_rewind` needs and this role lacks, as `GRANT` names them.
+pub const REWIND_RIGHTS: &str = "select quote_ident(current_user) as role, string_agg(name, ', ') as denied from (\
+     select 'EXECUTE ON FUNCTION ' || it as name from unnest(array['pg_ls_dir(text,bool,bool)', 'pg_stat_file(text,bool)', \
+     'pg_read_binary_file(text)', 'pg_read_binary_file(text,int8,int8,bool)']) as it \
+     where not has_function_privilege(it, 'execute') union all \
+     select 'TEMP ON DATABASE ' || quote_ident(current_database()) where current_setting('server_version_num')::int < 140000 \
+     and not has_database_privilege(current_database(), 'temp')) as rights";
+
+/// The statements that a server of this major version understands.
+#[must_use]
+pub fn statements(version: u32) -> Vec<String> {
+    let names = SETTINGS.iter().filter(|(_, since)| *since <= version).map(|(name, _)| name).chain(&SIZES);
+    names
+        .map(|name| format!("SHOW {name}"))
+        .chain([ARCHIVER.to_owned(), SLOTS.to_owned(), checkpoint(version)])
+        .collect()
+}
+
+/// What an average checkpoint has written, and how long it has synced.
+fn checkpoint(version: u32) -> String {
+    let totals = match version {
+        17.. => "num_timed + num_requested, buffers_written, sync_time from pg_stat_checkpointer",
+        _ => "checkpoints_timed + checkpoints_req, buffers_checkpoint, checkpoint_sync_time from pg_stat_bgwriter",
+    };
+    format!(
+        "select buffers / nullif(made, 0) * current_setting('block_size')::int as checkpoint_bytes, \
+         ms::bigint / nullif(made, 0) as checkpoint_sync_ms from (select {totals}) as totals (made, buffers, ms)"
+    )
+}

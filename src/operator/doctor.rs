@@ -1,0 +1,110 @@
+//! `pgbaton doctor`: what is wrong with the setup, and how to cure it.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::context::Context;
+use super::error::{Exit, Outcome};
+use super::options::Options;
+use super::output::{Output, Tone, object, text};
+use crate::ocf::ADVISED;
+use crate::policy::doctor::checks::{ALL, Check, Report, examine};
+use crate::policy::doctor::sheet::{Finding, Grade};
+use crate::survey::doctor::gather;
+use crate::types::{excerpt, listed};
+
+/// Check PostgreSQL, Pacemaker, Corosync, fencing and systemd; changes nothing
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton doctor --strict --ignore links")]
+pub struct Arguments {
+    /// Exit with 1 on a warning, too
+    #[arg(long)]
+    strict: bool,
+    /// Leave out this check; pgbaton-doctor(7) lists them
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
+    ignore: Vec<String>,
+}
+
+/// The grades of findings, gravest first, and how they are shown.
+const SHOWN: [(Grade, &str, Tone); 3] =
+    [(Grade::Error, "ERROR", Tone::Error), (Grade::Warning, "warn", Tone::Warning), (Grade::Note, "note", Tone::Plain)];
+
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    if let Some(id) = arguments.ignore.iter().find(|id| ALL.iter().all(|check| check.id != *id)) {
+        return Err(Exit::Usage.because(format!("there is no check '{}'; pgbaton-doctor(7) lists them", excerpt(id))));
+    }
+    let deadline = options.deadline(9);
+    let context = Context::to_look(options, deadline)?;
+    let overview = context.overview(deadline.at_most(deadline.remaining() / 2))?;
+    let advised = ADVISED.iter().map(|it| (it.action, Duration::from_secs(it.timeout.into()))).collect();
+    let facts = gather::facts(&context.snapshot.cib, overview, context.program(), advised, deadline);
+    let reports = examine(&facts, &arguments.ignore);
+    if options.json {
+        context.json("doctor", json(&reports));
+    } else {
+        print(context.out, &reports);
+        let nodes = facts.overview.status.members.iter().map(|member| &member.name);
+        let others = listed(nodes.filter(|node| Some(*node) != facts.overview.here.as_ref()), ", ");
+        if !others.is_empty() {
+            context.out.say(&format!("For the files, connections and systemd of {others}: run it there."));
+        }
+    }
+    let failing = if arguments.strict { Grade::Warning } else { Grade::Error };
+    Ok(context.shown(if reports.iter().any(|report| report.grade >= failing) { Exit::Attention } else { Exit::Done }))
+}
+
+fn findings(reports: &[Report], grade: Grade) -> Vec<(&Check, &Finding)> {
+    let all = reports.iter().flat_map(|report| report.findings.iter().map(|finding| (report.check, finding)));
+    all.filter(|(_, finding)| finding.grade == grade).collect()
+}
+
+fn print(out: Output, reports: &[Report]) {
+    for (grade, word, tone) in SHOWN {
+        for (check, finding) in findings(reports, grade) {
+            out.labelled(tone, &format!("{word:7}{:18}", check.id), &finding.found);
+            finding.cure.iter().for_each(|cure| out.command("         cure: ", cure));
+        }
+    }
+    let mut unchecked = findings(reports, Grade::Unchecked);
+    while let Some(why) = unchecked.first().map(|&(_, finding)| &finding.found) {
+        let ids: Vec<_> = unchecked.iter().filter(|(_, it)| it.found == *why).map(|(check, _)| check.id).collect();
+        out.labelled(Tone::Plain, &format!("{:7}{:18}", "?", "not checked"), &format!("{why} ({})", ids.join(", ")));
+        unchecked.retain(|(_, it)| it.found != *why);
+    }
+    out.say(&summary(reports));
+}
+
+/// `2 errors, 1 warning, 0 notes; checks: 31 ok, 3 unchecked`
+fn summary(reports: &[Report]) -> String {
+    let found = SHOWN.map(|(grade, ..)| match findings(reports, grade).len() {
+        1 => format!("1 {}", grade.word()),
+        count => format!("{count} {}s", grade.word()),
+    });
+    let count = |grade| reports.iter().filter(|report| report.grade == grade).count();
+    let others = [Grade::Unchecked, Grade::Inapplicable, Grade::Ignored].into_iter().filter(|grade| count(*grade) > 0);
+    let others: String = others.map(|grade| format!(", {} {}", count(grade), grade.word())).collect();
+    format!("{}; checks: {} ok{others}", found.join(", "), count(Grade::Ok))
+}
+
+fn json(reports: &[Report]) -> Value {
+    let finding = |it: &Finding| {
+        object(vec![
+            ("grade", it.grade.word().into()),
+            ("found", it.found.as_str().into()),
+            ("cure", text(it.cure.as_ref())),
+        ])
+    };
+    let check = |Report { check, grade, findings }: &Report| {
+        object(vec![
+            ("id", check.id.into()),
+            ("wanted", check.wanted.into()),
+            ("local", check.is_local.into()),
+            ("grade", grade.word().into()),
+            ("findings", Value::Array(findings.iter().map(finding).collect())),
+        ])
+    };
+    let count = |grade| Value::from(findings(reports, grade).len());
+    let checks = Value::Array(reports.iter().map(check).collect());
+    object(vec![("errors", count(Grade::Error)), ("warnings", count(Grade::Warning)), ("checks", checks)])
+}

@@ -1,0 +1,105 @@
+//! The list of checks.
+
+use super::facts::Facts;
+use super::sheet::{Checked, Finding, Grade, Sheet, Skip};
+use super::{corosync, fencing, node, operations, pacemaker, postgresql, replication, systemd};
+
+type Rule = fn(&Facts, &mut Sheet) -> Checked;
+
+/// One question about the setup.
+#[derive(Debug)]
+pub struct Check {
+    /// Its name. Scripts depend on it, so it never changes.
+    pub id: &'static str,
+    /// What passes it.
+    pub wanted: &'static str,
+    /// Whether it speaks only for the node that it runs on.
+    pub is_local: bool,
+    rule: Rule,
+}
+
+const fn global(id: &'static str, rule: Rule, wanted: &'static str) -> Check {
+    Check { id, wanted, is_local: false, rule }
+}
+
+const fn local(id: &'static str, rule: Rule, wanted: &'static str) -> Check {
+    Check { id, wanted, is_local: true, rule }
+}
+
+/// Every check, in the order of the manual page.
+pub static ALL: &[Check] = &[
+    global("versions", postgresql::versions, "one version of PostgreSQL"),
+    global("standby-settings", postgresql::standby_settings, "the five standby settings equal on all nodes"),
+    global("rewindable", postgresql::rewindable, "checksums or wal_log_hints, and full_page_writes"),
+    global("slot-bound", postgresql::slot_bound, "a max_slot_wal_keep_size"),
+    global("archiver", postgresql::archiver, "a working archiver on all nodes, or on none"),
+    global("slot-sync", postgresql::slot_sync, "logical slots that survive a failover"),
+    local("instance", node::instance, "an instance that validate-all accepts"),
+    local("agent-login", node::login, "a login for the agent, without a password"),
+    local("upstream", node::upstream, "a primary_conninfo that finds any primary"),
+    local("replication", replication::to_others, "a replication connection to every other node"),
+    local("self-replication", replication::to_itself, "no replication connection to the node itself"),
+    local("rewind-rights", replication::rewind_rights, "the login and rights that pg_rewind needs"),
+    local("rejoin", node::rejoin, "the programs and the directory for a rejoin"),
+    global("sync-standbys", postgresql::sync_standbys, "enough nodes for sync_standbys"),
+    global("sync-commit", postgresql::sync_commit, "synchronous_commit on, or remote_apply"),
+    global("sync-intervals", postgresql::sync_intervals, "standbys that reconnect within a second"),
+    global("crash-restart", postgresql::restart_after_crash, "restart_after_crash off"),
+    global("parameters", node::parameters, "well-formed parameters"),
+    global("clone", pacemaker::clone, "promotable=true, notify=true and promoted-max=1"),
+    global("monitors", operations::monitors, "a monitor for each role, at different intervals"),
+    global("timeouts", operations::timeouts, "at least the advised timeouts"),
+    global("reload-timeout", operations::reload_timeout, "at least the advised timeout for reload-agent"),
+    global("stop-timeout", operations::stop_timeout, "time for a shutdown checkpoint"),
+    global("durations", operations::durations, "actions that take at most half their timeout"),
+    global("start-failure", pacemaker::start_failure, "start-failure-is-fatal=false"),
+    global("thresholds", pacemaker::thresholds, "a migration-threshold above 1, and a failure-timeout"),
+    global("constraints", pacemaker::leftovers, "no constraint left by a move or ban"),
+    global("address-order", pacemaker::orders, "asymmetrical orders, optional after the demotion"),
+    global("failed-actions", pacemaker::failed_actions, "no failed action"),
+    global("maintenance", pacemaker::maintenance, "a managed resource on all nodes"),
+    global("quorum", pacemaker::quorum, "quorum, and no writes without it"),
+    global("record", pacemaker::record, "readable entries of pgbaton in the CIB"),
+    global("token", corosync::token, "a token as short as the machines allow"),
+    global("two-nodes", corosync::two_nodes, "a quorum device, or two_node with a fencing delay"),
+    local("quorum-device", corosync::quorum_device, "a quorum device that votes"),
+    local("links", corosync::links, "two links, both up"),
+    global("fencing", fencing::enabled, "stonith-enabled=true"),
+    global("fence-devices", fencing::devices, "a fence device for every node"),
+    global("fence-monitors", fencing::monitors, "fence devices whose monitors succeed"),
+    local("watchdog", fencing::watchdog, "a stonith-watchdog-timeout of twice SBD's"),
+    local("systemd", systemd::units, "Pacemaker started at boot, and PostgreSQL not"),
+    local("socket-directory", systemd::socket_directory, "a socket directory that is created at boot"),
+    local("memory", systemd::memory, "no memory limit for Pacemaker, and OOMPolicy=continue"),
+];
+
+/// How a check has ended.
+#[derive(Debug)]
+pub struct Report {
+    /// The check.
+    pub check: &'static Check,
+    /// The grade of its gravest finding.
+    pub grade: Grade,
+    /// What it has found, and what it could not look at.
+    pub findings: Vec<Finding>,
+}
+
+/// Makes all checks but the `ignored` ones.
+#[must_use]
+pub fn examine(facts: &Facts, ignored: &[String]) -> Vec<Report> {
+    let report = |check: &'static Check| {
+        let mut sheet = Sheet::default();
+        let at_best = match ignored.iter().all(|id| id != check.id).then(|| (check.rule)(facts, &mut sheet)) {
+            None => Grade::Ignored,
+            Some(Ok(())) => Grade::Ok,
+            Some(Err(Skip::Inapplicable)) => Grade::Inapplicable,
+            Some(Err(Skip::Unknown(why))) => sheet.add(Grade::Unchecked, why).grade,
+        };
+        Report {
+            check,
+            grade: sheet.0.iter().map(|finding| finding.grade).fold(at_best, Grade::max),
+            findings: sheet.0,
+        }
+    };
+    ALL.iter().map(report).collect()
+}

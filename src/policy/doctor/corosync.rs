@@ -1,0 +1,104 @@
+//! Corosync's timing, votes and links.
+
+use std::time::Duration;
+
+use super::facts::{Facts, get};
+use super::sheet::{Checked, Sheet, Skip, only_if};
+use crate::policy::overview::definition::Pairs;
+use crate::types::{parse_span, span};
+
+/// Corosync's default `token` from version 3.1 on, and the shortest that was tried, in milliseconds.
+const DEFAULT_TOKEN: u32 = 3000;
+const SHORT_TOKEN: u32 = 1000;
+
+/// A node is given up after the token timeout and the consensus timeout. Both grow with the number of nodes.
+pub(super) fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let keys = &facts.corosync.as_ref()?.keys;
+    let number = |name| get(keys, name).parse::<u32>().ok();
+    let timeouts = number("runtime.config.totem.token").zip(number("runtime.config.totem.consensus"));
+    let (token, consensus) = timeouts.ok_or_else(|| Skip::Unknown("Corosync does not show its token".to_owned()))?;
+    let configured = number("totem.token").unwrap_or(DEFAULT_TOKEN.min(token));
+    if configured > SHORT_TOKEN {
+        let short = token.saturating_sub(configured) + SHORT_TOKEN;
+        let cost = |token: u32, consensus: u32| span(Duration::from_millis(u64::from(token) + u64::from(consensus)));
+        let (now, then) = (cost(token, consensus), cost(short, number("totem.consensus").unwrap_or(short / 5 * 6)));
+        sheet
+            .note(format!(
+                "with token={configured} a lost node costs {now} before it is even fenced; with token={SHORT_TOKEN} \
+                 that is {then}, but a node that stalls for so long is fenced too"
+            ))
+            .cure(format!("pcs cluster config update totem token={SHORT_TOKEN}"));
+    }
+    Ok(())
+}
+
+pub(super) fn two_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    only_if(facts.overview.status.members.iter().filter(|member| !member.is_remote).count() == 2)?;
+    let keys = &facts.corosync.as_ref()?.keys;
+    if keys.contains_key("quorum.device.model") {
+        return Ok(());
+    }
+    if get(keys, "runtime.votequorum.two_node") != "1" {
+        sheet.error(
+            "two nodes have neither a quorum device nor two_node, so losing one can stop the other; add a device with \
+             pcs quorum device add",
+        );
+    } else if !has_fence_delay(facts) {
+        let resource = facts.resource();
+        sheet
+            .warn("two nodes have neither a quorum device nor a fencing delay: when cut apart, each fences the other")
+            .cure(format!("pcs resource meta {resource} priority=1 && pcs property set priority-fencing-delay=15s"));
+    }
+    Ok(())
+}
+
+fn has_fence_delay(facts: &Facts) -> bool {
+    let is_set = |value: &str| !value.is_empty() && parse_span(value) != Some(Duration::ZERO);
+    let mut values = facts.configuration.devices.iter().flat_map(|device| &device.values);
+    values.any(|(name, value)| name.contains("delay") && is_set(value))
+        || (is_set(facts.property("priority-fencing-delay")) && is_set(facts.meta("priority")))
+}
+
+pub(super) fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let corosync = facts.corosync.as_ref()?;
+    let keys = &corosync.keys;
+    only_if(keys.contains_key("quorum.device.model"))?;
+    if get(keys, "quorum.device.net.algorithm") == "lms" && get(keys, "quorum.wait_for_all") != "1" {
+        sheet.error(
+            "with algorithm=lms, nodes that know nothing of the last primary can get quorum; stop the cluster and run \
+             pcs quorum update wait_for_all=1",
+        );
+    }
+    if !*corosync.device_votes.as_ref()? {
+        sheet.error(format!(
+            "the quorum device gives no vote; check corosync-qdevice here, and corosync-qnetd on {}",
+            get(keys, "quorum.device.net.host")
+        ));
+    }
+    Ok(())
+}
+
+pub(super) fn links(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let corosync = facts.corosync.as_ref()?;
+    let keys = &corosync.keys;
+    if keys.keys().filter(|key| key.starts_with("nodelist.node.0.ring")).count() < 2 {
+        sheet.note(
+            "Corosync has one link, and a node that loses it is fenced; unless it is bonded, see pcs cluster link add",
+        );
+        return Ok(());
+    }
+    let down = corosync.statistics.as_ref()?.iter().filter(|(_, value)| *value == "0");
+    let down = down
+        .filter_map(|(key, _)| key.strip_prefix("stats.knet.node")?.strip_suffix(".connected")?.split_once(".link"));
+    for (id, link) in down.filter(|(id, _)| *id != get(keys, "runtime.votequorum.this_node_id")) {
+        if get(keys, &format!("runtime.members.{id}.status")) == "joined" {
+            sheet.warn(format!("link {link} to {} is down; check that network", name_of(keys, id).unwrap_or(id)));
+        }
+    }
+    Ok(())
+}
+
+fn name_of<'a>(keys: &'a Pairs, id: &str) -> Option<&'a str> {
+    let entry = keys.iter().find_map(|(key, value)| key.strip_suffix(".nodeid").filter(|_| value == id))?;
+    keys.get(&format!("{entry}.name")).map(String::as_str)
+}

@@ -1,0 +1,112 @@
+//! Whether every node can be fenced.
+
+use std::time::Duration;
+
+use super::facts::{Device, Facts, get};
+use super::pacemaker::enter;
+use super::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use crate::types::{for_shell, is_true, parse_span, span};
+
+/// The default of `SBD_WATCHDOG_TIMEOUT`.
+const WATCHDOG: Duration = Duration::from_secs(5);
+
+pub(super) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    const FOUND: &str = "stonith-enabled is false: two primaries can take writes at once";
+    match facts.overview.status.has_fencing {
+        true => {}
+        // Without a device Pacemaker would start nothing any more.
+        false if facts.configuration.devices.is_empty() && !fences_by_watchdog(facts) => {
+            sheet.error(format!("{FOUND}; create fence devices, then set it to true"));
+        }
+        false => sheet.error(FOUND).cure("pcs property set stonith-enabled=true"),
+    }
+    Ok(())
+}
+
+pub(super) fn devices(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for member in facts.overview.status.members.iter().filter(|_| !fences_by_watchdog(facts)) {
+        let node = member.name.as_str();
+        let answers: Vec<_> = facts.configuration.devices.iter().map(|device| can_fence(device, node)).collect();
+        if answers.contains(&Some(true)) {
+            continue;
+        }
+        // A guest node is fenced by stopping its resource.
+        if answers.contains(&None) || member.is_remote {
+            sheet.unchecked(format!("no device lists {node}; ask them with stonith_admin --list {node}"));
+        } else {
+            sheet.error(format!(
+                "no enabled device fences {node}, so nothing is recovered when it is lost; create or enable one with \
+                 pcs stonith"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// `None` if only the device itself knows. See `target_list_type` in Pacemaker's fenced_commands.c.
+fn can_fence(device: &Device, node: &str) -> Option<bool> {
+    let lists = ["pcmk_host_list", "pcmk_host_map"].map(|name| get(&device.values, name));
+    let mut names =
+        lists.iter().flat_map(|list| list.split([' ', '\t', ',', ';'])).filter_map(|it| it.split([':', '=']).next());
+    match get(&device.values, "pcmk_host_check") {
+        "none" => Some(true),
+        "" if lists == ["", ""] => None,
+        "" | "static-list" => Some(names.any(|name| name.eq_ignore_ascii_case(node))),
+        _ => None,
+    }
+}
+
+pub(super) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let (devices, status) = (&facts.configuration.devices, &facts.overview.status);
+    only_if(!devices.is_empty())?;
+    for Device { id, .. } in devices.iter().filter(|device| !device.is_monitored) {
+        sheet
+            .warn(format!("{id} has no monitor: a defect shows only when the device is needed"))
+            .cure(format!("pcs stonith update {} op monitor interval=60s", for_shell(id)));
+    }
+    facts.require_status()?;
+    for Device { id, .. } in devices {
+        status.failures.iter().filter(|it| it.resource == *id).for_each(|it| enter(Grade::Error, it, sheet));
+        if !status.others.iter().any(|(other, node)| other == id && node.is_some()) {
+            sheet.unchecked(format!("{id} is not started anywhere"));
+        }
+    }
+    Ok(())
+}
+
+/// Pacemaker takes a lost node for dead after `stonith-watchdog-timeout`, so its watchdog must have fired by then.
+pub(super) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let timeout = watchdog_timeout(facts);
+    if !is_true(facts.property("have-watchdog")) {
+        let value = timeout.ok_or(Skip::Inapplicable)?;
+        sheet
+            .error(format!("stonith-watchdog-timeout is {value} without SBD, and Pacemaker refuses to run so"))
+            .cure("crm_attribute --name stonith-watchdog-timeout --delete");
+        return Ok(());
+    }
+    let sbd = facts.sbd.as_ref()?;
+    let fires = parse_span(get(sbd, "SBD_WATCHDOG_TIMEOUT")).unwrap_or(WATCHDOG);
+    let (grade, harm) = match timeout.map(parse_span) {
+        None if !get(sbd, "SBD_DEVICE").is_empty() => return Ok(()),
+        None => (Grade::Warning, "SBD without a disk does not count as fencing"),
+        Some(None) => (Grade::Warning, "that is safe only if all nodes have the same"),
+        Some(Some(time)) if time <= fires => (Grade::Error, "a lost primary may still run when the next is promoted"),
+        Some(Some(time)) if time < fires * 2 => (Grade::Warning, "that leaves little margin"),
+        Some(Some(_)) => return Ok(()),
+    };
+    let value = timeout.unwrap_or("0");
+    sheet
+        .add(grade, format!("stonith-watchdog-timeout is {value} and SBD_WATCHDOG_TIMEOUT {}: {harm}", span(fires)))
+        .cure(format!("pcs property set stonith-watchdog-timeout={}", fires.as_secs() * 2));
+    Ok(())
+}
+
+/// `None` if it is off. Pacemaker 3.0.2 has renamed the property.
+fn watchdog_timeout(facts: &Facts) -> Option<&str> {
+    let values = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"].map(|name| facts.property(name));
+    values.into_iter().find(|value| !value.is_empty()).filter(|value| parse_span(value) != Some(Duration::ZERO))
+}
+
+fn fences_by_watchdog(facts: &Facts) -> bool {
+    is_true(facts.property("have-watchdog")) && watchdog_timeout(facts).is_some()
+}

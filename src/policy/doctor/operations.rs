@@ -1,0 +1,135 @@
+//! The resource's operations: their timeouts, and the monitors.
+
+use std::time::Duration;
+
+use super::facts::{Facts, get};
+use super::sheet::{Checked, Grade, Sheet, Skip, modify};
+use crate::policy::lifecycle::stop::{budget, for_shutdown};
+use crate::policy::overview::definition::Operation;
+use crate::types::{Role, for_shell, is_true, parse_span, size, span};
+
+/// Bytes per second. Nothing measures this: checkpoints are slowed down on purpose, and doctor writes nothing.
+const ASSUMED_RATE: u64 = 50 << 20;
+
+pub(super) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for action in ["start", "stop", "promote", "demote", "notify"] {
+        compare_with_advice(facts, action, Duration::ZERO, "", sheet)?;
+    }
+    monitors_of(facts).try_for_each(|op| compare_with_advice(facts, "monitor", op.interval, "", sheet))
+}
+
+pub(super) fn reload_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    compare_with_advice(facts, "reload-agent", Duration::ZERO, ": pgbaton restart has to fit into it", sheet)
+}
+
+fn compare_with_advice(facts: &Facts, action: &str, interval: Duration, why: &str, sheet: &mut Sheet) -> Checked {
+    let timeout = timeout(facts, action, interval)?;
+    if let Some((_, advised)) = facts.advised.iter().find(|(name, advised)| *name == action && *advised > timeout) {
+        let (name, wanted) = (name(action, interval), span(*advised));
+        sheet
+            .warn(format!("the timeout of {name} is {}, and {wanted} is advised{why}", span(timeout)))
+            .cure(raise(facts, action, interval, *advised));
+    }
+    Ok(())
+}
+
+pub(super) fn durations(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    let runs = &facts.configuration.runs;
+    // A probe borrows the timeout of a monitor.
+    for run in runs.iter().filter(|run| run.action != "monitor" || !run.interval.is_zero()) {
+        let (action, interval) = (&run.action, run.interval);
+        let is_slowest = !runs.iter().any(|it| (&it.action, it.interval) == (action, interval) && it.took > run.took);
+        let timeout = timeout(facts, action, interval)?;
+        if is_slowest && run.took * 2 > timeout {
+            let grade = if run.took >= timeout { Grade::Error } else { Grade::Warning };
+            let (name, took, node) = (name(action, interval), span(run.took), &run.node);
+            sheet
+                .add(grade, format!("{name} took {took} on {node}, and its timeout is {}", span(timeout)))
+                .cure(raise(facts, action, interval, run.took * 3));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn stop_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let (primary, answer) = facts.primary("checkpoint_bytes")?;
+    let numbers = ["checkpoint_bytes", "checkpoint_sync_ms"].map(|column| get(answer, column).parse::<u64>());
+    let [Ok(bytes), Ok(sync_ms)] = numbers else {
+        return Err(Skip::Unknown(format!("{primary} has made no checkpoint yet")));
+    };
+    let needed = Duration::from_secs(bytes / ASSUMED_RATE + sync_ms / 1000);
+    for action in ["stop", "demote"] {
+        let timeout = timeout(facts, action, Duration::ZERO)?;
+        if needed > budget(for_shutdown(timeout)).fast {
+            let (limit, time, amount, rate) = (span(timeout), span(needed), size(bytes), size(ASSUMED_RATE));
+            sheet
+                .warn(format!(
+                    "the timeout of {action} is {limit}, and a shutdown checkpoint of {primary} may take {time} \
+                     ({amount} at an assumed {rate}/s): the shutdown would be cut short"
+                ))
+                .cure(raise(facts, action, Duration::ZERO, needed * 2));
+        }
+    }
+    Ok(())
+}
+
+/// Pacemaker tells recurring operations apart by name and interval only.
+pub(super) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let operations = &facts.overview.definition.operations;
+    operations.iter().filter_map(|op| op.options.get("interval")).try_for_each(|text| time(text).map(drop))?;
+    let is_free = |seconds: &u64| operations.iter().all(|op| op.interval != Duration::from_secs(*seconds));
+    let free = |from: u64| format!("{}s", (from..u64::MAX).find(is_free).unwrap_or(from));
+    for (role, title, from) in [(Role::Primary, "Promoted", 2), (Role::Standby, "Unpromoted", 10)] {
+        if !monitors_of(facts).any(|op| op.role.unwrap_or(Role::Standby) == role) {
+            let (resource, interval) = (facts.resource(), free(from));
+            sheet
+                .error(format!("no monitor has role={title}: the failure of such an instance goes unnoticed"))
+                .cure(format!("pcs resource op add {resource} monitor interval={interval} timeout=10s role={title}"));
+        }
+    }
+    for (index, op) in monitors_of(facts).enumerate() {
+        if monitors_of(facts).take(index).any(|earlier| earlier.interval == op.interval) {
+            sheet
+                .error(format!("two monitors have the interval {}, so Pacemaker ignores them", span(op.interval)))
+                .cure(modify("op", get(&op.options, "id"), "interval", &free(op.interval.as_secs() + 1)));
+        }
+    }
+    Ok(())
+}
+
+fn monitors_of(facts: &Facts) -> impl Iterator<Item = &Operation> {
+    let enabled = facts.overview.definition.operations.iter();
+    let enabled = enabled.filter(|op| op.options.get("enabled").is_none_or(|value| is_true(value)));
+    enabled.filter(|op| op.name == "monitor" && !op.interval.is_zero())
+}
+
+fn find<'a>(facts: &'a Facts, action: &str, interval: Duration) -> Option<&'a Operation> {
+    facts.overview.definition.operations.iter().rfind(|op| op.name == action && op.interval == interval)
+}
+
+/// The operation's own, else that of `op_defaults`, else Pacemaker's.
+fn timeout(facts: &Facts, action: &str, interval: Duration) -> Result<Duration, Skip> {
+    let own = find(facts, action, interval).and_then(|op| op.options.get("timeout"));
+    time(own.or(facts.configuration.default_timeout.as_ref()).map_or("20s", String::as_str))
+}
+
+fn time(text: &str) -> Result<Duration, Skip> {
+    parse_span(text)
+        .ok_or_else(|| Skip::Unknown(format!("the time '{text}' is in a notation that pgbaton does not read")))
+}
+
+fn name(action: &str, interval: Duration) -> String {
+    if interval.is_zero() { action.to_owned() } else { format!("{action} (every {})", span(interval)) }
+}
+
+/// `pcs resource update` drops the options that it is not given, such as `on-fail`, and takes the first monitor.
+fn raise(facts: &Facts, action: &str, interval: Duration, to: Duration) -> String {
+    let timeout = format!("{}s", to.as_secs().max(1).next_multiple_of(10));
+    let is_plain =
+        |op: &Operation| op.options.keys().all(|it| ["id", "name", "interval", "timeout"].contains(&it.as_str()));
+    match find(facts, action, interval).filter(|op| !interval.is_zero() || !is_plain(op)) {
+        Some(op) => modify("op", get(&op.options, "id"), "timeout", &timeout),
+        None => format!("pcs resource update {} op {} timeout={timeout}", facts.resource(), for_shell(action)),
+    }
+}

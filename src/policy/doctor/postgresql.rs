@@ -1,0 +1,196 @@
+//! The settings and statistics of all servers.
+
+use std::time::Duration;
+
+use super::facts::{Facts, get, major};
+use super::sheet::{Checked, Grade, Sheet, only_if};
+use crate::policy::lifecycle::raised::SIZES;
+use crate::policy::slots::plan::{BOUNDED_FROM, advice};
+use crate::policy::sync::checks::{advice_on_retry, advice_on_status, warning_of_commit};
+use crate::policy::sync::target::Wish;
+use crate::types::{Follow, Rank, Rejoin, UseSlots, parse_span};
+
+pub(super) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let groups = facts.grouped("version", sheet);
+    let all = in_words(&groups);
+    if groups.windows(2).any(|pair| major(pair[0].0) != major(pair[1].0)) {
+        sheet.error(format!("PostgreSQL is {all}, which cannot replicate; install one major version everywhere"));
+    } else if groups.len() > 1 {
+        sheet.warn(format!("PostgreSQL is {all}; upgrade the older packages and restart those instances"));
+    }
+    Ok(())
+}
+
+pub(super) fn standby_settings(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for name in SIZES {
+        let groups = facts.grouped(name, sheet);
+        let numbers = || groups.iter().filter_map(|(value, _)| value.parse::<u32>().ok());
+        let Some(highest) = numbers().max().filter(|_| groups.len() > 1) else { continue };
+        let of_primary = facts.primary(name).ok().and_then(|(_, answer)| get(answer, name).parse().ok());
+        let (grade, when) =
+            if numbers().min() < of_primary { (Grade::Error, "") } else { (Grade::Warning, "after a failover ") };
+        let all = in_words(&groups);
+        sheet
+            .add(grade, format!("{name} is {all}: {when}a standby with less than the primary stops replaying"))
+            .cure(format!("{} && {} restart --pending", facts.set(name, &highest.to_string()), facts.program));
+    }
+    Ok(())
+}
+
+pub(super) fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    only_if(facts.parameters.rejoin() != Ok(Rejoin::None))?;
+    let hints = facts.values("wal_log_hints", sheet);
+    for (node, checksums) in facts.values("data_checksums", sheet) {
+        if checksums == "off" && hints.contains(&(node, "off")) {
+            sheet.warn(format!(
+                "{node} has neither data checksums nor wal_log_hints, so it cannot be rewound; remove wal_log_hints \
+                 from start_opts, and let the cluster restart it"
+            ));
+        }
+    }
+    if let groups @ [_, _] = &facts.grouped("data_checksums", sheet)[..] {
+        sheet.warn(format!(
+            "data_checksums is {}, and a node without cannot be rewound from one with them; stop it and run \
+             pg_checksums --enable",
+            in_words(groups)
+        ));
+    }
+    if let Some(nodes) = facts.nodes_with("full_page_writes", "off", sheet) {
+        sheet
+            .warn(format!("full_page_writes is off on {nodes}: no node can be rewound from there"))
+            .cure(facts.set("full_page_writes", "on"));
+    }
+    Ok(())
+}
+
+pub(super) fn slot_bound(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    const NAME: &str = "max_slot_wal_keep_size";
+    let wish = facts.parameters.slots().unwrap_or(UseSlots::No);
+    only_if(wish != UseSlots::No)?;
+    let oldest = facts.values("version", sheet).iter().map(|(_, version)| major(version)).min();
+    let Some((version, text)) = oldest.and_then(|it| Some((it, advice(wish, it, false)?))) else { return Ok(()) };
+    if version < BOUNDED_FROM {
+        sheet.note(text);
+    } else if let Some(nodes) = facts.nodes_with(NAME, "-1", sheet) {
+        sheet.warn(format!("on {nodes} {text}")).cure(facts.set(NAME, "10GB"));
+    }
+    Ok(())
+}
+
+pub(super) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let modes = facts.grouped("archive_mode", sheet);
+    if modes.len() > 1 && modes.iter().any(|(mode, _)| *mode == "off") {
+        let all = in_words(&modes);
+        sheet.warn(format!("archive_mode is {all}: a failover leaves a gap in the archive; configure all nodes alike"));
+    }
+    for (node, file) in facts.values("unarchived", sheet).into_iter().filter(|(_, file)| !file.is_empty()) {
+        sheet.error(format!(
+            "{node} fails to archive {file}, so WAL piles up and backups lack it; see the server's log, and mend the \
+             archive or archive_command"
+        ));
+    }
+    Ok(())
+}
+
+pub(super) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let (primary, answer) = facts.primary("failover_slots")?;
+    let (lasting, others) = (get(answer, "failover_slots"), get(answer, "local_slots"));
+    only_if(!lasting.is_empty() || !others.is_empty())?;
+    if !others.is_empty() {
+        sheet.warn(format!(
+            "a failover loses these logical slots of {primary}: {others}; from PostgreSQL 17 on, create them with \
+             failover = true"
+        ));
+    }
+    if lasting.is_empty() {
+        return Ok(());
+    }
+    for name in ["sync_replication_slots", "hot_standby_feedback"] {
+        if let Some(nodes) = facts.nodes_with(name, "off", sheet) {
+            sheet
+                .warn(format!("{name} is off on {nodes}: failover slots are not copied there"))
+                .cure(facts.set(name, "on"));
+        }
+    }
+    for (_, nodes) in facts.grouped("failover_slots", sheet).iter().filter(|(slots, _)| *slots != lasting) {
+        sheet.warn(format!(
+            "not all failover slots ({lasting}) are ready on {nodes}; a standby needs dbname in primary_conninfo, and \
+             a physical slot"
+        ));
+    }
+    if get(answer, "synchronized_standby_slots").is_empty() {
+        sheet.note(format!(
+            "synchronized_standby_slots is empty on {primary}, so a subscriber may be ahead of the next primary; name \
+             the standbys' slots there"
+        ));
+    }
+    Ok(())
+}
+
+pub(super) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let Ok(Some(wish)) = Wish::of(&facts.parameters) else { return only_if(false) };
+    let may_confirm =
+        facts.servers.iter().filter(|(node, _)| facts.overview.durable.ranks.get(node) != Some(&Rank::Excluded));
+    let (wanted, possible) = (wish.standbys, may_confirm.count().saturating_sub(1));
+    if wanted > possible {
+        let (grade, harm) =
+            if wish.is_strict { (Grade::Error, "wait for ever") } else { (Grade::Warning, "have fewer copies") };
+        let found = format!("sync_standbys is {wanted}, and only {possible} may confirm: commits {harm}");
+        match possible {
+            0 => _ = sheet.add(grade, found + "; add a node"),
+            _ => sheet
+                .add(grade, found)
+                .cure(format!("pcs resource update {} sync_standbys={possible}", facts.resource())),
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn sync_commit(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    const NAME: &str = "synchronous_commit";
+    only_if(Wish::is_on(&facts.parameters))?;
+    for (value, nodes) in facts.grouped(NAME, sheet) {
+        if let Some(text) = warning_of_commit(value, &format!("on {nodes}")) {
+            sheet.error(text).cure(facts.set(NAME, "on"));
+        }
+    }
+    // That names the values of roles and databases, and would repeat the server's.
+    let is_told = sheet.0.iter().any(|finding| finding.grade == Grade::Error);
+    if let Some(text) = facts.local.as_ref()?.commits.as_ref()?.as_ref().filter(|_| !is_told) {
+        sheet.warn(text);
+    }
+    Ok(())
+}
+
+pub(super) fn sync_intervals(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    only_if(Wish::is_on(&facts.parameters) && facts.parameters.follow() == Ok(Follow::Conninfo))?;
+    let mut check = |name: &str, wanted: &str, advice: fn(Duration) -> Option<String>| {
+        for (value, nodes) in facts.grouped(name, sheet) {
+            if let Some(text) = parse_span(value).and_then(advice) {
+                sheet.warn(format!("on {nodes} {text}")).cure(facts.set(name, wanted));
+            }
+        }
+    };
+    check("wal_retrieve_retry_interval", "500ms", |time| advice_on_retry(time.as_millis().try_into().ok()?));
+    check("wal_receiver_status_interval", "1s", |time| advice_on_status(time.as_secs()));
+    Ok(())
+}
+
+/// Elsewhere PostgreSQL's own restart does no harm: only the gate makes a promotion safer than that.
+pub(super) fn restart_after_crash(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    const NAME: &str = "restart_after_crash";
+    only_if(Wish::is_on(&facts.parameters) && facts.parameters.follow() == Ok(Follow::Promoted))?;
+    if let Some(nodes) = facts.nodes_with(NAME, "on", sheet) {
+        sheet
+            .warn(format!("{NAME} is enabled on {nodes}: a backend's crash makes unreplicated commits visible"))
+            .cure(facts.set(NAME, "off"));
+    }
+    Ok(())
+}
+
+/// `100 on srv1, srv2 and 200 on srv3`
+fn in_words(groups: &[(&str, String)]) -> String {
+    let phrase =
+        |(value, nodes): &(&str, String)| format!("{} on {nodes}", if *value == "on" { "enabled" } else { value });
+    groups.iter().map(phrase).collect::<Vec<_>>().join(" and ")
+}

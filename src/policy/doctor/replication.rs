@@ -1,0 +1,71 @@
+//! The connections that this node needs when another one is the primary, tried for real.
+
+use super::facts::{Facts, get, silent};
+use super::sheet::{Checked, Sheet, only_if};
+use crate::policy::overview::facts::Silence;
+use crate::types::{Follow, Rejoin, for_shell};
+
+pub(super) fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for (node, answer) in facts.streaming.iter().filter(|(node, _)| !facts.is_here(node)) {
+        match answer {
+            Ok(_) => {}
+            Err(Silence::NotAsked(why)) => sheet.unchecked(why),
+            Err(Silence::NoAnswer(why)) => {
+                sheet.error(format!(
+                    "this node cannot stream from {node}: {why}; check the server there, its pg_hba.conf, \
+                     listen_addresses and firewall, and the password here"
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Only a refusal by `pg_hba.conf` proves anything. That name is in the message in every language.
+pub(super) fn to_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    only_if(facts.parameters.follow() != Ok(Follow::Promoted))?;
+    let by_file = facts.local.as_ref()?.hba.as_ref()?;
+    match (facts.streaming.iter().find(|(node, _)| facts.is_here(node)), by_file) {
+        (Some((_, Err(Silence::NoAnswer(why)))), None) if why.contains("pg_hba.conf") => {}
+        (_, Some(text)) => _ = sheet.warn(text),
+        (Some((node, Ok(_))), None) => {
+            sheet.warn(format!(
+                "{node} can stream from itself, which looks healthy and delivers nothing; put 'host replication ROLE \
+                 samehost reject' first in pg_hba.conf, and reload"
+            ));
+        }
+        (Some((node, Err(silence))), None) => sheet.unchecked(silent(node, silence)),
+        (None, None) => return only_if(false),
+    }
+    Ok(())
+}
+
+pub(super) fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    only_if(facts.parameters.rejoin() != Ok(Rejoin::None))?;
+    for (node, answer) in facts.rewinding.iter().filter(|(node, _)| !facts.is_here(node)) {
+        match answer {
+            Ok(pairs) if !pairs.contains_key("denied") => sheet.unchecked(format!("{node} does not show the rights")),
+            Ok(pairs) if get(pairs, "denied").is_empty() => {}
+            Ok(pairs) => denied(facts, get(pairs, "role"), get(pairs, "denied"), sheet),
+            Err(Silence::NoAnswer(why)) if facts.overview.server(node).is_some() => {
+                sheet.warn(format!("pg_rewind cannot connect to {node}: {why}; see RIGHTS in pgbaton-rejoin(7)"));
+            }
+            Err(silence) => sheet.unchecked(silent(node, silence)),
+        }
+    }
+    Ok(())
+}
+
+/// Only the primary takes a `GRANT`.
+fn denied(facts: &Facts, role: &str, rights: &str, sheet: &mut Sheet) {
+    let found = format!("the role {role} lacks {rights}, so an old primary cannot be rewound");
+    if !facts.overview.primary().is_some_and(|primary| facts.is_here(&primary.name)) {
+        sheet.warn(found + "; doctor prints the GRANT on the primary's node");
+        return;
+    }
+    let it = &facts.parameters;
+    let (user, host, database) = (for_shell(&it.system_user), for_shell(&it.pghost), for_shell(&it.pgdatabase));
+    let mut cure = format!("runuser -u {user} -- psql -h {host} -p {} -d {database}", it.pgport().unwrap_or(5432));
+    cure.extend(rights.split(", ").map(|right| format!(" -c {}", for_shell(&format!("GRANT {right} TO {role}")))));
+    sheet.warn(found).cure(cure);
+}

@@ -1,0 +1,69 @@
+//! An administrator who reads `pgbaton doctor`, and types its cures.
+
+use std::time::Duration;
+
+use super::lab::Lab;
+use super::operator::assert_says;
+use crate::error::{Result, unexpected};
+use crate::wait;
+
+/// On a busy machine the usual bound would leave checks undone.
+pub(crate) const DOCTOR: &str = "doctor --timeout 60";
+
+const LIMIT: Duration = Duration::from_secs(90);
+
+/// Questions are answered with yes. The nodes lack systemd, and Debian's helper makes the same links as `systemctl`.
+const SHELL: &str = r#"set -e; pgbaton() { command pgbaton "$@" --yes; }
+    systemctl() { DPKG_MAINTSCRIPT_PACKAGE=lab deb-systemd-helper "$@"; }"#;
+
+impl Lab {
+    /// No node finds an error.
+    pub(crate) fn assert_doctor_is_content(&self) -> Result<()> {
+        self.nodes().iter().try_for_each(|node| self.expect(node, &format!("pgbaton {DOCTOR}"), &[0]).map(drop))
+    }
+
+    /// Waits until the report has all these phrases, and returns it.
+    pub(crate) fn wait_for_findings(&self, node: &str, phrases: &[&str]) -> Result<String> {
+        let mut text = String::new();
+        wait::until_true("doctor's findings", LIMIT, || {
+            text = self.expect(node, &format!("pgbaton {DOCTOR}"), &[0, 1, 102])?;
+            assert_says(&text, phrases).map(|()| true)
+        })?;
+        Ok(text)
+    }
+
+    /// Waits until these checks have that grade.
+    pub(crate) fn wait_for_grade(&self, node: &str, ids: &[&str], grade: &str) -> Result<()> {
+        wait::until_true(&format!("{ids:?} to be {grade}"), LIMIT, || {
+            let report = self.json(node, DOCTOR)?;
+            let checks = report["checks"].as_array().into_iter().flatten();
+            let meant: Vec<_> = checks.filter(|check| ids.iter().any(|id| check["id"] == *id)).collect();
+            match meant.iter().find(|check| check["grade"] != grade) {
+                Some(check) => unexpected(check.to_string()),
+                None => Ok(ids.iter().all(|id| meant.iter().any(|check| check["id"] == *id))),
+            }
+        })
+    }
+
+    /// Waits for findings like `warn timeouts the timeout of`, types the cures of their checks, and sees those pass.
+    pub(crate) fn cure(&self, node: &str, findings: &[&str]) -> Result<()> {
+        let report = self.wait_for_findings(node, findings)?;
+        let ids: Vec<_> = findings.iter().filter_map(|finding| finding.split(' ').nth(1)).collect();
+        self.type_cures(node, "", &report, &ids)?;
+        self.wait_for_grade(node, &ids, "ok")
+    }
+
+    /// Types the cures of these checks as they are printed, in the order of the ids.
+    pub(crate) fn type_cures(&self, node: &str, before: &str, report: &str, ids: &[&str]) -> Result<()> {
+        let joined = report.replace("\n ", "\r");
+        let mut ids = ids.to_vec();
+        ids.dedup();
+        for id in ids {
+            let findings = joined.split('\n').filter(|finding| finding.split_whitespace().nth(1) == Some(id));
+            for (_, cure) in findings.filter_map(|finding| finding.split_once("  cure: ")) {
+                self.expect(node, &format!("{SHELL}\n{before}\nexec >&2\n{}", cure.replace('\r', "\n ")), &[0])?;
+            }
+        }
+        Ok(())
+    }
+}
