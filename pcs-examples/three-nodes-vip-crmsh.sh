@@ -39,7 +39,7 @@ END
 done >"$definition"
 
 # For synchronous commits, add sync=on after pgdata, and set wal_retrieve_retry_interval=500ms and
-# wal_receiver_status_interval=1s in PostgreSQL on every node. Adding it later restarts all instances. See pgbaton-sync(7).
+# wal_receiver_status_interval=1s in PostgreSQL on every node. It can be added later too. See pgbaton-sync(7).
 cat >>"$definition" <<END
 primitive pgsql $AGENT \\
     params bindir=$BINDIR pgdata=$PGDATA ${START_OPTS:+start_opts='$START_OPTS'} \\
@@ -49,6 +49,7 @@ primitive pgsql $AGENT \\
     op demote timeout=120s interval=0 \\
     op monitor interval=2s timeout=10s role=Promoted \\
     op monitor interval=10s timeout=10s role=Unpromoted \\
+    op reload-agent timeout=120s interval=0 \
     op notify timeout=60s interval=0
 clone pgsql-clone pgsql \\
     meta promotable=true promoted-max=1 notify=true interleave=true

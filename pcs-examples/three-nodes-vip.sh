@@ -61,7 +61,7 @@ for node in $NODES; do
 done
 
 # For synchronous commits, add sync=on after pgdata, and set wal_retrieve_retry_interval=500ms and
-# wal_receiver_status_interval=1s in PostgreSQL on every node. Adding it later restarts all instances. See pgbaton-sync(7).
+# wal_receiver_status_interval=1s in PostgreSQL on every node. It can be added later too. See pgbaton-sync(7).
 pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" ${START_OPTS:+start_opts="$START_OPTS"} \
     op start timeout=60s \
     op stop timeout=60s \
@@ -69,6 +69,7 @@ pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" $
     op demote timeout=120s \
     op monitor interval=2s timeout=10s role=Promoted \
     op monitor interval=10s timeout=10s role=Unpromoted \
+    op reload-agent timeout=120s \
     op notify timeout=60s \
     promotable promoted-max=1 notify=true interleave=true
 

@@ -65,7 +65,7 @@ for node in $NODES; do
     pcs -f "$cib" constraint location "fence_$node" avoids "$node=INFINITY"
 done
 
-# For synchronous commits, add sync=on after pgdata. Adding it later restarts all instances. See pgbaton-sync(7).
+# For synchronous commits, add sync=on after pgdata. It can be added later too. See pgbaton-sync(7).
 pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" ${START_OPTS:+start_opts="$START_OPTS"} follow=promoted \
     op start timeout=60s \
     op stop timeout=60s \
@@ -73,6 +73,7 @@ pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" $
     op demote timeout=120s \
     op monitor interval=2s timeout=10s role=Promoted \
     op monitor interval=10s timeout=10s role=Unpromoted \
+    op reload-agent timeout=120s \
     op notify timeout=60s \
     promotable promoted-max=1 notify=true interleave=true
 

@@ -85,6 +85,11 @@
 //! [`policy/election/coverage.rs`](policy::election::coverage) refuses a promotion unless the voters cover the claim.
 //! `tests/sync_model` explores these rules exhaustively.
 //!
+//! # How does a command make another node act?
+//!
+//! `operator/change.rs` simulates and sets a reloadable parameter, `settings` or `request`. Pacemaker passes it to
+//! `reload-agent` or a monitor, `agent/steps/change/` acts on it, and the reply comes back through [`cluster::about`].
+//!
 //! # Four words for a timeline's number
 //!
 //! No number may be used twice, so a promotion records the one it is about to use. It is *promised* in a file beside the

@@ -47,21 +47,24 @@ fn the_entry_runs_by_itself_and_by_a_shell() {
     assert_eq!(Command::new(AGENT).stderr(Stdio::null()).status().unwrap().code(), Some(3));
 }
 
+/// Those of OCF 1.0 refuse what 1.1 has added for reloading, and nothing else.
 #[test]
 fn the_meta_data_passes_the_schemas_of_resource_agents_and_pcs() {
     let directory = public_directory();
-    let file = directory.path().join("meta-data.xml");
-    fs::write(&file, Call::new("meta-data").run().expect_code(0).stdout).unwrap();
-    for (kind, schema) in [
-        ("--dtdvalid", "/usr/share/resource-agents/ra-api-1.dtd"),
-        ("--relaxng", "/usr/share/resource-agents/metadata.rng"),
-        ("--relaxng", "/usr/share/pcs/data/ocf-1.0.rng"),
-        ("--relaxng", "/usr/share/pcs/data/ocf-1.1.rng"),
+    let (file, whole) = (directory.path().join("meta-data.xml"), Call::new("meta-data").run().expect_code(0).stdout);
+    let without = whole.replace(r#" reloadable="0""#, "").replace(r#" reloadable="1""#, "");
+    let without = without.replace(r#"name="reload-agent""#, r#"name="reload""#);
+    for (arguments, knows_reloading) in [
+        ("--valid --path /usr/share/resource-agents", true),
+        ("--relaxng /usr/share/pcs/data/ocf-1.1.rng", true),
+        ("--dtdvalid /usr/share/resource-agents/ra-api-1.dtd", false),
+        ("--relaxng /usr/share/resource-agents/metadata.rng", false),
+        ("--relaxng /usr/share/pcs/data/ocf-1.0.rng", false),
     ] {
-        assert!(Path::new(schema).is_file(), "{schema} is missing; install resource-agents and pcs");
+        fs::write(&file, if knows_reloading { &whole } else { &without }).unwrap();
         let mut xmllint = Command::new("xmllint");
-        let (passes, text) = output_of(xmllint.args(["--nonet", "--noout", kind, schema]).arg(&file));
-        assert!(passes, "{schema}: {text}");
+        let (passes, text) = output_of(xmllint.args(["--nonet", "--noout"]).args(arguments.split(' ')).arg(&file));
+        assert!(passes, "{arguments}: {text}");
     }
 }
 
@@ -82,7 +85,7 @@ fn the_meta_data_has_the_shape_that_ocf_1_1_asks_for() {
         let attributes: Vec<_> = node.attributes().map(|attribute| attribute.name()).collect();
         let allowed: &[&str] = match node.tag_name().name() {
             "resource-agent" => &["name", "version"],
-            "parameter" => &["name", "unique", "required"],
+            "parameter" => &["name", "unique", "required", "reloadable"],
             "longdesc" | "shortdesc" => &["lang"],
             "content" => &["type", "default"],
             "action" => &["name", "timeout", "interval", "depth", "role"],
@@ -161,6 +164,7 @@ fn pcs_accepts_the_agent_and_takes_its_operations() {
         "monitor Unpromoted 10s",
         "notify 0s",
         "promote 0s",
+        "reload-agent 0s",
         "start 0s",
         "stop 0s",
     ];
@@ -198,8 +202,9 @@ fn crmsh_accepts_the_agent() {
         "primitive pgsql ocf:pgbaton:postgresql params pgdata=/srv/pgsql maxlag=0 \
          op start timeout=60s interval=0s op stop timeout=60s interval=0s \
          op promote timeout=60s interval=0s op demote timeout=120s interval=0s op notify timeout=60s interval=0s \
+         op reload-agent timeout=120s interval=0s \
          op monitor role=Promoted interval=2s timeout=10s op monitor role=Unpromoted interval=10s timeout=10s",
     );
     configure("clone pgsql-clone pgsql meta promotable=true notify=true promoted-max=1");
-    assert_eq!(operations(&cib).len(), 7);
+    assert_eq!(operations(&cib).len(), 8);
 }

@@ -79,10 +79,10 @@ All parameters are optional.
 .Bl -tag -width 4n
 {parameters}.El
 .Pp
-The agent has no
-.Ql reload-agent
-action, so Pacemaker restarts the instances when any parameter changes.
-This includes the parameters for which the server itself would need no restart:
+Pacemaker restarts the instances when a parameter changes, unless it is
+reloadable; see
+.Xr pgbaton-settings 7 .
+These are reloadable:
 {reloadable}.Sh OPERATIONS
 These are the advised timeouts and intervals.
 .Bl -column validate-all Timeout Interval Unpromoted
@@ -97,6 +97,7 @@ The clone needs these meta attributes:
 .Xr pgbaton-failures 7 ,
 .Xr pgbaton-operations 7 ,
 .Xr pgbaton-rejoin 7 ,
+.Xr pgbaton-settings 7 ,
 .Xr pgbaton-setup 7 ,
 .Xr pgbaton-slots 7 ,
 .Xr pgbaton-states 7 ,

@@ -289,7 +289,7 @@ fn an_old_primary_that_is_not_rewound_yet_confirms_no_commit() {
     wait_until("PostgreSQL believes it", || commit.is_finished());
 }
 
-/// Every change of a parameter restarts the instances, and the election that follows must not need the missing standbys.
+/// A change of `start_opts` restarts the instances, and the election that follows must not need the missing standbys.
 #[test]
 fn leaving_strict_without_standbys_leaves_a_primary() {
     for (sync, claim) in [("on", "1 srv1"), ("off", "")] {

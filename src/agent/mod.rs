@@ -7,6 +7,7 @@ mod monitor;
 mod notes;
 mod notify;
 mod promote;
+mod reload;
 mod start;
 mod steps;
 mod stop;
@@ -21,7 +22,9 @@ use demote::Demote;
 use monitor::Monitor;
 use notify::Notify;
 use promote::Promote;
+use reload::Reload;
 use start::Start;
+use steps::change::parameters::notice_change;
 use steps::change::requests::Requests;
 use steps::election::catch_up::CatchUp;
 use stop::Stop;
@@ -47,10 +50,12 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
 fn act(action: Action, context: &Context) -> Outcome {
     if matches!(action, Action::Start | Action::Monitor | Action::Promote | Action::Demote) {
         CatchUp::new(context).restore_interrupted();
-        match action {
-            Action::Monitor if !context.request.meta.probe => Requests::new(context).obey(),
-            _ => Requests::new(context).pass_over(),
-        }
+    }
+    let is_recurring = action == Action::Monitor && !context.request.meta.probe;
+    if is_recurring || action == Action::ReloadAgent {
+        notice_change(context);
+    } else if matches!(action, Action::Start | Action::Monitor | Action::Promote | Action::Demote) {
+        Requests::new(context).pass_over();
     }
     match action {
         Action::Start => match Start::new(context).run() {
@@ -59,6 +64,9 @@ fn act(action: Action, context: &Context) -> Outcome {
             }
             outcome => outcome,
         },
+        // Only a standby obeys in a monitor, and that may have taken all its time.
+        Action::Monitor if is_recurring && Requests::new(context).obey() => Ok(ExitCode::Success),
+        Action::ReloadAgent => Reload::new(context).run(),
         Action::Stop => Stop::new(context).run(),
         Action::Monitor => Monitor::new(context).run(),
         Action::Promote => Promote::new(context).run(),

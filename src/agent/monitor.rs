@@ -6,6 +6,7 @@ use super::context::{Context, Outcome};
 use super::notes::{Notebook, Notes};
 use super::steps::archiving::Archiving;
 use super::steps::blind::Blind;
+use super::steps::change::settings::Configuration;
 use super::steps::election::candidacy::Candidacy;
 use super::steps::election::final_position::FinalPositions;
 use super::steps::election::unmonitored::Unmonitored;
@@ -69,6 +70,7 @@ pub(super) struct Monitor<'a> {
     sync: Upkeep<'a>,
     unarchived: Unarchived<'a>,
     unmonitored: Unmonitored<'a>,
+    configuration: Configuration<'a>,
 }
 
 impl<'a> Monitor<'a> {
@@ -98,6 +100,7 @@ impl<'a> Monitor<'a> {
             sync: Upkeep::new(context),
             unarchived: Unarchived::new(context),
             unmonitored: Unmonitored::new(context),
+            configuration: Configuration::new(context),
         }
     }
 
@@ -151,6 +154,10 @@ impl<'a> Monitor<'a> {
                             self.blind.look_after(role)
                         }
                     };
+                    // A repair may have stopped the server, and handed its directory to a worker.
+                    if role == Role::Primary || processes::postmaster(self.instance).is_some() {
+                        self.configuration.look_after(session.as_ref());
+                    }
                     condition.or(login_refused).map_or(healthy(role), |condition| self.report.publish(&condition))
                 }
             }

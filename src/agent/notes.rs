@@ -210,7 +210,7 @@ pub(super) struct Notes {
     pub commits_wait_on: Option<(i32, u64)>,
     /// When this standby last read the record of synchronous commits.
     pub asked_for_claim_ms: Option<u64>,
-    /// This standby follows a candidate, which may not have been promoted.
+    /// This standby follows a candidate, which may not have been promoted; or `follow` may have just been switched on.
     pub follows_candidate: bool,
     /// The ids of the last orders for this node, newest first; `None` until an action has looked for one.
     pub orders: Option<Vec<u64>>,
@@ -218,6 +218,14 @@ pub(super) struct Notes {
     pub about: String,
     /// The attribute has that text.
     pub about_published: bool,
+    /// The digest of the parameters that the last monitor or reload had.
+    pub parameters: Option<u64>,
+    /// When the server had read its configuration, as far as that has been looked into.
+    pub settings_loaded_at: Option<String>,
+    /// Why the parameter `settings` is not applied, as already logged.
+    pub settings_refused: Option<String>,
+    /// The digest of the shared settings with which the server did not start, and why.
+    pub unstartable: Option<(u64, String)>,
 }
 
 /// A promotion that was requested. The server may complete it at any moment, whatever became of the requesting action.

@@ -2,6 +2,7 @@
 
 use super::context::{Context, Outcome};
 use super::notes::{Notebook, Notes};
+use super::steps::change::role::SecondPromotion;
 use super::steps::election::lineage::Lineage;
 use super::steps::election::poll::Election;
 use super::steps::follow::Follower;
@@ -16,6 +17,7 @@ use crate::ocf::{Moment, Operation, Request};
 use crate::policy::election::patience::is_decided;
 use crate::policy::sync::plan::Occasion;
 use crate::survey::node::Node;
+use crate::survey::primary::Primaries;
 use crate::sys::concurrently;
 use crate::types::ExitCode;
 
@@ -33,6 +35,7 @@ pub(super) struct Notify<'a> {
     lineage: Lineage<'a>,
     sync: Upkeep<'a>,
     transition: Transition<'a>,
+    second_promotion: SecondPromotion<'a>,
 }
 
 impl<'a> Notify<'a> {
@@ -50,6 +53,7 @@ impl<'a> Notify<'a> {
             lineage: Lineage::new(context),
             sync: Upkeep::new(context),
             transition: Transition::new(context),
+            second_promotion: SecondPromotion::new(context),
         }
     }
 
@@ -66,6 +70,7 @@ impl<'a> Notify<'a> {
             });
         }
         match event {
+            Some((Moment::Pre, Operation::Promote)) if self.is_promoted_again() => {}
             Some((Moment::Pre, Operation::Promote)) => {
                 self.election.hold();
                 self.gate.attach_to_candidate();
@@ -100,6 +105,10 @@ impl<'a> Notify<'a> {
         }
     }
 
+    fn is_promoted_again(&self) -> bool {
+        self.transition.is_candidate() && self.second_promotion.is_primary()
+    }
+
     /// Follows the promoted node and closes the election once it is decided. The promotion may have failed, and the
     /// election's timeout spans all attempts.
     fn after_promotion(&self) {
@@ -112,9 +121,12 @@ impl<'a> Notify<'a> {
         }
         let (reserved, ()) =
             concurrently(|| self.lineage.promise_what_is_reserved().ok(), || self.follow.follow_after_promotion());
+        // The second promotion of a reloaded primary reserves no timeline.
+        let candidates = &self.request.notification.promote;
+        let was_reloaded = || candidates.iter().any(|node| Primaries::new(self.node).is_reloaded(node.as_str()));
         self.notes.change(|notes| {
             let reserved = reserved.map(|known| known.map(|timeline| timeline.0));
-            if is_decided(reserved, notes.reserved_timeline) {
+            if is_decided(reserved, notes.reserved_timeline) || was_reloaded() {
                 notes.forget_election();
             }
             notes.reserved_timeline = reserved.flatten();

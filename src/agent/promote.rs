@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::context::{Context, Outcome, out_of_time};
+use super::steps::change::role::SecondPromotion;
 use super::steps::election::confirmation::Confirmation;
 use super::steps::primary::origin::Provenance;
 use super::steps::primary::promotion::Promoter;
@@ -39,6 +40,7 @@ pub(super) struct Promote<'a> {
     promotion: Promoter<'a>,
     provenance: Provenance<'a>,
     relaunch: Relaunch<'a>,
+    second_promotion: SecondPromotion<'a>,
 }
 
 impl<'a> Promote<'a> {
@@ -55,6 +57,7 @@ impl<'a> Promote<'a> {
             promotion: Promoter::new(context),
             provenance: Provenance::new(context),
             relaunch: Relaunch::new(context),
+            second_promotion: SecondPromotion::new(context),
         }
     }
 
@@ -123,7 +126,12 @@ impl<'a> Promote<'a> {
             .filter(|_| self.request.in_cluster())
             .map(|session| self.provenance.settle_origin(session, self.deadline))
         {
-            None | Some(Ok(Origin::Ours)) => Ok(ExitCode::Success),
+            None | Some(Ok(Origin::Ours)) => {
+                if self.request.in_cluster() {
+                    self.second_promotion.discard_votes();
+                }
+                Ok(ExitCode::Success)
+            }
             Some(Ok(Origin::ByHand)) => Err(Failure::generic(self.provenance.by_hand_in_words())),
             Some(Err(failure)) => Err(failure),
         }

@@ -41,6 +41,7 @@ fn name(cluster: &Cluster) -> String {
 /// The attribute's value.
 #[must_use]
 pub fn text(about: &About) -> String {
+    let sizes = about.sizes.iter().map(|(name, value)| format!("{name}:{value}"));
     let pending = about.pending.iter().map(|Pending { name, values }| match values {
         Some((running, configured)) => format!("{name}:{running}:{configured}"),
         None => name.clone(),
@@ -54,6 +55,7 @@ pub fn text(about: &About) -> String {
     let fields = [
         ("version", about.version.clone()),
         ("timeline", about.timeline.map(|timeline| timeline.to_string())),
+        ("sizes", Some(sizes.collect::<Vec<_>>().join(" "))),
         ("pending", Some(pending.collect::<Vec<_>>().join(" "))),
         ("settings", about.settings.map(|digest| digest.to_string())),
         ("refusal", about.refusal.clone()),
@@ -70,10 +72,12 @@ pub fn text(about: &About) -> String {
 #[must_use]
 pub fn parse(text: &str) -> Option<About> {
     let field = |key: &str| text.split('|').find_map(|field| field.strip_prefix(key)?.strip_prefix('=')).map(plain);
+    let size = |word: &str| word.split_once(':').map(|(name, value)| (name.to_owned(), value.to_owned()));
     Some(About {
         agent: field("agent").filter(|_| text.starts_with("agent="))?,
         version: field("version"),
         timeline: field("timeline").and_then(|number| number.parse().ok()).map(Timeline),
+        sizes: field("sizes").unwrap_or_default().split(' ').filter_map(size).into_map(),
         pending: field("pending").unwrap_or_default().split_whitespace().map(parse_pending).collect(),
         settings: field("settings").and_then(|digest| digest.parse().ok()),
         refusal: field("refusal"),
@@ -117,7 +121,8 @@ mod tests {
 
     #[test]
     fn it_is_read_as_it_is_written() {
-        let all = "agent=1|version=15.8|timeline=3|pending=a:1:2 b|settings=7|refusal=x = 1 is bad|overridden=c d";
+        let all =
+            "agent=1|version=15.8|timeline=3|sizes=a:1|pending=a:1:2 b|settings=7|refusal=x = 1 is bad|overridden=c d";
         for reply in ["", "|reply=5 done", "|reply=5 refused a b", "|reply=5 failed a b", "|reply=5 untimely 9"] {
             let written = format!("{all}{reply}");
             assert_eq!(text(&parse(&written).unwrap()), written);

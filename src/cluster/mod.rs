@@ -21,6 +21,7 @@ pub mod members;
 pub mod moves;
 pub mod not_streaming;
 pub mod oldest;
+pub mod parameter;
 pub mod pause;
 pub mod preference;
 pub mod promotions;

@@ -17,6 +17,8 @@ pub enum Action {
     Demote,
     /// Something is about to happen or has happened on some node.
     Notify,
+    /// A reloadable parameter has changed.
+    ReloadAgent,
     /// Check the configuration.
     ValidateAll,
     /// Print the agent's description.
@@ -27,13 +29,14 @@ pub enum Action {
 
 impl Action {
     /// Every action with the word that Pacemaker uses for it.
-    pub const ALL: [(&'static str, Action); 9] = [
+    pub const ALL: [(&'static str, Action); 10] = [
         ("start", Action::Start),
         ("stop", Action::Stop),
         ("monitor", Action::Monitor),
         ("promote", Action::Promote),
         ("demote", Action::Demote),
         ("notify", Action::Notify),
+        ("reload-agent", Action::ReloadAgent),
         ("validate-all", Action::ValidateAll),
         ("meta-data", Action::MetaData),
         ("methods", Action::Methods),
@@ -60,7 +63,7 @@ pub struct Advised {
 }
 
 /// The advertised operations. pcs copies all but `meta-data` and `validate-all` into the resource definition.
-pub const ADVISED: [Advised; 9] = [
+pub const ADVISED: [Advised; 10] = [
     Advised { action: "start", timeout: 60, recurring: None },
     Advised { action: "stop", timeout: 60, recurring: None },
     Advised { action: "promote", timeout: 60, recurring: None },
@@ -68,6 +71,7 @@ pub const ADVISED: [Advised; 9] = [
     Advised { action: "monitor", timeout: 10, recurring: Some(("Promoted", 2)) },
     Advised { action: "monitor", timeout: 10, recurring: Some(("Unpromoted", 10)) },
     Advised { action: "notify", timeout: 60, recurring: None },
+    Advised { action: "reload-agent", timeout: 120, recurring: None },
     Advised { action: "meta-data", timeout: 5, recurring: None },
     Advised { action: "validate-all", timeout: 20, recurring: None },
 ];

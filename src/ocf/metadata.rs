@@ -1,8 +1,8 @@
 //! The agent's description of itself: the output of the action `meta-data`.
 //!
-//! The XML must pass the DTD of OCF 1.0, which ocf-tester uses and which knows neither `reloadable` nor `deprecated`, so
-//! both are left out. For an agent with a `reload` action, Pacemaker may read `unique="0"` as "reloadable" (the rule of
-//! OCF 1.0). This agent advertises neither `reload` nor `reload-agent`, so every change of a parameter restarts it.
+//! ocf-tester checks the XML against the DTD of OCF 1.0, which knows neither `reloadable` nor `reload-agent`. The
+//! document declares both in its own DOCTYPE, which takes precedence. `reload` is not advertised: with it, Pacemaker
+//! before 2.1 would read `unique="0"` as "reloadable".
 
 use super::action::{ADVISED, Advised};
 use crate::parameters::{Content, Entry, TABLE, Unset};
@@ -36,7 +36,10 @@ pub fn meta_data() -> String {
     let actions: String = ADVISED.iter().map(action).collect();
     format!(
         r#"<?xml version="1.0"?>
-<!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd">
+<!DOCTYPE resource-agent SYSTEM "ra-api-1.dtd" [
+<!ATTLIST action name CDATA #REQUIRED>
+<!ATTLIST parameter reloadable (1|0) #IMPLIED>
+]>
 <resource-agent name="postgresql" version="{version}">
 <version>1.1</version>
 {texts}
@@ -51,6 +54,7 @@ pub fn meta_data() -> String {
 
 fn parameter(entry: &Entry) -> String {
     let (name, unique, texts) = (entry.name, u32::from(entry.unique), texts(entry.long, entry.short));
+    let reloadable = u32::from(entry.reloadable);
     let content = match entry.content {
         Content::String => "string",
         Content::Integer => "integer",
@@ -60,7 +64,7 @@ fn parameter(entry: &Entry) -> String {
         Unset::Empty | Unset::SameAs(_) => String::new(),
     };
     format!(
-        r#"<parameter name="{name}" unique="{unique}" required="0">
+        r#"<parameter name="{name}" unique="{unique}" required="0" reloadable="{reloadable}">
 {texts}
 <content type="{content}" default="{default}"/>
 </parameter>
@@ -119,7 +123,8 @@ mod tests {
         let mut actions = values(&meta_data(), "action", "name");
         actions.sort_unstable();
         actions.dedup();
-        let expected = ["demote", "meta-data", "monitor", "notify", "promote", "start", "stop", "validate-all"];
+        let expected =
+            ["demote", "meta-data", "monitor", "notify", "promote", "reload-agent", "start", "stop", "validate-all"];
         assert_eq!(actions, expected);
     }
 }

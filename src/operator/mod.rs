@@ -1,6 +1,7 @@
 //! Commands for administrators: one module each, with its `Arguments` and its `run`.
 
 pub mod abandon;
+mod change;
 pub mod context;
 pub mod doctor;
 pub mod error;
@@ -11,6 +12,8 @@ pub mod layout;
 pub mod options;
 pub mod output;
 pub mod pause;
+pub mod restart;
+pub mod settings;
 pub mod status;
 pub mod switchover;
 
@@ -69,6 +72,8 @@ pub enum Command {
     Resume(pause::ResumeArguments),
     History(history::Arguments),
     Kept(kept::Arguments),
+    Settings(settings::Arguments),
+    Restart(restart::Arguments),
     Abandon(abandon::Arguments),
 }
 
@@ -83,6 +88,8 @@ impl Command {
             Command::Resume(arguments) => pause::resume(options, arguments),
             Command::History(arguments) => history::run(options, arguments),
             Command::Kept(arguments) => kept::run(options, arguments),
+            Command::Settings(arguments) => settings::run(options, arguments),
+            Command::Restart(arguments) => restart::run(options, arguments),
             Command::Abandon(arguments) => abandon::run(options, arguments),
         }
     }

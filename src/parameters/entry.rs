@@ -9,8 +9,7 @@ pub struct Entry {
     pub name: &'static str,
     /// What applies when the parameter is not set.
     pub default: Unset,
-    /// Whether a new value could take effect without a restart of the server. The meta-data does not advertise this:
-    /// the agent has no `reload-agent` action, so Pacemaker restarts the resource after any change.
+    /// Whether a new value takes effect in a running instance. Otherwise Pacemaker restarts the resource.
     pub reloadable: bool,
     /// One line, without a full stop.
     pub short: &'static str,
@@ -155,10 +154,11 @@ macro_rules! parameters {
                 }
             }
 
-            /// One failure for each malformed value, in the order of the table.
+            /// One failure for each malformed value.
             #[must_use]
             pub fn complaints(&self) -> Vec<Failure> {
-                [$($(Result::<$parsed, _>::err(self.$name()),)?)*].into_iter().flatten().collect()
+                let parsed = [$($(Result::<$parsed, _>::err(self.$name()),)?)*];
+                parsed.into_iter().flatten().chain(self.complaint_of_settings()).collect()
             }
 
             $($(

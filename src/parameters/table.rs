@@ -9,7 +9,9 @@ use std::time::Duration;
 use super::entry::Unset::{Empty, SameAs, Value};
 use super::entry::{Content, Entry, Field, parameters, value};
 use super::parsers::{limit, malformed, one_of, positive, seconds};
-use crate::types::{Degraded, Failure, Follow, Order, Rejoin, SyncMethod, SyncMode, UseSlots};
+use crate::types::{
+    Degraded, ExitCode, Failure, Follow, Order, Rejoin, SharedSettings, SyncMethod, SyncMode, UseSlots, stable_hash,
+};
 
 parameters! {
     /// The values of the resource's parameters, with the defaults applied.
@@ -257,6 +259,15 @@ parameters! {
         content: Content::Integer,
     }
 
+    pub settings: String {
+        default: Empty,
+        reloadable: true,
+        short: "PostgreSQL's settings for all nodes; set by `pgbaton settings`",
+        long: "Settings of PostgreSQL for all nodes, for example `max_connections = 200; work_mem = '64MB'`. The \
+            agent writes them to a configuration file of its own and has the server read it. A node that cannot use \
+            them keeps the previous ones and reports why. See pgbaton-settings(7).",
+    }
+
     request: String => Option<Order> {
         parser: |text: &str| if text.is_empty() { Some(None) } else { Order::parse(text).map(Some) },
         expected: "'TIME restart NODE' or 'TIME clone NODE', with the time in seconds since 1970",
@@ -285,6 +296,19 @@ impl Parameters {
         names.filter_map(|name| Some((format!("OCF_RESKEY_{name}"), self.text(name)?))).collect()
     }
 
+    /// Unlike the other parsers, this one has reasons of its own.
+    fn complaint_of_settings(&self) -> Option<Failure> {
+        let why = self.settings.parse::<SharedSettings>().err()?;
+        Some(Failure::new(ExitCode::Arguments, format!("parameter settings: {why}")))
+    }
+
+    /// A number that changes with any reloadable parameter.
+    #[must_use]
+    pub fn digest(&self) -> u64 {
+        let values = TABLE.iter().filter(|entry| entry.reloadable).filter_map(|entry| self.text(entry.name));
+        stable_hash(&values.collect::<Vec<_>>().join("\n"))
+    }
+
     /// The data directory: `datadir` if it is set, otherwise `pgdata`.
     #[must_use]
     pub fn data_directory(&self) -> &Path {
@@ -295,7 +319,6 @@ impl Parameters {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::ExitCode;
 
     fn read(set: &[(&str, &str)]) -> Parameters {
         Parameters::read(|name| set.iter().find(|(other, _)| *other == name).map(|(_, value)| *value))

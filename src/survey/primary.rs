@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::fact::{Fact, Unknown};
 use super::ledger::STEP;
 use super::node::Node;
-use crate::cluster::{Cluster, ClusterError, members, record};
+use crate::cluster::{Cluster, ClusterError, members, record, scores};
 use crate::sys::Deadline;
-use crate::types::{Failure, NodeName, Record};
+use crate::types::{Failure, NodeName, Record, Score};
 
 /// The time limit for each cluster query.
 pub(super) const LOOK: Duration = Duration::from_secs(5);
@@ -53,6 +53,15 @@ impl<'a> Primaries<'a> {
         deadline: Deadline,
     ) -> Result<Vec<Record>, ClusterError> {
         record::published_unless_newer_of(self.cluster, Some(own), deadline)
+    }
+
+    /// Whether `node` is a running primary that has been reloaded, and is to be promoted a second time.
+    #[must_use]
+    pub fn is_reloaded(&self, node: &str) -> bool {
+        let deadline = self.deadline.at_most(STEP);
+        let scores = scores::read(self.cluster, deadline).unwrap_or_default();
+        scores.iter().any(|(name, score)| name.as_str() == node && *score >= Score::ELECTED)
+            && self.all_published(deadline).is_ok_and(|all| all.iter().any(|it| it.primary.as_str() == node))
     }
 
     /// Whether another node publishes that it is a primary.

@@ -1,5 +1,7 @@
 //! What a node tells the operator's commands about its instance.
 
+use std::collections::BTreeMap;
+
 use super::lsn::Timeline;
 use super::order::Reply;
 
@@ -12,6 +14,8 @@ pub struct About {
     pub version: Option<String>,
     /// The timeline that it writes, or last followed.
     pub timeline: Option<Timeline>,
+    /// The running values of the five settings that a standby must not have lower than its primary.
+    pub sizes: BTreeMap<String, String>,
     /// The settings that wait for a restart.
     pub pending: Vec<Pending>,
     /// The digest of the value of the parameter `settings` that this node has dealt with last.

@@ -19,6 +19,8 @@ impl Score {
     /// The score of a node that an election prefers to Pacemaker's choice. It is above every other score, including that
     /// of a primary that was just demoted.
     pub const ELECTED: Score = Score(1002);
+    /// A reloaded primary that had [`Self::ELECTED`] already.
+    pub const REELECTED: Score = Score(1003);
     /// The primary's own score, above every standby's.
     pub const PRIMARY: Score = Score(1001);
 

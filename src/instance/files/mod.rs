@@ -9,6 +9,7 @@ pub mod layout;
 pub mod pidfile;
 pub mod promise;
 pub mod settings;
+pub mod shared_settings;
 pub mod signal_file;
 pub mod standby_names;
 pub mod volume;

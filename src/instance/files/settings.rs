@@ -72,6 +72,19 @@ pub(in crate::instance) fn read_for(
     read_in(instance, pgdata, &["-c", &place], names, deadline)
 }
 
+/// The `config_file` option; the last one wins.
+pub(in crate::instance) fn config_file(options: &[String]) -> Option<PathBuf> {
+    let value = |option: &String| option.trim_start_matches("--").strip_prefix("config_file=").map(PathBuf::from);
+    options.iter().rev().find_map(value)
+}
+
+/// The program that prints one setting.
+pub(super) fn question(instance: &Instance, pgdata: &Path, name: &str) -> Result<Program, SettingsError> {
+    let program = Program::new(instance.program("postgres")).owned_by(&instance.owner()?);
+    let options = words::split(&instance.parameters.start_opts).ok_or(SettingsError::Options)?;
+    Ok(program.args(["-C", name, "-D"]).arg(pgdata).args(&options))
+}
+
 fn read_in(
     instance: &Instance,
     pgdata: &Path,
@@ -79,11 +92,8 @@ fn read_in(
     names: &[&'static str],
     deadline: Deadline,
 ) -> Result<Settings, SettingsError> {
-    let owner = instance.owner()?;
-    let options = words::split(&instance.parameters.start_opts).ok_or(SettingsError::Options)?;
     let ask = |name: &'static str| -> Result<(&'static str, Running), SettingsError> {
-        let program = Program::new(instance.program("postgres")).owned_by(&owner);
-        let program = program.args(["-C", name, "-D"]).arg(pgdata).args(&options).args(besides);
+        let program = question(instance, pgdata, name)?.args(besides);
         program.spawn().map(|running| (name, running)).map_err(|cause| SettingsError::Read { name, cause })
     };
     let asked: Vec<_> = names.iter().map(|name| ask(name)).collect::<Result<_, _>>()?;

@@ -2,11 +2,12 @@
 //! `pg_ctlcluster` does it, because an `archive_command` may need them.
 
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use crate::instance::Instance;
 use crate::instance::files::io::read_small;
+use crate::instance::files::settings::config_file;
 use crate::instance::files::{as_owner, words};
 use crate::sys::{Deadline, Program};
 
@@ -35,12 +36,6 @@ pub(in crate::instance) fn as_server(instance: &Instance, program: Program) -> P
     // The agent parses program output, so the locale stays.
     let variables = text.lines().filter_map(variable).filter(|(name, _)| name != "LC_ALL");
     variables.fold(program, |program, (name, value)| program.variable(name, value))
-}
-
-/// The `config_file` option; the last one wins.
-fn config_file(options: &[String]) -> Option<PathBuf> {
-    let value = |option: &String| option.trim_start_matches("--").strip_prefix("config_file=").map(PathBuf::from);
-    options.iter().rev().find_map(value)
 }
 
 /// `NAME = value`, as in `postgresql.conf` (`read_conf_file` in Debian's PgCommon.pm).

@@ -56,6 +56,13 @@ pub fn terminate(instance: &Instance, pid: i32) {
     processes.send(pid, Signal::SIGCONT);
 }
 
+/// Makes the server read its configuration files, as `pg_reload_conf()` does for a role that may call it.
+pub fn reload(instance: &Instance) {
+    if let Some(pid) = postmaster(instance) {
+        of(instance).send(pid, Signal::SIGHUP);
+    }
+}
+
 /// The live postmaster's process id.
 #[must_use]
 pub fn postmaster(instance: &Instance) -> Option<i32> {

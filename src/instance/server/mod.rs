@@ -6,6 +6,7 @@ pub mod connect;
 pub mod error;
 pub mod first_reply;
 pub mod following;
+pub mod loaded;
 pub mod login;
 pub mod observe;
 pub mod replay;

@@ -4,7 +4,7 @@
 //! option of the client library bounds that. So a separate thread talks to the server, and the action waits for it only
 //! as long as it can afford.
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
@@ -38,6 +38,7 @@ pub struct Session {
     answers: Receiver<(usize, Result<Vec<Row>, SqlError>)>,
     /// The number of queries sent, so that a late answer is not mistaken for that to the latest query.
     asked: Cell<usize>,
+    loaded_at: OnceCell<String>,
 }
 
 /// Connects to this address as the instance's system user.
@@ -66,7 +67,10 @@ pub(super) fn log_in(
     };
     let (queries, inbox) = mpsc::channel::<String>();
     let (outbox, answers) = mpsc::channel();
-    let (session, threads) = (Session { target: login.target(), queries, answers, asked: Cell::new(0) }, login.clone());
+    let (session, threads) = (
+        Session { target: login.target(), queries, answers, asked: Cell::new(0), loaded_at: OnceCell::new() },
+        login.clone(),
+    );
     let work = move |became: std::io::Result<()>| {
         let client = became.map_err(|e| SqlError::Broken(e.to_string())).and_then(|()| threads.open());
         serve(client, &inbox, &outbox, &threads);
@@ -180,12 +184,20 @@ impl Session {
         self.backend_and_role(deadline).map(|(_, role)| role == Role::Standby)
     }
 
+    /// When the server had last read its configuration files, as of the login.
+    #[must_use]
+    pub fn loaded_at(&self) -> &str {
+        self.loaded_at.get().map_or("", String::as_str)
+    }
+
     /// The server process of this session, and the server's role. Every monitor needs both, so they share a query.
     ///
     /// # Errors
     /// As [`Session::query`].
     pub(super) fn backend_and_role(&self, deadline: Deadline) -> Result<(i32, Role), SqlError> {
-        let row = self.row("select pg_backend_pid() as pid, pg_is_in_recovery() as recovers", deadline)?;
+        let sql = "select pg_backend_pid() as pid, pg_is_in_recovery() as recovers, pg_conf_load_time() as loaded";
+        let row = self.row(sql, deadline)?;
+        self.loaded_at.get_or_init(|| row.as_ref().and_then(|row| row.get("loaded")).unwrap_or_default());
         match row.as_ref().and_then(|row| row.get("pid").zip(row.text("recovers"))) {
             Some((pid, "t")) => Ok((pid, Role::Standby)),
             Some((pid, "f")) => Ok((pid, Role::Primary)),

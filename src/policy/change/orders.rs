@@ -8,7 +8,7 @@
 //! 4. It is obeyed only within a minute of its time. Clocks may differ, so the reply to an untimely order has this node's
 //!    clock. A command that still waits then gives the order again, with that time.
 
-use crate::types::{Order, Reply};
+use crate::types::{Order, Reply, Role, State};
 
 /// For how many seconds an order is valid.
 pub const VALID_FOR: u64 = 60;
@@ -37,6 +37,22 @@ pub fn verdict(order: &Order, noted: Option<&[u64]>, is_steady: bool, now: u64) 
         _ => Verdict::Decline(Reply::Refused(
             "the instance has just been started, probed, promoted or demoted; try again".to_owned(),
         )),
+    }
+}
+
+/// Why a server in this state is not restarted in this role.
+#[must_use]
+pub fn objection_to_restart(wanted: Role, state: &State, is_monitor: bool) -> Option<String> {
+    match state {
+        State::Running(role) | State::Restricted { role, .. } if *role != wanted => {
+            Some(format!("the server is a {role} now, and the request was for a {wanted}"))
+        }
+        State::Running(Role::Primary) if is_monitor => Some(
+            "a monitor has too little time to restart a primary; it needs reload-agent, and Pacemaker 2.1".to_owned(),
+        ),
+        State::Restricted { role: Role::Primary, why } => Some(format!("the primary refuses the agent: {why}")),
+        State::Running(_) | State::Restricted { .. } => None,
+        _ => Some("the server does not accept connections; wait until it does".to_owned()),
     }
 }
 

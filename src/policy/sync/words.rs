@@ -52,7 +52,7 @@ impl Outcome {
             ),
             (Some(names), _) if self.wish.is_strict && self.problem.is_none() => Some(format!(
                 "commits wait: sync=strict needs {wanted} of {names}, and too few stream: {others}; start a standby, or \
-                 set sync=on, which restarts the instances"
+                 set sync=on"
             )),
             (Some(names), _) => Some(format!("commits wait for {names}, and {own} may not go on alone: {others}")),
             (None, 0) if self.setting.as_ref().is_some_and(|setting| setting.count == 0) => Some(format!(

@@ -1,13 +1,14 @@
 //! Obeys the parameter `request`, by the rules of [`crate::policy::change::orders`].
 
 use super::about::Bulletin;
+use super::restart::Restart;
 use crate::agent::context::Context;
 use crate::agent::notes::Notebook;
 use crate::agent::steps::rejoin::requested::RequestedClone;
 use crate::ocf::Request;
 use crate::policy::change::orders::{REMEMBERED, Verdict, verdict};
 use crate::sys::now;
-use crate::types::{About, Order, Reply, Task};
+use crate::types::{About, Order, Reply, Role, Task};
 
 /// Takes the orders for this node.
 pub(crate) struct Requests<'a> {
@@ -15,6 +16,7 @@ pub(crate) struct Requests<'a> {
     notes: &'a Notebook,
     about: Bulletin<'a>,
     clone: RequestedClone<'a>,
+    restart: Restart<'a>,
 }
 
 impl<'a> Requests<'a> {
@@ -25,6 +27,7 @@ impl<'a> Requests<'a> {
             notes: &context.notes,
             about: Bulletin::new(context),
             clone: RequestedClone::new(context),
+            restart: Restart::new(context),
         }
     }
 
@@ -33,21 +36,25 @@ impl<'a> Requests<'a> {
         self.take(false);
     }
 
-    /// Carries out a new order and publishes the reply. A server that is left down is for the monitor to find.
-    pub(crate) fn obey(&self) {
-        if let Some(order) = self.take(true) {
-            log::info!("obeying the request '{order}'");
-            self.reply(&order, self.carry_out(&order.task));
+    /// Carries out a new order and publishes the reply. Returns whether one was done. A server that is left down is for
+    /// the monitor to find.
+    pub(crate) fn obey(&self) -> bool {
+        let is_done = self.take(true).is_some_and(|order| self.carry_out(&order));
+        if self.request.parameters.request().is_ok_and(|order| order.is_some()) {
+            self.about.publish();
         }
-        self.about.publish();
+        is_done
     }
 
-    fn carry_out(&self, task: &Task) -> Reply {
-        match task {
-            Task::Restart | Task::RestartInPlace => Reply::Refused("this version cannot restart".to_owned()),
-
+    fn carry_out(&self, order: &Order) -> bool {
+        log::info!("obeying the request '{order}'");
+        let reply = match &order.task {
+            Task::Restart => self.restart.run(Role::Standby),
+            Task::RestartInPlace => self.restart.run(Role::Primary),
             Task::Clone(source) => self.clone.begin(source.as_ref()),
-        }
+        };
+        self.reply(order, reply.clone());
+        reply == Reply::Done
     }
 
     /// Notes the order, and returns it if it is to be obeyed.
@@ -64,10 +71,8 @@ impl<'a> Requests<'a> {
     pub(crate) fn clone_instead_of_failing(&self) -> bool {
         let order = self.clone.left_for_start().and_then(|order| self.admit(order, self.notes.load().orders, true));
         let has_begun = order.is_some_and(|order| {
-            log::info!("the instance cannot be started; obeying the request '{order}'");
-            let reply = self.carry_out(&order.task);
-            self.reply(&order, reply.clone());
-            reply == Reply::Done
+            log::info!("the instance cannot be started");
+            self.carry_out(&order)
         });
         self.about.publish();
         has_begun

@@ -163,7 +163,8 @@ impl<'a> Planner<'a> {
     /// Returns the marker once the worker is gone.
     pub(crate) fn end_untouched_work(&self) -> Option<Marker> {
         match supervisor::rejoining(self.instance) {
-            Ok(Rejoining::UnderWay(marker)) if marker.is_untouched() => {}
+            Ok(Rejoining::UnderWay(marker))
+                if marker.is_untouched() && !self.primaries.is_reloaded(&marker.primary) => {}
             _ => return None,
         }
         let ended = supervisor::end_worker(self.instance, self.deadline.at_most(WORKER_ENDS));

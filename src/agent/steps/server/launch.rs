@@ -11,6 +11,7 @@ use super::shutdown::Shutdown;
 use super::unarchived::Unarchived;
 use crate::agent::context::{Context, out_of_time};
 use crate::agent::notes::Notebook;
+use crate::agent::steps::change::settings::Configuration;
 use crate::agent::steps::checks::Checks;
 use crate::agent::steps::rejoin::entry::Entry;
 use crate::agent::steps::rejoin::plan::{Planner, Preparation};
@@ -42,6 +43,7 @@ pub(crate) struct Launch<'a> {
     relaunch: Relaunch<'a>,
     shutdown: Shutdown<'a>,
     unarchived: Unarchived<'a>,
+    configuration: Configuration<'a>,
 }
 
 impl<'a> Launch<'a> {
@@ -61,6 +63,7 @@ impl<'a> Launch<'a> {
             relaunch: Relaunch::new(context),
             shutdown: Shutdown::new(context),
             unarchived: Unarchived::new(context),
+            configuration: Configuration::new(context),
         }
     }
 
@@ -94,6 +97,7 @@ impl<'a> Launch<'a> {
                 }
             }
             if step == Step::Done {
+                launched.server.iter().for_each(|_| self.configuration.note_started());
                 self.planner.forget_rejoin();
                 self.notes.change(|notes| notes.flushed = None);
                 let as_configured =
@@ -122,6 +126,7 @@ impl<'a> Launch<'a> {
                 let fetches = progress::fetches_for(self.instance).is_some();
                 let recovery = Recovery { waited: since.elapsed(), idle: watch.idle_for(), fetches };
                 if is_left_to_itself(recovery, time, self.deadline.remaining()) {
+                    launched.server.iter().for_each(|_| self.configuration.note_started());
                     self.recovery.note_recovery();
                     log::info!(
                         "recovery continues in the background, tracked by monitor; the instance joins when it is done"
@@ -193,6 +198,9 @@ impl<'a> Launch<'a> {
             true => self.give_way.fail_for_another(check, &failure.to_string()).err().unwrap_or(failure),
             false => failure,
         })?;
+        if launched.server.is_none() {
+            self.configuration.prepare_launch();
+        }
         let log = self.instance.log_file().display();
         log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
         let server = launch::spawn(self.instance, &launched.options());
@@ -220,6 +228,9 @@ impl<'a> Launch<'a> {
             AfterExit::SecondTry => self.overrides.overrides_after_exit(launched.overrides, words),
             AfterExit::Fail => None,
         };
+        if again.is_none() && self.configuration.fall_back(words) {
+            return Ok(());
+        }
         let log = self.instance.log_file().display();
         let ended = || Failure::generic(format!("the server exited during startup ({status}): {words}; see {log}"));
         (launched.overrides, launched.again) = (again.ok_or_else(ended)?, true);

@@ -102,7 +102,7 @@ impl<'a> Gate<'a> {
         if refuses {
             return Err(Failure::generic(format!(
                 "not promoted: {what}; see the standbys' logs, end any pause or delay of their replay, or set \
-                 sync=on, which restarts the instances"
+                 sync=on"
             )));
         }
         log::warn!("{what}; promoting anyway: readers may see rows that no standby has yet");

@@ -112,7 +112,7 @@ impl<'a> Upkeep<'a> {
     }
 
     /// Before a demotion: if the nodes of the coming election would not cover the record, changes it while this primary
-    /// still can. That is so when standbys are stopped with it, or it is restarted for a new value of `sync`.
+    /// still can. That is so when standbys are stopped with it, or all are restarted for a new parameter.
     pub(crate) fn prepare_handover(&self) {
         let planned = &self.request.notification;
         let is_demoted = || self.node.name().is_ok_and(|own| planned.demote.contains(&own));

@@ -28,6 +28,9 @@ log_rotation_age = 0
 log_truncate_on_rotation = off
 ";
 
+/// The last line, as pgbaton-settings(7) asks.
+const SHARED: &str = "include_if_exists = 'pgbaton_settings.conf'";
+
 /// What the client writes into, and who it is; what pg_rewind asks of its source's role. One statement per line, for the single-user server.
 const FIRST_STATEMENTS: &str = "\
 create role replicator login replication
@@ -92,7 +95,7 @@ fn init(plan: &Plan, database: Database, node: &str) -> Result<()> {
         "set -e
          {bindir}/initdb --pgdata={pgdata} {checksums} --auth-local=peer --auth-host=trust \
             --encoding=UTF8 --locale=C.UTF-8 --no-sync >/dev/null
-         cat >> {pgdata}/postgresql.conf <<'END'\n{SETTINGS}include '{own}'\nEND
+         cat >> {pgdata}/postgresql.conf <<'END'\n{SETTINGS}include '{own}'\n{SHARED}\nEND
          {elsewhere}
          {bindir}/postgres --single -D {pgdata} -c logging_collector=off -c synchronous_standby_names= postgres <<'END' >/dev/null\n{statements}END\n"
     );

@@ -14,7 +14,7 @@ use crate::cluster::state::RESOURCE;
 use crate::error::{Doing, Error, Result};
 use crate::paths;
 
-/// A change of a parameter stops and starts the instances on all nodes.
+/// A change of a parameter that is not reloadable stops and starts the instances on all nodes.
 const RESTART_LIMIT: Duration = Duration::from_secs(150);
 /// The same for `pcs`, in seconds: it says more than a killed program.
 const PCS_LIMIT: &str = "120";
@@ -47,17 +47,20 @@ impl Lab {
         self.write_property(name, value)
     }
 
-    /// Changes a parameter of the agent for this scenario only, and waits until Pacemaker has restarted the instances.
+    /// Changes a parameter of the agent for this scenario only, and waits until Pacemaker has acted on it.
     pub(crate) fn set_parameter(&self, name: &str, value: &str) -> Result<()> {
         self.set_parameters(&[(name, value)])
     }
 
-    /// The same for several, with one restart.
+    /// The same for several at once.
     pub(crate) fn set_parameters(&self, parameters: &[(&str, &str)]) -> Result<()> {
-        for (name, _) in parameters {
-            note(Change { kind: Kind::Parameter, name: (*name).to_owned(), before: self.parameter(RESOURCE, name) })?;
-        }
+        parameters.iter().try_for_each(|(name, _)| self.take_back_later(name))?;
         self.write_parameters(parameters)
+    }
+
+    /// For a parameter of the agent that the scenario is about to change.
+    pub(crate) fn take_back_later(&self, name: &str) -> Result<()> {
+        note(Change { kind: Kind::Parameter, name: name.to_owned(), before: self.parameter(RESOURCE, name) })
     }
 
     /// An error says that it is not set; one of another kind will be met again by the change itself.
@@ -104,7 +107,7 @@ impl Lab {
         Ok(())
     }
 
-    /// Takes the last changes of the agent's parameters back with one restart, and returns how many they were.
+    /// Takes the last changes of the agent's parameters back at once, and returns how many they were.
     fn take_parameters_back(&self, changes: &[Change]) -> Result<usize> {
         let last: Vec<_> = changes.iter().rev().take_while(|change| change.kind == Kind::Parameter).collect();
         let first_values: BTreeMap<_, _> = last.iter().map(|change| (&*change.name, &*change.before)).collect();

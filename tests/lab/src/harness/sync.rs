@@ -62,7 +62,8 @@ impl Lab {
         self.wait_until_idle()
     }
 
-    /// Only sets them, for this scenario. That restarts the instances; the primary stays the same node.
+    /// Only sets them, for this scenario. The primary stays the same node, even where the released agent
+    /// has started the instances and Pacemaker restarts them.
     pub(crate) fn change_sync(&self, parameters: &[(&str, &str)]) -> Result<()> {
         let primary = self.primary()?;
         self.set_parameters(parameters)?;

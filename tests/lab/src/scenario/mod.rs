@@ -181,6 +181,15 @@ pub(crate) const ALL: &[Scenario] = &[
         "crash_while_a_standby_is_in_maintenance",
         node_in_maintenance::crash_while_a_standby_is_in_maintenance,
     ),
+    scenario("reload_then_maintenance", operator::reload::then_maintenance),
+    long_scenario("reload_then_another_dc", operator::reload::then_another_dc),
+    long_scenario("reload_overtaken", operator::reload::overtaken),
+    long_scenario("reload_overtaken_on_one_node", operator::reload::overtaken_on_one_node),
+    long_scenario("reload_takes_effect", operator::reload::takes_effect),
+    long_scenario("reload_fails_on_a_standby", operator::reload::fails_on_a_standby),
+    scenario("settings_set_and_restart_a_standby", operator::settings::set_and_restart_a_standby),
+    long_scenario("settings_mistakes", operator::settings::mistakes),
+    long_scenario("settings_up_and_down", operator::settings::up_and_down),
     long_scenario("refresh_of_a_primary_in_maintenance", node_in_maintenance::refresh_of_a_primary_in_maintenance),
     long_scenario("degraded_is_told", degraded_is_told::degraded_is_told),
     long_scenario("agent_killed_in_start", agent_killed::agent_killed_in_start),
@@ -329,6 +338,11 @@ pub(crate) const ALL: &[Scenario] = &[
         upgrades: true,
         fresh: true,
         ..long_scenario("upgrade_and_downgrade", upgrade_and_downgrade::upgrade_and_downgrade)
+    },
+    Scenario {
+        upgrades: true,
+        fresh: true,
+        ..long_scenario("reload_after_an_upgrade", operator::reload::after_an_upgrade)
     },
     Scenario { upgrades: true, fresh: true, ..long_scenario("sync_upgrade", sync::versions::upgrade) },
     Scenario {

@@ -4,5 +4,7 @@ pub(super) mod bad_input;
 pub(super) mod broken;
 pub(super) mod doctor;
 pub(super) mod prediction;
+pub(super) mod reload;
+pub(super) mod settings;
 pub(super) mod status;
 pub(super) mod switchover;

@@ -17,8 +17,7 @@ const FIRST_COMMIT: Duration = Duration::from_millis(1500);
 /// As pgbaton-sync(7) asks: a standby that has reached the old primary just before the address left finds out only by sending.
 const REPORT_OFTEN: &str = "wal_receiver_status_interval = '1s'";
 
-/// The user's own setting is hidden, and comes back. Each change restarts the servers, and the longest commit tells what
-/// that costs.
+/// The user's own setting is hidden, and comes back. The longest commit tells what the changes cost.
 pub(crate) fn switched_on_while_rows_are_written(lab: &Lab) -> Verdict {
     let primary = lab.primary()?;
     // Before the user's setting is made: a lab on which `sync` was changed is rid of both for the next scenario.

@@ -1,0 +1,102 @@
+//! Changing a parameter of the resource, in a copy of the CIB or in the cluster.
+
+use super::cib::Cib;
+use super::xml::Element;
+use super::{ClusterError, bounded};
+use crate::sys::{Deadline, Program};
+use crate::types::Order;
+
+/// A set of instance attributes, to be merged into the resource's primitive.
+#[derive(Clone, Debug)]
+pub struct Change {
+    resource: String,
+    set: Element,
+}
+
+impl Change {
+    /// Gives a parameter this value on all nodes. It stays in the set that has it, or joins the first.
+    #[must_use]
+    pub fn of_parameter(cib: &Cib, resource: &str, name: &str, value: &str) -> Self {
+        let primitives = cib.root.all("primitive").into_iter().filter(|it| it.get("id") == resource);
+        let sets: Vec<_> = primitives
+            .flat_map(|it| it.at("instance_attributes"))
+            .filter(|set| set.at("rule").is_empty() && !set.get("id").is_empty())
+            .collect();
+        let pair_in =
+            |set: &Element| set.children.iter().find(|it| it.get("name") == name).map(|it| it.get("id").to_owned());
+        let set = sets.iter().find(|set| pair_in(set).is_some()).or(sets.first());
+        let set_id = set.map_or(format!("{resource}-instance_attributes"), |set| set.get("id").to_owned());
+        let id = set.and_then(|set| pair_in(set)).unwrap_or(format!("{set_id}-{name}"));
+        let pair = Element::new("nvpair", &[("id", &id), ("name", name), ("value", value)]);
+        Change {
+            resource: resource.to_owned(),
+            set: Element::new("instance_attributes", &[("id", &set_id)]).with(pair),
+        }
+    }
+
+    /// Sets `request` under a rule, so that Pacemaker reloads only the node that is meant. It replaces an earlier order.
+    #[must_use]
+    pub fn of_order(resource: &str, order: &Order) -> Self {
+        let part = |tag: &str, attributes: &[(&str, &str)]| {
+            let mut element = Element::new(tag, attributes);
+            element.set("id", &format!("pgbaton-{resource}-request-{tag}"));
+            element
+        };
+        let node = part("expression", &[("attribute", "#uname"), ("operation", "eq"), ("value", order.node.as_str())]);
+        let set =
+            part("instance_attributes", &[("score", "INFINITY")]).with(part("rule", &[("score", "0")]).with(node));
+        Change {
+            resource: resource.to_owned(),
+            set: set.with(part("nvpair", &[("name", "request"), ("value", &order.to_string())])),
+        }
+    }
+
+    /// The CIB as it would be afterwards.
+    #[must_use]
+    pub fn tried_on(&self, cib: &Cib) -> Cib {
+        cib.edited(&mut |element| {
+            if element.tag == "primitive" && element.get("id") == self.resource {
+                merge(element, &self.set);
+            }
+        })
+    }
+
+    /// Makes the change in the cluster, in one write.
+    ///
+    /// # Errors
+    /// When the cluster does not answer or refuses.
+    pub fn write(&self, deadline: Deadline) -> Result<(), ClusterError> {
+        let xml = Element::new("primitive", &[("id", &self.resource)]).with(self.set.clone()).to_string();
+        cibadmin(&["--modify", "--scope", "resources", "--xml-text", &xml], deadline)
+    }
+}
+
+/// Removes what [`Change::of_order`] has added, unless another order has replaced it.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn withdraw(resource: &str, order: &Order, deadline: Deadline) -> Result<(), ClusterError> {
+    let set = Change::of_order(resource, order).set;
+    let path = format!("//instance_attributes[@id='{}'][nvpair/@value='{order}']", set.get("id"));
+    cibadmin(&["--delete", "--xpath", &path], deadline)
+}
+
+/// Whether an action of this resource has begun and not ended.
+#[must_use]
+pub fn has_pending_action(cib: &Cib, resource: &str) -> bool {
+    let histories = cib.root.all("lrm_resource").into_iter().filter(|it| it.get("id") == resource);
+    histories.flat_map(|it| &it.children).any(|op| op.get("op-status") == "-1" && op.get("interval") == "0")
+}
+
+fn cibadmin(arguments: &[&str], deadline: Deadline) -> Result<(), ClusterError> {
+    Ok(Program::new("cibadmin").args(arguments).run(bounded(deadline)).map(drop)?)
+}
+
+/// As `cibadmin --modify` does it.
+fn merge(parent: &mut Element, new: &Element) {
+    match parent.children.iter_mut().find(|old| old.get("id") == new.get("id")) {
+        None => parent.children.push(new.clone()),
+        Some(old) if new.children.is_empty() => *old = new.clone(),
+        Some(old) => new.children.iter().for_each(|child| merge(old, child)),
+    }
+}

@@ -1,0 +1,48 @@
+//! What the running server has made of its configuration files.
+
+use super::error::SqlError;
+use super::row::Row;
+use super::session::Session;
+use crate::instance::files::shared_settings::{MARK, NAME};
+use crate::policy::change::pending::{Loaded, Origin};
+use crate::policy::lifecycle::raised::SIZES;
+use crate::sys::Deadline;
+use crate::types::SharedSettings;
+
+/// The digest of the agent's file as the server has read it; `None` if it has read none.
+///
+/// # Errors
+/// When the server does not answer.
+pub fn digest(session: &Session, deadline: Deadline) -> Result<Option<u64>, SqlError> {
+    let mark = session.value(&format!("select current_setting('{MARK}', true)"), deadline)?;
+    Ok(mark.and_then(|mark| mark.parse().ok()))
+}
+
+/// `server_version`, the [`SIZES`], the shared settings, and all that wait for a restart.
+///
+/// # Errors
+/// When the server does not answer.
+pub fn settings(session: &Session, shared: &SharedSettings, deadline: Deadline) -> Result<Vec<Loaded>, SqlError> {
+    let names: Vec<_> = shared.values().keys().map(String::as_str).chain(SIZES).collect();
+    let sql = format!(
+        "select lower(name) as name, setting, source, sourcefile, pending_restart from pg_settings \
+         where pending_restart or lower(name) in ('server_version', '{}') order by 1",
+        names.join("', '")
+    );
+    Ok(session.query(&sql, deadline)?.iter().filter_map(loaded).collect())
+}
+
+fn loaded(row: &Row) -> Option<Loaded> {
+    let origin = match (row.text("source")?, row.text("sourcefile")) {
+        ("command line", _) => Origin::CommandLine,
+        ("default", _) => Origin::Elsewhere,
+        (_, Some(file)) if !file.ends_with(NAME) => Origin::Elsewhere,
+        _ => Origin::SharedOrUnknown,
+    };
+    Some(Loaded {
+        name: row.get("name")?,
+        value: row.get("setting")?,
+        origin,
+        is_pending: row.is_true("pending_restart"),
+    })
+}

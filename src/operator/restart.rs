@@ -1,0 +1,193 @@
+//! `pgbaton restart`: restarts servers one by one, in the order of [`crate::policy::change::restarts`].
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::change;
+use super::context::{Context, named};
+use super::error::{Error, Exit, Outcome};
+use super::options::{Options, duration};
+use super::output::{Tone, confirm, object};
+use crate::policy::change::restarts::{self, Manner, Running, Wish};
+use crate::policy::overview::facts::Overview;
+use crate::types::{About, Gather, NodeName, Role, Task, listed, span};
+
+/// A standby's monitor, which tells what is still pending, has run within this time.
+const REPORTED: Duration = Duration::from_secs(15);
+
+/// Restart servers one by one, the primary by a switchover
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton restart --pending")]
+pub struct Arguments {
+    /// The nodes [default: all whose server runs]
+    #[arg(value_name = "NODE")]
+    nodes: Vec<String>,
+    /// Only those on which a setting waits for a restart
+    #[arg(long)]
+    pending: bool,
+    /// Restart the primary where it is, without a switchover
+    #[arg(long)]
+    in_place: bool,
+    /// Show the order, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// How long each node may take
+    #[arg(long, value_name = "TIME", default_value = "180s", value_parser = duration)]
+    wait: Duration,
+    /// Do not ask
+    #[arg(short, long)]
+    yes: bool,
+}
+
+type Step = (NodeName, Manner);
+
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let context = change::settled(&Context::to_change(options)?)?;
+    let steps = plan(&context, arguments)?;
+    show(&context, &steps);
+    if !arguments.dry_run && !steps.is_empty() {
+        confirm(arguments.yes, "Each restart ends the connections to that server.", "yes")?;
+        for (done, step) in steps.iter().enumerate() {
+            take(&context, step, arguments.wait).map_err(|error| stopped(&context, arguments, error, &steps, done))?;
+        }
+    }
+    let left = if arguments.dry_run { Vec::new() } else { still_pending(&context, arguments, !steps.is_empty()) };
+    left.iter().for_each(|line| context.out.labelled(Tone::Warning, "! ", line));
+    let exit = if left.is_empty() { Exit::Done } else { Exit::Attention };
+    let step = |(node, manner): &Step| object(vec![("node", node.as_str().into()), ("how", how(*manner).into())]);
+    let steps: Value = steps.iter().map(step).collect();
+    context.json(
+        "restart",
+        object(vec![("steps", steps), ("dry_run", arguments.dry_run.into()), ("warnings", left.into())]),
+    );
+    Ok(exit)
+}
+
+impl Arguments {
+    fn means(&self, node: &NodeName) -> bool {
+        self.nodes.is_empty() || self.nodes.iter().any(|name| name == node.as_str())
+    }
+}
+
+fn look(context: &Context) -> Result<Overview, Error> {
+    context.again()?.overview(context.options.deadline(5))
+}
+
+fn plan(context: &Context, arguments: &Arguments) -> Result<Vec<Step>, Error> {
+    let (overview, abouts, nothing) = (look(context)?, change::abouts(context)?, About::default());
+    arguments.nodes.iter().try_for_each(|name| named(&overview, name).map(drop))?;
+    let (mut primary, mut standbys) = (None, Vec::new());
+    for member in &overview.status.members {
+        let node = &member.name;
+        let running = Running { node, about: abouts.get(node).unwrap_or(&nothing), is_chosen: arguments.means(node) };
+        if running.is_chosen && (member.role.is_some() || !arguments.nodes.is_empty()) {
+            change::check_order(context, node, Task::Restart)?;
+        }
+        match member.role {
+            Some(Role::Primary) => primary = Some(running),
+            Some(Role::Standby) => standbys.push(running),
+            None => {}
+        }
+    }
+    let wish = Wish { only_pending: arguments.pending, in_place: arguments.in_place };
+    let steps = restarts::plan(primary, &standbys, wish).map_err(|why| Exit::Refused.because(why))?;
+    if standbys.is_empty() && steps.iter().any(|(_, manner)| *manner == Manner::Switchover) {
+        return Err(Exit::Refused.because("no standby runs that could take over; start one, or add --in-place"));
+    }
+    Ok(steps)
+}
+
+fn how(manner: Manner) -> &'static str {
+    match manner {
+        Manner::Standby | Manner::StandbyAfterPrimary => "as a standby",
+        Manner::Switchover => "by a switchover",
+        Manner::InPlace => "in place",
+    }
+}
+
+fn show(context: &Context, steps: &[Step]) {
+    for (number, (node, manner)) in (1..).zip(steps) {
+        let cost = if *manner == Manner::InPlace { ": no node takes writes meanwhile" } else { "" };
+        context.out.say(&format!("{number}. restart {node} {}{cost}", how(*manner)));
+    }
+    if steps.is_empty() {
+        context.out.say("There is nothing to restart.");
+    } else if steps.iter().any(|(_, manner)| *manner == Manner::InPlace) {
+        change::warn_of_dependents(context);
+    }
+}
+
+fn take(context: &Context, (node, manner): &Step, wait: Duration) -> Result<(), Error> {
+    if *manner == Manner::StandbyAfterPrimary {
+        await_replay(context, node, wait)?;
+    }
+    context.out.step(&format!("restarting {node} {}", how(*manner)));
+    match manner {
+        Manner::Standby | Manner::StandbyAfterPrimary => {
+            change::order(context, node, Task::Restart, wait)?;
+            await_replay(context, node, wait)?;
+        }
+        Manner::InPlace => change::order(context, node, Task::RestartInPlace, wait)?,
+        Manner::Switchover if look(context)?.primary().is_none_or(|primary| primary.name != *node) => {
+            return Err(Exit::Refused.because(format!("{node} is not the primary any more")));
+        }
+        Manner::Switchover => drop(super::switchover::carry_out(&change::settled(context)?, None, "restart", wait)?),
+    }
+    context.out.step(&format!("{node} is back"));
+    Ok(())
+}
+
+/// Waits until a standby streams and has replayed what the primary has now. A delayed one only has to receive it.
+fn await_replay(context: &Context, node: &NodeName, wait: Duration) -> Result<(), Error> {
+    let first = look(context)?;
+    let Some(primary) = first.primary() else { return Ok(()) };
+    let end = first.server(&primary.name).map(|server| server.position.end);
+    let has_returned = change::wait_for(wait, &mut || {
+        let overview = look(context)?;
+        let reached =
+            overview.server(node).map(|it| it.replayed.filter(|_| it.delay.is_none()).unwrap_or(it.position.end));
+        Ok(overview.streams(named(&overview, node.as_str())?) && (reached.is_none() || reached >= end))
+    });
+    let late =
+        || Exit::UnderWay.because(format!("{node} has not caught up with {} within {}", primary.name, span(wait)));
+    has_returned.then_some(()).ok_or_else(late)
+}
+
+/// The error of one step, with what remains and the command that goes on.
+fn stopped(context: &Context, arguments: &Arguments, error: Error, steps: &[Step], done: usize) -> Error {
+    let remaining = listed(steps[done..].iter().map(|(node, _)| node).into_set(), " ");
+    let options = [(arguments.pending, " --pending"), (arguments.in_place, " --in-place")];
+    let options: String = options.iter().filter(|(is_given, _)| *is_given).map(|(_, option)| *option).collect();
+    // "Refused" promises that nothing was changed.
+    let exit = if error.exit == Exit::Refused && done > 0 { Exit::Attention } else { error.exit };
+    let (all, program) = (steps.len(), context.program());
+    exit.because(format!(
+        "{error}; stopped after {done} of {all} restarts; to go on: {program} restart{options} {remaining}"
+    ))
+}
+
+/// What `--pending` could not put into effect.
+fn still_pending(context: &Context, arguments: &Arguments, has_restarted: bool) -> Vec<String> {
+    let mut lines = Vec::new();
+    change::wait_for(if has_restarted { REPORTED } else { Duration::ZERO }, &mut || {
+        let (status, abouts) = (look(context)?.status, change::abouts(context)?);
+        lines.clear();
+        for member in
+            status.members.iter().filter(|it| arguments.pending && it.role.is_some() && arguments.means(&it.name))
+        {
+            for pending in abouts.get(&member.name).iter().flat_map(|about| &about.pending) {
+                let (name, node, program) = (&pending.name, &member.name, context.program());
+                lines.push(match pending.values {
+                    Some((now, next)) if next < now => format!(
+                        "{name} stays {now} on {node} until it has replayed a lower value of the primary; to have one \
+                         value on all nodes: {program} settings set {name}={now}"
+                    ),
+                    _ => format!("{name} still waits for a restart on {node}"),
+                });
+            }
+        }
+        Ok(lines.is_empty())
+    });
+    lines
+}

@@ -1,0 +1,88 @@
+//! Which settings wait for a restart, and which of the shared ones are overridden?
+//!
+//! PostgreSQL's `pending_restart` misleads for a setting on the command line. It is true after a reload if a file has
+//! another value, though `start_opts` will win again. It is false after a start with the primary's higher value
+//! ([`crate::policy::lifecycle::raised`]), though the configured one is not in effect.
+
+use crate::policy::lifecycle::raised::SIZES;
+use crate::policy::settings::Settings;
+use crate::types::{About, Gather, Pending, SharedSettings};
+
+/// A setting of the running server.
+#[derive(Clone, Debug)]
+pub struct Loaded {
+    /// Its name in lower case.
+    pub name: String,
+    /// Its value.
+    pub value: String,
+    /// Where that is from.
+    pub origin: Origin,
+    /// `pending_restart`.
+    pub is_pending: bool,
+}
+
+/// Where a value is from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// From `start_opts`, or an option of the agent's.
+    CommandLine,
+    /// From another file than the agent's, or it is the default.
+    Elsewhere,
+    /// From the agent's file, unless the agent's own session hides the source.
+    SharedOrUnknown,
+}
+
+impl Loaded {
+    /// Whether its configured value is needed, which takes a program to read.
+    #[must_use]
+    pub fn is_size_in_doubt(&self) -> bool {
+        SIZES.contains(&self.name.as_str()) && (self.is_pending || self.origin == Origin::CommandLine)
+    }
+
+    fn pending(&self, configured: &Settings) -> Option<Pending> {
+        let values = self.value.parse().ok().zip(configured.get(&self.name).and_then(|value| value.parse().ok()));
+        let by_server = self.is_pending && self.origin != Origin::CommandLine;
+        values.map_or(by_server, |(running, next)| running != next).then(|| Pending { name: self.name.clone(), values })
+    }
+}
+
+/// Completes what a node tells. `configured` has the values of the [`SIZES`] for the next start, if any is in doubt.
+#[must_use]
+pub fn described(about: About, loaded: &[Loaded], configured: &Settings, shared: &SharedSettings) -> About {
+    let value = |name: &str| loaded.iter().find(|it| it.name == name)?.value.split(' ').next();
+    let is_overridden = |it: &&Loaded| {
+        shared.values().get(&it.name).is_some_and(|wanted| *wanted != it.value)
+            && it.origin != Origin::SharedOrUnknown
+            && it.pending(configured).is_none()
+    };
+    About {
+        version: value("server_version").map(str::to_owned),
+        sizes: SIZES.iter().filter_map(|name| Some(((*name).to_owned(), value(name)?.to_owned()))).into_map(),
+        pending: loaded.iter().filter_map(|it| it.pending(configured)).collect(),
+        overridden: loaded.iter().filter(is_overridden).map(|it| it.name.clone()).collect(),
+        ..about
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Origin::{CommandLine, Elsewhere, SharedOrUnknown};
+    use super::*;
+
+    #[test]
+    fn only_what_a_restart_would_change_is_pending() {
+        for (name, origin, is_pending, configured, expected) in [
+            ("shared_buffers", Elsewhere, true, "", (1, 0)),
+            ("shared_buffers", Elsewhere, false, "", (0, 1)),
+            ("shared_buffers", SharedOrUnknown, false, "", (0, 0)),
+            ("shared_buffers", CommandLine, true, "", (0, 1)),
+            ("max_connections", CommandLine, false, "100", (1, 0)),
+            ("max_connections", CommandLine, true, "200", (0, 1)),
+        ] {
+            let loaded = [Loaded { name: name.to_owned(), value: "200".to_owned(), origin, is_pending }];
+            let configured = Settings::from([(name.to_owned(), configured.to_owned())]);
+            let about = described(About::default(), &loaded, &configured, &format!("{name}=100").parse().unwrap());
+            assert_eq!((about.pending.len(), about.overridden.len()), expected, "{loaded:?}");
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! A reloadable parameter is changed with Pacemaker's own tools.
+
+use std::time::Duration;
+
+use crate::error::{Result, unexpected};
+use crate::harness::operator::assert_says;
+use crate::harness::{Lab, full_strength};
+use crate::scenario::Verdict;
+use crate::scenario::upgrade_and_downgrade::replace_agent;
+use crate::wait;
+
+const LIMIT: Duration = Duration::from_secs(60);
+const ENTRY: &str = "/usr/lib/ocf/resource.d/pgbaton/postgresql";
+const CLUSTER: &str = "crm_attribute --name maintenance-mode";
+
+/// Tells the story, after which exactly these nodes have a new postmaster.
+pub(super) fn restarts(lab: &Lab, expected: &[&String], story: &dyn Fn() -> Verdict) -> Verdict {
+    let servers = || lab.nodes().iter().map(|node| lab.server_of(node)).collect::<Result<Vec<_>>>();
+    let before = servers()?;
+    story()?;
+    lab.wait_for_full_strength()?;
+    for ((node, before), after) in lab.nodes().iter().zip(before).zip(servers()?) {
+        if expected.contains(&node) == (before == after) {
+            return unexpected(format!(
+                "only {expected:?} should restart; {node} ran since {before}, now since {after}"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// No server restarts, nothing fails, and the primary keeps its role and its address.
+fn undisturbed(lab: &Lab, story: &dyn Fn(&str) -> Verdict) -> Verdict {
+    let (primary, client) = (lab.primary()?, lab.writing_client()?);
+    let stops = || lab.syslog(&primary).map(|log| log.matches("Result of stop operation for pgsql").count());
+    let before = stops()?;
+    restarts(lab, &[], &|| story(&primary))?;
+    if stops()? != before {
+        return unexpected("the address was stopped");
+    }
+    client.stop()?.assert_nothing_lost()?;
+    lab.assert_primary(&primary)?;
+    lab.assert_no_failures()
+}
+
+/// Sets the switch, sees that Pacemaker still knows the primary, and removes it.
+fn maintenance(lab: &Lab, primary: &str, on: &str, off: &str) -> Verdict {
+    lab.expect(primary, &format!("{on} >&2 && crm_resource --wait"), &[0])?;
+    let known = lab.wait_until_idle().and_then(|()| lab.assert_primary(primary));
+    lab.expect(primary, &format!("{off} >&2 && crm_resource --wait"), &[0])?;
+    known
+}
+
+fn maintenance_by(lab: &Lab, primary: &str, attribute: &str) -> Verdict {
+    maintenance(lab, primary, &format!("{attribute} --update true"), &format!("{attribute} --delete"))
+}
+
+fn every_maintenance(lab: &Lab, primary: &str) -> Verdict {
+    let meta = "crm_resource --resource pgsql-clone --meta";
+    maintenance_by(lab, primary, CLUSTER)?;
+    maintenance(lab, primary, &format!("{meta} -p maintenance -v true"), &format!("{meta} -d maintenance"))?;
+    maintenance_by(lab, primary, &format!("crm_attribute --node {primary} --name maintenance"))
+}
+
+pub(crate) fn then_maintenance(lab: &Lab) -> Verdict {
+    undisturbed(lab, &|primary| {
+        lab.set_parameter("keep_aside", "4")?;
+        every_maintenance(lab, primary)
+    })
+}
+
+/// A new DC has the history written anew, from what each controller remembers.
+pub(crate) fn then_another_dc(lab: &Lab) -> Verdict {
+    let dc = full_strength::elected_controller(&lab.primary()?)?;
+    if dc == lab.primary()? {
+        lab.switch_over_to(&lab.a_standby()?)?;
+        lab.wait_for_full_strength()?;
+    }
+    restarts(lab, &[&dc], &|| {
+        lab.set_parameter("keep_aside", "4")?;
+        lab.stop_services(std::slice::from_ref(&dc))?;
+        lab.wait_until("another DC", LIMIT, |state| state.dc.as_ref().is_some_and(|now| *now != dc))?;
+        lab.start_services(&dc)
+    })?;
+    undisturbed(lab, &|primary| every_maintenance(lab, primary))
+}
+
+/// While the agent's entry on that node runs a line of shell before each `reload-agent`.
+fn before_reloads(lab: &Lab, node: &str, line: &str, story: &dyn Fn() -> Verdict) -> Verdict {
+    let script = format!("#!/bin/sh\n[ \"$1\" != reload-agent ] || {line}\nexec /usr/sbin/pgbaton ocf \"$@\"");
+    lab.expect(
+        node,
+        &format!("echo '{script}' >/root/entry && chmod 755 /root/entry && mount --bind /root/entry {ENTRY}"),
+        &[0],
+    )?;
+    let told = story();
+    lab.expect(node, &format!("umount --lazy {ENTRY}"), &[0])?;
+    told
+}
+
+/// Maintenance begins before the second promotion, and ends.
+fn overtake(lab: &Lab, primary: &str, attribute: &str) -> Verdict {
+    let forgotten = before_reloads(lab, primary, &format!("{attribute} --update true"), &|| {
+        lab.change_parameter("pgsql", "keep_aside", "4")?;
+        lab.wait_until("a forgotten role", LIMIT, |state| state.promoted.is_empty())?;
+        lab.wait_until_idle()
+    });
+    lab.expect(primary, &format!("{attribute} --delete >&2 && crm_resource --wait"), &[0])?;
+    forgotten
+}
+
+/// Pacemaker then tries to promote the standbys, and stops the address.
+pub(crate) fn overtaken_on_one_node(lab: &Lab) -> Verdict {
+    let primary = lab.primary()?;
+    restarts(lab, &[], &|| overtake(lab, &primary, &format!("crm_attribute --node {primary} --name maintenance")))?;
+    lab.assert_primary(&primary)?;
+    lab.assert_no_failures()
+}
+
+/// By maintenance of the whole cluster. Then changes follow each other without a pause.
+pub(crate) fn overtaken(lab: &Lab) -> Verdict {
+    undisturbed(lab, &|primary| {
+        overtake(lab, primary, CLUSTER)?;
+        let changes =
+            "for n in $(seq 5 24); do crm_resource -r pgsql -p keep_aside -v $n >/dev/null; sleep 0.$((n % 10)); done";
+        lab.expect(primary, &format!("{changes}; crm_resource --wait"), &[0])?;
+        maintenance_by(lab, primary, CLUSTER)
+    })
+}
+
+/// The old primary of a switchover gets no `reload-agent`.
+pub(crate) fn takes_effect(lab: &Lab) -> Verdict {
+    lab.switch_over_to(&lab.a_standby()?)?;
+    lab.wait_for_full_strength()?;
+    undisturbed(lab, &|primary| {
+        lab.set_parameters(&[("slots", "yes"), ("follow", "promoted"), ("sync", "on")])?;
+        lab.wait_for_slots()?;
+        lab.wait_for_words(primary, "primary, 2 of 2 in sync")?;
+        wait::until_true("standbys that follow by name", LIMIT, || Ok(lab.assert_all_follow(primary).is_ok()))?;
+        lab.set_parameters(&[("slots", "no"), ("follow", "conninfo"), ("sync", "off")])?;
+        lab.wait_until_nothing_is_left_of_sync(None)?;
+        lab.nodes().iter().try_for_each(|node| {
+            wait::until_true("no slots", LIMIT, || {
+                Ok(lab.sql(node, "select count(*) from pg_replication_slots")? == "0")
+            })?;
+            lab.sql(node, "alter system reset primary_conninfo")?;
+            lab.have_files_read(node)
+        })
+    })
+}
+
+/// Only that standby is recovered.
+pub(crate) fn fails_on_a_standby(lab: &Lab) -> Verdict {
+    let (primary, standby) = (lab.primary()?, lab.a_standby()?);
+    // Its last operation may be a demotion.
+    lab.restart_instance(&standby)?;
+    lab.wait_for_full_strength()?;
+    restarts(lab, &[&standby], &|| before_reloads(lab, &standby, "exit 1", &|| lab.set_parameter("keep_aside", "4")))?;
+    maintenance_by(lab, &primary, CLUSTER)
+}
+
+/// Pacemaker notes at a start whether the agent can reload: on no node, on all, and on the standbys only.
+pub(crate) fn after_an_upgrade(lab: &Lab) -> Verdict {
+    let (Some(released), Some(current)) = (&lab.plan.install, &lab.upgrade) else {
+        return unexpected("two versions are needed: --install and --released");
+    };
+    let change = |expected: &[&String], value: &str| {
+        let code = if expected.is_empty() { 0 } else { 107 };
+        let said = lab.expect(&lab.primary()?, "pgbaton settings set work_mem=5MB --dry-run", &[code])?;
+        expected.iter().try_for_each(|node| assert_says(&said, &[&format!("restart pgsql on {node}")]))?;
+        restarts(lab, expected, &|| lab.set_parameter("keep_aside", value))
+    };
+    lab.nodes().iter().try_for_each(|node| replace_agent(node, current))?;
+    change(&Vec::from_iter(&lab.nodes()), "4")?;
+    change(&[], "5")?;
+
+    let next = lab.a_standby()?;
+    replace_agent(&next, released)?;
+    lab.restart_instance(&next)?;
+    lab.wait_for_full_strength()?;
+    lab.switch_over_to(&next)?;
+    lab.wait_for_full_strength()?;
+    replace_agent(&next, current)?;
+    change(&[&next], "6")?;
+    lab.assert_no_failures()
+}

@@ -1,0 +1,101 @@
+//! `pgbaton settings` and `pgbaton restart`.
+
+use super::reload::restarts;
+use crate::error::{Result, unexpected};
+use crate::harness::Lab;
+use crate::harness::operator::assert_says;
+use crate::scenario::Verdict;
+
+/// Types a line on a standby, and expects this code and these phrases.
+fn types(lab: &Lab, line: &str, code: i32, phrases: &[&str]) -> Verdict {
+    assert_says(&lab.expect(&lab.a_standby()?, line, &[code])?, phrases)
+}
+
+fn assert_everywhere(lab: &Lab, name: &str, value: &str) -> Verdict {
+    let values = lab.nodes().iter().map(|node| lab.sql(node, &format!("show {name}"))).collect::<Result<Vec<_>>>()?;
+    if values.iter().all(|it| it == value) { Ok(()) } else { unexpected(format!("{name} is {values:?}, not {value}")) }
+}
+
+pub(crate) fn set_and_restart_a_standby(lab: &Lab) -> Verdict {
+    let standby = lab.a_standby()?;
+    lab.take_back_later("settings")?;
+    restarts(lab, &[&standby], &|| {
+        types(
+            lab,
+            "pgbaton settings set work_mem=7MB --yes",
+            0,
+            &["+ work_mem = '7MB'", &format!("{standby}: applied")],
+        )?;
+        assert_everywhere(lab, "work_mem", "7MB")?;
+        lab.sql(&standby, "select pg_wal_replay_pause()")?;
+        types(lab, &format!("pgbaton restart {standby} --yes"), 0, &[&format!("{standby} is back")])
+    })?;
+    types(lab, "cibadmin --query --scope resources | grep request", 1, &[])?;
+    lab.assert_no_failures()
+}
+
+pub(crate) fn mistakes(lab: &Lab) -> Verdict {
+    let primary = lab.primary()?;
+    lab.take_back_later("settings")?;
+    restarts(lab, &[], &|| {
+        types(lab, "pgbaton settings set port=1 --yes", 64, &["own configuration"])?;
+        types(lab, "pgbaton settings set work_mem=much --yes", 107, &["invalid value"])?;
+        types(lab, "pgbaton settings set work_mem=7MB --dry-run && pgbaton settings", 0, &["No setting is shared"])?;
+        types(lab, "pgbaton restart nowhere --yes", 68, &[])?;
+
+        lab.configure(&primary, "no setting at all")?;
+        types(lab, "pgbaton settings set work_mem=7MB --yes", 107, &["taken back", &format!("{primary} refuses")])?;
+        lab.configure(&primary, "")?;
+        assert_everywhere(lab, "work_mem", "4MB")?;
+
+        types(lab, "EDITOR='sed -i 1awork_mem=8MB' pgbaton settings edit --yes", 0, &["+ work_mem = '8MB'"])?;
+        let meddler = "echo 'echo jit=off >$1; pgbaton settings set work_mem=9MB --yes' >/root/editor";
+        types(lab, &format!("{meddler}; EDITOR='sh /root/editor' pgbaton settings edit --yes"), 107, &["meanwhile"])?;
+
+        lab.sql(&primary, "alter system set work_mem = '5MB'")?;
+        let shown = types(
+            lab,
+            "pgbaton settings set work_mem=6MB --yes; pgbaton settings diff",
+            1,
+            &[&format!("6MB {primary} 5MB overridden")],
+        );
+        lab.sql(&primary, "alter system reset work_mem")?;
+        shown
+    })?;
+    restarts(lab, &Vec::from_iter(lab.standbys()?.iter().min()), &|| {
+        types(lab, "pgbaton settings set shared_preload_libraries=missing --yes", 0, &["restart --pending"])?;
+        types(lab, "pgbaton restart --pending --yes", 1, &["did not start", "after 0 of 3"])?;
+        types(lab, "pgbaton settings unset shared_preload_libraries --yes", 0, &[])?;
+        types(lab, "pgbaton restart --pending --yes", 0, &["nothing to restart"])
+    })?;
+    lab.assert_no_failures()
+}
+
+/// Raised in two goes, then one raised and one lowered, then lowered; with synchronous commits.
+pub(crate) fn up_and_down(lab: &Lab) -> Verdict {
+    let (old, standby, restart) = (lab.primary()?, lab.a_standby()?, "pgbaton restart --pending --yes");
+    lab.set_parameter("sync", "on")?;
+    lab.take_back_later("settings")?;
+    let client = lab.writing_client()?;
+    types(lab, "pgbaton settings set max_connections=120 --yes", 0, &["waiting for a restart: max_connections"])?;
+    types(lab, &format!("{restart} {old} --in-place"), 107, &["could not follow"])?;
+    types(lab, &format!("{restart} {standby}"), 0, &[])?;
+    types(lab, restart, 0, &[&format!("2. restart {old} by a switchover")])?;
+    assert_everywhere(lab, "max_connections", "120")?;
+
+    let new = lab.primary()?;
+    types(lab, "pgbaton settings set max_connections=100 max_wal_senders=12 --yes", 0, &[])?;
+    types(lab, restart, 0, &[&format!("3. restart {new} in place"), "5. restart"])?;
+    assert_everywhere(lab, "max_connections", "100")?;
+    assert_everywhere(lab, "max_wal_senders", "12")?;
+
+    types(lab, "pgbaton settings unset max_connections max_wal_senders --yes", 0, &[])?;
+    types(lab, restart, 0, &[&format!("1. restart {new} in place")])?;
+    assert_everywhere(lab, "max_wal_senders", "10")?;
+    lab.wait_for_full_strength()?;
+    let report = client.stop()?;
+    report.assert_nothing_lost()?;
+    report.assert_no_two_writers()?;
+    lab.assert_primary(&new)?;
+    lab.assert_no_failures()
+}
