@@ -28,7 +28,9 @@ if [ -z "${SKIP_SETUP:-}" ]; then
         exit 1
     fi
     pcs host auth $NODES -u hacluster
-    pcs cluster setup "$CLUSTER" $NODES
+    # With this token a node that is silent for 3.6 s is fenced, instead of 8 s; raise it where machines or networks stall.
+    # For a cluster that exists: pcs cluster config update totem token=1000
+    pcs cluster setup "$CLUSTER" $NODES totem token="${TOKEN:-1000}"
     # At boot, too: a fenced node comes back by itself, and the cluster after a loss of all power. Without this line somebody has to
     # type `pcs cluster start` on each node that has booted.
     pcs cluster enable --all

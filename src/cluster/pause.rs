@@ -22,13 +22,14 @@ pub fn in_copy(cib: &Cib, definition: &Definition, pause: Option<&Pause>) -> Cib
 ///
 /// # Errors
 /// When the cluster does not answer. It may still take effect.
-pub fn begin(definition: &Definition, pause: &Pause, deadline: Deadline) -> Result<(), ClusterError> {
-    let (verb, path) = match definition.pause {
-        Some(_) => ("--replace", path(definition)),
-        None => ("--create", format!("/cib/configuration/resources/*[@id='{}']", definition.clone)),
+pub fn begin(cib: &Cib, definition: &Definition, pause: &Pause, deadline: Deadline) -> Result<(), ClusterError> {
+    let tag = cib.outermost(&definition.clone).map_or("clone", |clone| &clone.tag);
+    let (verb, change) = match definition.pause {
+        Some(_) => ("--replace", set(definition, pause)),
+        None => ("--modify", Element::new(tag, &[("id", &definition.clone)]).with(set(definition, pause))),
     };
-    let tool = Program::new("cibadmin").args([verb, "--xpath", &path, "--xml-text"]);
-    Ok(tool.arg(set(definition, pause).to_string()).run(bounded(deadline)).map(drop)?)
+    let tool = Program::new("cibadmin").args([verb, "--scope", "resources", "--xml-text", &change.to_string()]);
+    Ok(tool.run(bounded(deadline)).map(drop)?)
 }
 
 /// Ends the pause.
@@ -36,7 +37,7 @@ pub fn begin(definition: &Definition, pause: &Pause, deadline: Deadline) -> Resu
 /// # Errors
 /// When the cluster does not answer.
 pub fn end(definition: &Definition, deadline: Deadline) -> Result<(), ClusterError> {
-    delete(&path(definition), deadline)
+    delete(&format!("//meta_attributes[@id='{}']", pause_id(&definition.resource)), deadline)
 }
 
 /// Whether a recurring monitor of the resource is active on that node. Pacemaker removes its result when it cancels it.
@@ -49,10 +50,6 @@ pub fn is_monitored(cib: &Cib, resource: &str, node: &str) -> bool {
 
 fn is_clone(element: &Element, definition: &Definition) -> bool {
     element.get("id") == definition.clone && !element.all("primitive").is_empty()
-}
-
-fn path(definition: &Definition) -> String {
-    format!("//meta_attributes[@id='{}']", pause_id(&definition.resource))
 }
 
 fn set(definition: &Definition, pause: &Pause) -> Element {

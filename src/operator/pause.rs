@@ -49,7 +49,7 @@ pub(super) fn pause(options: &Options, arguments: &PauseArguments) -> Outcome {
     let reason = arguments.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     let wish = Pause { until: arguments.time.map(|it| (now() + it).into()), by: context.who() + &reason };
     refuse_surprises(&context, &wish)?;
-    pause::begin(&context.definition, &wish, options.deadline(5))?;
+    pause::begin(&context.snapshot.cib, &context.definition, &wish, options.deadline(5))?;
     out.step("asked Pacemaker to cancel the monitors");
     await_monitors(&context, false)?;
     out.step(&format!("paused {wish}"));

@@ -33,7 +33,8 @@ impl Report {
             [one] => {
                 let others = overview.status.members.iter().filter(|it| *it != one && overview.is_expected(it));
                 let streaming = others.clone().filter(|member| overview.streams(member)).count();
-                format!("{} {}, {streaming} of {} standbys stream", one.name, self.standing(one), others.count())
+                let known = if others.clone().any(|member| overview.is_obscure(member)) { "are known to " } else { "" };
+                format!("{} {}, {streaming} of {} standbys {known}stream", one.name, self.standing(one), others.count())
             }
             ref all => format!("SEVERAL PRIMARIES: {}", listed(all.iter().map(|member| &member.name), ", ")),
         }
@@ -91,6 +92,7 @@ impl Report {
             }
             (_, Some(doing)) => doing,
             (Some(Ok(server)), _) if server.role == Role::Primary => shown.filter(of_primary).unwrap_or("primary"),
+            (Some(Ok(_)), _) if overview.is_obscure(member) => "?",
             (Some(Ok(_)), _) if overview.is_paused(member) => "paused",
             (Some(Ok(_)), _) if overview.streams(member) => {
                 shown.filter(|it| shows_streaming(it)).unwrap_or("streaming")

@@ -159,6 +159,13 @@ impl Overview {
         }
     }
 
+    /// Whether an instance runs of which neither its server nor its agent has told what it does.
+    #[must_use]
+    pub fn is_obscure(&self, member: &Member) -> bool {
+        let has_told = self.server(&member.name).is_some_and(|it| it.streams.is_some() || it.role == Role::Primary);
+        self.role(member).is_some() && member.state.is_none() && !has_told
+    }
+
     /// Whether a standby receives WAL: by its server's word, else by its agent's.
     #[must_use]
     pub fn streams(&self, member: &Member) -> bool {

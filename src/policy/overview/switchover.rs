@@ -52,6 +52,7 @@ pub fn objection(overview: &Overview, target: &Member) -> Option<String> {
         _ if target.role.is_none() || target.has_failed => "runs no standby".to_owned(),
         Some(Err(Silence::NoAnswer(why))) => format!("could not be asked: {why}"),
         _ if overview.is_paused(target) => "has paused its replay".to_owned(),
+        _ if overview.is_obscure(target) => "is not known yet to stream".to_owned(),
         _ if !overview.streams(target) => "does not stream".to_owned(),
         _ if backlog > REPLAY_TOLERANCE => format!("has {} to replay before it could take writes", size(backlog)),
         _ if !target.score.is_some_and(Score::allows_promotion) => "has no promotion score yet".to_owned(),

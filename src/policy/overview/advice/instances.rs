@@ -67,7 +67,8 @@ impl Advice<'_> {
             return Some(Issue::warning("replay-paused", text, self.own(&format!("restart {name}"))));
         }
         let is_cut_off = self.overview.role(member) == Some(Role::Standby) && !self.overview.streams(member);
-        is_cut_off.then(|| self.see_log("not-streaming", format!("{name} does not stream from {primary}"), member))
+        let verb = if self.overview.is_obscure(member) { "is not known yet to" } else { "does not" };
+        is_cut_off.then(|| self.see_log("not-streaming", format!("{name} {verb} stream from {primary}"), member))
     }
 
     fn fitness(&self, member: &Member) -> Option<Issue> {

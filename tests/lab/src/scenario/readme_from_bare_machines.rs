@@ -42,6 +42,7 @@ pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
 
     client.stop()?.assert_nothing_lost()?;
     assert_role_may_rewind(lab)?;
+    lab.expect("srv3", "pgbaton status >/tmp/status && ! grep -F ? /tmp/status", &[0])?;
     ask_the_doctor(lab)?;
     lab.assert_no_failures()
 }

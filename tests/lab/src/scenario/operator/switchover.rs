@@ -14,7 +14,8 @@ const HAS_CONSTRAINT: &str = "cibadmin --query --scope constraints | grep -q cli
 pub(crate) fn by_command(lab: &Lab) -> Verdict {
     let [old, new, here] = lab.cast()?;
     let client = lab.writing_client()?;
-    let plan = lab.expect(&here, &format!("pgbaton switchover --to {new} --dry-run"), &[0])?;
+    let plan = lab.expect(&old, &format!("pgbaton switchover --to {new} --dry-run"), &[0])?;
+    assert_says(&plan, &["ok no base backup"])?;
     assert_says(
         &plan,
         &[&format!("demote pgsql on {old}"), &format!("move pgsql-vip to {new}"), "would: crm_resource"],
@@ -45,7 +46,7 @@ pub(crate) fn is_refused(lab: &Lab) -> Verdict {
         lab.expect(&here, "for it in clone vip; do crm_resource --clear -r pgsql-$it; done", &[0])?;
         assert_says(&told?, &[words])?;
     }
-    lab.expect(&here, "echo no | script -qec 'pgbaton switchover' /dev/null", &[1])?;
+    lab.expect(&here, "echo no | script -qec 'pgbaton switchover' /dev/null >&2", &[1])?;
     if lab.server_of(&old)? == server { Ok(()) } else { unexpected("the primary was restarted") }
 }
 
