@@ -32,12 +32,12 @@ pub fn publish(cluster: &Cluster, text: &str, deadline: Deadline) -> Result<(), 
     complete(attributes::begin_writing(cluster, &name(cluster), value, None, true), deadline)
 }
 
-/// What the primary has published. A demotion leaves the attribute, so that of any other node means nothing.
+/// What each node has published. A demotion leaves the attribute, so only the primary's means anything.
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
-pub fn of_primary(cluster: &Cluster, primary: &NodeName, deadline: Deadline) -> Result<Vec<Lag>, ClusterError> {
-    Ok(parse(&attributes::by_node(&name(cluster), deadline)?.remove(primary).unwrap_or_default()))
+pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Vec<Lag>)>, ClusterError> {
+    Ok(attributes::read(&name(cluster), deadline)?.into_iter().map(|entry| (entry.node, parse(&entry.value))).collect())
 }
 
 fn name(cluster: &Cluster) -> String {

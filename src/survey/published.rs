@@ -1,7 +1,7 @@
 //! What the agents have published beside the CIB, for the administrator's commands.
 
 use super::snapshot::Snapshot;
-use crate::cluster::{Cluster, ClusterError, about, ballots, promotions, reserved};
+use crate::cluster::{Cluster, ClusterError, about, ballots, lag, promotions, reserved};
 use crate::policy::overview::facts::{Published, Source};
 use crate::sys::{Deadline, concurrently};
 
@@ -24,6 +24,7 @@ pub fn gather(snapshot: &Snapshot, resource: &str, deadline: Deadline) -> Publis
 
 fn private(cluster: &Cluster, deadline: Deadline) -> Result<Published, ClusterError> {
     let of_election = || (ballots::read_all(cluster, deadline), reserved::by_node(cluster, deadline));
-    let ((ballots, witnessed), about) = concurrently(of_election, || about::read_all(cluster, deadline));
-    Ok(Published { ballots: ballots?, witnessed: witnessed?, about: about?, ..Published::default() })
+    let of_instances = || (about::read_all(cluster, deadline), lag::read_all(cluster, deadline));
+    let ((ballots, witnessed), (about, lags)) = concurrently(of_election, of_instances);
+    Ok(Published { ballots: ballots?, witnessed: witnessed?, about: about?, lags: lags?, ..Published::default() })
 }

@@ -38,6 +38,8 @@ fn node(report: &Report, member: &Member) -> Value {
         ("end_of_wal", text(overview.server(name).map(|server| server.position.end))),
         ("behind_bytes", overview.behind(name).into()),
         ("unreplayed_bytes", overview.unreplayed(name).into()),
+        ("behind_below_bytes", report.lag(member).map(|lag| lag.behind).into()),
+        ("unreplayed_below_bytes", report.lag(member).map(|lag| lag.unreplayed).into()),
         ("sync", report.sync(member).filter(|_| member.role.is_some()).into()),
         ("score", member.score.map(Score::number).into()),
         ("pending_restart", report.published.about(member).map(|_| report.published.pending(member)).into()),

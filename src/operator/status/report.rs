@@ -3,6 +3,7 @@
 use crate::operator::error::Exit;
 use crate::policy::condition::shows_streaming;
 use crate::policy::election::rules::Verdict;
+use crate::policy::lag::Lag;
 use crate::policy::overview::advice::Issue;
 use crate::policy::overview::facts::{Overview, Published, Silence};
 use crate::policy::overview::forecast::{Election, promotes};
@@ -109,6 +110,13 @@ impl Report {
     pub(super) fn timeline(&self, member: &Member) -> Option<Timeline> {
         let asked = self.overview.server(&member.name).map(|server| server.position.timeline);
         asked.or_else(|| self.published.about(member)?.timeline)
+    }
+
+    /// The bounds that the primary's monitor has published for a standby, as long as that monitor runs.
+    pub(super) fn lag(&self, member: &Member) -> Option<&Lag> {
+        let primary = self.overview.leader().filter(|it| !it.in_maintenance && !self.overview.status.is_unmanaged)?;
+        let (_, lags) = self.published.lags.iter().find(|(node, _)| *node == primary.name)?;
+        lags.iter().find(|lag| lag.node == member.name && member.role.is_some())
     }
 
     pub(super) fn version(&self, member: &Member) -> Option<&String> {

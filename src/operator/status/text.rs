@@ -63,6 +63,7 @@ fn row(report: &Report, member: &Member) -> Vec<String> {
     let cell =
         |applies: bool, value: Option<String>| value.unwrap_or_else(|| if applies { "?" } else { "-" }.to_owned());
     let (may_run, is_standby) = (overview.answer(name).is_some(), overview.role(member) == Some(Role::Standby));
+    let bytes = |exact: Option<u64>, below: Option<u64>| exact.map(size).or(below.map(|it| format!("< {}", size(it))));
     let follows = is_standby && overview.primary().is_some();
     vec![
         format!("{name}{}", if overview.here.as_ref() == Some(name) { " <" } else { "" }),
@@ -70,8 +71,8 @@ fn row(report: &Report, member: &Member) -> Vec<String> {
         report.state(member),
         cell(may_run, report.timeline(member).map(|timeline| timeline.to_string())),
         cell(may_run, overview.server(name).map(|server| server.position.end.to_string())),
-        cell(follows, overview.behind(name).map(size)),
-        cell(is_standby, overview.unreplayed(name).map(size)),
+        cell(follows, bytes(overview.behind(name), report.lag(member).map(|lag| lag.behind))),
+        cell(is_standby, bytes(overview.unreplayed(name), report.lag(member).map(|lag| lag.unreplayed))),
         cell(follows, report.sync(member).filter(|_| follows).map(str::to_owned)),
         cell(false, member.score.map(Score::brief)),
         cell(false, report.published.pending(member).first().map(|_| "pending".to_owned())),

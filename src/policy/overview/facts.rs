@@ -8,6 +8,7 @@ use crate::policy::condition::shows_streaming;
 use crate::policy::election::ballots::Ballots;
 use crate::policy::election::correction::Scores;
 use crate::policy::election::durable::Durable;
+use crate::policy::lag::Lag;
 use crate::types::{About, Gather, Lsn, Moment, NodeName, Position, Promotion, Role, SystemId, Timeline};
 
 /// Where the cluster configuration was read.
@@ -202,7 +203,9 @@ pub struct Published {
     pub ballots: Ballots,
     /// For each node, the newest timeline whose election it took part in.
     pub witnessed: BTreeMap<NodeName, Timeline>,
-    /// Why these three are not known, if that is so.
+    /// The standbys' lag, by the node that has published it as the primary.
+    pub lags: Vec<(NodeName, Vec<Lag>)>,
+    /// Why these four are not known, if that is so.
     pub unread: Option<String>,
     /// The promotion of the primary on record.
     pub promotion: Option<Promotion>,

@@ -238,6 +238,7 @@ pub(crate) const ALL: &[Scenario] = &[
     ),
     // Looking at the cluster, and acting on it.
     scenario("status_of_a_healthy_cluster", operator::status::of_a_healthy_cluster),
+    long_scenario("status_shows_lag_without_root", operator::status::shows_lag_without_root),
     long_scenario("status_is_quick", operator::status::is_quick),
     long_scenario("status_answers_whatever_hangs", operator::status::answers_whatever_hangs),
     scenario("bad_input_in_a_healthy_cluster", operator::bad_input::in_a_healthy_cluster),

@@ -16,7 +16,8 @@ const TYPICAL: Duration = Duration::from_millis(150);
 const STATUS: &str = "schema at seen_from resource summary primary last_promotion_at system_identifier quorum fencing \
     managed issues colocated/0/resource colocated/0/node nodes/0/name nodes/0/presence nodes/0/role nodes/0/state \
     nodes/0/version nodes/0/timeline nodes/0/end_of_wal nodes/0/behind_bytes nodes/0/unreplayed_bytes nodes/0/sync \
-    nodes/0/score nodes/0/pending_restart nodes/0/unknown_because";
+    nodes/0/score nodes/0/pending_restart nodes/0/unknown_because nodes/0/behind_below_bytes \
+    nodes/0/unreplayed_below_bytes";
 const EXPLAIN: &str = "schema at seen_from resource if_lost quorum primary election plan doubts consequences/lost \
     consequences/replay candidates/0/name candidates/0/timeline candidates/0/end_of_wal candidates/0/lacks_bytes \
     candidates/0/unreplayed_bytes candidates/0/score candidates/0/verdict";
@@ -40,6 +41,21 @@ pub(crate) fn of_a_healthy_cluster(lab: &Lab) -> Verdict {
         lab.expect(&here, &format!("{setting} script -qc 'pgbaton status' /dev/null | grep -c $'\\e'"), &[code])?;
     }
     without_servers(lab, &here, &primary)
+}
+
+/// A member of `haclient` cannot ask the servers, and sees what the primary publishes.
+pub(crate) fn shows_lag_without_root(lab: &Lab) -> Verdict {
+    let [primary, here, _] = lab.cast()?;
+    let status = format!("{} status", lab.as_haclient(&here)?);
+    let shows = |cells: &str| {
+        let is_shown = || lab.expect(&here, &status, &[0, 1]).and_then(|text| assert_says(&text, &[cells])).is_ok();
+        lab.wait_until(cells, Duration::from_secs(90), |_| is_shown()).map(drop)
+    };
+    shows("< 16 MB < 16 MB")?;
+    lab.sql(&here, "select pg_wal_replay_pause()")?;
+    lab.sql(&primary, "select pg_logical_emit_message(true, 'lag', repeat('x', 15000000)) from generate_series(1, 2)")?;
+    let shown = shows("MB < 64 MB");
+    lab.sql(&here, "select pg_wal_replay_resume()").and(shown)
 }
 
 /// Without root, from a saved CIB, and on a node without PostgreSQL.
