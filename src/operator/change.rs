@@ -108,6 +108,11 @@ pub(super) fn order(context: &Context, node: &NodeName, task: Task, wait: Durati
     if let Reply::Untimely(clock) = reply {
         reply = give(context, node, &task, clock.wrapping_sub(now().as_secs()), wait)?;
     }
+    accept(node, reply)
+}
+
+/// A node's reply as the result of a command.
+pub(super) fn accept(node: &NodeName, reply: Reply) -> Result<(), Error> {
     match reply {
         Reply::Done => Ok(()),
         Reply::Refused(why) => Err(Exit::Refused.because(format!("{node} refuses: {why}"))),

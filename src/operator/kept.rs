@@ -15,7 +15,7 @@ use crate::instance::rejoin::inventory::{self, Item};
 use crate::policy::overview::facts::Source;
 use crate::survey::snapshot::is_root;
 use crate::sys::Deadline;
-use crate::types::{KeptAside, NodeName, listed, size};
+use crate::types::{KeptAside, NodeName, for_shell, listed, size};
 
 /// How long a removal may take.
 const REMOVAL: Duration = Duration::from_secs(3600);
@@ -138,7 +138,7 @@ fn without_sizes(line: &str) -> String {
 fn waldump(context: &Context, item: &Item) -> Option<String> {
     let (fork, parameters) = (item.summary.fork()?, context.definition.parameters());
     let [program, wal] = [parameters.bindir.join("pg_waldump"), item.path().join("pg_wal")]
-        .map(|path| format!("'{}'", path.to_string_lossy().replace('\'', "'\"'\"'")));
+        .map(|path| for_shell(&path.to_string_lossy()));
     Some(format!("runuser -u {} -- {program} -p {wal} -t {} -s {}", parameters.system_user, fork.timeline, fork.end))
 }
 

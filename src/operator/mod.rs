@@ -12,6 +12,7 @@ pub mod layout;
 pub mod options;
 pub mod output;
 pub mod pause;
+pub mod reinit;
 pub mod restart;
 pub mod settings;
 pub mod status;
@@ -71,6 +72,7 @@ pub enum Command {
     Pause(pause::PauseArguments),
     Resume(pause::ResumeArguments),
     History(history::Arguments),
+    Reinit(reinit::Arguments),
     Kept(kept::Arguments),
     Settings(settings::Arguments),
     Restart(restart::Arguments),
@@ -87,6 +89,7 @@ impl Command {
             Command::Pause(arguments) => pause::pause(options, arguments),
             Command::Resume(arguments) => pause::resume(options, arguments),
             Command::History(arguments) => history::run(options, arguments),
+            Command::Reinit(arguments) => reinit::run(options, arguments),
             Command::Kept(arguments) => kept::run(options, arguments),
             Command::Settings(arguments) => settings::run(options, arguments),
             Command::Restart(arguments) => restart::run(options, arguments),

@@ -6,6 +6,7 @@ pub mod facts;
 pub mod forecast;
 pub mod outlook;
 pub mod pacemaker;
+pub mod reinit;
 #[cfg(test)]
 pub(crate) mod sample;
 pub mod switchover;

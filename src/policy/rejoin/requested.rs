@@ -62,6 +62,14 @@ pub fn is_spare(state: Option<&str>, is_on_the_primarys_history: impl FnOnce() -
         && is_on_the_primarys_history()
 }
 
+/// Whether a start that was refused for this reason needs a new copy. Pacemaker keeps only 128 bytes of a reason, which
+/// seldom reach the cure.
+#[must_use]
+pub fn is_cured_by_clone(reason: &str) -> bool {
+    let says = |words| reason.contains(words);
+    ["reinit", "this instance cannot follow", "it is half "].into_iter().any(says) && !says("another cluster")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

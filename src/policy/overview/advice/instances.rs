@@ -5,6 +5,7 @@ use crate::policy::condition::{shows_need_of_clone, shows_rejoin};
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::overview::facts::{Overview, Published, Silence};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
+use crate::policy::rejoin::requested::is_cured_by_clone;
 use crate::types::{Gather, Recorded, Role, Score, for_shell, listed, size};
 
 pub(super) struct Advice<'a> {
@@ -35,7 +36,7 @@ impl Advice<'_> {
 
     fn lost_cause(&self, member: &Member) -> Option<Issue> {
         let (name, primary) = (&member.name, &self.overview.leader()?.name);
-        let refusal = self.standing_failure(member).map(|failure| &failure.reason).filter(|it| it.contains("reinit"));
+        let refusal = self.standing_failure(member).map(|failure| &failure.reason).filter(|it| is_cured_by_clone(it));
         let why = member.state.as_ref().filter(|words| shows_need_of_clone(words)).or(refusal)?;
         let text = format!("{name} cannot follow {primary}: {}", why.split(';').next().unwrap_or(why));
         let is_lost = name != primary && !self.overview.streams(member);

@@ -3,7 +3,9 @@
 pub(super) mod bad_input;
 pub(super) mod broken;
 pub(super) mod doctor;
+pub(super) mod history;
 pub(super) mod prediction;
+pub(super) mod reinit;
 pub(super) mod reload;
 pub(super) mod settings;
 pub(super) mod status;

@@ -1,0 +1,181 @@
+//! `pgbaton reinit`: has a standby's data replaced by a new copy, and follows that until the standby streams.
+//!
+//! The node's own agent does the work, so ending this command does not end the clone. An order that no agent has taken
+//! lapses after a minute.
+
+use std::time::Duration;
+
+use super::change::{self, abouts, accept};
+use super::context::{Context, named};
+use super::error::{Error, Exit, Outcome};
+use super::options::{Options, duration};
+use super::output::{Tone, confirm, object};
+use crate::cluster::{retry, state};
+use crate::policy::change::orders::VALID_FOR;
+use crate::policy::condition::shows_streaming;
+use crate::policy::overview::pacemaker::{Member, Planned};
+use crate::policy::overview::reinit::{Permit, is_steady, permit};
+use crate::sys::{Deadline, Pace, now};
+use crate::types::{NodeName, Order, Reply, Task};
+
+/// How long a node may take to reply.
+const REPLY: Duration = Duration::from_secs(VALID_FOR);
+
+/// Replace a standby's data by a new copy; the old data is kept aside
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton reinit srv3")]
+pub struct Arguments {
+    /// The standby's node
+    node: String,
+    /// Copy this standby instead of the primary
+    #[arg(long, value_name = "NODE")]
+    from: Option<String>,
+    /// How long to follow the clone; it goes on after that
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
+    wait: Duration,
+    /// Do not ask
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// A clone that was found safe to ask for.
+struct Plan {
+    context: Context,
+    target: Member,
+    from: Option<NodeName>,
+    permit: Permit,
+}
+
+/// Plans, asks, plans again, gives the order, and follows the clone.
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let first = plan(options, arguments)?;
+    let (out, node) = (first.context.out, &first.target.name);
+    first.permit.warnings.iter().for_each(|warning| out.labelled(Tone::Warning, "warn  ", warning));
+    let question = format!("Move the data directory of {node} aside, and copy that of {}?", first.source());
+    confirm(arguments.yes, &question, node.as_str())?;
+
+    let plan = plan(options, arguments)?;
+    out.step(&format!("asking {node} to clone {}", plan.source()));
+    plan.give_order()?;
+    follow(&plan.context, node, Deadline::after(arguments.wait))?;
+    out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", plan.context.program()));
+    plan.context.json("reinit", object(vec![("node", node.as_str().into()), ("from", plan.source().as_str().into())]));
+    Ok(Exit::Done)
+}
+
+fn plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
+    let context = Context::to_change(options)?;
+    let overview = context.overview(options.deadline(5))?;
+    let target = named(&overview, &arguments.node)?.clone();
+    let from = arguments.from.as_deref().map(|name| named(&overview, name)).transpose()?.map(|it| it.name.clone());
+    let permit = permit(&overview, &target).map_err(|why| Exit::Refused.because(why))?;
+    Ok(Plan { context, target, from, permit })
+}
+
+impl Plan {
+    fn source(&self) -> &NodeName {
+        self.from.as_ref().unwrap_or(&self.permit.primary)
+    }
+
+    /// A running instance gets the order as a parameter, and a stopped one with its next start.
+    fn give_order(&self) -> Result<(), Error> {
+        let Context { cluster, options, .. } = &self.context;
+        let (node, task) = (&self.target.name, Task::Clone(self.from.clone()));
+        if !is_steady(&self.target) {
+            self.refuse_harmful_start()?;
+            self.context.out.step(&format!("the instance on {node} is down; having Pacemaker try another start"));
+            let order = Order { time: now().as_secs(), node: node.clone(), task: task.clone() };
+            let reply = match self.order_at_start(&order) {
+                Ok(Some(Reply::Untimely(time))) => self.order_at_start(&Order { time, ..order }),
+                reply => reply,
+            };
+            // It would lapse by itself.
+            let _ = retry::set_order(cluster, node, None, options.deadline(5));
+            if let Some(reply) = reply? {
+                return accept(node, reply);
+            }
+        }
+        change::order(&self.context, node, task, REPLY)
+    }
+
+    fn refuse_harmful_start(&self) -> Result<(), Error> {
+        let Context { cluster, snapshot, definition, .. } = &self.context;
+        let node = &self.target.name;
+        let steps = self.context.plan_of(&retry::cleaned_up(cluster, node, snapshot.cib.clone()))?;
+        let is_on_primary = |step: &Planned| step.ends_promoted || step.node == self.permit.primary.as_str();
+        match steps
+            .iter()
+            .find(|step| step.verb == "fence" || (step.resource == definition.resource && is_on_primary(step)))
+        {
+            Some(step) => Err(Exit::Refused.because(format!(
+                "with another start on {node} Pacemaker would {step}; see pgbaton status, and try again"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns `None` if the start has succeeded this time, and so has not read the order.
+    fn order_at_start(&self, order: &Order) -> Result<Option<Reply>, Error> {
+        let (Context { cluster, options, .. }, node) = (&self.context, &order.node);
+        retry::set_order(cluster, node, Some(order), options.deadline(5))?;
+        retry::clean_up(cluster, node, options.deadline(30))?;
+        let (mut pace, patience) = (Pace::up_to(Duration::from_secs(1)), Deadline::after(REPLY));
+        while pace.step(patience) {
+            // In this order: a start replies before it returns.
+            let runs = is_steady(named(&self.context.again()?.glance()?, node.as_str())?);
+            let reply = last_reply(&self.context, node)?.filter(|(id, _)| *id == order.id());
+            if runs || reply.is_some() {
+                return Ok(reply.map(|(_, reply)| reply));
+            }
+        }
+        Err(Exit::CannotTell.because(format!(
+            "no start on {node} has replied in {VALID_FOR} s, and the order is withdrawn; pgbaton status shows why"
+        )))
+    }
+}
+
+fn last_reply(context: &Context, node: &NodeName) -> Result<Option<(u64, Reply)>, Error> {
+    Ok(abouts(context)?.remove(node).and_then(|about| about.reply))
+}
+
+/// Prints each state of the node until it streams.
+fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), Error> {
+    let (mut pace, mut shown) = (Pace::up_to(Duration::from_secs(2)), String::new());
+    loop {
+        let state = match look(context, node) {
+            Err(error) if error.exit == Exit::CannotTell => "not known: the cluster does not answer".to_owned(),
+            Err(error) => return Err(error),
+            Ok(Some(state)) => state,
+            Ok(None) => return Ok(()),
+        };
+        if state != shown {
+            context.out.step(&format!("{node}: {state}"));
+            shown = state;
+        }
+        if matches!(shown.as_str(), "cloning fails" | "too far behind" | "stopped") {
+            let cure = format!("the reason is in its log: journalctl -t 'pgbaton({})'", context.definition.resource);
+            return Err(
+                Exit::Attention.because(format!("the clone on {node} has not succeeded so far: {shown}; {cure}"))
+            );
+        }
+        if !pace.step(patience) {
+            return Err(
+                Exit::UnderWay.because(format!("still under way on {node}: {shown}; follow it with pgbaton status"))
+            );
+        }
+    }
+}
+
+/// The node's state, or `None` once it streams. Its server says so two monitors before its attribute does.
+fn look(context: &Context, node: &NodeName) -> Result<Option<String>, Error> {
+    let overview = context.again()?.overview(context.options.deadline(5))?;
+    // The CIB may still have the state from before the order; the attribute daemon had the new one before the reply.
+    let state = state::read_all(&context.cluster, context.options.deadline(5))?.remove(node);
+    // Last, because the agent takes its reply back before it starts the old instance again.
+    if let Some((_, failed @ Reply::Failed(_))) = last_reply(context, node)? {
+        accept(node, failed)?;
+    }
+    let streams = overview.server(node).and_then(|server| server.streams);
+    let is_done = streams.unwrap_or_else(|| state.as_deref().is_some_and(shows_streaming));
+    Ok((!is_done).then(|| state.unwrap_or_else(|| "stopped".to_owned())))
+}

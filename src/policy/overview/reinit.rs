@@ -1,0 +1,130 @@
+//! May `pgbaton reinit` ask for a new copy on a node, and what does the cluster go without meanwhile?
+//!
+//! The node applies [`crate::policy::rejoin::requested`] when the order arrives. These rules add what only the whole
+//! cluster shows. A standby that streams is worth something, so it is not given up while another is being rebuilt, or
+//! while commits need it.
+
+use super::facts::{Overview, Silence};
+use super::pacemaker::{Member, Presence};
+use crate::types::{NodeName, Role, SyncMode};
+
+/// A clone that may be asked for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Permit {
+    /// The primary.
+    pub primary: NodeName,
+    /// What the administrator should know first.
+    pub warnings: Vec<String>,
+}
+
+/// Judges a new copy on `target`.
+///
+/// # Errors
+/// The refusal, with the cure.
+pub fn permit(overview: &Overview, target: &Member) -> Result<Permit, String> {
+    let node = &target.name;
+    if target.role == Some(Role::Primary) || overview.role(target) == Some(Role::Primary) {
+        return Err(format!("{node} is the primary; move that role first: pgbaton switchover"));
+    }
+    let primary = overview.leader().filter(|it| is_steady(it));
+    let primary = primary.filter(|it| !matches!(overview.answer(&it.name), Some(Err(Silence::NoAnswer(_)))));
+    let primary = primary
+        .ok_or_else(|| format!("no single primary answers, so the data of {node} may be needed; see pgbaton status"))?;
+    obstacle(overview, target).map_or(Ok(()), Err)?;
+    let warnings = match overview.streams(target) {
+        true => going_without(overview, node, &primary.name)?,
+        false => {
+            vec![format!("commits that only {node} has, if any, will be only in the directory that is kept aside")]
+        }
+    };
+    Ok(Permit { primary: primary.name.clone(), warnings })
+}
+
+/// Whether Pacemaker counts the instance as running and has no action for it under way.
+#[must_use]
+pub fn is_steady(member: &Member) -> bool {
+    member.role.is_some() && !member.has_failed && member.doing.is_none()
+}
+
+/// What keeps the node's agent from acting.
+fn obstacle(overview: &Overview, target: &Member) -> Option<String> {
+    let node = &target.name;
+    Some(match &target.banned_by {
+        _ if target.presence != Presence::Online => {
+            format!("{node} is {}; start it first: pcs cluster start {node}", target.presence)
+        }
+        _ if overview.status.is_unmanaged || target.in_maintenance => {
+            format!("Pacemaker does not manage the instance on {node}; pgbaton status shows how to end that")
+        }
+        _ if target.in_standby_mode => format!("{node} is in standby mode; first: pcs node unstandby {node}"),
+        Some(ban) => format!("{ban} keeps the instance off {node}; first: pcs constraint delete {ban}"),
+        None if is_being_rebuilt(target) => format!("{node} is being rewound or cloned already; see pgbaton status"),
+        None => return None,
+    })
+}
+
+fn is_being_rebuilt(member: &Member) -> bool {
+    let is_work = |state: &str| (state.starts_with("cloning") || state == "rewinding") && !state.ends_with("fails");
+    member.role.is_some() && member.state.as_deref().is_some_and(is_work)
+}
+
+/// The consequences of losing a standby that streams.
+fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Result<Vec<String>, String> {
+    let (members, parameters) = (&overview.status.members, overview.definition.parameters());
+    if let Some(Member { name, .. }) = members.iter().find(|member| is_being_rebuilt(member)) {
+        return Err(format!("{name} is being rewound or cloned, and {node} streams; wait until both do"));
+    }
+    let others = || members.iter().filter(|member| member.name != *node && overview.streams(member));
+    let on_record = |name: &NodeName| overview.durable.claim.claim().is_none_or(|claim| claim.nodes.contains(name));
+    let (left, needed) = (others().filter(|it| on_record(&it.name)).count(), parameters.sync_standbys().unwrap_or(1));
+    if parameters.sync() == Ok(SyncMode::Strict) && on_record(node) && left < needed {
+        return Err(format!(
+            "with sync=strict all commits would wait for the clone: sync_standbys is {needed}, and {left} would be \
+             left; bring back another standby, or set sync=on meanwhile"
+        ));
+    }
+    let is_alone = others().next().is_none();
+    let names = overview.server(primary).and_then(|server| server.standby_names.as_deref());
+    let names = names.filter(|names| !names.is_empty() && parameters.sync() == Ok(SyncMode::Off));
+    let warnings = [
+        is_alone.then(|| format!("no other standby streams: nobody can replace {primary} until the clone is done")),
+        names.map(|names| format!("synchronous_standby_names is '{names}': commits wait if that needs {node}")),
+    ];
+    Ok(warnings.into_iter().flatten().collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::sample::{Change, changed, server, stop};
+    use super::*;
+
+    #[test]
+    fn a_new_copy_on_srv2() {
+        let strict: Change = |it| drop(it.definition.values.insert("sync".into(), "strict".into()));
+        let (down, other_down): (Change, Change) = (|it| stop(it, 1).score = None, |it| stop(it, 2).score = None);
+        let other_clones: Change = |it| it.status.members[2].state = Some("cloning 35 %".into());
+        let rows: [(&[Change], &str); 16] = [
+            (&[], "Ok([])"),
+            (&[strict], "Ok([])"),
+            (&[other_down], "Ok([no other standby streams"),
+            (&[other_down, strict], "Err(with sync=strict"),
+            (&[other_down, strict, down], "Ok([commits that only srv2 has"),
+            (&[other_clones], "Err(srv3 is being rewound or cloned"),
+            (&[other_clones, down], "Ok([commits that only srv2 has"),
+            (&[|it| server(it, 0).standby_names = Some("*".into())], "Ok([synchronous_standby_names"),
+            (&[|it| server(it, 1).role = Role::Primary], "Err(srv2 is the primary"),
+            (&[|it| server(it, 2).role = Role::Primary], "Err(no single primary"),
+            (&[|it| it.servers[0].1 = Err(Silence::NoAnswer(String::new()))], "Err(no single primary"),
+            (&[|it| it.status.is_unmanaged = true], "Err(Pacemaker does not manage"),
+            (&[|it| stop(it, 1).presence = Presence::Offline], "Err(srv2 is offline"),
+            (&[|it| stop(it, 1).banned_by = Some("a-ban".into())], "Err(a-ban keeps"),
+            (&[|it| it.status.members[1].state = Some("cloning".into())], "Err(srv2 is being"),
+            (&[|it| it.status.members[1].state = Some("cloning fails".into())], "Ok("),
+        ];
+        for (changes, expected) in rows {
+            let overview = changed(changes);
+            let verdict = format!("{:?}", permit(&overview, &overview.status.members[1]).map(|it| it.warnings));
+            assert!(verdict.replace('"', "").starts_with(expected), "{verdict}, not {expected}");
+        }
+    }
+}
