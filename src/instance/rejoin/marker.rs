@@ -71,10 +71,10 @@ pub struct Marker {
     /// Whether the instance may be cloned when it cannot be rewound.
     pub may_clone: bool,
     /// An administrator has asked for this clone, so it is finished whatever `rejoin` says.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub requested: bool,
     /// The address of a standby that this attempt copies instead of the primary.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
     /// The reason for the rejoin.
     pub why: String,
