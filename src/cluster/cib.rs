@@ -108,7 +108,8 @@ impl Cib {
     }
 
     /// The top-level resource that has this id, or a primitive with it.
-    pub(super) fn outermost(&self, id: &str) -> Option<&Element> {
+    #[must_use]
+    pub fn outermost(&self, id: &str) -> Option<&Element> {
         let mut tops = self.root.at("configuration/resources").into_iter().flat_map(|list| &list.children);
         tops.find(|top| top.get("id") == id || top.all("primitive").iter().any(|it| it.get("id") == id))
     }

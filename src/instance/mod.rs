@@ -5,6 +5,7 @@
 
 pub mod checkup;
 pub mod files;
+pub mod listener;
 pub mod peer;
 pub mod portrait;
 pub mod position;

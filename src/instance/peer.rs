@@ -79,7 +79,14 @@ impl Route {
     /// # Errors
     /// When that is empty or cannot be read.
     pub fn upstream(instance: &Instance, deadline: Deadline) -> Result<Self, String> {
-        let read = upstream::read_from_files(instance, deadline).map_err(|e| e.to_string())?;
+        Self::by(instance, upstream::read_from_files(instance, deadline).map_err(|e| e.to_string())?)
+    }
+
+    /// By a `primary_conninfo` that has been read already.
+    ///
+    /// # Errors
+    /// When it is empty or malformed.
+    pub fn by(instance: &Instance, read: upstream::Upstream) -> Result<Self, String> {
         let mut conninfo = read.conninfo.map_err(|e| format!("primary_conninfo cannot be used: {e}"))?;
         if conninfo.expose().trim().is_empty() {
             return Err("this node has no primary_conninfo".to_owned());

@@ -37,7 +37,7 @@ impl Context {
     /// When there is no CIB, or not exactly one resource.
     pub fn to_look(options: &Options, deadline: Deadline) -> Result<Self, Error> {
         let snapshot = Snapshot::take(options.cib.as_deref(), deadline)?;
-        let named = options.resource.clone().or(std::env::var("PGBATON_RESOURCE").ok()).filter(|it| !it.is_empty());
+        let named = options.named_resource();
         let definition = choose(&snapshot.cib, named.as_deref()).map_err(|error| match snapshot.source {
             Source::Disk if snapshot.cib.resources().is_empty() => Unavailable::Down.into(),
             _ => error,

@@ -3,12 +3,15 @@
 pub mod abandon;
 mod change;
 pub mod context;
+pub mod convert;
 pub mod doctor;
 pub mod error;
 pub mod explain;
+pub mod health;
 pub mod history;
 pub mod kept;
 pub mod layout;
+pub mod metrics;
 pub mod options;
 pub mod output;
 pub mod pause;
@@ -77,6 +80,9 @@ pub enum Command {
     Settings(settings::Arguments),
     Restart(restart::Arguments),
     Abandon(abandon::Arguments),
+    Health(health::Arguments),
+    Metrics(metrics::Arguments),
+    Convert(convert::Arguments),
 }
 
 impl Command {
@@ -94,6 +100,9 @@ impl Command {
             Command::Settings(arguments) => settings::run(options, arguments),
             Command::Restart(arguments) => restart::run(options, arguments),
             Command::Abandon(arguments) => abandon::run(options, arguments),
+            Command::Health(arguments) => health::run(options, arguments),
+            Command::Metrics(arguments) => metrics::run(options, arguments),
+            Command::Convert(arguments) => convert::run(options, arguments),
         }
     }
 }

@@ -18,7 +18,7 @@ pub struct Options {
     /// Print one JSON object
     #[arg(long, global = true)]
     pub json: bool,
-    /// When to use colours
+    /// Use colours
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub color: Color,
     /// How long one look at the cluster may take
@@ -38,6 +38,12 @@ pub enum Color {
 }
 
 impl Options {
+    /// The resource that `-r` or the environment names.
+    #[must_use]
+    pub fn named_resource(&self) -> Option<String> {
+        self.resource.clone().or(std::env::var("PGBATON_RESOURCE").ok()).filter(|name| !name.is_empty())
+    }
+
     /// The end of a look that begins now and takes at most so many seconds, unless `--timeout` says otherwise.
     #[must_use]
     pub fn deadline(&self, seconds: u64) -> Deadline {

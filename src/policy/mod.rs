@@ -3,10 +3,12 @@
 
 pub mod change;
 pub mod condition;
+pub mod convert;
 pub mod degraded;
 pub mod doctor;
 pub mod election;
 pub mod follow;
+pub mod health;
 pub mod lag;
 pub mod lifecycle;
 pub mod login;

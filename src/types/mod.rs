@@ -50,6 +50,6 @@ pub use slot::{Slot, SlotName};
 pub use standby_names::StandbyNames;
 pub use state::{Role, State};
 pub use text::{excerpt, for_shell, for_xml, is_true, quoted, stable_hash};
-pub use units::{parse_span, size, span};
+pub use units::{parse_size, parse_span, size, span};
 pub use version::{Newer, Versioned};
 pub use vote::{Ballot, Reach, Vote};

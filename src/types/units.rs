@@ -14,6 +14,15 @@ pub fn size(bytes: u64) -> String {
     }
 }
 
+/// Reads `4096`, `512kB` or `16MB`, in any case.
+#[must_use]
+pub fn parse_size(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
+    let units = [(0, ""), (0, "B"), (10, "kB"), (20, "MB"), (30, "GB"), (40, "TB")];
+    let (shift, _) = units.into_iter().find(|(_, name)| name.eq_ignore_ascii_case(unit.trim()))?;
+    number.parse::<u64>().ok()?.checked_mul(1 << shift)
+}
+
 /// `0.8 s`, `41 s`, `4 min`, `3 h 5 min`, `2 d 4 h`.
 #[must_use]
 pub fn span(time: Duration) -> String {

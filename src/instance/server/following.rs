@@ -40,6 +40,16 @@ pub struct Following {
     pub fails_with_history: bool,
 }
 
+impl Following {
+    /// The bytes of its upstream's WAL that it has not replayed. Only a standby that streams knows.
+    #[must_use]
+    pub fn lag(&self) -> Option<u64> {
+        // An upstream that has had nothing to send has not reported its end yet.
+        let end = self.primary_end.max(self.received).filter(|_| self.streams)?;
+        Some(end.bytes_beyond(self.replayed?))
+    }
+}
+
 /// Whether this standby has an archive, and how far it has replayed: 0/0 if it has replayed nothing yet.
 ///
 /// # Errors

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::cluster::build::Wish;
 use crate::error::{Doing, Result, unexpected};
+use crate::node::disk::copy_tree;
 use crate::profile::Profile;
 use crate::{image, paths, plan};
 
@@ -129,6 +130,14 @@ impl Contender {
                  node the cluster is built anew, outside of the measurement",
             ],
         }
+    }
+
+    /// Its cluster, on nodes that also have that tree of pgbaton.
+    pub(crate) fn wish_beside(self, pgbaton: Option<&Path>) -> Result<Wish> {
+        let (wish, both) = (self.wish(None)?, paths::lab().join("both-agents-install"));
+        let _ = fs::remove_dir_all(&both);
+        wish.install.as_deref().into_iter().chain(pgbaton).try_for_each(|tree| copy_tree(tree, &both))?;
+        Ok(Wish { install: Some(both), ..wish })
     }
 
     pub(crate) fn wish(self, install: Option<&Path>) -> Result<Wish> {

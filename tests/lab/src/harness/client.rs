@@ -68,11 +68,15 @@ impl Client {
     }
 
     pub(super) fn start_with(lab: &Lab, patience: Patience) -> Result<Self> {
+        Self::start_at(lab, lab.plan.client_hosts(), patience)
+    }
+
+    /// A host may have `:PORT` after it.
+    pub(super) fn start_at(lab: &Lab, hosts: Vec<String>, patience: Patience) -> Result<Self> {
         let Ticket { sequence, number } = Ticket::draw();
         let stop = Arc::new(AtomicBool::new(false));
         let history = Arc::new(Mutex::new(History::new(number)));
         let (their_stop, their_history) = (Arc::clone(&stop), Arc::clone(&history));
-        let hosts = lab.plan.client_hosts();
         let thread = thread::spawn(move || {
             plug_in(sequence)?;
             write_rows(number, &hosts, patience, &their_stop, &their_history);

@@ -13,6 +13,7 @@ pub(crate) mod evidence;
 mod expectations;
 pub(crate) mod full_strength;
 mod guests;
+pub(crate) mod haproxy;
 pub(crate) mod history;
 mod kept;
 mod kills;

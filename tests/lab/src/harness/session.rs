@@ -77,7 +77,8 @@ fn config(hosts: &[String], patience: Patience) -> Config {
     let mut config = Config::new();
     config.user("client").dbname("postgres").connect_timeout(CONNECT_LIMIT).tcp_user_timeout(SOCKET_LIMIT);
     for host in hosts {
-        config.host(host);
+        let (host, port) = host.split_once(':').unwrap_or((host, ""));
+        config.host(host).port(port.parse().unwrap_or(5432));
     }
     // Nothing else tells a commit that waits from a node that has lost its power.
     if patience == Patience::Endless {

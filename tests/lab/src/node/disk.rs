@@ -109,7 +109,7 @@ fn install_fence_agent(upper: &Path) -> Result<()> {
 }
 
 /// The user's files over the node's: directories that exist keep their owner and mode.
-fn copy_tree(from: &Path, to: &Path) -> Result<()> {
+pub(crate) fn copy_tree(from: &Path, to: &Path) -> Result<()> {
     let mut copy = Command::new("cp");
     copy.args(["--recursive", "--no-dereference", "--preserve=mode,links"]).arg(from.join(".")).arg(to);
     run::check(&mut copy, COPY_LIMIT).map(drop)

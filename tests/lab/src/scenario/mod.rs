@@ -57,6 +57,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use crate::bench::contender::Contender;
 use crate::cluster::build::{self, Wish};
 use crate::error::{Error, Result, unexpected};
 use crate::harness::{Lab, evidence, full_strength};
@@ -82,6 +83,8 @@ pub(crate) struct Scenario {
     bare: bool,
     /// Whether its cluster is set up by the released agent, and the one under test is only offered as an upgrade.
     upgrades: bool,
+    /// The other agent that its cluster begins with.
+    converts: Option<Contender>,
     /// Whether `--short` leaves it out: it repeats at length what a shorter one, or a test of the agent itself, shows.
     long: bool,
 }
@@ -96,6 +99,7 @@ const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
         fresh: false,
         bare: false,
         upgrades: false,
+        converts: None,
         long: false,
     }
 }
@@ -294,6 +298,8 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("sync_cancelled_wait", sync::primary_lost::cancelled_wait),
     long_scenario("sync_switchover_ten_times", sync::operating::switchover_ten_times),
     long_scenario("sync_costs_what_postgresql_costs", sync::cost::costs_what_postgresql_costs),
+    // Backups.
+    long_scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
     // Instances of their own.
     Scenario {
         checksums: false,
@@ -329,6 +335,15 @@ pub(crate) const ALL: &[Scenario] = &[
     Scenario {
         example: Some(three_nodes_without_vip::EXAMPLE),
         ..long_scenario("sync_gate", sync::primary_lost::gate)
+    },
+    Scenario {
+        example: Some(three_nodes_without_vip::EXAMPLE),
+        ..long_scenario("haproxy_follows", operator::monitoring::haproxy_follows)
+    },
+    Scenario { converts: Some(Contender::Paf), ..long_scenario("convert_from_paf", operator::convert::convert) },
+    Scenario {
+        converts: Some(Contender::Shell),
+        ..long_scenario("convert_from_the_shell_agent", operator::convert::convert)
     },
     Scenario {
         nodes: Some(two_nodes_with_a_quorum_device::NODES),
@@ -408,7 +423,10 @@ fn choose(names: &[String], short: bool) -> Result<Vec<Scenario>> {
 
 /// Tells the story on a cluster at full strength; what is left of a failure is kept.
 fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<String> {
-    let mut wish = wish.clone();
+    let mut wish = match scenario.converts {
+        Some(other) => other.wish_beside(wish.install.as_deref())?,
+        None => wish.clone(),
+    };
     if let Some(nodes) = scenario.nodes {
         wish.nodes = nodes.iter().map(|&node| node.to_owned()).collect();
     }

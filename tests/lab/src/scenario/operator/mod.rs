@@ -2,8 +2,10 @@
 
 pub(super) mod bad_input;
 pub(super) mod broken;
+pub(super) mod convert;
 pub(super) mod doctor;
 pub(super) mod history;
+pub(super) mod monitoring;
 pub(super) mod prediction;
 pub(super) mod reinit;
 pub(super) mod reload;

@@ -1,0 +1,15 @@
+#!/bin/sh
+# Run this as root on every node at the same time; only the primary's node makes the backup. In /etc/cron.d:
+#     30 2 * * * root /usr/local/sbin/pgbackrest-backup.sh --stanza=main --type=diff
+# All nodes need the same repository, and archive_command = 'pgbackrest --stanza=main archive-push %p'.
+set -eu
+# cron's own has no sbin.
+PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+
+# With no primary or with two this fails, so that a missed backup is noticed.
+primary=$(pgbaton status --primary)
+here=$(crm_node --name)
+
+if [ "$here" = "$primary" ]; then
+    exec runuser -u postgres -- pgbackrest "$@" backup
+fi

@@ -1,0 +1,38 @@
+//! `pgbaton convert`: prints the script that hands a running resource of another agent over. It changes nothing.
+
+mod resource;
+mod script;
+
+use super::error::{Exit, Outcome};
+use super::options::Options;
+use super::output::{Output, Tone, object, text};
+use crate::survey::snapshot::Snapshot;
+use resource::Resource;
+
+/// Print a script that moves a resource from PAF or ocf:heartbeat:pgsql to pgbaton
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton convert pgsqld > convert.sh")]
+pub struct Arguments {
+    /// The resource, if there are several
+    #[arg(value_name = "RESOURCE")]
+    name: Option<String>,
+}
+
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let snapshot = Snapshot::take(options.cib.as_deref(), options.deadline(5))?;
+    let named = arguments.name.clone().or_else(|| options.named_resource());
+    let resource = Resource::find(&snapshot.cib, named.as_deref())?;
+    let (out, script) = (Output::new(options), script::of(&resource));
+    if !out.is_json {
+        out.print(Tone::Plain, script.trim_end());
+    }
+    let parameters = resource.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str().into()));
+    let fields = vec![
+        ("seen_from", text(snapshot.here.as_ref())),
+        ("resource", resource.definition.resource.as_str().into()),
+        ("parameters", object(parameters.collect())),
+        ("script", script.into()),
+    ];
+    out.json("convert", object(fields));
+    Ok(Exit::Done)
+}

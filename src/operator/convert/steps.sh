@@ -1,0 +1,54 @@
+# PAF's promotion scores are permanent, and would count whenever pgbaton withholds its own.
+forget() {
+    node=$1 && shift
+    for name; do
+        crm_attribute --node "$node" --name "$name" --lifetime forever --delete
+        attrd_updater --node "$node" --name "$name" --delete
+    done
+}
+
+# Pacemaker would restart a resource whose agent has changed, unless it finds it anew.
+adopt() {
+    crm_resource --resource "$clone" --refresh --force
+    settle
+    primary=$(pgbaton --resource "$resource" status --primary)
+    crm_attribute --node "$primary" --promotion="$resource" --update "$primary_score"
+    settle
+}
+
+# Changes of attributes reach the scheduler a moment later.
+settle() {
+    sleep 1
+    crm_resource --wait --timeout 120s
+}
+
+# Fails if Pacemaker would start, stop, move or fence anything after the maintenance.
+simulate() {
+    cibadmin --query >"$saved/after.xml"
+    CIB_file=$saved/after.xml crm_attribute --name maintenance-mode --update false
+    crm_simulate --xml-file "$saved/after.xml" --run --output-as=xml >"$saved/plan.xml"
+    ! grep -E '<(rsc|node)_action ' "$saved/plan.xml"
+}
+
+switch() {
+    check
+    saved=$(mktemp -d /var/tmp/pgbaton-convert.XXXXXX)
+    cibadmin --query >"$saved/before.xml"
+    echo "The configuration so far is in $saved/before.xml."
+    trap 'echo "Stopped in maintenance mode: no failover. Cure the above, and repeat." >&2' EXIT
+    trap 'exit 1' HUP INT TERM
+    crm_attribute --name maintenance-mode --update true
+    settle
+    redefine
+    forget_old_attributes
+    adopt
+    simulate
+    crm_attribute --name maintenance-mode --delete
+    trap - EXIT
+    echo "Converted. Next: pgbaton --resource $resource doctor"
+}
+
+case ${1-} in
+check | switch) "$1" ;;
+*) echo "usage: sh $0 check|switch" >&2 && exit 64 ;;
+esac

@@ -1,0 +1,156 @@
+//! `pgbaton health`: whether clients should come to this node. It runs no tool of the cluster unless it is asked for
+//! quorum, so that trouble of the cluster does not become trouble of the database.
+
+mod http;
+
+use std::io::{self, Write};
+use std::path::PathBuf;
+
+use serde_json::Value;
+
+use super::error::{Exit, Outcome};
+use super::options::Options;
+use super::output::{Output, Tone, object, text};
+use crate::instance::listener::Socket;
+use crate::policy::health::{Facts, Health, Wanted, judge};
+use crate::survey::health::gather;
+use crate::sys::{Deadline, in_time};
+use crate::types::{Role, parse_size};
+
+/// Tell a load balancer or a script whether this node's server should get clients
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton health standby --max-lag 16MB")]
+pub struct Arguments {
+    /// The role that is wanted
+    #[arg(default_value = "any", conflicts_with = "http")]
+    role: WantedRole,
+    /// Fail a standby that is further behind in replay, or does not stream
+    #[arg(long, value_name = "SIZE", value_parser = bytes)]
+    max_lag: Option<u64>,
+    /// Fail without quorum; this asks Pacemaker
+    #[arg(long)]
+    quorum: bool,
+    /// Answer one HTTP request from stdin; its path says what is wanted
+    #[arg(long, conflicts_with = "agent")]
+    http: bool,
+    /// Answer in the words of HAProxy's agent-check
+    #[arg(long)]
+    agent: bool,
+    /// The directory of the server's socket
+    #[arg(long, value_name = "DIR", default_value = "/var/run/postgresql")]
+    pghost: PathBuf,
+    /// The server's port
+    #[arg(long, value_name = "PORT", default_value = "5432", value_parser = port)]
+    pgport: u16,
+    /// The role to log in as; by default the server's system user
+    #[arg(long, value_name = "NAME")]
+    pguser: Option<String>,
+    /// The database to log in to
+    #[arg(long, value_name = "NAME", default_value = "postgres")]
+    pgdatabase: String,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum WantedRole {
+    Primary,
+    Standby,
+    Any,
+}
+
+fn bytes(text: &str) -> Result<u64, &'static str> {
+    parse_size(text).ok_or("give a size like 512kB or 16MB")
+}
+
+fn port(text: &str) -> Result<u16, &'static str> {
+    text.parse().map_err(|_| "give a number up to 65535")
+}
+
+impl Arguments {
+    fn wanted(&self) -> Wanted {
+        let role = match self.role {
+            WantedRole::Primary => Some(Role::Primary),
+            WantedRole::Standby => Some(Role::Standby),
+            WantedRole::Any => None,
+        };
+        Wanted { role, max_lag: self.max_lag, replication: None, quorum: self.quorum }
+    }
+
+    fn socket(&self) -> Socket {
+        let (user, database) = (self.pguser.clone(), self.pgdatabase.clone());
+        Socket { directory: self.pghost.clone(), port: self.pgport, user, database }
+    }
+}
+
+/// A check that was made.
+struct Check {
+    health: Health,
+    reason: String,
+    facts: Option<Facts>,
+}
+
+impl Check {
+    fn make(socket: Socket, wanted: Wanted, deadline: Deadline) -> Self {
+        let facts = gather(socket, wanted, deadline);
+        let (health, reason) = facts.as_ref().map_or_else(|why| (Health::Down, why.clone()), |it| judge(&wanted, it));
+        Check { health, reason, facts: facts.ok() }
+    }
+
+    fn passes(&self) -> bool {
+        self.health == Health::Up
+    }
+
+    fn json(&self) -> Value {
+        object(vec![
+            ("ok", self.passes().into()),
+            ("reason", self.reason.as_str().into()),
+            ("role", text(self.facts.as_ref().map(|facts| facts.role))),
+            ("lag_bytes", self.facts.as_ref().and_then(|facts| facts.lag.clone()?.ok()).into()),
+        ])
+    }
+
+    /// Only `ready` ends a `maint`, which would hide that the server has gone down since.
+    fn for_haproxy(&self) -> String {
+        match self.health {
+            Health::Up => "up ready\n".to_owned(),
+            Health::OtherRole => "maint\n".to_owned(),
+            Health::Down => format!("down ready #{}\n", self.reason.replace(|c: char| !c.is_ascii_graphic(), " ")),
+        }
+    }
+}
+
+/// It is run as root or as the instance's system user.
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    if options.resource.is_some() || options.cib.is_some() {
+        return Err(Exit::Usage.because("health reads no CIB, so it takes no -r or --cib; choose with --pgport"));
+    }
+    let deadline = options.deadline(2);
+    if arguments.http {
+        return Ok(send(&respond(arguments, deadline)));
+    }
+    let (out, check) = (Output::new(options), Check::make(arguments.socket(), arguments.wanted(), deadline));
+    if arguments.agent {
+        return Ok(send(&check.for_haproxy()));
+    }
+    out.labelled(Tone::Plain, if check.passes() { "yes: " } else { "no: " }, &check.reason);
+    out.json("health", check.json());
+    Ok(if check.passes() { Exit::Done } else { Exit::Attention })
+}
+
+fn respond(arguments: &Arguments, deadline: Deadline) -> String {
+    let read = in_time(deadline.at_most(deadline.remaining() / 2), || http::read(&mut io::stdin().lock()));
+    match read.unwrap_or(Err(http::TOO_SLOW)).and_then(|line| http::parse(&line, arguments.wanted())) {
+        Ok(http::Request { wanted: Some(wanted), wants_body }) => {
+            let check = Check::make(arguments.socket(), wanted, deadline);
+            let status = if check.passes() { http::OK } else { http::UNAVAILABLE };
+            http::response(status, wants_body.then(|| check.json()))
+        }
+        Ok(http::Request { wanted: None, .. }) => http::response(http::OK, None),
+        Err(status) => http::response(status, None),
+    }
+}
+
+/// Any answer is a success, or systemd would list a failed unit for each check of a standby.
+fn send(answer: &str) -> Exit {
+    let _ = io::stdout().write_all(answer.as_bytes());
+    Exit::Done
+}

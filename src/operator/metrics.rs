@@ -1,0 +1,144 @@
+//! `pgbaton metrics`: what this node knows, in Prometheus' text format. What is unknown is left out, and never zero.
+
+use std::fs::{self, OpenOptions, Permissions};
+use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use super::context::Context;
+use super::error::{Error, Exit, Outcome};
+use super::options::Options;
+use super::output::{Tone, object};
+use crate::cluster::kept;
+use crate::instance::{Following, Instance, Receiver, Sending};
+use crate::survey::metrics::{Readings, gather};
+use crate::survey::snapshot::is_root;
+use crate::types::{Lsn, NodeName, Role};
+
+/// Print this node's metrics for Prometheus
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton metrics --write /var/lib/prometheus/node-exporter/pgbaton.prom")]
+pub struct Arguments {
+    /// Replace this file atomically, for node_exporter's textfile collector
+    #[arg(long, value_name = "FILE")]
+    write: Option<PathBuf>,
+}
+
+/// One value of a gauge. Those of one gauge follow each other.
+struct Sample {
+    name: &'static str,
+    help: &'static str,
+    /// Beside the resource. Names of nodes and resources have no character that would need escaping.
+    label: Option<(&'static str, String)>,
+    value: u64,
+}
+
+/// After a failure the file is empty: old values would show a primary that may be none.
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    if options.cib.is_some() {
+        return Err(Exit::Usage.because("metrics are those of this node's server; leave out --cib"));
+    }
+    if !is_root() {
+        return Err(Exit::Forbidden.because("only root can ask both the cluster and the server; use sudo"));
+    }
+    let collected = collect(options);
+    let text = collected.as_ref().map(|(context, all)| exposition(&context.definition.resource, all));
+    let text = text.unwrap_or_default();
+    if let Some(file) = &arguments.write {
+        let failed = |error| format!("cannot write {}: {error}; correct --write", file.display());
+        replace(file, &text).map_err(|error| Exit::Attention.because(failed(error)))?;
+    }
+    let (context, samples) = collected?;
+    if arguments.write.is_none() && !options.json {
+        context.out.print(Tone::Plain, text.trim_end());
+    }
+    context.json("metrics", object(vec![("metrics", samples.iter().map(json).collect())]));
+    Ok(Exit::Done)
+}
+
+fn collect(options: &Options) -> Result<(Context, Vec<Sample>), Error> {
+    let context = Context::to_look(options, options.deadline(3))?;
+    let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
+    let readings = gather(instance, options.deadline(3));
+    let mut samples = of_this_node(&readings, kept_bytes(&context));
+    if let Some(sending) = &readings.sending {
+        let nodes = context.snapshot.cib.node_attributes().into_iter().filter_map(|(name, _)| name.parse().ok());
+        samples.append(&mut of_standbys(sending, &nodes.collect::<Vec<_>>()));
+    }
+    Ok((context, samples))
+}
+
+/// As the agent has published it: counting would read whole data directories each time.
+fn kept_bytes(context: &Context) -> Option<u64> {
+    let here = context.snapshot.here.as_ref()?;
+    let own = kept::of_nodes(&context.cluster, &context.snapshot.cib).into_iter().find(|(node, _)| node == here);
+    own.map_or(Some(0), |(_, all)| all?.iter().try_fold(0_u64, |sum, kept| sum.checked_add(kept.bytes?)))
+}
+
+fn of_this_node(readings: &Readings, kept_bytes: Option<u64>) -> Vec<Sample> {
+    let following = readings.following.as_ref();
+    let timeline = readings.sending.as_ref().map(|it| it.timeline).or_else(|| following?.timeline);
+    let plain = [
+        ("up", "Whether the server serves clients.", Some(readings.role.is_some().into())),
+        ("timeline", "The timeline that is written or received.", timeline.map(|it| it.0.into())),
+        ("streaming", "Whether this standby receives WAL.", following.map(|it| it.streams.into())),
+        ("replay_paused", "Whether this standby's replay is paused.", following.map(|it| it.paused.into())),
+        ("lag_bytes", "WAL of its upstream that this standby has not replayed.", following.and_then(Following::lag)),
+        ("pending_restart", "The number of settings that wait for a restart.", readings.pending_restart),
+        ("kept_bytes", "The size of what is kept aside on this node.", kept_bytes),
+    ];
+    let roles = [Role::Primary, Role::Standby].map(|role| Sample {
+        name: "role",
+        help: "Whether the server runs in this role.",
+        label: Some(("role", role.to_string())),
+        value: (readings.role == Some(role)).into(),
+    });
+    let known = |(name, help, value): (_, _, Option<u64>)| Some(Sample { name, help, label: None, value: value? });
+    plain.into_iter().filter_map(known).chain(roles).collect()
+}
+
+/// A receiver chooses its own name, so only those of nodes count, and of two with one name the one further behind.
+fn of_standbys(sending: &Sending, nodes: &[NodeName]) -> Vec<Sample> {
+    let mut samples = Vec::new();
+    let mut add = |name, help, position: fn(&Receiver) -> Option<Lsn>| {
+        for node in nodes {
+            let reached = sending.receivers.iter().filter(|it| it.is_streaming_to(node)).filter_map(position).min();
+            let label = Some(("standby", node.to_string()));
+            samples.extend(reached.map(|lsn| Sample { name, help, label, value: sending.end.bytes_beyond(lsn) }));
+        }
+    };
+    add("standby_flush_behind_bytes", "WAL that a connected standby has not flushed.", |it| it.flushed);
+    add("standby_replay_behind_bytes", "WAL that a connected standby has not replayed.", |it| it.replayed);
+    samples
+}
+
+fn exposition(resource: &str, samples: &[Sample]) -> String {
+    let (mut text, mut last) = (String::new(), "");
+    for Sample { name, help, label, value } in samples {
+        if std::mem::replace(&mut last, name) != *name {
+            text += &format!("# HELP pgbaton_{name} {help}\n# TYPE pgbaton_{name} gauge\n");
+        }
+        let label = label.as_ref().map(|(name, value)| format!(",{name}=\"{value}\"")).unwrap_or_default();
+        text += &format!("pgbaton_{name}{{resource=\"{resource}\"{label}}} {value}\n");
+    }
+    text
+}
+
+fn json(Sample { name, label, value, .. }: &Sample) -> Value {
+    let labels = object(label.iter().map(|(name, value)| (*name, value.as_str().into())).collect());
+    object(vec![("name", format!("pgbaton_{name}").into()), ("labels", labels), ("value", (*value).into())])
+}
+
+/// The directory is usually the exporter's, so no link in it is followed. The exporter reads only `*.prom`.
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    if fs::symlink_metadata(path).is_ok_and(|found| !found.is_file()) {
+        return Err(io::Error::other("it is not a plain file"));
+    }
+    let temporary = path.with_extension(format!("{}.new", std::process::id()));
+    let _ = fs::remove_file(&temporary);
+    let mut file = OpenOptions::new().write(true).create_new(true).open(&temporary)?;
+    let written = file.set_permissions(Permissions::from_mode(0o644)).and_then(|()| file.write_all(text.as_bytes()));
+    written.and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| drop(fs::remove_file(&temporary)))
+}

@@ -1,0 +1,132 @@
+//! What becomes of the parameters of another agent?
+//!
+//! PAF's have the same names and meanings. Those of `ocf:heartbeat:pgsql` are renamed, or have no equivalent. The value
+//! of one that is dropped is never repeated: it may be a password.
+
+use super::overview::definition::Pairs;
+
+/// An agent that pgbaton can take over from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Agent {
+    /// `ocf:heartbeat:pgsqlms`.
+    Paf,
+    /// `ocf:heartbeat:pgsql`.
+    Shell,
+}
+
+impl Agent {
+    /// The agent of this `type` in the CIB.
+    #[must_use]
+    pub fn of(name: &str) -> Option<Self> {
+        match name {
+            "pgsqlms" => Some(Agent::Paf),
+            "pgsql" => Some(Agent::Shell),
+            _ => None,
+        }
+    }
+}
+
+/// What becomes of one parameter.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Fate {
+    /// It is the value of this parameter, or one of the `start_opts`.
+    Becomes(&'static str, String),
+    /// It has no equivalent; the text says what takes its place.
+    Dropped(&'static str),
+}
+
+const OF_PAF: [&str; 8] = ["system_user", "bindir", "pgdata", "datadir", "pghost", "pgport", "maxlag", "start_opts"];
+
+/// The fate of a parameter that is set.
+#[must_use]
+pub fn fate(agent: Agent, name: &str, value: &str) -> Fate {
+    match (agent, OF_PAF.into_iter().find(|same| *same == name)) {
+        _ if value.is_empty() => Fate::Dropped("it is empty"),
+        (Agent::Paf, Some(same)) => Fate::Becomes(same, value.to_owned()),
+        (Agent::Paf, None) => Fate::Dropped("not needed"),
+        (Agent::Shell, _) => of_shell_agent(name, value),
+    }
+}
+
+fn of_shell_agent(name: &str, value: &str) -> Fate {
+    let renamed = |name| Fate::Becomes(name, value.to_owned());
+    match name {
+        "pgctl" => Fate::Becomes("bindir", value.rsplit_once('/').map_or("/usr/bin", |(dir, _)| dir).to_owned()),
+        "pgdata" => renamed("pgdata"),
+        "pgport" => renamed("pgport"),
+        "pgdba" => renamed("system_user"),
+        "socketdir" => renamed("pghost"),
+        "start_opt" => renamed("start_opts"),
+        "config" => Fate::Becomes("start_opts", format!("-c config_file={value}")),
+        "pghost" => Fate::Becomes("start_opts", format!("-h {value}")),
+        "rep_mode" if value == "sync" => Fate::Becomes("sync", "on".to_owned()),
+        "rep_mode" => Fate::Dropped("asynchronous is the default"),
+        "pgdb" if value == "template1" => Fate::Dropped("a session there would hold up CREATE DATABASE"),
+        "pgdb" => renamed("pgdatabase"),
+        "monitor_user" | "monitor_password" => Fate::Dropped("the system user logs in; see pguser"),
+        "monitor_sql" => Fate::Dropped("no query of your own is run"),
+        "master_ip" | "repuser" | "primary_conninfo_opt" => Fate::Dropped("part of primary_conninfo"),
+        "restore_command" | "archive_cleanup_command" | "recovery_end_command" => Fate::Dropped("a server setting"),
+        "replication_slot_name" => Fate::Dropped("see pgbaton-slots(7)"),
+        "logfile" => Fate::Dropped("see FILES in pgbaton(8)"),
+        "pglibs" | "ctl_opt" => Fate::Dropped("the server is started without it"),
+        "stop_escalate" | "stop_escalate_in_slave" => Fate::Dropped("the timeout of the action decides"),
+        _ => Fate::Dropped("not needed"),
+    }
+}
+
+/// The parameters for pgbaton.
+#[must_use]
+pub fn parameters(agent: Agent, old: &Pairs) -> Pairs {
+    let mut new = Pairs::new();
+    for (name, value) in old {
+        if let Fate::Becomes(name, value) = fate(agent, name, value) {
+            let whole = new.get(name).map(|before| format!("{before} {value}")).unwrap_or(value);
+            new.insert(name.to_owned(), whole);
+        }
+    }
+    new
+}
+
+/// What the shell agent has left in PostgreSQL's configuration, and what the administrator has to do about it.
+#[must_use]
+pub fn afterwards(agent: Agent, old: &Pairs) -> Vec<String> {
+    let value = |name| old.get(name).map(String::as_str).filter(|value| !value.is_empty());
+    let directory = value("tmpdir").unwrap_or("/var/lib/pgsql/tmp");
+    let keep = format!("Keep {directory}/recovery.conf: the server includes it, and it has primary_conninfo.");
+    let sync = value("rep_mode").filter(|mode| *mode == "sync").map(|_| {
+        format!("Empty {directory}/rep_mode.conf, or its synchronous_standby_names would return with sync=off.")
+    });
+    let slots = value("replication_slot_name").map(|name| {
+        format!(
+            "At once, remove primary_slot_name from recovery.conf, reload, and drop the slots {name}_*. A new \
+             primary would not have them, and no standby could follow it."
+        )
+    });
+    [Some(keep), slots, sync].into_iter().flatten().filter(|_| agent == Agent::Shell).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::parameters::TABLE;
+
+    fn pairs(text: &str) -> Pairs {
+        text.split(", ").filter_map(|it| it.split_once('=')).map(|(name, value)| (name.into(), value.into())).collect()
+    }
+
+    #[test]
+    fn parameters_are_kept_renamed_joined_or_dropped() {
+        for (agent, old, new, tasks) in [
+            (Agent::Paf, "pghost=/tmp, maxlag=9, recovery_template=/t, datadir=", "pghost=/tmp, maxlag=9", 0),
+            (Agent::Shell, "pgctl=/b/pg_ctl, pgdba=pg, socketdir=/s", "bindir=/b, system_user=pg, pghost=/s", 1),
+            (Agent::Shell, "start_opt=-p 1, config=/c, pghost=h", "start_opts=-c config_file=/c -h h -p 1", 1),
+            (Agent::Shell, "rep_mode=sync, pgdb=d, replication_slot_name=s", "sync=on, pgdatabase=d", 3),
+            (Agent::Shell, "rep_mode=async, pgdb=template1, monitor_password=x", "", 1),
+        ] {
+            assert_eq!(parameters(agent, &pairs(old)), pairs(new));
+            assert_eq!(afterwards(agent, &pairs(old)).len(), tasks, "{old}");
+            assert!(pairs(new).keys().all(|name| TABLE.iter().any(|entry| entry.name == name)), "{new}");
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! The facts of a health check. Only the local server is asked, unless the check wants more.
+
+use std::time::Duration;
+
+use crate::cluster::members;
+use crate::instance::listener::{Socket, instance_at};
+use crate::instance::peer::{Route, SQL};
+use crate::instance::server::observe::observe;
+use crate::instance::server::{following, upstream};
+use crate::instance::{Instance, Observation, Session};
+use crate::policy::health::{Facts, Replication, Wanted};
+use crate::sys::{Deadline, in_time};
+use crate::types::{NodeName, Role, State};
+
+/// Gathers what is wanted. It returns in time even if the server's disk hangs.
+///
+/// # Errors
+/// Why the server serves nobody.
+pub fn gather(socket: Socket, wanted: Wanted, deadline: Deadline) -> Result<Facts, String> {
+    // A step that runs out of time gets a moment to say so.
+    let steps = deadline.at_most(deadline.remaining() * 3 / 4);
+    let facts = in_time(deadline, move || facts(&instance_at(&socket)?, &wanted, steps));
+    facts.unwrap_or_else(|| Err("the server or its disk does not answer in time".to_owned()))
+}
+
+/// The role of a server that serves clients, and a session unless it refuses this one.
+pub(super) fn serving(instance: &Instance, deadline: Deadline) -> Result<(Role, Result<Session, String>), String> {
+    let Observation { state, session } = observe(instance, deadline);
+    match state {
+        State::Running(role) => Ok((role, session.ok_or_else(String::new))),
+        State::Restricted { role, why } => Ok((role, Err(why))),
+        State::Absent(why) | State::Silent { why, .. } => Err(why),
+        State::Starting => Err("the server is starting or recovering".to_owned()),
+        State::Stopping => Err("the server is shutting down".to_owned()),
+        State::Stopped | State::Orphaned { .. } => Err("the server does not run".to_owned()),
+    }
+}
+
+/// Quorum comes first, so that the role is as fresh as it can be.
+fn facts(instance: &Instance, wanted: &Wanted, deadline: Deadline) -> Result<Facts, String> {
+    let quorum = wanted.quorum.then(|| has_quorum(deadline.remaining() / 2));
+    let (role, session) = serving(instance, deadline)?;
+    let session = || session.as_ref().map_err(String::clone);
+    let is_standby = role == Role::Standby;
+    Ok(Facts {
+        role,
+        lag: is_standby.then(|| lag(session()?, deadline)),
+        replication: (is_standby && wanted.replication.is_some()).then(|| replication(instance, session()?, deadline)),
+        quorum,
+    })
+}
+
+fn has_quorum(patience: Duration) -> Result<bool, String> {
+    let silent = |_| "Pacemaker does not answer here, or this user is not in haclient".to_owned();
+    members::has_quorum(Deadline::after(patience)).map_err(silent)
+}
+
+fn lag(session: &Session, deadline: Deadline) -> Result<u64, String> {
+    let following = following::status(session, None, deadline).map_err(|e| e.to_string())?;
+    following.lag().ok_or_else(|| "not streaming".to_owned())
+}
+
+/// A standby does not know whether commits wait for it, so its upstream is asked.
+fn replication(instance: &Instance, session: &Session, deadline: Deadline) -> Result<Replication, String> {
+    let upstream = upstream::read(session, deadline).map_err(|e| e.to_string())?;
+    let upstream = upstream.ok_or("primary_conninfo is hidden; grant pg_monitor to the check's role")?;
+    let name = upstream.conninfo.as_ref().ok().and_then(|it| it.get("application_name")?.parse::<NodeName>().ok());
+    let name = name.ok_or("primary_conninfo has no application_name")?;
+    let query = "select application_name, sync_state from pg_stat_replication".to_owned();
+    let answer = Route::by(instance, upstream)?.ask(instance, &[SQL], &[query], deadline)?;
+    let senders = answer.all("application_name").into_iter().zip(answer.all("sync_state"));
+    match senders.filter(|(sender, _)| name.is_named(sender)).collect::<Vec<_>>()[..] {
+        [(_, state)] => Replication::of(state).ok_or_else(|| "grant pg_monitor to the replication role".to_owned()),
+        ref others => Err(format!("its upstream has {} standbys named {name}", others.len())),
+    }
+}

@@ -1,0 +1,63 @@
+//! A cluster of another agent is handed over by what `pgbaton convert` prints, under a writing client.
+
+use crate::error::{Result, unexpected};
+use crate::harness::Lab;
+use crate::harness::operator::assert_says;
+use crate::scenario::Verdict;
+
+/// No server is restarted, not even by an attempt that is killed, or by one that Pacemaker's plan puts an end to.
+pub(crate) fn convert(before: &Lab) -> Verdict {
+    let (primary, node, started) = (before.primary()?, before.a_standby()?, servers(before)?);
+    let client = before.writing_client()?;
+    for node in before.nodes() {
+        before.expect(&node, "pgbaton convert >/root/convert.sh && cat /root/convert.sh", &[0])?;
+        before.expect(&node, "sh /root/convert.sh check", &[0])?;
+    }
+    before.expect(&node, "pgbaton status", &[105])?;
+    let lab = of_pgbaton(before)?;
+
+    lab.expect(&node, "sed 's/^    adopt$/kill -9 $$/' /root/convert.sh | sh -s switch >&2", &[137])?;
+    lab.run(&node, &["crm_resource", "--resource", "pgsql-clone", "--ban", "--node", &node])?;
+    let refusal = lab.expect(&node, "sh /root/convert.sh switch >&2", &[1])?;
+    assert_says(&refusal, &["<rsc_action", "Stopped in maintenance mode"])?;
+    lab.clear_moves()?;
+    assert_says(&lab.expect(&node, "sh /root/convert.sh switch >&2", &[0])?, &["Converted."])?;
+
+    lab.wait_for_words(&primary, "primary")?;
+    lab.wait_for_full_strength()?;
+    if servers(&lab)? != started {
+        return unexpected(format!("the servers were {started:?}, and are {:?}", servers(&lab)?));
+    }
+    lab.expect(&node, "cibadmin --query --scope nodes | grep -E 'master-pgsql|data-status'", &[1])?;
+    lab.expect(&node, "pgbaton convert", &[105])?;
+    lab.remark(format!("longest pause while converting {} ms", client.stop()?.outage().as_millis()));
+    switches_over_and_recovers(&lab, &node)
+}
+
+/// Neither of the other agents would take the lost primary back by itself.
+fn switches_over_and_recovers(lab: &Lab, node: &str) -> Verdict {
+    lab.keep_much_wal()?;
+    let client = lab.writing_client()?;
+    lab.switch_over_to(node)?;
+    lab.wait_for_full_strength()?;
+    client.wait_for_rows(50)?;
+    client.stop()?.assert_nothing_lost()?;
+
+    lab.boots_after_fencing(node)?;
+    lab.power_off(node)?;
+    lab.wait_for_another_primary(node)?;
+    lab.wait_for_full_strength()?;
+    lab.assert_no_failures()
+}
+
+fn servers(lab: &Lab) -> Result<Vec<String>> {
+    lab.nodes().iter().map(|node| lab.server_of(node)).collect()
+}
+
+/// From now on full strength is what it is under pgbaton, and nobody takes this lab for the other agent's.
+fn of_pgbaton(lab: &Lab) -> Result<Lab> {
+    let mut lab = lab.clone();
+    "ocf:pgbaton:postgresql".clone_into(&mut lab.plan.agent);
+    lab.plan.save()?;
+    Ok(lab)
+}
