@@ -6,7 +6,8 @@
 #   make test-long        the same with the long scenarios, and random faults on two, three and five nodes: three hours
 #   make lint             formatting, lints, rustdoc; licences and advisories where cargo-deny is installed; a build with the oldest
 #                         Rust that is supported where rustup has it
-#   make docs             rewrites README's table of parameters and the agent's manual page from src/parameters/table.rs
+#   make docs             rewrites README's table of parameters and the agent's manual page from src/parameters/table.rs,
+#                         and the commands of pgbaton.8 and the shell completions from src/operator/
 #   make demo             a switchover and a failover of a real cluster under a writing client
 #   make lab              the same cluster, left up to play with
 #   make lab-scenarios    every scenario of tests/lab (SHORT=1: without the long ones)
@@ -25,6 +26,9 @@ INSTALL ?= install
 
 # Pacemaker looks for agents here, wherever pgbaton itself goes.
 OCF_DIR = /usr/lib/ocf/resource.d/pgbaton
+UNIT_DIR ?= $(PREFIX)/lib/systemd/system
+# Debian's zsh looks for the completions of packages in a directory of its own.
+ZSH_DIR ?= $(PREFIX)/share/zsh/$(if $(and $(filter /usr,$(PREFIX)),$(wildcard /etc/debian_version)),vendor-completions,site-functions)
 TARGET = target
 LAB = $(TARGET)/release/lab
 STAGE = $(TARGET)/lab/install
@@ -39,7 +43,7 @@ UNWINDING = $(TARGET)/without-unwinding.ld
 build: has-cargo
 	@mkdir -p $(TARGET)
 	@echo 'SECTIONS { /DISCARD/ : { *(.eh_frame) *(.gcc_except_table .gcc_except_table.*) } } INSERT AFTER .text;' >$(UNWINDING)
-	$(CARGO) rustc --release --locked --bin pgbaton -- -l static:-bundle=gcc_eh -C link-arg=-Wl,--no-eh-frame-hdr,-T,$(abspath $(UNWINDING))
+	$(CARGO) rustc --release --locked --package pgbaton --bin pgbaton -- -l static:-bundle=gcc_eh -C link-arg=-Wl,--no-eh-frame-hdr,-T,$(abspath $(UNWINDING))
 
 # Pacemaker may call the agent at any moment: a name never stands for half a file.
 install:
@@ -51,6 +55,11 @@ install:
 	mv -f $(DESTDIR)$(OCF_DIR)/.postgresql.new $(DESTDIR)$(OCF_DIR)/postgresql
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(PREFIX)/share/man/man7 packaging/man/*.7
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(PREFIX)/share/man/man8 packaging/man/*.8
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(UNIT_DIR) packaging/systemd/*
+	sed -i 's#=/usr/sbin/pgbaton#=$(PREFIX)/sbin/pgbaton#' $(DESTDIR)$(UNIT_DIR)/pgbaton-*.service
+	$(INSTALL) -D -m 0644 packaging/completions/pgbaton.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/pgbaton
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(ZSH_DIR) packaging/completions/_pgbaton
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d packaging/completions/pgbaton.fish
 
 # Programs that the lab needs on the machine itself. None of them brings a service.
 lab-deps: lab-check
@@ -84,6 +93,7 @@ lint: has-cargo
 .PHONY: docs
 docs: has-cargo
 	PGBATON_REWRITE_DOCS=1 $(CARGO) test --locked --package pgbaton --test reference
+	$(CARGO) run --locked --package pgbaton-generate
 
 lab: lab-deps lab-build lab-stage
 	$(LAB) up --install $(STAGE) $(LAB_OPTIONS)

@@ -12,6 +12,8 @@ use crate::sys::{Deadline, Owner};
 use crate::types::Failure;
 
 /// Abandon an unfinished rewind or clone; destroys nothing
+///
+/// Run it as root or as the owner of the instance. See pgbaton-rejoin(7).
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton abandon /var/lib/postgresql/15/main")]
 pub struct Arguments {

@@ -31,7 +31,7 @@ pub struct Arguments {
     /// How long to follow the switchover
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "120s")]
     wait: Duration,
-    /// When the constraint ends by itself, should this command be killed [default: 10min]
+    /// When the constraint ends if this command is killed [default: 10min]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     lifetime: Option<Duration>,
     /// Do not ask for confirmation

@@ -1,0 +1,243 @@
+# Print an optspec for argparse to handle cmd's options that are independent of any subcommand.
+function __fish_pgbaton_global_optspecs
+    string join \n r/resource= json color= timeout= cib= h/help V/version
+end
+
+function __fish_pgbaton_needs_command
+    # Figure out if the current invocation already has a command.
+    set -l cmd (commandline -opc)
+    set -e cmd[1]
+    argparse -s (__fish_pgbaton_global_optspecs) -- $cmd 2>/dev/null
+    or return
+    if set -q argv[1]
+        # Also print the command, so this can be used to figure out what it is.
+        echo $argv[1]
+        return 1
+    end
+    return 0
+end
+
+function __fish_pgbaton_using_subcommand
+    set -l cmd (__fish_pgbaton_needs_command)
+    test -z "$cmd"
+    and return 1
+    contains -- $cmd[1] $argv
+end
+
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -s V -l version -d 'Print version'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "status" -d 'Show all instances, and what needs attention'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "explain" -d 'Tell who would be promoted if the primary were lost, or why nobody is'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "doctor" -d 'Check PostgreSQL, Pacemaker, Corosync, fencing and systemd; changes nothing'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "switchover" -d 'Move the primary to another node'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "pause" -d 'Have Pacemaker leave the instances alone: no monitors, no failover'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "resume" -d 'End a pause'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "history" -d 'Show the last promotions: when, how, by whom and why'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "reinit" -d 'Replace a standby\'s data by a new copy; the old data is kept aside'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "kept" -d 'List, show or remove what rewinds and clones have kept aside'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "settings" -d 'Show or change PostgreSQL\'s settings on all nodes'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "restart" -d 'Restart servers one by one, the primary by a switchover'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "abandon" -d 'Abandon an unfinished rewind or clone; destroys nothing'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "health" -d 'Tell a load balancer or a script whether this node\'s server should get clients'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "metrics" -d 'Print this node\'s metrics for Prometheus'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "convert" -d 'Print a script that moves a resource from PAF or ocf:heartbeat:pgsql to pgbaton'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "ocf" -d 'Run an action of the resource agent, as Pacemaker does'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s v -l verbose -d 'Also show versions, parameters and what is on record'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l primary -d 'Print only the primary\'s name; exit 1 unless there is exactly one'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l nagios -d 'Print one line, and exit as a Nagios plugin does'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l if-lost -d 'Suppose that this node is lost; may be repeated [default: the primary]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l ignore -d 'Leave out this check; pgbaton-doctor(7) lists them' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l strict -d 'Exit with 1 on a warning, too'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l to -d 'The new primary [default: the best standby]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l reason -d 'Why; history shows it' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l wait -d 'How long to follow the switchover' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l lifetime -d 'When the constraint ends if this command is killed [default: 10min]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l dry-run -d 'Check and plan, but change nothing'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -s y -l yes -d 'Do not ask for confirmation'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l for -d 'End the pause by itself after this time [default: only by resume]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l reason -d 'Why; status shows it' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -s y -l yes -d 'Do not ask for confirmation'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -s y -l yes -d 'Resume even if Pacemaker will then recover or move something'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l last -d 'Show only so many' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l from -d 'Copy this standby instead of the primary' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l wait -d 'How long to follow the clone; it goes on after that' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -s y -l yes -d 'Do not ask'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -f -a "list" -d 'List the directories of all nodes (the default)'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -f -a "show" -d 'Show what a directory on this node holds, and how to read it'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -f -a "remove" -d 'Remove a directory on this node for good'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -s y -l yes -d 'Do not ask'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l dry-run -d 'Check a change and show it, but do not make it'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -s y -l yes -d 'Do not ask'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l wait -d 'How long each node may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l pending -d 'Only those on which a setting waits for a restart'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l in-place -d 'Restart the primary where it is, without a switchover'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l dry-run -d 'Show the order, and change nothing'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -s y -l yes -d 'Do not ask'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l max-lag -d 'Fail a standby that is further behind in replay, or does not stream' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l pghost -d 'The directory of the server\'s socket' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l pgport -d 'The server\'s port' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l pguser -d 'The role to log in as; by default the server\'s system user' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l pgdatabase -d 'The database to log in to' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l quorum -d 'Fail without quorum; this asks Pacemaker'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l http -d 'Answer one HTTP request from stdin; its path says what is wanted'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l agent -d 'Answer in the words of HAProxy\'s agent-check'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l write -d 'Replace this file atomically, for node_exporter\'s textfile collector' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -s h -l help -d 'Print help'

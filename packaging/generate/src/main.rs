@@ -1,0 +1,45 @@
+//! Writes the commands and options of `pgbaton.8`, and the shell completions, from the definition of the command line.
+//!
+//! `make docs` runs this. The results are checked in, so that `make install` needs no compiler.
+
+mod manual;
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use clap::{Command, CommandFactory};
+use clap_complete::{Generator, Shell};
+use pgbaton::operator::CommandLine;
+
+fn main() -> io::Result<()> {
+    files()?.into_iter().try_for_each(|(path, text)| fs::write(path, text))
+}
+
+/// Each file, with what it should hold.
+fn files() -> io::Result<Vec<(PathBuf, Vec<u8>)>> {
+    let page = packaging("man/pgbaton.8");
+    let text = manual::renewed(&fs::read_to_string(&page)?, public_commands());
+    let mut files = vec![(page, text.ok_or_else(|| io::Error::other("pgbaton.8 has lost its markers"))?.into_bytes())];
+    for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
+        let mut text = Vec::new();
+        clap_complete::generate(shell, &mut public_commands(), "pgbaton", &mut text);
+        files.push((packaging("completions").join(shell.file_name("pgbaton")), text));
+    }
+    Ok(files)
+}
+
+fn packaging(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name(name)
+}
+
+/// `clap_complete` would offer hidden commands, and repeat all others below `help`.
+fn public_commands() -> Command {
+    let all = CommandLine::command();
+    Command::new("pgbaton")
+        .version(env!("CARGO_PKG_VERSION"))
+        .disable_help_subcommand(true)
+        .args(all.get_arguments())
+        .subcommands(all.get_subcommands().filter(|command| !command.is_hide_set()))
+}
