@@ -24,9 +24,7 @@ if [ -z "${SKIP_SETUP:-}" ]; then
     # shellcheck disable=SC2046 # one option for each node
     crm cluster init --yes $(printf -- '-N %s ' $NODES)
     # With this token a node that is silent for 3.6 s is fenced; raise it where machines or networks stall.
-    # crmsh sets consensus itself, which has to be 1.2 times the token of three nodes: 650 ms more.
-    crm corosync set totem.token "${TOKEN:=1000}"
-    crm corosync set totem.consensus $(((TOKEN + 650) * 12 / 10))
+    crm corosync set totem.token "${TOKEN:-1000}"
     crm corosync push
     crm corosync reload
 fi

@@ -82,6 +82,7 @@ impl Cib {
             meta: pairs(&[sets("meta_attributes"), defaults].concat()),
             operations: operations.map(|op| self.operation(op)).collect(),
             pause: outer.children.iter().find(|set| set.get("id") == pause_id(id)).map(pause),
+            followers: self.followers(outer),
             moves: moves::of(&self.root, &[id, outer.get("id")]),
             dependents: self.dependents(outer).into_iter().filter(|other| other != id).collect(),
         })
@@ -136,6 +137,17 @@ impl Cib {
         }
         let ids = tied.iter().flat_map(|top| top.all("primitive")).map(|it| it.get("id").to_owned());
         ids.into_set().into_iter().collect()
+    }
+
+    fn followers(&self, outer: &Element) -> Vec<String> {
+        let is_bound = |it: &&Element| {
+            it.get("with-rsc") == outer.get("id")
+                && role(it.get("with-rsc-role")) == Some(Role::Primary)
+                && it.get("score").trim_start_matches('+') == "INFINITY"
+        };
+        let bound = self.root.at("configuration/constraints/rsc_colocation").into_iter().filter(is_bound);
+        let primitives = bound.filter_map(|it| self.outermost(it.get("rsc"))).flat_map(|top| top.all("primitive"));
+        primitives.map(|it| it.get("id").to_owned()).collect()
     }
 
     fn colocated(&self, constraint: &Element) -> Vec<&Element> {

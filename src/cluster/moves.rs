@@ -1,8 +1,7 @@
 //! Temporary location constraints: those of `crm_resource --move` and `--ban`, and that of a switchover.
 
 use super::xml::Element;
-use crate::policy::overview::definition::{Definition, Move};
-use crate::types::{NodeName, Score};
+use crate::policy::overview::definition::Move;
 
 /// How the id of the rule in a switchover's constraint begins.
 pub(super) const OWN: &str = "pgbaton-switchover-";
@@ -25,17 +24,4 @@ fn read(constraint: &Element) -> Option<Move> {
         is_switchover: first("rule", "id").is_some_and(|id| id.starts_with(OWN)),
         until: first("rule/date_expression", "end").and_then(|end| end.parse().ok()),
     })
-}
-
-/// The ids of the permanent constraints that draw the resource, or what follows it, to a node other than this one.
-#[must_use]
-pub fn lasting_preferences<'a>(cib: &'a Element, definition: &Definition, node: &NodeName) -> Vec<&'a str> {
-    let is_ours = |it: &&Element| it.get("rsc") == definition.clone || definition.concerns(it.get("rsc"));
-    let draws_away = |it: &&Element| {
-        let score = it.at("rule").first().unwrap_or(it).get("score").parse();
-        let is_lasting = |found: Move| found.node != *node && found.until.is_none();
-        score.is_ok_and(Score::allows_promotion) && read(it).is_some_and(is_lasting)
-    };
-    let all = cib.at("configuration/constraints/rsc_location").into_iter();
-    all.filter(is_ours).filter(draws_away).map(|constraint| constraint.get("id")).collect()
 }

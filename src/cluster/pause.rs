@@ -6,6 +6,7 @@ use super::xml::Element;
 use super::{ClusterError, bounded};
 use crate::policy::overview::definition::{Definition, Pause};
 use crate::sys::{Deadline, Program};
+use crate::types::Moment;
 
 /// A copy of the CIB with this pause, or without any.
 #[must_use]
@@ -40,12 +41,23 @@ pub fn end(definition: &Definition, deadline: Deadline) -> Result<(), ClusterErr
     delete(&format!("//meta_attributes[@id='{}']", pause_id(&definition.resource)), deadline)
 }
 
-/// Whether a recurring monitor of the resource is active on that node. Pacemaker removes its result when it cancels it.
+/// Removes a pause that ended some minutes ago, so on the DC's clock too. Other tools would find its attribute, and set
+/// that to no effect.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn sweep(definition: &Definition, now: Moment, deadline: Deadline) -> Result<(), ClusterError> {
+    let ended = definition.pause.as_ref().and_then(|pause| pause.until).filter(|end| now.since(*end).as_secs() > 120);
+    let (Some(end), id) = (ended, pause_id(&definition.resource)) else { return Ok(()) };
+    delete(&format!("//meta_attributes[@id='{id}'][rule/date_expression/@end='{}Z']", end.plain()), deadline)
+}
+
+/// Whether a recurring monitor of the resource has a result on that node. Pacemaker removes its result when it cancels it.
 #[must_use]
 pub fn is_monitored(cib: &Cib, resource: &str, node: &str) -> bool {
     let states = cib.root.at("status/node_state").into_iter().filter(|state| state.get("uname") == node);
     let mut results = states.flat_map(|state| state.all("lrm_rsc_op"));
-    results.any(|result| result.get("id").starts_with(&format!("{resource}_monitor_")))
+    results.any(|it| it.get("id").starts_with(&format!("{resource}_monitor_")) && it.get("op-status") != "-1")
 }
 
 fn is_clone(element: &Element, definition: &Definition) -> bool {

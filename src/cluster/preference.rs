@@ -23,19 +23,22 @@ impl Preference {
         let rule = format!("{OWN}{}-{}-{}", until.0, std::process::id(), now().subsec_nanos());
         let id = format!("{rule}-node");
         let there = [("id", id.as_str()), ("attribute", "#uname"), ("operation", "eq"), ("value", node.as_str())];
-        let condition = rule_until(&rule, until).with(Element::new("expression", &there));
+        let mut condition = rule_until(&rule, until).with(Element::new("expression", &there));
+        // The scheduler reads the role here (`generate_location_rule`). Without it, the primary's whole instance would be
+        // drawn to a target whose own is stopped.
+        condition.set("role", promoted(cib));
         let id = format!("cli-prefer-{clone}");
         let constraint = Element::new("rsc_location", &[("id", &id), ("rsc", clone), ("role", promoted(cib))]);
         Preference { constraint: constraint.with(condition), rule }
     }
 
-    /// A copy of the CIB that has it.
+    /// A copy of the CIB with or without it.
     #[must_use]
-    pub fn added_to(&self, cib: &Cib) -> Cib {
+    pub fn in_copy(&self, cib: &Cib, is_there: bool) -> Cib {
         cib.edited(&mut |element| {
             if element.tag == "constraints" {
                 element.children.retain(|other| other.get("id") != self.constraint.get("id"));
-                element.children.push(self.constraint.clone());
+                element.children.extend(is_there.then(|| self.constraint.clone()));
             }
         })
     }

@@ -8,7 +8,7 @@ use super::{Cluster, ClusterError, bounded, members, scores, state};
 use crate::policy::election::correction::Scores;
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Planned, Presence, Status};
-use crate::sys::{Deadline, Program};
+use crate::sys::{Deadline, MemoryFile, Program};
 use crate::types::{Gather, NodeName, Role, Score};
 
 /// The output of `crm_mon`.
@@ -35,15 +35,30 @@ pub fn status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<
 /// # Errors
 /// When the tool fails, as it does for a CIB of a newer Pacemaker.
 pub fn plan(cib: &Cib, lost: &[NodeName], deadline: Deadline) -> Result<Vec<Planned>, ClusterError> {
-    let tool = Program::new("crm_simulate").args(["--run", "--output-as=xml"]);
-    // Without a file for its output, it would make a shadow CIB.
-    let (input, output) = (cib.as_file(&tool)?, cib.as_file(&tool)?);
-    let tool = tool.args(["--xml-file", &input.path(), "--save-output", &output.path()]);
-    let root = result("crm_simulate", &tool.args(lost.iter().map(|node| format!("--node-fail={node}"))), deadline)?;
+    let failures: Vec<_> = lost.iter().map(|node| format!("--node-fail={node}")).collect();
+    let (root, _) = simulate(cib, "--run", &failures, deadline)?;
     let primitives = cib.root.all("primitive");
     let is_device = |id: &str| primitives.iter().any(|it| it.get("id") == id && it.get("class") == "stonith");
     let steps = root.at("actions").into_iter().flat_map(|list| &list.children).map(planned);
     Ok(steps.filter(|step| !is_device(&step.resource)).collect())
+}
+
+/// The CIB after Pacemaker has carried out its plan, if every action succeeds.
+///
+/// # Errors
+/// As [`plan`].
+pub fn outcome(cib: &Cib, deadline: Deadline) -> Result<Cib, ClusterError> {
+    let (_, output) = simulate(cib, "--simulate", &[], deadline)?;
+    let text = std::fs::read_to_string(output.path()).unwrap_or_default();
+    Cib::parse(&text).ok_or(ClusterError::Output("crm_simulate --save-output"))
+}
+
+/// Without a file for its output, the tool would make a shadow CIB.
+fn simulate(cib: &Cib, mode: &str, more: &[String], limit: Deadline) -> Result<(Element, MemoryFile), ClusterError> {
+    let tool = Program::new("crm_simulate").args([mode, "--output-as=xml"]).args(more);
+    let (input, output) = (cib.as_file(&tool)?, cib.as_file(&tool)?);
+    let tool = tool.args(["--xml-file", &input.path(), "--save-output", &output.path()]);
+    Ok((result("crm_simulate", &tool, limit)?, output))
 }
 
 /// A copy of the CIB with these promotion scores, and with or without quorum.
@@ -105,8 +120,18 @@ impl Reader<'_> {
             is_unmanaged: !ours.is_empty() && !ours.iter().any(|instance| instance.says("managed")),
             members: self.root.at("nodes/node").iter().filter_map(|node| self.member(node, &ours)).collect(),
             failures: self.root.at("failures/failure").into_iter().map(failure).collect(),
+            broken_devices: others.iter().filter(|it| self.is_broken_device(it)).map(|it| place(it).0).collect(),
             others: others.iter().map(place).collect(),
         }
+    }
+
+    /// A device that is merely stopped, because the only node that may run it is away, still fences.
+    fn is_broken_device(&self, resource: &Element) -> bool {
+        let has_failed =
+            self.root.at("failures/failure").into_iter().any(|it| failure(it).resource == resource.get("id"));
+        let is_down = has_failed && (resource.says("failed") || !resource.says("active"));
+        resource.get("resource_agent").starts_with("stonith:")
+            && (is_down || resource.get("target_role").eq_ignore_ascii_case("stopped"))
     }
 
     fn is_ours(&self, element: &Element) -> bool {

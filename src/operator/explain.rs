@@ -13,7 +13,7 @@ use crate::policy::election::words::verdict_in_words;
 use crate::policy::overview::facts::{Overview, Source};
 use crate::policy::overview::forecast::{Election, Forecast, promotes};
 use crate::policy::overview::outlook::{self, keeps_quorum, survivor};
-use crate::policy::overview::pacemaker::{Member, in_words};
+use crate::policy::overview::pacemaker::{Member, Planned, in_words};
 use crate::sys::Deadline;
 use crate::types::{NodeName, Score, listed, size};
 
@@ -117,20 +117,29 @@ impl Account<'_> {
         }
         self.consequences().iter().for_each(|(label, text)| self.line(label, text));
         self.doubts.iter().for_each(|doubt| self.line("but", doubt));
-        let is_stuck = self.exit() == Exit::Attention && self.quorum != Some(false);
-        for member in self.candidates().into_iter().filter(|it| asked.map_or(is_stuck, |asked| asked == *it)) {
+        for member in self.candidates().into_iter().filter(|it| asked.map_or(self.is_stuck(), |asked| asked == *it)) {
             self.print_verdict(member);
         }
     }
 
-    /// The command that gives data up is shown only for a loss that has happened.
+    fn is_stuck(&self) -> bool {
+        self.exit() == Exit::Attention && self.quorum != Some(false)
+    }
+
     fn print_verdict(&self, member: &Member) {
+        let (why, command) = self.verdict_and_command(member);
+        self.line(member.name.as_str(), &why);
+        command.iter().for_each(|command| self.context.out.command("              with: ", command));
+    }
+
+    /// The command that gives data up is shown only for a loss that has happened, and that nothing under way can mend.
+    fn verdict_and_command(&self, member: &Member) -> (String, Option<String>) {
         let words = self.in_full(member);
-        let (why, command) = words.rsplit_once(" with: ").map_or((words.as_str(), None), |(why, it)| (why, Some(it)));
-        self.line(member.name.as_str(), why);
-        if let Some(command) = command.filter(|_| self.lost.is_empty()) {
-            self.context.out.command("              with: ", command);
-        }
+        let Some((why, command)) = words.rsplit_once(" with: ") else { return (words, None) };
+        let may_mend = |step: &Planned| step.resource.is_empty() || step.resource == self.overview.definition.resource;
+        let is_final =
+            self.is_stuck() && self.overview.primaries().is_empty() && !self.forecast.plan.iter().any(may_mend);
+        (why.to_owned(), (is_final && self.lost.is_empty()).then(|| command.to_owned()))
     }
 
     fn line(&self, label: &str, text: &str) {
@@ -154,14 +163,14 @@ impl Account<'_> {
     }
 
     fn consequences(&self) -> Vec<(&'static str, String)> {
-        match (&self.forecast.winner, &self.stays) {
-            (Some((winner, verdict)), _) => vec![
+        let of_winner = self.forecast.winner.iter().flat_map(|(winner, verdict)| {
+            [
                 ("lost", outlook::loss(self.overview, winner, verdict)),
                 ("replay", outlook::replay(self.overview, winner, verdict)),
-            ],
-            (_, Some(_)) => Vec::from_iter(outlook::commits(self.overview, &self.lost).map(|it| ("commits", it))),
-            _ => Vec::new(),
-        }
+            ]
+        });
+        let commits = self.primary().and_then(|primary| outlook::commits(self.overview, primary, &self.lost));
+        of_winner.chain(commits.map(|text| ("commits", text))).collect()
     }
 
     /// Nobody is a candidate beside a primary.
@@ -214,6 +223,7 @@ impl Account<'_> {
     }
 
     fn candidate(&self, member: &Member) -> Value {
+        let (verdict, command) = self.verdict_and_command(member);
         let position = self.election.vote(&member.name).reach().map(|reach| reach.position);
         object(vec![
             ("name", member.name.as_str().into()),
@@ -222,7 +232,8 @@ impl Account<'_> {
             ("lacks_bytes", self.lacks(&member.name).into()),
             ("unreplayed_bytes", self.overview.unreplayed(&member.name).into()),
             ("score", member.score.map(Score::number).into()),
-            ("verdict", self.in_full(member).into()),
+            ("verdict", verdict.into()),
+            ("command", command.into()),
         ])
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::change::{settled, wait_for};
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
@@ -10,7 +11,7 @@ use crate::cluster::{pause, scheduler};
 use crate::policy::overview::definition::Pause;
 use crate::policy::overview::facts::{Overview, Silence};
 use crate::policy::overview::pacemaker::{Member, Presence, in_words};
-use crate::sys::{Deadline, Pace, now};
+use crate::sys::now;
 
 /// Longer than an action that was under way usually takes.
 const WAIT: Duration = Duration::from_secs(60);
@@ -41,11 +42,12 @@ pub struct ResumeArguments {
 
 pub(super) fn pause(options: &Options, arguments: &PauseArguments) -> Outcome {
     let out = Context::to_change(options)?.out;
-    let risk = "While paused, a server that dies is not recovered. If the primary's node is lost, no standby is \
-                promoted and the address stops.";
+    let risk = "While paused, a server that dies is not recovered, and synchronous commits wait for a standby that you \
+                stop. If the primary's node leaves, no standby is promoted and the address stops. Do not stop \
+                Pacemaker on a node or refresh the resource; see pgbaton-operations(7).";
     out.labelled(Tone::Warning, "", risk);
     confirm(arguments.yes, "Pause?", "yes")?;
-    let context = Context::to_change(options)?;
+    let context = settled(&Context::to_change(options)?)?;
     let reason = arguments.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     let wish = Pause { until: arguments.time.map(|it| (now() + it).into()), by: context.who() + &reason };
     refuse_surprises(&context, &wish)?;
@@ -81,6 +83,9 @@ fn refuse_surprises(context: &Context, wish: &Pause) -> Result<(), Error> {
     let steps = [context.plan_of(cib)?, context.plan_of(&paused)?].concat();
     let why = match steps.iter().find(|step| context.definition.concerns(&step.resource) && !step.is_blocked) {
         Some(step) => format!("Pacemaker is about to {step}; wait until it is done"),
+        None if context.glance().is_ok_and(|seen| seen.leader().is_none() && !seen.status.is_unmanaged) => {
+            "there is no primary, and a pause would stop the election; see pgbaton explain".to_owned()
+        }
         None if scheduler::status(&paused, &context.definition, deadline)?.is_unmanaged => return Ok(()),
         None => "a pause would have no effect; remove the resource's own meta attribute maintenance".to_owned(),
     };
@@ -108,19 +113,26 @@ fn difference(overview: &Overview, member: &Member) -> Option<String> {
     }
 }
 
+/// Waits until the monitors are cancelled, or run again, and there is a primary.
 fn await_monitors(context: &Context, wanted: bool) -> Result<(), Error> {
-    let (deadline, mut pace) = (Deadline::after(WAIT), Pace::up_to(Duration::from_millis(300)));
-    loop {
-        let now = context.again()?;
-        let is_late = |it: &Member| {
-            let is_monitored = pause::is_monitored(&now.snapshot.cib, &now.definition.resource, it.name.as_str());
-            let runs = it.presence == Presence::Online && it.role.is_some() && !it.in_maintenance;
-            runs && (is_monitored != wanted || it.doing.is_some())
-        };
-        let Some(late) = now.glance()?.status.members.into_iter().find(is_late) else { return Ok(()) };
-        if !pace.step(deadline) {
-            let (verb, node) = (if wanted { "started" } else { "cancelled" }, late.name);
-            return Err(Exit::UnderWay.because(format!("still under way: the monitor on {node} is not {verb} yet")));
-        }
-    }
+    let mut awaited = Some("the cluster does not answer".to_owned());
+    wait_for(WAIT, &mut || {
+        awaited = outstanding(&context.again()?, wanted)?;
+        Ok(awaited.is_none())
+    });
+    let (done, program) = (if wanted { "resumed" } else { "paused" }, context.program());
+    awaited.map_or(Ok(()), |what| Err(Exit::UnderWay.because(format!("{done}, but {what}; see {program} status"))))
+}
+
+fn outstanding(now: &Context, wanted: bool) -> Result<Option<String>, Error> {
+    let is_late = |it: &&Member| {
+        let is_monitored = pause::is_monitored(&now.snapshot.cib, &now.definition.resource, it.name.as_str());
+        let runs = it.presence == Presence::Online && it.role.is_some() && !it.in_maintenance;
+        runs && (is_monitored != wanted || it.doing.is_some())
+    };
+    let seen = now.glance()?;
+    Ok(match seen.status.members.iter().find(is_late) {
+        _ if seen.leader().is_none_or(|primary| primary.has_failed) => Some("there is NO PRIMARY".to_owned()),
+        late => late.map(|member| format!("that has not reached the monitor on {} yet", member.name)),
+    })
 }

@@ -6,6 +6,7 @@
 //! | standby, replay paused, or at its recovery target, or by settings lower than the primary's | `paused` | yes |
 //! | standby, needs WAL the primary has removed | `catching up from its archive`, while that may help | yes |
 //! | standby, does not stream | `not streaming`, or what keeps it from following | yes |
+//! | standby, does not stream, and has no room for a segment | `no space for WAL` | yes |
 //! | standby, started without an archive that hung | the same, and `without its archive` | yes |
 //! | standby, streams from its own server | `streaming from itself` | yes |
 //! | refuses the agent's login | `refuses the agent` | yes |
@@ -36,6 +37,10 @@ const FAR: u64 = 64 << 20;
 
 const STREAMING: &str = "streaming";
 const CATCHING_UP: &str = "catching up";
+const FROM_ITSELF: &str = "streaming from itself";
+const REFUSES: &str = "refuses the agent";
+/// The state of a standby whose WAL volume is full.
+pub const NO_SPACE: &str = "no space for WAL";
 
 /// Whether a standby that shows this state was receiving WAL from another server.
 #[must_use]
@@ -47,6 +52,12 @@ pub fn shows_streaming(words: &str) -> bool {
 #[must_use]
 pub fn shows_rejoin(words: &str) -> bool {
     ["rewinding", "cloning", "waiting for a", "empty"].iter().any(|begin| words.starts_with(begin))
+}
+
+/// Whether this state tells of a trouble that the server does not show to anybody else.
+#[must_use]
+pub fn shows_hidden_trouble(words: &str) -> bool {
+    matches!(words.split(',').next(), Some(FROM_ITSELF | REFUSES))
 }
 
 /// Whether only a new copy helps an instance that shows this state.
@@ -153,6 +164,13 @@ impl Condition {
         Self::standby("too far behind", Some(reason)).without_archive()
     }
 
+    /// A standby whose WAL receiver cannot create the next segment.
+    #[must_use]
+    pub fn no_space() -> Self {
+        let reason = "the volume of pg_wal is full; free some space, but delete nothing in pg_wal";
+        Self::standby(NO_SPACE, Some(reason.to_owned()))
+    }
+
     /// Adds that the standby was started without its archive.
     #[must_use]
     pub fn without_archive(self) -> Self {
@@ -174,14 +192,14 @@ impl Condition {
     pub fn own_upstream() -> Self {
         let reason = "it streams from itself, so it receives no WAL: the address in primary_conninfo is this node's; \
              reject replication from 'samehost' in pg_hba.conf";
-        Self::standby("streaming from itself", Some(reason.to_owned()))
+        Self::standby(FROM_ITSELF, Some(reason.to_owned()))
     }
 
     /// An instance that is alive and refuses the agent's login.
     #[must_use]
     pub fn login_refused(role: Role, why: &str) -> Self {
         let degraded = format!("the server refuses the agent, which cannot check it: {why}");
-        Condition { role, words: "refuses the agent".to_owned(), degraded: Some(degraded) }
+        Condition { role, words: REFUSES.to_owned(), degraded: Some(degraded) }
     }
 
     /// A primary that is not the cluster's, with its state and the reason.

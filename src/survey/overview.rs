@@ -9,10 +9,13 @@ use crate::instance::Instance;
 use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL};
 use crate::instance::portrait;
 use crate::policy::overview::definition::Definition;
-use crate::policy::overview::facts::{Overview, Silence, Source};
+use crate::policy::overview::facts::{Overview, Server, Silence, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::sys::{Deadline, now};
+use crate::sys::{Deadline, concurrently, now};
 use crate::types::NodeName;
+
+/// How long to look for a server that runs where Pacemaker knows of none, as after a boot. Its node is usually off.
+const STRAY: Duration = Duration::from_millis(500);
 
 /// Gathers the overview. The servers get two thirds of the time, so that the caller can still tell who did not answer.
 ///
@@ -26,11 +29,28 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
         Presence::Offline => is_unwatched(member),
         Presence::Pending | Presence::Unclean | Presence::Unknown => true,
     };
-    let members: Vec<_> = overview.status.members.iter().filter(may_run).collect();
-    let answers = ask(&overview, &members, &portrait::statements(), deadline.at_most(deadline.remaining() * 2 / 3));
-    let read = |answer| portrait::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".to_owned()));
-    overview.servers = answers.into_iter().map(|(node, answer)| (node, answer.and_then(read))).collect();
+    let (running, mut others): (Vec<_>, Vec<_>) = overview.status.members.iter().partition(may_run);
+    others.retain(|member| overview.is_expected(member));
+    let deadline = deadline.at_most(deadline.remaining() * 2 / 3);
+    let (strays, servers) = concurrently(
+        || portraits(&overview, &others, deadline.at_most(STRAY)),
+        || portraits(&overview, &running, deadline),
+    );
+    let system = overview.durable.record.as_ref().map(|record| record.system);
+    let strays = strays.into_iter().filter(|(_, it)| it.as_ref().is_ok_and(|server| Some(server.system) == system));
+    overview.servers = servers.into_iter().chain(strays).collect();
     Ok(overview)
+}
+
+/// A server that refuses this node's login is alive, and may be perfectly well.
+fn portraits(overview: &Overview, members: &[&Member], limit: Deadline) -> Vec<(NodeName, Result<Server, Silence>)> {
+    let is_refusal = |why: &str| ["pg_hba.conf", "password", "authentication"].iter().any(|word| why.contains(word));
+    let read = |answer| match answer {
+        Ok(answer) => portrait::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".to_owned())),
+        Err(Silence::NoAnswer(why)) if is_refusal(&why) => Err(Silence::NotAsked(format!("{why}; see pgbaton doctor"))),
+        Err(silence) => Err(silence),
+    };
+    ask(overview, members, &portrait::statements(), limit).into_iter().map(|(node, it)| (node, read(it))).collect()
 }
 
 /// The same without asking any server.

@@ -103,12 +103,21 @@ impl Program {
         command
     }
 
+    /// A program of the instance's system user could type into the terminal of root, who runs a command (`TIOCSTI`).
+    fn away_from_terminal(&self) -> Command {
+        let mut command = self.command();
+        if self.owner.is_some() && std::fs::File::open("/dev/tty").is_ok() {
+            super::detached::detach(&mut command, None);
+        }
+        command
+    }
+
     /// Starts the program without waiting for its end.
     ///
     /// # Errors
     /// When it cannot be started.
     pub fn spawn(&self) -> Result<Running, ProgramError> {
-        let mut command = self.command();
+        let mut command = self.away_from_terminal();
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = command.spawn().map_err(|cause| self.not_started(cause))?;
         Ok(Running::watch(self.to_string(), child, Box::new(collect)))
@@ -128,7 +137,7 @@ impl Program {
     /// # Errors
     /// As [`Program::output`].
     pub fn output_until(&self, words: &'static str, deadline: Deadline) -> Result<Output, ProgramError> {
-        let mut command = self.command();
+        let mut command = self.away_from_terminal();
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         let child = command.spawn().map_err(|cause| self.not_started(cause))?;
         let collect = Box::new(move |child| collect_until(child, words));
@@ -149,7 +158,7 @@ impl Program {
     /// # Errors
     /// When it cannot be started, or has not ended at the deadline.
     pub fn last_line(&self, deadline: Deadline) -> Result<String, ProgramError> {
-        let mut command = self.command();
+        let mut command = self.away_from_terminal();
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
         let child = command.spawn().map_err(|cause| self.not_started(cause))?;
         let output = Running::watch(self.to_string(), child, Box::new(collect_last_line)).wait(deadline)?;

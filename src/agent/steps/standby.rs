@@ -14,6 +14,7 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notebook, Notes};
 use crate::agent::steps::rejoin::listing::Listing;
+use crate::instance::files::volume;
 use crate::instance::process::progress;
 use crate::instance::{Following, Instance, Session};
 use crate::policy::condition::Condition;
@@ -113,7 +114,11 @@ impl<'a> Standby<'a> {
 
     /// The condition to report.
     fn condition_of(&self, following: &Following, session: &Session, deadline: Deadline) -> Condition {
-        let condition = server::replay_condition(self.instance, following, session, deadline);
+        let condition = match !following.streams && volume::lack_of_space_to_promote(self.instance, deadline).is_some()
+        {
+            true => Condition::no_space(),
+            false => server::replay_condition(self.instance, following, session, deadline),
+        };
         if self.overrides.runs_without_archive() { condition.without_archive() } else { condition }
     }
 

@@ -65,7 +65,9 @@ impl Receiver {
 /// When the server does not answer.
 pub fn sending(session: &Session, deadline: Deadline) -> Result<Sending, SqlError> {
     let rows = session.query(QUERY, deadline)?;
-    let receivers = rows.iter().filter_map(receiver).collect();
+    // pgbaton's own questions come by replication connections, which receive nothing.
+    let is_question = |it: &Receiver| it.name == "pgbaton" && !it.state.may_send_wal();
+    let receivers = rows.iter().filter_map(receiver).filter(|it| !is_question(it)).collect();
     let sending = rows.first().and_then(|row| {
         Some(Sending {
             end: row.get("wal_end")?,

@@ -13,7 +13,7 @@ pub(super) fn of(report: &Report) -> Value {
     let place = |(id, node): (&str, _)| object(vec![("resource", id.into()), ("node", text(node))]);
     object(vec![
         ("summary", report.summary().into()),
-        ("primary", text(overview.leader().map(|member| &member.name))),
+        ("primary", text(overview.serving().map(|member| &member.name))),
         ("last_promotion_at", text(report.published.promotion.as_ref().map(|entry| entry.at))),
         ("system_identifier", text(overview.durable.record.as_ref().map(|record| record.system))),
         ("quorum", overview.has_status().then_some(status.has_quorum).into()),

@@ -8,7 +8,7 @@ use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::Options;
 use super::output::{Output, Tone};
-use crate::cluster::preference;
+use crate::cluster::{pause, preference};
 use crate::policy::overview::advice::issues;
 use crate::policy::overview::facts::Source;
 use crate::survey::snapshot::is_root;
@@ -37,7 +37,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let (context, report) = looked?;
     if arguments.primary {
         let out = context.running()?.out;
-        let primary = report.overview.leader().ok_or_else(|| Exit::Attention.because(report.summary()))?;
+        let primary = report.overview.serving().ok_or_else(|| Exit::Attention.because(report.summary()))?;
         out.print(Tone::Plain, primary.name.as_str());
         return Ok(Exit::Done);
     }
@@ -55,6 +55,9 @@ fn look(options: &Options) -> Result<(Context, Report), Error> {
     let may_tidy = is_root() && overview.source == Source::Live && overview.status.has_quorum;
     if may_tidy && preference::sweep(&overview.definition.moves, deadline).unwrap_or(false) {
         overview.definition.moves.retain(|constraint| !constraint.is_switchover);
+    }
+    if may_tidy {
+        let _ = pause::sweep(&overview.definition, overview.at, deadline);
     }
     let issues = issues(&overview, &published, &context.program());
     Ok((context, Report { overview, published, issues }))

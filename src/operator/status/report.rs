@@ -1,7 +1,7 @@
 //! What `status` has found, and the words that its text and its JSON share.
 
 use crate::operator::error::Exit;
-use crate::policy::condition::shows_streaming;
+use crate::policy::condition::{shows_hidden_trouble, shows_streaming};
 use crate::policy::election::rules::Verdict;
 use crate::policy::lag::Lag;
 use crate::policy::overview::advice::Issue;
@@ -47,6 +47,7 @@ impl Report {
             Some(Ok(_)) if self.overview.has_status() && !self.overview.status.has_quorum => {
                 "takes writes WITHOUT QUORUM"
             }
+            _ if self.overview.commits_wait(primary) => "is the primary but COMMITS WAIT",
             Some(Ok(_)) => "takes writes",
             Some(Err(Silence::NoAnswer(_))) => "is promoted but DOES NOT ANSWER",
             _ => "is promoted",
@@ -92,6 +93,7 @@ impl Report {
                 return member.presence.to_string();
             }
             (_, Some(doing)) => doing,
+            _ if shown.is_some_and(shows_hidden_trouble) => shown.unwrap_or_default(),
             (Some(Ok(server)), _) if server.role == Role::Primary => shown.filter(of_primary).unwrap_or("primary"),
             (Some(Ok(_)), _) if overview.is_obscure(member) => "?",
             (Some(Ok(_)), _) if overview.is_paused(member) => "paused",

@@ -13,7 +13,7 @@ const TITLES: [&str; 10] =
 
 pub(super) fn print(context: &Context, report: &Report, verbose: bool) {
     let (out, overview) = (context.out, &report.overview);
-    let tone = if overview.leader().is_some() { Tone::Plain } else { Tone::Error };
+    let tone = if overview.serving().is_some() { Tone::Plain } else { Tone::Error };
     out.labelled(tone, &format!("{}: ", overview.definition.resource), &report.summary());
     out.say(&cluster(context, report));
     out.say("");

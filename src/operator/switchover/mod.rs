@@ -5,6 +5,7 @@ mod progress;
 
 use std::time::Duration;
 
+use super::change::settled;
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
@@ -42,7 +43,7 @@ pub struct Arguments {
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let mut context = match arguments.dry_run {
         true => Context::to_look(options, options.deadline(5))?.running()?,
-        false => Context::to_change(options)?,
+        false => settled(&Context::to_change(options)?)?,
     };
     let lifetime = arguments.lifetime.unwrap_or(LIFETIME.max(arguments.wait));
     let mut plan = Plan::make(&context, arguments.to.as_deref(), lifetime)?;

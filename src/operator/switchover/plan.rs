@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::cluster::moves;
 use crate::cluster::preference::Preference;
+use crate::cluster::scheduler;
 use crate::instance::portrait;
 use crate::operator::context::{Context, named, no_quorum};
 use crate::operator::error::{Error, Exit};
@@ -13,7 +13,7 @@ use crate::policy::overview::pacemaker::{Planned, in_words};
 use crate::policy::overview::switchover::{best, objection, origin, surprise};
 use crate::survey::overview::ask;
 use crate::sys::now;
-use crate::types::{Moment, NodeName, size};
+use crate::types::{Gather, Moment, NodeName, Score, size};
 
 /// A switchover that nothing speaks against.
 pub(super) struct Plan {
@@ -37,9 +37,24 @@ impl Plan {
         objection(&before, target).map_or(Ok(()), |why| Err(refused(why)))?;
         let (to, until, cib) = (target.name.clone(), (now() + lifetime).into(), &context.snapshot.cib);
         let preference = Preference::new(cib, &context.definition.clone, &to, until);
-        let steps = context.plan_of(&preference.added_to(cib))?;
+        let steps = context.plan_of(&preference.in_copy(cib, true))?;
         surprise(&before, &steps, &from, &to).map_or(Ok(()), |why| Err(refused(why)))?;
-        Ok(Plan { from, to, before, preference, until, steps })
+        Plan { from, to, before, preference, until, steps }.if_it_lasts(context)
+    }
+
+    /// A preference for another node would interrupt the clients a second time, as soon as that node is ranked again.
+    fn if_it_lasts(self, context: &Context) -> Result<Self, Error> {
+        let asked = self.preference.in_copy(&context.snapshot.cib, true);
+        let after = self.preference.in_copy(&scheduler::outcome(&asked, context.options.deadline(5))?, false);
+        let scores = [(self.to.clone(), Score::PRIMARY), (self.from.clone(), Score::of_rank(0))].into_iter().into_map();
+        let next = context.plan_of(&scheduler::supposing(&after, &context.cluster, &scores, true))?;
+        let is_ours = |step: &&Planned| step.resource == context.definition.resource;
+        match next.iter().filter(is_ours).find(|step| step.ends_promoted && step.node != self.to.as_str()) {
+            Some(step) => {
+                Err(refused(format!("afterwards Pacemaker would {step}; remove the constraint that prefers it")))
+            }
+            None => Ok(self),
+        }
     }
 
     /// The same switchover, checked again: a person may take any time to confirm.
@@ -54,9 +69,7 @@ impl Plan {
     /// Prints the checks, and returns the warnings among them.
     pub(super) fn present(&self, context: &Context) -> Vec<String> {
         let checks = [self.target(), Ok(format!("Pacemaker would {}, nothing else", in_words(&self.steps)))];
-        let rivals = moves::lasting_preferences(&context.snapshot.cib.root, &context.definition, &self.to).into_iter();
-        let rivals = rivals.map(|id| Err(format!("the constraint {id} may move the primary again afterwards")));
-        let all: Vec<_> = checks.into_iter().chain(self.work_in_hand(context)).chain(rivals).collect();
+        let all: Vec<_> = checks.into_iter().chain(self.work_in_hand(context)).collect();
         for check in &all {
             match check {
                 Ok(text) => context.out.labelled(Tone::Plain, "ok    ", text),

@@ -10,7 +10,7 @@ use crate::cluster::{handover, preference};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit};
 use crate::policy::overview::facts::Overview;
-use crate::policy::overview::switchover::{is_established, setback};
+use crate::policy::overview::switchover::{is_established, lack, setback};
 use crate::survey::published;
 use crate::sys::{Deadline, Interrupts};
 use crate::types::{Intent, NodeName, Role, span};
@@ -22,9 +22,11 @@ const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
 pub(super) fn carry_out(context: &Context, plan: &Plan, reason: Option<&str>, wait: Duration) -> Result<(), Error> {
     let interrupts = Interrupts::hold().map_err(|e| refused(format!("cannot catch signals: {e}")))?;
     let (began, deadline) = (Instant::now(), Deadline::after(wait));
-    let mut run = Run { context, plan, interrupts, deadline, told: Vec::new(), last: began, is_asking: true };
+    let mut run =
+        Run { context, plan, interrupts, deadline, told: Vec::new(), last: began, is_asking: true, has_primary: true };
     run.ask(reason)?;
     let setback = run.await_promotion()?;
+    setback.iter().for_each(|why| run.tell(why.clone()));
     run.withdraw()?;
     let primary = run.await_rest()?;
     if primary != plan.to {
@@ -48,6 +50,8 @@ struct Run<'a> {
     last: Instant,
     /// Whether the constraint may exist.
     is_asking: bool,
+    /// Whether the last look found a primary.
+    has_primary: bool,
 }
 
 impl Run<'_> {
@@ -79,17 +83,24 @@ impl Run<'_> {
         let _ = handover::set_intent(&self.context.cluster, &self.plan.to, intent, self.limit());
     }
 
-    /// Returns when the constraint has done its work, or with the reason to give it up.
+    /// Returns when the constraint has done its work, or with the reason to give it up. Once the demotion has begun, the
+    /// quickest way to a primary is forward, so only a second interrupt is obeyed.
     fn await_promotion(&mut self) -> Result<Option<String>, Error> {
+        let (Plan { from, to, before, .. }, mut interrupts) = (self.plan, 0);
         loop {
-            self.pause(&format!("the promotion of {}", self.plan.to))?;
-            if self.interrupts.has_come() {
-                return Ok(Some("the command was interrupted".to_owned()));
+            self.pause(&format!("the promotion of {to}"))?;
+            interrupts += usize::from(self.interrupts.has_come());
+            let interrupted = (interrupts > 0).then(|| "the command was interrupted".to_owned());
+            let Some((now, seen)) = self.look().filter(|_| interrupts < 2) else {
+                if interrupts > 0 { return Ok(interrupted) } else { continue }
+            };
+            let setback = setback(before, &seen, to);
+            let can_stop = interrupts > 0 && seen.leader().is_some_and(|it| it.name == *from && it.doing.is_none());
+            if setback.is_some() || can_stop || (is_established(&seen, to) && is_at_rest(&now)) {
+                return Ok(setback.or(interrupted));
             }
-            let Some((now, seen)) = self.look() else { continue };
-            let setback = setback(&self.plan.before, &seen, &self.plan.to);
-            if setback.is_some() || (is_established(&seen, &self.plan.to) && is_at_rest(&now)) {
-                return Ok(setback);
+            if interrupts > 0 {
+                self.tell("too late to stop; interrupt again to remove the constraint regardless".to_owned());
             }
         }
     }
@@ -123,9 +134,8 @@ impl Run<'_> {
         let Plan { from, to, .. } = self.plan;
         loop {
             if let Ok((seen, now)) = self.context.again().and_then(|now| Ok((now.overview(self.limit())?, now))) {
-                if seen.leader().is_none_or(|primary| primary.name != *to) {
-                    let text = format!("{to} was promoted, but is not the primary any more; see pgbaton status");
-                    return Err(Exit::Attention.because(text));
+                if let Some(lack) = lack(&self.plan.before, &seen, to) {
+                    return Err(Exit::Attention.because(format!("{to} was promoted, but {lack}; see pgbaton status")));
                 }
                 if seen.status.member(from.as_str()).is_some_and(|old| seen.streams(old)) {
                     self.tell(format!("{from} streams from {to}"));
@@ -140,6 +150,7 @@ impl Run<'_> {
     fn look(&mut self) -> Option<(Context, Overview)> {
         let now = self.context.again().ok()?;
         let seen = now.glance().ok()?;
+        self.has_primary = seen.leader().is_some();
         events(self.plan, &seen).into_iter().for_each(|event| self.tell(event));
         Some((now, seen))
     }
@@ -155,10 +166,9 @@ impl Run<'_> {
     fn pause(&self, awaited: &str) -> Result<(), Error> {
         if self.deadline.has_passed() || (!self.is_asking && self.interrupts.has_come()) {
             let (step, ago) = (self.told.last().map_or("", String::as_str), span(self.last.elapsed()));
-            let left = self.what_is_left();
-            return Err(
-                Exit::UnderWay.because(format!("still under way: waiting for {awaited}; {ago} ago: {step}{left}"))
-            );
+            let (left, state) = (self.what_is_left(), if self.has_primary { "" } else { ", with NO PRIMARY" });
+            return Err(Exit::UnderWay
+                .because(format!("still under way{state}: waiting for {awaited}; {ago} ago: {step}{left}")));
         }
         std::thread::sleep(BETWEEN_LOOKS);
         Ok(())

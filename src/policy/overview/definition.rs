@@ -27,6 +27,8 @@ pub struct Definition {
     pub moves: Vec<Move>,
     /// The primitives that constraints tie to it, directly or not, such as the virtual address.
     pub dependents: Vec<String>,
+    /// Those among them that must run where the primary is.
+    pub followers: Vec<String>,
     /// What `pgbaton pause` has left, which may have expired.
     pub pause: Option<Pause>,
 }

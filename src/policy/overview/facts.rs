@@ -9,7 +9,7 @@ use crate::policy::election::ballots::Ballots;
 use crate::policy::election::correction::Scores;
 use crate::policy::election::durable::Durable;
 use crate::policy::lag::Lag;
-use crate::types::{About, Gather, Lsn, Moment, NodeName, Position, Promotion, Role, SystemId, Timeline};
+use crate::types::{About, Gather, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
 
 /// Where the cluster configuration was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub struct Overview {
     pub status: Status,
     /// What is on record.
     pub durable: Durable,
-    /// What the servers said. Nodes that are known to run none are not asked.
+    /// What the servers said. Nodes that should run none are listed only if one answers.
     pub servers: Vec<(NodeName, Result<Server, Silence>)>,
 }
 
@@ -123,6 +123,35 @@ impl Overview {
         self.primary().filter(|primary| self.status.has_quorum && self.status.promoted() == Some(primary))
     }
 
+    /// The same, or the primary that Pacemaker is about to promote once more, as it does for a second after a reload.
+    #[must_use]
+    pub fn serving(&self) -> Option<&Member> {
+        let is_recorded = |it: &&Member| self.durable.record.as_ref().is_some_and(|record| record.primary == it.name);
+        let is_due = |it: &&Member| it.score >= Some(Score::ELECTED) && it.presence == Presence::Online;
+        self.leader().or(self.primary().filter(is_recorded).filter(is_due).filter(|_| self.status.has_quorum))
+    }
+
+    /// The resources that belong with the primary and do not run.
+    #[must_use]
+    pub fn stopped_followers(&self) -> Vec<&String> {
+        self.definition.followers.iter().filter(|id| self.dependents().contains(&(id.as_str(), None))).collect()
+    }
+
+    /// Whether the primary's commits wait for standbys that it lacks: by its agent's word, or by its WAL senders.
+    #[must_use]
+    pub fn commits_wait(&self, primary: &Member) -> bool {
+        let lacks_senders = |server: &Server| {
+            let may_confirm = |(name, state): &(String, String)| name != "pgbaton" && state != "async";
+            // The question itself comes by a WAL sender, so none at all means that they could not be listed.
+            let is_known = !server.senders.is_empty();
+            is_known
+                && server.standby_names.as_ref().is_some_and(|it| !it.is_empty())
+                && !server.senders.iter().any(may_confirm)
+        };
+        primary.state.as_ref().is_some_and(|words| words.contains("commits wait"))
+            || self.server(&primary.name).is_some_and(lacks_senders)
+    }
+
     /// Whether the CIB says anything about the present.
     #[must_use]
     pub fn has_status(&self) -> bool {
@@ -167,11 +196,12 @@ impl Overview {
         self.role(member).is_some() && member.state.is_none() && !has_told
     }
 
-    /// Whether a standby receives WAL: by its server's word, else by its agent's.
+    /// Whether a standby receives WAL from another server: by its server's word, else by its agent's.
     #[must_use]
     pub fn streams(&self, member: &Member) -> bool {
         let shown = || member.state.as_deref().is_some_and(shows_streaming);
         match self.answer(&member.name) {
+            Some(Ok(server)) if server.senders.iter().any(|(name, _)| member.name.is_named(name)) => false,
             Some(Ok(server)) => server.role == Role::Standby && server.streams.unwrap_or_else(shown),
             Some(Err(Silence::NotAsked(_))) => member.role == Some(Role::Standby) && shown(),
             Some(Err(Silence::NoAnswer(_))) | None => false,

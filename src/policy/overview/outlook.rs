@@ -4,7 +4,7 @@ use super::facts::Overview;
 use super::forecast::{Election, Forecast};
 use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::rules::Verdict;
-use crate::types::{NodeName, Score, SyncMode, Vote, listed, size};
+use crate::types::{NodeName, Rank, Role, Score, SyncMode, Vote, size};
 
 /// Whether quorum outlasts the loss; Pacemaker's simulation does not work that out. `spare` is how many votes Corosync
 /// has beyond quorum, each node counting as one. Without it, exactly half of the nodes may or may not be enough.
@@ -37,6 +37,7 @@ pub fn doubts(overview: &Overview, election: &Election<'_>, elects: bool, quorum
     if quorum.is_none() {
         doubts.push("half of the nodes have quorum only by two_node, a tie breaker or a quorum device".to_owned());
     }
+    doubts.extend(overview.status.broken_devices.iter().map(|id| format!("fencing may fail: {id} does not work")));
     if !elects || quorum == Some(false) {
         return doubts;
     }
@@ -77,19 +78,24 @@ pub fn replay(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> Stri
     }
 }
 
-/// What becomes of synchronous commits when the primary stays and these nodes go.
+/// What becomes of synchronous commits on this primary, old or new, when these nodes are gone.
 #[must_use]
-pub fn commits(overview: &Overview, lost: &[NodeName]) -> Option<String> {
-    let Some(claim) = overview.durable.claim.claim() else {
-        let names = overview.server(&overview.leader()?.name)?.standby_names.as_ref().filter(|it| !it.is_empty())?;
-        return Some(format!("wait for as long as synchronous_standby_names = '{names}' is not satisfied"));
+pub fn commits(overview: &Overview, primary: &NodeName, lost: &[NodeName]) -> Option<String> {
+    let parameters = overview.definition.parameters();
+    let may_confirm = |it: &&Member| {
+        let follows = if overview.leader().is_some() { overview.streams(it) } else { it.role == Some(Role::Standby) };
+        let is_excluded = overview.durable.ranks.get(&it.name) == Some(&Rank::Excluded);
+        follows && !is_excluded && it.name != *primary && !lost.contains(&it.name)
     };
-    let remaining =
-        overview.status.members.iter().filter(|it| claim.nodes.contains(&it.name) && !lost.contains(&it.name));
-    Some(match overview.definition.parameters().sync() {
-        _ if remaining.filter(|member| overview.streams(member)).count() + 1 >= claim.copies => "go on".to_owned(),
-        Ok(SyncMode::Strict) => "WAIT until a standby is back, because of sync=strict".to_owned(),
-        _ => format!("wait for the fencing of {}, then go on with fewer copies", listed(lost, " and ")),
+    let are_enough = overview.status.members.iter().filter(may_confirm).count() >= parameters.sync_standbys().ok()?;
+    Some(match parameters.sync().ok()? {
+        SyncMode::Off => {
+            let names = overview.server(primary)?.standby_names.as_ref().filter(|names| !names.is_empty())?;
+            format!("wait for as long as synchronous_standby_names = '{names}' is not satisfied")
+        }
+        _ if are_enough => "go on: enough standbys remain".to_owned(),
+        SyncMode::Strict => "WAIT until another standby is back, because of sync=strict".to_owned(),
+        SyncMode::On => "go on with fewer copies, after the fencing".to_owned(),
     })
 }
 
@@ -137,6 +143,14 @@ mod tests {
         ] {
             assert_eq!(keeps_quorum(overview, &lost[..count], spare), expected);
         }
+    }
+
+    #[test]
+    fn strict_commits_wait_on_a_new_primary_without_standbys() {
+        let strict = changed(&[|it| drop(it.definition.values.insert("sync".to_owned(), "strict".to_owned()))]);
+        let after = |lost: &[NodeName]| commits(&strict, &node("srv2"), lost).unwrap();
+        assert!(after(&[node("srv1")]).starts_with("go on"));
+        assert!(after(&[node("srv1"), node("srv3")]).starts_with("WAIT"));
     }
 
     #[test]

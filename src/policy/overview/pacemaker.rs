@@ -20,6 +20,8 @@ pub struct Status {
     pub members: Vec<Member>,
     /// The failed actions of all resources.
     pub failures: Vec<FailedAction>,
+    /// The fence devices that are disabled, or have failed and do not run.
+    pub broken_devices: Vec<String>,
     /// The other primitives, each with a node that it runs on.
     pub others: Vec<(String, Option<NodeName>)>,
 }

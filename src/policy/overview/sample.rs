@@ -20,7 +20,7 @@ pub(crate) fn changed(changes: &[Change]) -> Overview {
         at: Moment(1000),
         source: Source::Live,
         here: Some(node("srv3")),
-        definition: Definition { resource, clone, dependents, ..Definition::default() },
+        definition: Definition { resource, clone, followers: dependents.clone(), dependents, ..Definition::default() },
         durable: Durable { nodes: members.iter().map(|it| it.name.clone()).collect(), ..Durable::default() },
         servers: members.iter().map(|it| (it.name.clone(), Ok(answer(it.role.unwrap())))).collect(),
         status: Status { has_quorum: true, has_fencing: true, members, others, ..Status::default() },

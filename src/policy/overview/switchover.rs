@@ -21,6 +21,10 @@ pub fn origin(overview: &Overview) -> Result<&Member, String> {
     if overview.status.is_unmanaged || primary.in_maintenance {
         return Err("the primary is paused, unmanaged or in maintenance; see pgbaton status".to_owned());
     }
+    if let Some(Member { name, .. }) = overview.status.members.iter().find(|it| it.in_maintenance && it.role.is_some())
+    {
+        return Err(format!("{name} is in maintenance, and the election would wait for its vote; end that first"));
+    }
     let is_spent = |it: &Move| it.is_switchover && it.has_expired(overview.at);
     match overview.definition.moves.iter().find(|it| !it.is_ban && !is_spent(it)) {
         Some(other) if other.is_switchover => Err(format!(
@@ -102,8 +106,8 @@ pub fn surprise(overview: &Overview, plan: &[Planned], from: &NodeName, to: &Nod
 pub fn setback(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> {
     let is_new = |it: &&_| !before.status.failures.contains(it);
     let mut failures = now.status.failures.iter().filter(is_new).filter(|it| !it.is_degraded);
-    if let Some(failure) = failures.find(|it| it.resource == now.definition.resource && it.node == to.as_str()) {
-        return Some(format!("{} failed on {to}: {}", failure.action, failure.reason));
+    if let Some(failure) = failures.find(|it| now.definition.concerns(&it.resource) && it.node == to.as_str()) {
+        return Some(format!("{} of {} failed on {to}: {}", failure.action, failure.resource, failure.reason));
     }
     let timeline = |overview: &Overview| overview.durable.record.as_ref().map(|it| it.history.last().timeline);
     let recorded = now.durable.record.as_ref().map(|record| &record.primary);
@@ -130,6 +134,16 @@ pub fn is_established(overview: &Overview, node: &NodeName) -> bool {
     };
     let is_lower = |other: &Member| other.name == *node || other.role.is_none() || other.score < primary.score;
     !primary.has_failed && overview.status.members.iter().all(is_lower)
+}
+
+/// What is amiss after the promotion, when Pacemaker has nothing more to do.
+#[must_use]
+pub fn lack(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> {
+    if now.serving().is_none_or(|primary| primary.name != *to) {
+        return Some("is not the primary any more".to_owned());
+    }
+    let stopped = now.stopped_followers().into_iter().find(|id| !before.stopped_followers().contains(id));
+    stopped.map(|id| format!("{id} does not run"))
 }
 
 #[cfg(test)]
@@ -166,6 +180,12 @@ mod tests {
     }
 
     #[test]
+    fn a_voter_in_maintenance_would_prolong_the_outage() {
+        let overview = changed(&[|it| it.status.members[2].in_maintenance = true]);
+        assert!(origin(&overview).unwrap_err().starts_with("srv3 is in maintenance"));
+    }
+
+    #[test]
     fn any_other_step_is_a_surprise() {
         let judge = |plan: &[Planned]| surprise(&changed(&[]), plan, &node("srv1"), &node("srv2"));
         let plain = [step("demote", "pgsql", "srv1"), step("promote", "pgsql", "srv2"), step("move", "vip", "srv2")];
@@ -182,7 +202,7 @@ mod tests {
         let table: &[(Change, Option<&str>)] = &[
             (|_| {}, None),
             (|it| it.status.members[0].role = Some(Role::Standby), None),
-            (|it| fail(it, "why"), Some("start failed on srv2: why")),
+            (|it| fail(it, "why"), Some("start of pgsql failed on srv2: why")),
             (|it| it.status.members[1].presence = Presence::Unclean, Some("srv2 was lost or stopped")),
             (|it| it.status.members[1].score = Some(Score::NEVER), Some("srv2 lost its promotion score")),
             (|it| it.definition.moves.clear(), Some("the constraint was removed or has expired")),

@@ -4,7 +4,7 @@ use super::issue::Issue;
 use crate::policy::overview::definition::Move;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::types::listed;
+use crate::types::{Role, listed};
 
 /// Its unit requires Corosync's.
 const START: &str = "systemctl start pacemaker";
@@ -40,7 +40,7 @@ impl Advice<'_> {
                 let start = if member.is_remote { format!("{START}_remote") } else { START.to_owned() };
                 Issue::warning("node-away", text, start).on(name)
             }
-            _ if member.in_standby_mode => {
+            _ if member.in_standby_mode && self.overview.is_expected(member) => {
                 let text = format!("{name} is in standby mode, so nothing runs there");
                 Issue::warning("node-standby", text, format!("crm_standby --node {name} --delete"))
             }
@@ -101,21 +101,36 @@ impl Advice<'_> {
     }
 
     pub(super) fn no_primary(&self) -> Option<Issue> {
-        let lacks = self.overview.has_status() && self.overview.leader().is_none();
+        let lacks = self.overview.has_status() && self.overview.serving().is_none();
         let text = "no promoted node is known to take writes".to_owned();
         lacks.then(|| Issue::error("no-primary", text, format!("{} explain", self.program)))
     }
 
+    pub(super) fn no_failover(&self) -> Option<Issue> {
+        let (overview, primary) = (self.overview, self.overview.leader()?);
+        let could_follow = |it: &Member| {
+            let is_allowed = it.unpromotable_by.is_none() && !overview.durable.lacks.contains_key(&it.name);
+            it.role == Some(Role::Standby) && it.presence == Presence::Online && !it.in_maintenance && is_allowed
+        };
+        let is_alone = overview.durable.claim.claim().is_some_and(|claim| claim.copies == 1);
+        let lacks = primary.in_maintenance || is_alone || !overview.status.members.iter().any(could_follow);
+        let text = format!("if {} is lost now, no standby takes over", primary.name);
+        (lacks && !overview.status.is_unmanaged)
+            .then(|| Issue::error("no-failover", text, format!("{} explain", self.program)))
+    }
+
     pub(super) fn dependent(&self) -> Option<Issue> {
-        let (id, _) = self.overview.leader().and(self.overview.dependents().into_iter().find(|it| it.1.is_none()))?;
+        let id = self.overview.leader().and(self.overview.stopped_followers().pop())?;
         let text = format!("{id} does not run, so clients may not reach the database");
-        Some(Issue::warning("dependent-stopped", text, "crm_mon -1 --inactive --failcounts".to_owned()))
+        Some(Issue::error("dependent-stopped", text, "crm_mon -1 --inactive --failcounts".to_owned()))
     }
 
     pub(super) fn fencing(&self) -> Option<Issue> {
-        let text = "fencing is off, so two nodes may come to take writes".to_owned();
-        (!self.overview.status.has_fencing)
-            .then(|| Issue::error("no-fencing", text, format!("{} doctor", self.program)))
+        let text = match self.overview.status.broken_devices.first() {
+            _ if !self.overview.status.has_fencing => "fencing is off, so two nodes may come to take writes".to_owned(),
+            device => format!("the fence device {} is disabled or has failed, and a failover may need it", device?),
+        };
+        Some(Issue::error("no-fencing", text, format!("{} doctor", self.program)))
     }
 }
 

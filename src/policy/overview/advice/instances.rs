@@ -1,7 +1,7 @@
 //! The issues on PostgreSQL's side.
 
 use super::issue::Issue;
-use crate::policy::condition::{shows_need_of_clone, shows_rejoin};
+use crate::policy::condition::{NO_SPACE, shows_hidden_trouble, shows_need_of_clone, shows_rejoin};
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::overview::facts::{Overview, Published, Silence};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
@@ -26,12 +26,14 @@ impl Advice<'_> {
 
     /// `stat` names the mount point.
     fn disk(&self, member: &Member) -> Option<Issue> {
-        let (name, reason) = (&member.name, &self.standing_failure(member)?.reason);
+        let (name, reason) = (&member.name, self.standing_failure(member).map_or("", |failure| &failure.reason));
         let wal = self.overview.definition.parameters().data_directory().join("pg_wal/.");
         let largest = format!("du -ahx $(stat -c %m {}) | sort -h | tail -20", for_shell(&wal.to_string_lossy()));
         let text = format!("a volume of {name} is full; enlarge it or remove files, but never WAL");
         let is_full = ["No space left", "bytes free"].iter().any(|words| reason.contains(words));
-        is_full.then(|| Issue::warning("disk-full", text, largest).on(name))
+        let is_shown =
+            member.state.as_ref().is_some_and(|it| it.starts_with(NO_SPACE)) && !self.overview.streams(member);
+        (is_full || is_shown).then(|| Issue::warning("disk-full", text, largest).on(name))
     }
 
     fn lost_cause(&self, member: &Member) -> Option<Issue> {
@@ -47,6 +49,9 @@ impl Advice<'_> {
         let name = &member.name;
         if let Some(words) = member.state.as_deref().filter(|words| shows_rejoin(words)) {
             return Some(self.see_log("rejoining", format!("{name} has not returned yet: {words}"), member));
+        }
+        if let Some(words) = member.state.as_deref().filter(|words| shows_hidden_trouble(words)) {
+            return Some(self.see_log("degraded", format!("the state of {name} is: {words}"), member));
         }
         match self.overview.answer(name) {
             Some(Err(Silence::NoAnswer(why))) => {
@@ -97,13 +102,11 @@ impl Advice<'_> {
 
     pub(super) fn commits(&self) -> Option<Issue> {
         let primary = self.overview.leader()?;
-        let words = primary.state.as_deref()?.trim_start_matches("primary, ");
-        let issue = self.see_log("sync", format!("synchronous commits on {}: {words}", primary.name), primary);
-        match words {
-            "commits wait" => Some(Issue { is_error: true, ..issue }),
-            "not in sync" | "sync fails" => Some(issue),
-            _ => None,
+        let issue = |words| self.see_log("sync", format!("synchronous commits on {}: {words}", primary.name), primary);
+        if self.overview.commits_wait(primary) {
+            return Some(Issue { is_error: true, ..issue("they wait for the standbys in synchronous_standby_names") });
         }
+        primary.state.as_deref()?.split(", ").find(|words| matches!(*words, "not in sync" | "sync fails")).map(issue)
     }
 
     pub(super) fn record(&self) -> Option<Issue> {

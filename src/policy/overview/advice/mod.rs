@@ -29,7 +29,9 @@ pub fn issues(overview: &Overview, published: &Published, program: &str) -> Vec<
     all.extend(overview.definition.moves.iter().map(|constraint| cluster.constraint(constraint)));
     all.extend(members.iter().filter_map(|member| instances.trouble(member)));
     all.extend(members.iter().filter_map(|member| instances.failure(member)));
-    all.extend([cluster.no_primary(), cluster.dependent(), cluster.fencing()].into_iter().flatten());
+    all.extend(
+        [cluster.no_primary(), cluster.dependent(), cluster.fencing(), cluster.no_failover()].into_iter().flatten(),
+    );
     all.extend(
         [instances.commits(), instances.record(), instances.settings(), instances.restart()].into_iter().flatten(),
     );

@@ -10,6 +10,7 @@ fn causes_come_before_their_effects() {
     let too_far: Change = |it| it.status.members[1].state = Some("too far behind".to_owned());
     let primary_stopped: Change = |it| stop(it, 0).in_standby_mode = true;
     let full: Change = |it| fail(it, "could not write: No space left on device");
+    let misspelt: Change = |it| server(it, 0).standby_names = Some("svr2".to_owned());
     let table: &[(&[Change], &str)] = &[
         (&[], ""),
         (&[|it| it.servers.iter_mut().for_each(|it| it.1 = Err(Silence::NotAsked(String::new())))], ""),
@@ -29,6 +30,18 @@ fn causes_come_before_their_effects() {
         (&[|it| it.status.members[1].score = None], "no-score"),
         (&[|it| stop(it, 1).score = None], "stopped"),
         (&[|it| stop(it, 1).banned_by = Some("a witness".to_owned())], ""),
+        (&[|it| it.status.broken_devices.push("fence_srv1".to_owned())], "no-fencing"),
+        (&[|it| it.status.members[0].state = Some("primary, commits wait, waits cancelled".to_owned())], "sync"),
+        (&[|it| it.status.members[0].state = Some("refuses the agent".to_owned())], "degraded"),
+        (
+            &[|it| it.status.members[1..].iter_mut().for_each(|it| it.unpromotable_by = Some("dr".into()))],
+            "no-failover",
+        ),
+        (&[|it| it.status.members[0].in_maintenance = true], "node-maintenance no-failover"),
+        (&[misspelt, |it| server(it, 0).senders.push(("srv2".to_owned(), "async".to_owned()))], "sync"),
+        (&[misspelt, |it| server(it, 0).senders.push(("srv2".to_owned(), String::new()))], ""),
+        (&[|it| server(it, 1).senders.push(("srv2".to_owned(), String::new()))], "not-streaming"),
+        (&[cut_off, |it| it.status.members[1].state = Some("no space for WAL".to_owned())], "disk-full"),
         (&[cut_off], "not-streaming"),
         (&[cut_off, too_far], "needs-clone"),
         // The words are old, or there is nobody to clone from.

@@ -270,6 +270,8 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("broken_pending_restart", operator::broken::pending_restart),
     scenario("broken_leftover_ban", operator::broken::leftover_ban),
     long_scenario("broken_maintenance_left_on", operator::broken::maintenance_left_on),
+    long_scenario("switchover_left_behind_is_harmless", operator::switchover::left_behind_is_harmless),
+    long_scenario("status_sees_what_pacemaker_does_not", operator::status::sees_what_pacemaker_does_not),
     long_scenario("pause_and_resume", operator::switchover::pause_and_resume),
     long_scenario("explain_predicts_1", operator::prediction::ten_losses::<1>),
     long_scenario("explain_predicts_2", operator::prediction::ten_losses::<2>),

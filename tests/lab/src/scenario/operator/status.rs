@@ -108,6 +108,26 @@ pub(crate) fn answers_whatever_hangs(lab: &Lab) -> Verdict {
     Ok(())
 }
 
+pub(crate) fn sees_what_pacemaker_does_not(lab: &Lab) -> Verdict {
+    let [primary, here, stray] = lab.cast()?;
+    let line =
+        format!("pcs stonith disable fence_{primary}; pgbaton status --nagios; pcs stonith enable fence_{primary}");
+    assert_says(&lab.expect(&here, &line, &[0])?, &["CRITICAL - the fence device"])?;
+    lab.configure(&primary, "synchronous_standby_names = 'misspelt'")?;
+    assert_says(&lab.expect(&primary, "pgbaton status", &[1])?, &["COMMITS WAIT"])?;
+    lab.configure(&primary, "")?;
+    lab.while_stopped(&stray, |lab| {
+        let (bindir, data) = (lab.plan.bindir(), lab.plan.pgdata());
+        let pg_ctl =
+            format!("cd /; runuser -u postgres -- {}/pg_ctl -s -l /dev/null -D {}", bindir.display(), data.display());
+        lab.wait_until_idle()?;
+        lab.expect(&stray, &format!("{pg_ctl} start && {pg_ctl} promote"), &[0])?;
+        let told = lab.expect(&here, "pgbaton status --primary", &[1]);
+        lab.expect(&stray, &format!("{pg_ctl} stop"), &[0])?;
+        assert_says(&told?, &["SEVERAL PRIMARIES"])
+    })
+}
+
 fn timed(lab: &Lab, node: &str, code: i32) -> Result<(String, Duration)> {
     let began = Instant::now();
     let text = lab.expect(node, "pgbaton status", &[code])?;

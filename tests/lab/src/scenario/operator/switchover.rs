@@ -46,6 +46,10 @@ pub(crate) fn is_refused(lab: &Lab) -> Verdict {
         lab.expect(&here, "for it in clone vip; do crm_resource --clear -r pgsql-$it; done", &[0])?;
         assert_says(&told?, &[words])?;
     }
+    let preference =
+        format!("pcs constraint location pgsql-clone rule constraint-id=home role=Promoted score=50 '#uname' eq {old}");
+    let line = format!("{preference}; pgbaton switchover --yes; code=$?; pcs constraint delete home; exit $code");
+    assert_says(&lab.expect(&here, &line, &[107])?, &[&format!("afterwards Pacemaker would promote pgsql on {old}")])?;
     lab.expect(&here, "echo no | script -qec 'pgbaton switchover' /dev/null >&2", &[1])?;
     if lab.server_of(&old)? == server { Ok(()) } else { unexpected("the primary was restarted") }
 }
@@ -86,6 +90,15 @@ pub(crate) fn leaves_nothing(lab: &Lab) -> Verdict {
     assert_says(&told, &[&format!("{} is the primary", lab.primary()?), "the command was interrupted"])?;
     lab.expect(&here, HAS_CONSTRAINT, &[1])?;
 
+    lab.wait_for_full_strength()?;
+    let old = lab.primary()?;
+    let timeline = lab.timeline(&old)?;
+    lab.expect(&here, &signalled("TERM", "demoted"), &[1, 124])?;
+    lab.wait_for_full_strength()?;
+    if lab.primary()? == old || lab.timeline(&lab.primary()?)? != timeline + 1 {
+        return unexpected("a late interrupt has reversed the switchover");
+    }
+
     let killed = ["Pacemaker would", "asked", "is demoted"].map(|after| (signalled("KILL", after), 137));
     for (line, code) in killed.into_iter().chain([("pgbaton switchover -y --lifetime 12s --wait 1ms".to_owned(), 124)])
     {
@@ -96,6 +109,21 @@ pub(crate) fn leaves_nothing(lab: &Lab) -> Verdict {
     }
     client.stop()?.assert_nothing_lost()?;
     lab.assert_no_failures()
+}
+
+/// A constraint that is left draws only the role to its node, and not the primary's whole instance.
+pub(crate) fn left_behind_is_harmless(lab: &Lab) -> Verdict {
+    let [_, target, here] = lab.cast()?;
+    lab.expect(&here, &format!("pgbaton switchover -y --to {target} --wait 1ms"), &[124])?;
+    lab.wait_for_primary_on(&target)?;
+    lab.change(&["crm_standby", "--node", &target, "--update", "on"])?;
+    let primary = lab.wait_for_another_primary(&target)?;
+    lab.wait_until_idle()?;
+    let back =
+        "cibadmin -Q | sed '/name=\"standby\"/d; /name=\"master-pgsql\" value=\"[^-]/{/1001/!d}' | crm_simulate -pR";
+    let plan = lab.type_in(&primary, back)?.stdout;
+    assert_says(&plan, &["Start pgsql:"])?;
+    if plan.contains("-> Unpromoted") { unexpected(plan) } else { Ok(()) }
 }
 
 /// The two ways take turns, so that each goes in both directions equally often.
