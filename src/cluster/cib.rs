@@ -43,6 +43,21 @@ impl Cib {
         all.filter(|it| self.template(it).unwrap_or(it).get("provider") == "pgbaton").map(|it| it.get("id")).collect()
     }
 
+    /// The name of a node, resource or constraint that is not safe in a command. Those become part of what is suggested
+    /// to root, and a file may come from anybody.
+    #[must_use]
+    pub fn odd_name(&self) -> Option<String> {
+        let is_odd = |name: &&str| name.chars().any(|c| !c.is_alphanumeric() && !"_-.:#".contains(c));
+        let mut found = None;
+        self.root.clone().edit(&mut |element| {
+            let names_node = element.get("attribute") == "#uname" || element.get("name") == "remote-node";
+            let keys = ["id", "uname", "node", "on_node", "rsc", "operation_key"].into_iter();
+            let mut names = keys.chain(names_node.then_some("value")).map(|key| element.get(key));
+            found = found.take().or(names.find(is_odd).map(str::to_owned));
+        });
+        found
+    }
+
     /// A cluster property of any set.
     #[must_use]
     pub fn property(&self, name: &str) -> Option<String> {

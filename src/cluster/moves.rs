@@ -15,6 +15,9 @@ pub(super) fn of(cib: &Element, resources: &[&str]) -> Vec<Move> {
 /// With a lifetime, the node is named in a rule.
 fn read(constraint: &Element) -> Option<Move> {
     let first = |path: &str, name: &str| constraint.at(path).first().map(|element| element.get(name));
+    if first("rule/expression", "attribute").is_some_and(|name| name != "#uname") {
+        return None;
+    }
     Some(Move {
         id: constraint.get("id").to_owned(),
         resource: constraint.get("rsc").to_owned(),

@@ -14,14 +14,15 @@ use super::server::{connect, upstream};
 use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
 use crate::sys::{Deadline, Program, ProgramError};
-use crate::types::{Conninfo, Follow, Gather, span};
+use crate::types::{Conninfo, Follow, Gather, sort_by_key, span};
 
 /// The time limit for resolving a host name.
 const LOOKUP: Duration = Duration::from_secs(2);
 
-/// Without the first, whoever may create functions could have them run. With the second, `transaction_read_only` tells
-/// the role.
-const SETTINGS: &str = "-c search_path=pg_catalog -c default_transaction_read_only=off -c statement_timeout=10s";
+/// Without the first two, the owner of the database could choose the functions and the role. With the third,
+/// `transaction_read_only` tells whether the server is a standby.
+const SETTINGS: &str =
+    "-c search_path=pg_catalog -c role=none -c default_transaction_read_only=off -c statement_timeout=10s";
 
 /// The values of libpq's `replication`. The first takes both SQL and replication commands, the others one of them.
 pub const BOTH: &str = "database";
@@ -185,7 +186,7 @@ fn addresses_like(present: &Conninfo, host: &str, deadline: Deadline) -> Vec<Str
     let find = |name: &str| addresses_of(name, deadline.at_most(LOOKUP));
     let (mut addresses, known) = (find(host), find(known.split(',').next().unwrap_or_default()));
     let is_long = |address: &String| address.contains(':');
-    addresses.sort_by_key(|address| known.first().is_some_and(|known| is_long(known) != is_long(address)));
+    sort_by_key(&mut addresses, |address| known.first().is_some_and(|known| is_long(known) != is_long(address)));
     addresses
 }
 

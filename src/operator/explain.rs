@@ -135,7 +135,13 @@ impl Account<'_> {
     /// The command that gives data up is shown only for a loss that has happened, and that nothing under way can mend.
     fn verdict_and_command(&self, member: &Member) -> (String, Option<String>) {
         let words = self.in_full(member);
-        let Some((why, command)) = words.rsplit_once(" with: ") else { return (words, None) };
+        // Only these end with a command. Others may end with a server's words.
+        let has_command = !self.election.vote(&member.name).may_change()
+            && matches!(
+                self.election.verdict(&member.name, false),
+                Verdict::Barred { .. } | Verdict::DataElsewhere { .. }
+            );
+        let Some((why, command)) = words.rsplit_once(" with: ").filter(|_| has_command) else { return (words, None) };
         let may_mend = |step: &Planned| step.resource.is_empty() || step.resource == self.overview.definition.resource;
         let is_final =
             self.is_stuck() && self.overview.primaries().is_empty() && !self.forecast.plan.iter().any(may_mend);

@@ -1,6 +1,5 @@
 //! One look at the whole cluster: Pacemaker's status, the record, and every node's server.
 
-use std::sync::mpsc;
 use std::time::Duration;
 
 use super::snapshot::{Snapshot, is_root};
@@ -11,7 +10,7 @@ use crate::instance::portrait;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Server, Silence, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::sys::{Deadline, concurrently, now};
+use crate::sys::{Background, Deadline, concurrently, now};
 use crate::types::NodeName;
 
 /// How long to look for a server that runs where Pacemaker knows of none, as after a boot. Its node is usually off.
@@ -100,7 +99,6 @@ pub fn ask_by(
     deadline: Deadline,
 ) -> Vec<(NodeName, Result<Answer, Silence>)> {
     let begin = |member: &&Member| {
-        let (sender, receiver) = mpsc::channel();
         let (host, kinds) = match way {
             Way::Any if overview.here.as_ref() == Some(&member.name) => (None, vec![BOTH, SQL]),
             Way::Any => (Some(member.address.clone()), vec![BOTH, PHYSICAL, SQL]),
@@ -109,14 +107,13 @@ pub fn ask_by(
         let (source, definition, statements) = (overview.source, overview.definition.clone(), statements.to_vec());
         let ask =
             move |it| route(&it, host, deadline)?.ask(&it, &kinds, &statements, deadline).map_err(Silence::NoAnswer);
-        let work = move || sender.send(instance(source, &definition).and_then(ask));
-        let _ = std::thread::Builder::new().spawn(work);
-        (member.name.clone(), receiver)
+        let work = move || instance(source, &definition).and_then(ask);
+        (member.name.clone(), Background::begin(work))
     };
     let begun: Vec<_> = members.iter().map(begin).collect();
     let end = Deadline::after(deadline.remaining() + Duration::from_millis(200));
-    let stuck = |_| Err(Silence::NotAsked("this node's own files cannot be read in time".to_owned()));
-    begun.into_iter().map(|(node, answer)| (node, answer.recv_timeout(end.remaining()).unwrap_or_else(stuck))).collect()
+    let stuck = || Err(Silence::NotAsked("this node's own files cannot be read in time".to_owned()));
+    begun.into_iter().map(|(node, answer)| (node, answer.wait(end).unwrap_or_else(stuck))).collect()
 }
 
 /// The local instance, if this user can run its programs. Never for a file, whose parameters could name any program.

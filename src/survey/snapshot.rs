@@ -9,7 +9,7 @@ use crate::cluster::cib::{self, Cib};
 use crate::cluster::{ClusterError, own_name};
 use crate::policy::overview::facts::Source;
 use crate::sys::{Deadline, ProgramError};
-use crate::types::NodeName;
+use crate::types::{NodeName, excerpt};
 
 /// The CIB, and where it was read.
 #[derive(Clone, Debug)]
@@ -62,7 +62,13 @@ pub fn is_root() -> bool {
 
 fn read(file: &Path) -> Result<Cib, String> {
     let text = std::fs::read_to_string(file).map_err(|e| format!("cannot read {}: {e}", file.display()))?;
-    Cib::parse(&text).ok_or_else(|| format!("{} is not a CIB", file.display()))
+    let cib = Cib::parse(&text).ok_or_else(|| format!("{} is not a CIB", file.display()))?;
+    match cib.odd_name() {
+        Some(name) => {
+            Err(format!("{} has the name '{}', which a shell would interpret", file.display(), excerpt(&name)))
+        }
+        None => Ok(cib),
+    }
 }
 
 /// `cibadmin` says the same to a user without rights as it does when the cluster is down.

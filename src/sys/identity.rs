@@ -4,7 +4,7 @@ use std::ffi::CString;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use std::{fs, io};
 
@@ -13,6 +13,9 @@ use nix::unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid};
 
 use super::ownership::Ownership;
 use super::small_file::read_text;
+
+use super::deadline::Deadline;
+use super::in_time::in_time;
 
 /// The operating system user that owns the instance, with all its groups: a server with a TLS key
 /// readable by Debian's group `ssl-cert` does not start without them.
@@ -68,10 +71,8 @@ fn groups_of(name: &CString, gid: Gid) -> Groups {
     if let Some((_, groups)) = known.as_ref().filter(|(of, _)| of == name) {
         return groups.clone();
     }
-    let (sender, found) = mpsc::channel();
     let asked = name.clone();
-    let begun = std::thread::Builder::new().spawn(move || sender.send(getgrouplist(&asked, gid)));
-    let found = begun.ok().and_then(|_| found.recv_timeout(DIRECTORY).ok()?.ok());
+    let found = in_time(Deadline::after(DIRECTORY), move || getgrouplist(&asked, gid).ok()).flatten();
     let local = || local_groups(&fs::read_to_string("/etc/group").unwrap_or_default(), &name.to_string_lossy(), gid);
     let groups = Groups { are_local_only: found.is_none(), ids: found.unwrap_or_else(local) };
     *known = Some((name.clone(), groups.clone()));

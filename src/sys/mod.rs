@@ -28,7 +28,7 @@ pub use concurrently::concurrently;
 pub use deadline::{Deadline, Pace, ms_since_boot, since_boot};
 pub use detached::detach;
 pub use identity::{IdentityError, Owner, runs_as};
-pub use in_time::in_time;
+pub use in_time::{Background, in_time};
 pub use interrupt::Interrupts;
 pub use journal::{flush_log, start_log};
 pub use json::read_object;

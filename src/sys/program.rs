@@ -4,10 +4,11 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 
 use super::deadline::Deadline;
+use super::detached::detach;
 use super::identity::Owner;
+use super::in_time::Background;
 
 /// A program to run, with its arguments.
 #[derive(Clone, Debug)]
@@ -107,7 +108,7 @@ impl Program {
     fn away_from_terminal(&self) -> Command {
         let mut command = self.command();
         if self.owner.is_some() && std::fs::File::open("/dev/tty").is_ok() {
-            super::detached::detach(&mut command, None);
+            detach(&mut command, None);
         }
         command
     }
@@ -181,7 +182,7 @@ impl std::fmt::Display for Program {
 pub struct Running {
     program: String,
     pid: u32,
-    end: Receiver<io::Result<Output>>,
+    end: Background<io::Result<Output>>,
 }
 
 /// Reads a program's output, then reaps it.
@@ -190,12 +191,9 @@ type Collect = Box<dyn FnOnce(Child) -> io::Result<Output> + Send>;
 impl Running {
     fn watch(program: String, child: Child, collect: Collect) -> Self {
         let pid = child.id();
-        let (sender, end) = mpsc::channel();
-        let failed = sender.clone();
-        // Creating a thread can fail when memory is short.
-        if let Err(cause) = std::thread::Builder::new().spawn(move || sender.send(collect(child))) {
+        let end = Background::begin(move || collect(child));
+        if end.failure().is_some() {
             kill(pid);
-            let _ = failed.send(Err(cause));
         }
         Running { program, pid, end }
     }
@@ -205,10 +203,10 @@ impl Running {
     /// # Errors
     /// When it has not ended at the deadline; it is killed then.
     pub fn wait(self, deadline: Deadline) -> Result<Output, ProgramError> {
-        match self.end.recv_timeout(deadline.remaining()) {
-            Ok(Ok(output)) => Ok(output),
-            Ok(Err(cause)) => Err(ProgramError::Start { program: self.program, cause }),
-            Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
+        match self.end.failure().map(Err).or_else(|| self.end.wait(deadline)) {
+            Some(Ok(output)) => Ok(output),
+            Some(Err(cause)) => Err(ProgramError::Start { program: self.program, cause }),
+            None => {
                 kill(self.pid);
                 Err(ProgramError::Timeout(self.program))
             }

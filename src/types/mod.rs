@@ -32,7 +32,7 @@ pub use choice::{Degraded, Follow, Rejoin, SyncMethod, SyncMode, UseSlots};
 pub use claim::{Claim, Nodes, Rank, Recorded, listed};
 pub use conninfo::{Conninfo, ConninfoError};
 pub use exit::{ExitCode, Failure};
-pub use gather::Gather;
+pub use gather::{Gather, sort_by_key};
 pub use history::{Common, History, PromotionId, Stretch, SystemId};
 pub use hold::Hold;
 pub use kept::KeptAside;

@@ -11,7 +11,7 @@ use super::readme::{FIRST_LINE, LIST, NO_COMMIT, NUMBER, SPARE, text_of};
 use crate::instance::files::io::beside;
 use crate::policy::rejoin::retention;
 use crate::sys::now;
-use crate::types::{Gather, Lsn, Moment, Timeline};
+use crate::types::{Gather, Lsn, Moment, Timeline, sort_by_key};
 
 /// The name of a new kept directory, made of the time, the timeline and the LSN of the fork.
 pub(super) fn new_name(data: &Path, timeline: Timeline, fork: Lsn) -> PathBuf {
@@ -74,7 +74,7 @@ pub(super) fn all_kept(data: &Path) -> Vec<Kept> {
     homes.extend(Some(resolve(data)).filter(|home| home != data));
     let mut all: Vec<_> = homes.iter().flat_map(|home| kept_beside(home)).collect();
     // The names begin with the time.
-    all.sort_by_key(|kept| (kept.number, kept.path.file_name().map(ToOwned::to_owned)));
+    sort_by_key(&mut all, |kept| (kept.number, kept.path.file_name().map(ToOwned::to_owned)));
     all
 }
 

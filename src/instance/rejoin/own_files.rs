@@ -144,7 +144,8 @@ pub(super) fn size(data: &Path, list: &[PathBuf]) -> u64 {
 /// When one cannot be copied, with its path.
 pub(super) fn bring(list: &[PathBuf], from: &Path, to: &Path) -> Result<(), String> {
     make_directory(to, 0o700).map_err(|e| format!("{}: {e}", to.display()))?;
-    let mut touched = BTreeSet::from([to.to_owned()]);
+    let mut touched = BTreeSet::new();
+    touched.insert(to.to_owned());
     for name in list {
         let (source, target) = (from.join(name), to.join(name));
         bring_one(&source, &target).map_err(|e| format!("{}: {e}", source.display()))?;

@@ -15,7 +15,7 @@ use crate::instance::files::data_directory;
 use crate::instance::files::layout::{self, identity};
 use crate::instance::process::launch::{self, LaunchError};
 use crate::policy::rejoin::attempt::pause_after;
-use crate::sys::{Deadline, Pace, ProcessHandle, Program, detach, since_boot};
+use crate::sys::{Background, Deadline, Pace, ProcessHandle, Program, detach, since_boot};
 use crate::types::Failure;
 
 /// How long to wait for a holder of the lock that is not one of our workers.
@@ -168,7 +168,7 @@ pub fn start_worker(instance: &Instance, resource: &str, ticket: u64) -> Result<
     detach(&mut command, None);
     let mut child = command.spawn().map_err(|cause| program.not_started(cause))?;
     // Reaped if it ends before this action does; init reaps it otherwise.
-    std::thread::spawn(move || child.wait());
+    Background::begin(move || child.wait());
     Ok(())
 }
 

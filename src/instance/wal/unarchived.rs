@@ -22,7 +22,7 @@ use crate::instance::files::layout::marker_path;
 use crate::instance::files::{data_directory, settings, signal_file};
 use crate::policy::rejoin::unarchived::command_for;
 use crate::sys::{Deadline, ProgramError};
-use crate::types::Gather;
+use crate::types::{Gather, sort_by_key};
 
 pub(in crate::instance) const ASIDE: &str = "unarchived";
 const STATUS: &str = "archive_status";
@@ -104,7 +104,7 @@ pub(in crate::instance) fn archive_unarchived(instance: &Instance) -> io::Result
         let (command, mut failures) = (archive_command(instance)?, Vec::new());
         let mut names = names(&aside).map_err(|e| e.to_string())?;
         // An archive that refuses some files may accept others, so those with the fewest failures come first.
-        names.sort_by_key(|name| fs::metadata(status(&aside, name, "ready")).map_or(0, |status| status.len()));
+        sort_by_key(&mut names, |name| fs::metadata(status(&aside, name, "ready")).map_or(0, |status| status.len()));
         for name in names.iter().take_while(|_| is_standby()) {
             if let Err(why) = archive(instance, &command, &pg_wal, name) {
                 let _ = count_failure(&status(&aside, name, "ready"));

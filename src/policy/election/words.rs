@@ -142,7 +142,7 @@ pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Com
         ),
         Objection::MadeByHand { until } => format!(
             "{node} is not promoted: it left the cluster's timelines at {until} for one that no promotion by Pacemaker made; if \
-             that is the one to keep, forget the last primary: {}",
+             that is the one to keep, forget the last primary with: {}",
             commands.remove(&Stored::Record)
         ),
         Objection::Uncovered { claim, missing } => {

@@ -19,6 +19,7 @@ use crate::parameters::Parameters;
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::types::{
     Claim, Failure, Gather, NodeName, Nodes, Position, Rank, Reach, StandbyNames, SyncMethod, SyncMode, Vote,
+    sort_by_key,
 };
 
 /// What the administrator has asked for.
@@ -80,7 +81,7 @@ pub fn in_order<'a>(
         (SyncMethod::First, Some(Rank::Excluded) | None) | (SyncMethod::Any, _) => u64::MAX,
     };
     let mut nodes: Vec<_> = nodes.cloned().collect();
-    nodes.sort_by(|a, b| (priority(a), a).cmp(&(priority(b), b)));
+    sort_by_key(&mut nodes, |node| (priority(node), node.clone()));
     nodes
 }
 

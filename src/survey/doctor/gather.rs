@@ -1,6 +1,5 @@
 //! Gathers all facts side by side, so that one source that hangs costs only its own checks.
 
-use std::sync::mpsc;
 use std::time::Duration;
 
 use super::{configuration, machine, servers};
@@ -13,7 +12,7 @@ use crate::policy::overview::facts::{Overview, Source};
 use crate::survey::advice::{self, Advice};
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::survey::{overview, requirements};
-use crate::sys::{Deadline, concurrently};
+use crate::sys::{Background, Deadline, concurrently};
 use crate::types::NodeName;
 
 /// Completes an overview. See [`Facts`] for `program` and `advised`.
@@ -38,10 +37,10 @@ pub fn facts(
         (corosync, here().and_then(|()| machine::systemd(&parameters, servers::oldest_version(&overview), deadline)))
     };
     let ((servers, (streaming, rewinding)), (corosync, systemd)) = concurrently(of_servers, of_machine);
-    let local = local.recv_timeout(deadline.remaining());
+    let local = local.wait(deadline).flatten();
     Facts {
         configuration: configuration::read(cib, &overview.definition),
-        local: local.unwrap_or_else(|_| Err("this node's instance cannot be examined in time".to_owned())),
+        local: local.unwrap_or_else(|| Err("this node's instance cannot be examined in time".to_owned())),
         sbd: here().and_then(|()| machine::sbd()),
         overview,
         parameters,
@@ -57,12 +56,9 @@ pub fn facts(
 
 /// On a thread that is left behind if the instance's disk hangs. A late result is dropped: it would take the programs
 /// that were cut off for faults.
-fn begin_local(overview: &Overview, deadline: Deadline) -> mpsc::Receiver<Known<Local>> {
-    let ((sender, receiver), overview) = (mpsc::channel(), overview.clone());
-    let work =
-        move || Some(local(&overview, deadline)).filter(|_| !deadline.has_passed()).map(|it| sender.send(it).is_ok());
-    let _ = std::thread::Builder::new().spawn(work);
-    receiver
+fn begin_local(overview: &Overview, deadline: Deadline) -> Background<Option<Known<Local>>> {
+    let overview = overview.clone();
+    Background::begin(move || Some(local(&overview, deadline)).filter(|_| !deadline.has_passed()))
 }
 
 fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {

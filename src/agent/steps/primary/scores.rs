@@ -25,7 +25,7 @@ use crate::policy::lifecycle::flush::{HANGS, Seen, since};
 use crate::survey::node::Node;
 use crate::survey::peers::{Peers, connected_as, names_of_close};
 use crate::sys::{Deadline, Pace, ms_since_boot};
-use crate::types::{ExitCode, Failure, Gather, Lsn, NodeName, Position, Score};
+use crate::types::{ExitCode, Failure, Gather, Lsn, NodeName, Position, Score, sort_by_key};
 
 /// The part of a monitor's time that updating the scores may take.
 const TIME: Duration = Duration::from_secs(4);
@@ -317,7 +317,7 @@ fn warn_if_hidden(connected: &[Connected], reported: bool) -> bool {
 
 fn senders(sending: &Sending) -> String {
     let mut senders: Vec<_> = sending.receivers.iter().map(|receiver| receiver.sender.as_str()).collect();
-    senders.sort_unstable();
+    sort_by_key(&mut senders, |sender| *sender);
     senders.join(" ")
 }
 

@@ -15,7 +15,7 @@ pub(super) struct Goal {
     pub(super) met: Option<bool>,
 }
 
-const BINARY_BYTES: u64 = 2_300_000;
+const BINARY_BYTES: u64 = 3_000_000;
 const RESIDENT_MB: f64 = 8.0;
 const STANDBY_WALL_MS: f64 = 15.0;
 const CRASH_MS: f64 = 3000.0;

@@ -24,9 +24,10 @@ pub(crate) fn in_a_healthy_cluster(lab: &Lab) -> Verdict {
     let [primary, here, _] = lab.cast()?;
     let newer = "s/crm_feature_set=\"[^\"]*\"/crm_feature_set=\"99.0.0\"/; s/pacemaker-[0-9.]*\"/pacemaker-99.0\"/";
     lab.expect(&here, &format!("cibadmin --query | sed '1{{{newer}}}' >/tmp/newer.xml"), &[0])?;
+    lab.expect(&here, "cibadmin --query | sed 's/srv1/$(id)/' >/tmp/hostile.xml", &[0])?;
     let all = [LOOKING, CHANGING].concat();
     let of_primary = [format!("switchover -y --to {primary}"), format!("reinit {primary} --yes")];
-    let table: [(&str, &[&str], i32, &str); 10] = [
+    let table: [(&str, &[&str], i32, &str); 11] = [
         ("pgbaton", &WITH_NODE, 68, "there is no node 'srv9'; name one of"),
         ("pgbaton", &of_primary.each_ref().map(String::as_str), 107, "is the primary"),
         ("pgbaton", &["stats", "status --all", "pause --for ever", "switchover --to"], 64, "see --help"),
@@ -34,6 +35,7 @@ pub(crate) fn in_a_healthy_cluster(lab: &Lab) -> Verdict {
         ("PGBATON_RESOURCE=other pgbaton", &all, 105, "no resource 'other'; name one of pgsql"),
         (NOBODY, &all, 77, "use sudo"),
         (lab.as_haclient(&here)?, &CHANGING, 77, "use sudo"),
+        ("pgbaton --cib /tmp/hostile.xml", &LOOKING, 64, "a shell would interpret"),
         ("pgbaton --cib /etc/passwd", &LOOKING, 64, "is not a CIB"),
         ("pgbaton --cib /tmp/newer.xml", &CHANGING, 64, "a saved CIB is only read"),
         ("pgbaton --cib /tmp/newer.xml", &["explain"], 112, "cannot read this CIB"),
