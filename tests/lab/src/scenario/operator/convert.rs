@@ -11,7 +11,7 @@ pub(crate) fn convert(before: &Lab) -> Verdict {
     let client = before.writing_client()?;
     for node in before.nodes() {
         before.expect(&node, "pgbaton convert >/root/convert.sh && cat /root/convert.sh", &[0])?;
-        before.expect(&node, "sh /root/convert.sh check", &[0])?;
+        before.expect(&node, "sh /root/convert.sh check >&2", &[0])?;
     }
     before.expect(&node, "pgbaton status", &[105])?;
     let lab = of_pgbaton(before)?;
