@@ -36,6 +36,8 @@ fn the_script_redefines_the_resource_whatever_its_values_are_and_may_be_repeated
     let (file, output) = convert(CIB);
     let script = String::from_utf8(output.stdout).unwrap();
     assert!(script.contains("monitor_password  no equivalent") && !script.contains("secret"), "{script}");
+    let preview = Command::new("sh").args(["-c", &script, "script", "switch"]).output().unwrap();
+    assert_eq!(preview.status.code(), Some(107));
     let twice = format!("{}redefine; redefine", script.split_once("case ${1-}").unwrap().0);
     let ran = Command::new("sh").args(["-c", &twice]).env("CIB_file", file.path()).output().unwrap();
     assert!(ran.status.success(), "{ran:?}\n{script}");
@@ -56,6 +58,7 @@ fn what_cannot_be_converted_gets_one_line_and_no_script() {
         ("Filesystem", "pgsqlms", 109, "db, fs; name one"),
         ("async", "none", 107, "needs replication"),
         ("promotable", "maintenance", 107, "end that first"),
+        ("tmpdir", "replication_slot_name", 107, "would lack those slots"),
         ("site", "db-status", 107, "db-status for a rule"),
         ("-c a", "&#10;", 107, "plainly"),
         ("<operations>", "<instance_attributes><rule/></instance_attributes><operations>", 107, "plainly"),

@@ -78,6 +78,11 @@ fn passing(node: &Node) -> String {
     paths.split(' ').filter(passes).collect::<Vec<_>>().join(" ")
 }
 
+/// The agent's monitor finds that this is the cluster's primary.
+fn adopt(node: &Node) {
+    node.call("monitor").meta("interval", "2000").run().expect_code(8);
+}
+
 fn fall_behind(primary: &Node, standby: &Node) {
     standby.sql("select pg_wal_replay_pause()");
     primary.sql("create table ballast as select generate_series(1, 50000)");
@@ -89,6 +94,7 @@ fn fall_behind(primary: &Node, standby: &Node) {
 fn the_paths_follow_role_replication_and_lag() {
     let (primary, standbys) = Cluster::new().replicating("srv1", &["srv2"]);
     let standby = &standbys[0];
+    adopt(&primary);
     assert_eq!(passing(&primary), "/ /primary /read-only /read-only-sync /health /readiness /liveness");
     assert_eq!([agent(&primary), agent(standby)], ["up ready\n", "maint\n"]);
     assert_eq!([health(&primary, "primary"), health(standby, "primary")], ["yes: primary", "no: standby"]);
@@ -112,7 +118,7 @@ fn the_paths_follow_role_replication_and_lag() {
 
     primary.crash();
     assert_eq!(passing(&primary), "/liveness");
-    assert!(agent(&primary).starts_with("down ready #no server at "));
+    assert_eq!(agent(&primary), "down ready #no server answers\n");
     wait_until("no stream", || health(standby, "any --max-lag 1TB") == "no: standby, lag unknown: not streaming");
     assert_eq!(passing(standby), "/replica /read-only /health /liveness");
 }
@@ -121,6 +127,8 @@ fn the_paths_follow_role_replication_and_lag() {
 fn only_trouble_of_the_server_fails_a_check() {
     let cluster = Cluster::new();
     let (node, _) = cluster.replicating("srv1", &[]);
+    adopt(&node);
+    fs::remove_file(cluster.home().join("store/calls")).unwrap();
     assert_eq!(health(&node, "primary"), "yes: primary");
     assert_eq!(fs::read_to_string(cluster.home().join("store/calls")).unwrap_or_default(), "");
     assert_eq!(health(&node, "primary --quorum"), "yes: primary");
@@ -134,6 +142,41 @@ fn only_trouble_of_the_server_fails_a_check() {
 
     signal(node.postmaster().unwrap(), Signal::SIGSTOP);
     wait_until("the suspension", || health(&node, "primary").starts_with("no: the postmaster"));
+}
+
+#[test]
+fn a_primary_that_was_promoted_or_started_by_hand_gets_no_clients() {
+    let (primary, standbys) = Cluster::new().replicating("srv1", &["srv2"]);
+    adopt(&primary);
+    standbys[0].sql("select pg_promote()");
+    standbys[0].call("monitor").meta("interval", "10000").run();
+    assert_eq!([agent(&primary), passing(&standbys[0])], ["up ready\n", "/liveness"]);
+
+    primary.stop_fast();
+    primary.run_as_primary();
+    assert_eq!(health(&primary, "primary"), "no: primary, not promoted by the cluster");
+    assert_eq!(health(&primary, "primary --unmanaged"), "yes: primary");
+}
+
+#[test]
+fn a_slow_login_costs_the_primary_no_clients() {
+    let (node, _) = Cluster::new().replicating("srv1", &[]);
+    adopt(&node);
+    let mut session = node.connect().unwrap();
+    node.configure("pre_auth_delay = 30");
+    session.batch_execute("select pg_reload_conf()").unwrap();
+    wait_until("the reload", || session.query_one("show pre_auth_delay", &[]).unwrap().get::<_, &str>(0) == "30s");
+    assert_eq!(agent(&node), "up ready\n");
+}
+
+#[test]
+fn a_standby_that_streams_from_itself_has_no_known_lag() {
+    let cluster = Cluster::new();
+    let node = cluster.node("srv1");
+    cluster.move_address_to(&node);
+    node.run_as_standby();
+    wait_until("its stream", || node.sql("select status from pg_stat_wal_receiver") == "streaming");
+    assert_eq!(health(&node, "standby --max-lag 1TB"), "no: standby, lag unknown: not streaming");
 }
 
 #[test]
@@ -201,7 +244,7 @@ fn metrics_tell_what_each_node_knows() {
          role,role=primary 0; role,role=standby 1"
     );
     primary.crash();
-    assert_eq!(metrics(&primary), "up 0; kept_bytes few; role,role=primary 0; role,role=standby 0");
+    assert_eq!(metrics(&primary), "up 0; kept_bytes few");
 }
 
 #[test]

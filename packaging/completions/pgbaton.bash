@@ -258,7 +258,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__health)
-            opts="-r -h --max-lag --quorum --http --agent --pghost --pgport --pguser --pgdatabase --resource --json --color --timeout --cib --help primary standby any"
+            opts="-r -h --max-lag --quorum --unmanaged --http --agent --pghost --pgport --pguser --pgdatabase --resource --json --color --timeout --cib --help primary standby any"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

@@ -212,6 +212,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l quorum -d 'Fail without quorum; this asks Pacemaker'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l unmanaged -d 'Also accept a primary that the cluster has not promoted'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l http -d 'Answer one HTTP request from stdin; its path says what is wanted'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l agent -d 'Answer in the words of HAProxy\'s agent-check'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l json -d 'Print one JSON object'

@@ -15,6 +15,7 @@ mod validate;
 
 use std::time::Duration;
 
+use crate::instance::process::mandate;
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
 use crate::types::{ExitCode, Failure, excerpt};
 use context::{Context, Outcome, print, reserve};
@@ -44,7 +45,19 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     let request = Request::read(environment);
     let request = request.map_err(|e| Failure::new(ExitCode::Arguments, format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     crate::sys::start_log(&format!("pgbaton({})", request.resource), log::LevelFilter::Info);
-    act(action, &Context::new(request))
+    let context = Context::new(request);
+    let outcome = act(action, &context);
+    if matches!(action, Action::Promote | Action::Monitor | Action::ReloadAgent) {
+        publish_mandate(&context);
+    }
+    outcome
+}
+
+/// Lets `pgbaton health` know the server that has been promoted, adopted or restarted as the primary.
+fn publish_mandate(Context { notes, request, .. }: &Context) {
+    if let Some(Err(error)) = notes.load().promoted_server.map(|server| mandate::publish(&request.resource, server)) {
+        notes.warn_once(&format!("cannot write to /run/pgbaton: {error}; pgbaton health will not accept this primary"));
+    }
 }
 
 fn act(action: Action, context: &Context) -> Outcome {

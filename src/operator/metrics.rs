@@ -83,7 +83,7 @@ fn of_this_node(readings: &Readings, kept_bytes: Option<u64>) -> Vec<Sample> {
     let plain = [
         ("up", "Whether the server serves clients.", Some(readings.role.is_some().into())),
         ("timeline", "The timeline that is written or received.", timeline.map(|it| it.0.into())),
-        ("streaming", "Whether this standby receives WAL.", following.map(|it| it.streams.into())),
+        ("streaming", "Whether this standby receives WAL.", following.map(|it| (it.streams && !it.from_itself).into())),
         ("replay_paused", "Whether this standby's replay is paused.", following.map(|it| it.paused.into())),
         ("lag_bytes", "WAL of its upstream that this standby has not replayed.", following.and_then(Following::lag)),
         ("pending_restart", "The number of settings that wait for a restart.", readings.pending_restart),
@@ -96,7 +96,7 @@ fn of_this_node(readings: &Readings, kept_bytes: Option<u64>) -> Vec<Sample> {
         value: (readings.role == Some(role)).into(),
     });
     let known = |(name, help, value): (_, _, Option<u64>)| Some(Sample { name, help, label: None, value: value? });
-    plain.into_iter().filter_map(known).chain(roles).collect()
+    plain.into_iter().filter_map(known).chain(roles.into_iter().filter(|_| readings.role.is_some())).collect()
 }
 
 /// A receiver chooses its own name, so only those of nodes count, and of two with one name the one further behind.

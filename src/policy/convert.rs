@@ -67,7 +67,6 @@ fn of_shell_agent(name: &str, value: &str) -> Fate {
         "monitor_sql" => Fate::Dropped("no query of your own is run"),
         "master_ip" | "repuser" | "primary_conninfo_opt" => Fate::Dropped("part of primary_conninfo"),
         "restore_command" | "archive_cleanup_command" | "recovery_end_command" => Fate::Dropped("a server setting"),
-        "replication_slot_name" => Fate::Dropped("see pgbaton-slots(7)"),
         "logfile" => Fate::Dropped("see FILES in pgbaton(8)"),
         "pglibs" | "ctl_opt" => Fate::Dropped("the server is started without it"),
         "stop_escalate" | "stop_escalate_in_slave" => Fate::Dropped("the timeout of the action decides"),
@@ -79,6 +78,11 @@ fn of_shell_agent(name: &str, value: &str) -> Fate {
 #[must_use]
 pub fn parameters(agent: Agent, old: &Pairs) -> Pairs {
     let mut new = Pairs::new();
+    // The shell agent passes the port to the server in PGPORT, so the configuration need not have it.
+    if let Some(port) = old.get("pgport").filter(|port| agent == Agent::Shell && !matches!(port.as_str(), "" | "5432"))
+    {
+        new.insert("start_opts".to_owned(), format!("-p {port}"));
+    }
     for (name, value) in old {
         if let Fate::Becomes(name, value) = fate(agent, name, value) {
             let whole = new.get(name).map(|before| format!("{before} {value}")).unwrap_or(value);
@@ -97,13 +101,7 @@ pub fn afterwards(agent: Agent, old: &Pairs) -> Vec<String> {
     let sync = value("rep_mode").filter(|mode| *mode == "sync").map(|_| {
         format!("Empty {directory}/rep_mode.conf, or its synchronous_standby_names would return with sync=off.")
     });
-    let slots = value("replication_slot_name").map(|name| {
-        format!(
-            "At once, remove primary_slot_name from recovery.conf, reload, and drop the slots {name}_*. A new \
-             primary would not have them, and no standby could follow it."
-        )
-    });
-    [Some(keep), slots, sync].into_iter().flatten().filter(|_| agent == Agent::Shell).collect()
+    [Some(keep), sync].into_iter().flatten().filter(|_| agent == Agent::Shell).collect()
 }
 
 #[cfg(test)]
@@ -121,7 +119,8 @@ mod tests {
             (Agent::Paf, "pghost=/tmp, maxlag=9, recovery_template=/t, datadir=", "pghost=/tmp, maxlag=9", 0),
             (Agent::Shell, "pgctl=/b/pg_ctl, pgdba=pg, socketdir=/s", "bindir=/b, system_user=pg, pghost=/s", 1),
             (Agent::Shell, "start_opt=-p 1, config=/c, pghost=h", "start_opts=-c config_file=/c -h h -p 1", 1),
-            (Agent::Shell, "rep_mode=sync, pgdb=d, replication_slot_name=s", "sync=on, pgdatabase=d", 3),
+            (Agent::Shell, "rep_mode=sync, pgdb=d", "sync=on, pgdatabase=d", 2),
+            (Agent::Shell, "pgport=5433", "pgport=5433, start_opts=-p 5433", 1),
             (Agent::Shell, "rep_mode=async, pgdb=template1, monitor_password=x", "", 1),
         ] {
             assert_eq!(parameters(agent, &pairs(old)), pairs(new));

@@ -2,6 +2,7 @@
 //!
 //! | wanted | a primary passes | a standby passes |
 //! |---|---|---|
+//! | anything | if the cluster has promoted it, or that is waived | |
 //! | a role | if it is that role | if it is that role |
 //! | a limit for the lag | always | if it streams and is within it: without a stream the lag is unknown |
 //! | a kind of replication | always | if its upstream says so |
@@ -12,7 +13,7 @@
 
 use crate::types::{Role, size};
 
-/// What a check asks for. The default is any server that runs.
+/// What a check asks for. The default is any server of the cluster that runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
     /// The role.
@@ -23,6 +24,8 @@ pub struct Wanted {
     pub replication: Option<Replication>,
     /// Whether the node must have quorum.
     pub quorum: bool,
+    /// Whether a primary passes that the cluster has not promoted.
+    pub accepts_unmanaged: bool,
 }
 
 /// Whether commits wait for a standby.
@@ -62,6 +65,8 @@ impl Replication {
 pub struct Facts {
     /// Its role.
     pub role: Role,
+    /// Whether it takes writes although the cluster has not promoted it.
+    pub is_unmanaged: bool,
     /// The bytes that its replay is behind; `None` for a primary.
     pub lag: Option<Result<u64, String>>,
     /// How it is replicated to, if that is wanted and it is a standby.
@@ -81,12 +86,13 @@ pub enum Health {
     Down,
 }
 
-/// The result, with its reason.
+/// The result, with its reason. Words of a server come only after a colon.
 #[must_use]
 pub fn judge(wanted: &Wanted, facts: &Facts) -> (Health, String) {
-    let Facts { role, lag, replication, quorum } = facts;
+    let Facts { role, is_unmanaged, lag, replication, quorum } = facts;
     let (health, detail) = match (quorum, (lag, wanted.max_lag), replication) {
         _ if wanted.role.is_some_and(|wanted| wanted != *role) => return (Health::OtherRole, role.to_string()),
+        _ if *is_unmanaged && !wanted.accepts_unmanaged => (Health::Down, "not promoted by the cluster".to_owned()),
         (Some(Ok(false)), ..) => (Health::Down, "no quorum".to_owned()),
         (Some(Err(why)), ..) => (Health::Down, format!("quorum unknown: {why}")),
         (_, (Some(Err(why)), Some(_)), _) => (Health::Down, format!("lag unknown: {why}")),
@@ -96,7 +102,7 @@ pub fn judge(wanted: &Wanted, facts: &Facts) -> (Health, String) {
         (.., Some(Err(why))) => (Health::Down, format!("sync_state unknown: {why}")),
         (.., Some(Ok(found))) if wanted.replication != Some(*found) => (Health::OtherRole, found.in_words().to_owned()),
         (_, (Some(Ok(lag)), _), _) => (Health::Up, format!("lag {}", size(*lag))),
-        (_, (Some(Err(why)), _), _) => (Health::Up, why.clone()),
+        (_, (Some(Err(why)), _), _) => (Health::Up, format!("lag unknown: {why}")),
         (_, (None, _), _) => return (Health::Up, role.to_string()),
     };
     (health, format!("{role}, {detail}"))
@@ -109,7 +115,7 @@ mod tests {
 
     #[test]
     fn what_is_wanted_must_be_known_and_true() {
-        let primary = || Facts { role: Role::Primary, lag: None, replication: None, quorum: None };
+        let primary = || Facts { role: Role::Primary, is_unmanaged: false, lag: None, replication: None, quorum: None };
         let standby = |lag| Facts { role: Role::Standby, lag: Some(lag), ..primary() };
         let replicated = |how| Facts { replication: Some(how), ..standby(Ok(0)) };
         let voted = |quorum| Facts { quorum: Some(quorum), ..primary() };
@@ -119,7 +125,8 @@ mod tests {
         for (wanted, facts, health, reason) in [
             (writes, primary(), Up, "primary"),
             (writes, standby(Ok(0)), OtherRole, "standby"),
-            (any, standby(Err(why())), Up, "standby, why"),
+            (any, standby(Err(why())), Up, "standby, lag unknown: why"),
+            (any, Facts { is_unmanaged: true, ..primary() }, Down, "primary, not promoted by the cluster"),
             (near, primary(), Up, "primary"),
             (near, standby(Ok(9)), Up, "standby, lag 9 B"),
             (near, standby(Ok(10)), Down, "standby, lag 10 B is above 9 B"),

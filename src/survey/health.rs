@@ -5,9 +5,10 @@ use std::time::Duration;
 use crate::cluster::members;
 use crate::instance::listener::{Socket, instance_at};
 use crate::instance::peer::{Route, SQL};
+use crate::instance::process::{mandate, processes};
 use crate::instance::server::observe::observe;
 use crate::instance::server::{following, upstream};
-use crate::instance::{Instance, Observation, Session};
+use crate::instance::{Following, Instance, Observation, Session, SqlError, Upstream};
 use crate::policy::health::{Facts, Replication, Wanted};
 use crate::sys::{Deadline, in_time};
 use crate::types::{NodeName, Role, State};
@@ -17,18 +18,22 @@ use crate::types::{NodeName, Role, State};
 /// # Errors
 /// Why the server serves nobody.
 pub fn gather(socket: Socket, wanted: Wanted, deadline: Deadline) -> Result<Facts, String> {
-    // A step that runs out of time gets a moment to say so.
-    let steps = deadline.at_most(deadline.remaining() * 3 / 4);
+    // After a login that runs out of time, finding out why takes a while.
+    let steps = deadline.at_most(deadline.remaining() / 2);
     let facts = in_time(deadline, move || facts(&instance_at(&socket)?, &wanted, steps));
     facts.unwrap_or_else(|| Err("the server or its disk does not answer in time".to_owned()))
 }
 
 /// The role of a server that serves clients, and a session unless it refuses this one.
-pub(super) fn serving(instance: &Instance, deadline: Deadline) -> Result<(Role, Result<Session, String>), String> {
+fn serving(instance: &Instance, deadline: Deadline) -> Result<(Role, Result<Session, String>), String> {
     let Observation { state, session } = observe(instance, deadline);
     match state {
         State::Running(role) => Ok((role, session.ok_or_else(String::new))),
         State::Restricted { role, why } => Ok((role, Err(why))),
+        // Its clients have nowhere else to go, and Pacemaker's monitor decides whether it is more than slow.
+        State::Silent { was: Role::Primary, why } if !processes::is_postmaster_suspended(instance) => {
+            Ok((Role::Primary, Err(why)))
+        }
         State::Absent(why) | State::Silent { why, .. } => Err(why),
         State::Starting => Err("the server is starting or recovering".to_owned()),
         State::Stopping => Err("the server is shutting down".to_owned()),
@@ -44,6 +49,7 @@ fn facts(instance: &Instance, wanted: &Wanted, deadline: Deadline) -> Result<Fac
     let is_standby = role == Role::Standby;
     Ok(Facts {
         role,
+        is_unmanaged: !is_standby && !mandate::is_held_by(instance),
         lag: is_standby.then(|| lag(session()?, deadline)),
         replication: (is_standby && wanted.replication.is_some()).then(|| replication(instance, session()?, deadline)),
         quorum,
@@ -55,8 +61,18 @@ fn has_quorum(patience: Duration) -> Result<bool, String> {
     members::has_quorum(Deadline::after(patience)).map_err(silent)
 }
 
+/// By its `application_name`, a standby sees whether it streams from itself.
+pub(super) fn replication_status(session: &Session, deadline: Deadline) -> Result<Following, SqlError> {
+    let name = upstream::read(session, deadline)?.as_ref().and_then(application_name);
+    following::status(session, name.as_ref(), deadline)
+}
+
+fn application_name(upstream: &Upstream) -> Option<NodeName> {
+    upstream.conninfo.as_ref().ok()?.get("application_name")?.parse().ok()
+}
+
 fn lag(session: &Session, deadline: Deadline) -> Result<u64, String> {
-    let following = following::status(session, None, deadline).map_err(|e| e.to_string())?;
+    let following = replication_status(session, deadline).map_err(|e| e.to_string())?;
     following.lag().ok_or_else(|| "not streaming".to_owned())
 }
 
@@ -64,8 +80,7 @@ fn lag(session: &Session, deadline: Deadline) -> Result<u64, String> {
 fn replication(instance: &Instance, session: &Session, deadline: Deadline) -> Result<Replication, String> {
     let upstream = upstream::read(session, deadline).map_err(|e| e.to_string())?;
     let upstream = upstream.ok_or("primary_conninfo is hidden; grant pg_monitor to the check's role")?;
-    let name = upstream.conninfo.as_ref().ok().and_then(|it| it.get("application_name")?.parse::<NodeName>().ok());
-    let name = name.ok_or("primary_conninfo has no application_name")?;
+    let name = application_name(&upstream).ok_or("primary_conninfo has no application_name")?;
     let query = "select application_name, sync_state from pg_stat_replication".to_owned();
     let answer = Route::by(instance, upstream)?.ask(instance, &[SQL], &[query], deadline)?;
     let senders = answer.all("application_name").into_iter().zip(answer.all("sync_state"));

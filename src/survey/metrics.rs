@@ -1,10 +1,10 @@
 //! What the local server knows about itself and its standbys.
 
-use super::health::serving;
-use crate::instance::server::{following, loaded, standbys};
+use super::health::replication_status;
+use crate::instance::server::{loaded, observe, standbys};
 use crate::instance::{Following, Instance, Sending};
 use crate::sys::{Deadline, in_time};
-use crate::types::{Role, SharedSettings};
+use crate::types::{Role, SharedSettings, State};
 
 /// What is missing could not be read, or belongs to the other role.
 #[derive(Clone, Debug, Default)]
@@ -27,13 +27,14 @@ pub fn gather(instance: Instance, deadline: Deadline) -> Readings {
 }
 
 fn read(instance: &Instance, deadline: Deadline) -> Readings {
-    let Ok((role, session)) = serving(instance, deadline) else { return Readings::default() };
-    let session = session.as_ref().ok();
+    let found = observe::observe(instance, deadline);
+    let (State::Running(role) | State::Restricted { role, .. }) = found.state else { return Readings::default() };
+    let session = found.session.as_ref();
     let settings = session.and_then(|it| loaded::settings(it, &SharedSettings::default(), deadline).ok());
     Readings {
         role: Some(role),
         sending: session.filter(|_| role == Role::Primary).and_then(|it| standbys::sending(it, deadline).ok()),
-        following: session.filter(|_| role == Role::Standby).and_then(|it| following::status(it, None, deadline).ok()),
+        following: session.filter(|_| role == Role::Standby).and_then(|it| replication_status(it, deadline).ok()),
         pending_restart: settings.map(|all| all.iter().map(|setting| u64::from(setting.is_pending)).sum()),
     }
 }

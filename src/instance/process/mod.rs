@@ -2,6 +2,7 @@
 
 pub mod environment;
 pub mod launch;
+pub mod mandate;
 pub mod options;
 pub mod pg_ctl;
 pub mod processes;

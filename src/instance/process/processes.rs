@@ -71,6 +71,12 @@ pub fn postmaster(instance: &Instance) -> Option<i32> {
     named.or_else(|| postmaster_among(&processes.all()))
 }
 
+/// Whether the postmaster is stopped by a signal or a debugger.
+#[must_use]
+pub fn is_postmaster_suspended(instance: &Instance) -> bool {
+    postmaster(instance).is_some_and(super::procfs::is_suspended)
+}
+
 /// Whether a login waits for a lock. If so, the server is alive even though it does not answer.
 pub(in crate::instance) fn login_waits_for_lock(instance: &Instance) -> bool {
     of(instance).all().iter().any(|pid| is_waiting_login(&title(*pid)))

@@ -45,7 +45,7 @@ impl Following {
     #[must_use]
     pub fn lag(&self) -> Option<u64> {
         // An upstream that has had nothing to send has not reported its end yet.
-        let end = self.primary_end.max(self.received).filter(|_| self.streams)?;
+        let end = self.primary_end.max(self.received).filter(|_| self.streams && !self.from_itself)?;
         Some(end.bytes_beyond(self.replayed?))
     }
 }

@@ -3,10 +3,14 @@
 mod resource;
 mod script;
 
-use super::error::{Exit, Outcome};
+use super::error::{Error, Exit, Outcome};
 use super::options::Options;
 use super::output::{Output, Tone, object, text};
-use crate::survey::snapshot::Snapshot;
+use crate::cluster::scheduler;
+use crate::policy::overview::facts::Source;
+use crate::policy::overview::pacemaker::Presence;
+use crate::survey::snapshot::{Snapshot, Unavailable};
+use crate::types::NodeName;
 use resource::Resource;
 
 /// Print a script that moves a resource from PAF or ocf:heartbeat:pgsql to pgbaton
@@ -22,7 +26,8 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let snapshot = Snapshot::take(options.cib.as_deref(), options.deadline(5))?;
     let named = arguments.name.clone().or_else(|| options.named_resource());
     let resource = Resource::find(&snapshot.cib, named.as_deref())?;
-    let (out, script) = (Output::new(options), script::of(&resource));
+    let running = running(&snapshot, &resource, options)?;
+    let (out, script) = (Output::new(options), script::of(&resource, running.as_deref()));
     if !out.is_json {
         out.print(Tone::Plain, script.trim_end());
     }
@@ -35,4 +40,17 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     ];
     out.json("convert", object(fields));
     Ok(Exit::Done)
+}
+
+/// The nodes whose instances have to be found again; `None` for a saved CIB.
+fn running(snapshot: &Snapshot, resource: &Resource<'_>, options: &Options) -> Result<Option<Vec<NodeName>>, Error> {
+    let members = match snapshot.source {
+        Source::Live => scheduler::status(&snapshot.cib, &resource.definition, options.deadline(5))?.members,
+        Source::Disk => return Err(Unavailable::Down.into()),
+        Source::File => return Ok(None),
+    };
+    match members.iter().find(|member| member.presence != Presence::Online) {
+        Some(away) => Err(Exit::Refused.because(format!("{} is not online; bring it back first", away.name))),
+        None => Ok(Some(members.iter().filter(|it| it.role.is_some()).map(|it| it.name.clone()).collect())),
+    }
 }

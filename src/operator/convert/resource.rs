@@ -49,6 +49,8 @@ impl<'a> Resource<'a> {
         let says = |name| meta.get(name).map(|value| is_true(value));
         let why = if self.agent == Agent::Shell && !replicates {
             "has neither rep_mode=sync nor async, and pgbaton needs replication; see pgbaton-setup(7)"
+        } else if values.get("replication_slot_name").is_some_and(|name| !name.is_empty()) {
+            "has replication_slot_name, and a new primary would lack those slots; remove it first, see pgbaton-setup(7)"
         } else if !self.is_plain() {
             "has a template, or parameters by rule, by reference or of several lines; define it plainly first"
         } else if self.cib.property("maintenance-mode").is_some_and(|mode| is_true(&mode))

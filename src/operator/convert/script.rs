@@ -6,7 +6,7 @@ use crate::cluster::xml::Element;
 use crate::ocf::ADVISED;
 use crate::operator::layout;
 use crate::policy::convert::{Fate, afterwards, fate};
-use crate::types::{Score, excerpt, for_shell};
+use crate::types::{NodeName, Score, excerpt, for_shell};
 
 const HEAD: &str = "#!/bin/sh
 # Hands a running resource over to ocf:pgbaton:postgresql. No server is restarted.
@@ -15,8 +15,12 @@ const HEAD: &str = "#!/bin/sh
 #   sh SCRIPT switch    on one node; it may be repeated
 ";
 
-/// The whole script.
-pub(super) fn of(resource: &Resource<'_>) -> String {
+/// A saved CIB may be old or anybody's, and its parameters name programs that `validate-all` would run.
+const PREVIEW: &str = "echo 'Made from a saved CIB, only to be read; run pgbaton convert without --cib.' >&2; exit 107";
+
+/// The whole script. Without the nodes on which the resource is running, it refuses to do anything.
+pub(super) fn of(resource: &Resource<'_>, running: Option<&[NodeName]>) -> String {
+    let nodes: String = running.into_iter().flatten().map(|node| format!(" {}", for_shell(node.as_str()))).collect();
     let variables = format!(
         "set -eu\nresource={}\nclone={}\nprimary_score={}\n",
         for_shell(&resource.definition.resource),
@@ -27,9 +31,10 @@ pub(super) fn of(resource: &Resource<'_>) -> String {
         HEAD,
         &explanation(resource),
         &variables,
-        &function("check", &[validation(resource)]),
+        &function("check", &[running.map_or_else(|| PREVIEW.to_owned(), |_| validation(resource))]),
         &function("redefine", &[new_agent(resource), new_parameters(resource), optional_orders(resource)].concat()),
         &forgetting(resource),
+        &function("verify", &[format!("expect_instances{nodes}"), "simulate".to_owned()]),
         include_str!("steps.sh"),
     ];
     parts.join("\n")

@@ -22,6 +22,15 @@ settle() {
     crm_resource --wait --timeout 120s
 }
 
+# Where the new agent is missing, Pacemaker takes the instance for stopped and plans nothing.
+expect_instances() {
+    found=$(crm_resource --resource "$clone" --locate --quiet)
+    for node; do
+        echo "$found" | grep -qxF "$node" && continue
+        echo "No instance is found on $node; run the check there." >&2 && exit 1
+    done
+}
+
 # Fails if Pacemaker would start, stop, move or fence anything after the maintenance.
 simulate() {
     cibadmin --query >"$saved/after.xml"
@@ -42,7 +51,7 @@ switch() {
     redefine
     forget_old_attributes
     adopt
-    simulate
+    verify
     crm_attribute --name maintenance-mode --delete
     trap - EXIT
     echo "Converted. Next: pgbaton --resource $resource doctor"

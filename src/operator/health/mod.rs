@@ -30,6 +30,9 @@ pub struct Arguments {
     /// Fail without quorum; this asks Pacemaker
     #[arg(long)]
     quorum: bool,
+    /// Also accept a primary that the cluster has not promoted
+    #[arg(long)]
+    unmanaged: bool,
     /// Answer one HTTP request from stdin; its path says what is wanted
     #[arg(long, conflicts_with = "agent")]
     http: bool,
@@ -72,7 +75,13 @@ impl Arguments {
             WantedRole::Standby => Some(Role::Standby),
             WantedRole::Any => None,
         };
-        Wanted { role, max_lag: self.max_lag, replication: None, quorum: self.quorum }
+        Wanted {
+            role,
+            max_lag: self.max_lag,
+            replication: None,
+            quorum: self.quorum,
+            accepts_unmanaged: self.unmanaged,
+        }
     }
 
     fn socket(&self) -> Socket {
@@ -95,6 +104,12 @@ impl Check {
         Check { health, reason, facts: facts.ok() }
     }
 
+    /// Strangers on the network are told no paths, and no errors of a server.
+    fn without_details(self) -> Self {
+        let reason = self.facts.as_ref().and(self.reason.split(':').next()).unwrap_or("no server answers").to_owned();
+        Check { reason, ..self }
+    }
+
     fn passes(&self) -> bool {
         self.health == Health::Up
     }
@@ -113,7 +128,7 @@ impl Check {
         match self.health {
             Health::Up => "up ready\n".to_owned(),
             Health::OtherRole => "maint\n".to_owned(),
-            Health::Down => format!("down ready #{}\n", self.reason.replace(|c: char| !c.is_ascii_graphic(), " ")),
+            Health::Down => format!("down ready #{}\n", self.reason),
         }
     }
 }
@@ -129,7 +144,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     }
     let (out, check) = (Output::new(options), Check::make(arguments.socket(), arguments.wanted(), deadline));
     if arguments.agent {
-        return Ok(send(&check.for_haproxy()));
+        return Ok(send(&check.without_details().for_haproxy()));
     }
     out.labelled(Tone::Plain, if check.passes() { "yes: " } else { "no: " }, &check.reason);
     out.json("health", check.json());
@@ -142,7 +157,7 @@ fn respond(arguments: &Arguments, deadline: Deadline) -> String {
         Ok(http::Request { wanted: Some(wanted), wants_body }) => {
             let check = Check::make(arguments.socket(), wanted, deadline);
             let status = if check.passes() { http::OK } else { http::UNAVAILABLE };
-            http::response(status, wants_body.then(|| check.json()))
+            http::response(status, wants_body.then(|| check.without_details().json()))
         }
         Ok(http::Request { wanted: None, .. }) => http::response(http::OK, None),
         Err(status) => http::response(status, None),

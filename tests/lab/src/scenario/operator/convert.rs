@@ -5,7 +5,7 @@ use crate::harness::Lab;
 use crate::harness::operator::assert_says;
 use crate::scenario::Verdict;
 
-/// No server is restarted, not even by an attempt that is killed, or by one that Pacemaker's plan puts an end to.
+/// No server is restarted, not even by an attempt that is killed, or by those that the script's own checks end.
 pub(crate) fn convert(before: &Lab) -> Verdict {
     let (primary, node, started) = (before.primary()?, before.a_standby()?, servers(before)?);
     let client = before.writing_client()?;
@@ -17,6 +17,10 @@ pub(crate) fn convert(before: &Lab) -> Verdict {
     let lab = of_pgbaton(before)?;
 
     lab.expect(&node, "sed 's/^    adopt$/kill -9 $$/' /root/convert.sh | sh -s switch >&2", &[137])?;
+    lab.expect(&node, "mv /usr/lib/ocf/resource.d/pgbaton /root/", &[0])?;
+    let refusal = lab.expect(&primary, "sh /root/convert.sh switch >&2", &[1])?;
+    assert_says(&refusal, &[&format!("No instance is found on {node}"), "Stopped in maintenance mode"])?;
+    lab.expect(&node, "mv /root/pgbaton /usr/lib/ocf/resource.d/", &[0])?;
     lab.run(&node, &["crm_resource", "--resource", "pgsql-clone", "--ban", "--node", &node])?;
     let refusal = lab.expect(&node, "sh /root/convert.sh switch >&2", &[1])?;
     assert_says(&refusal, &["<rsc_action", "Stopped in maintenance mode"])?;
@@ -29,6 +33,7 @@ pub(crate) fn convert(before: &Lab) -> Verdict {
         return unexpected(format!("the servers were {started:?}, and are {:?}", servers(&lab)?));
     }
     lab.expect(&node, "cibadmin --query --scope nodes | grep -E 'master-pgsql|data-status'", &[1])?;
+    lab.expect(&primary, "pgbaton health primary", &[0])?;
     lab.expect(&node, "pgbaton convert", &[105])?;
     lab.remark(format!("longest pause while converting {} ms", client.stop()?.outage().as_millis()));
     switches_over_and_recovers(&lab, &node)

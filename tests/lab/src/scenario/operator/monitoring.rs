@@ -10,7 +10,7 @@ use crate::scenario::Verdict;
 const XINETD: &str = include_str!("../../../../../packaging/examples/xinetd.conf");
 const BACKUP: &str = include_str!("../../../../../packaging/examples/pgbackrest-backup.sh");
 
-/// In a cluster without a virtual address: a standby that lags, a switchover, and a lost primary.
+/// In a cluster without a virtual address: a standby that lags, a switchover, a restart, and a lost primary.
 pub(crate) fn haproxy_follows(lab: &Lab) -> Verdict {
     lab.keep_much_wal()?;
     lab.use_synchronous_commit()?;
@@ -33,6 +33,9 @@ pub(crate) fn haproxy_follows(lab: &Lab) -> Verdict {
     assert_routes(lab, &proxy, second, &lab.standbys()?)?;
     proxy.wait_until("primary-by-agent", "MAINT", &lab.standbys()?)?;
     client.wait_for_rows(50)?;
+
+    lab.expect(second, &format!("pgbaton restart {second} --in-place --yes && pgbaton health primary"), &[0])?;
+    lab.wait_for_full_strength()?;
 
     lab.power_off(second)?;
     let third = lab.wait_for_another_primary(second)?;
