@@ -68,6 +68,7 @@ done
 # For synchronous commits, add sync=on after pgdata, and set wal_retrieve_retry_interval=500ms and
 # wal_receiver_status_interval=1s in PostgreSQL on every node. It can be added later too. See pgbaton-sync(7).
 # With sync=strict, writes would stop whenever one of the two nodes is away.
+# pcs adds "op reload-agent timeout=120s" from the meta-data; a restart in place has to fit into that.
 pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" ${START_OPTS:+start_opts="$START_OPTS"} \
     op start timeout=60s \
     op stop timeout=60s \
@@ -75,7 +76,6 @@ pcs -f "$cib" resource create pgsql "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" $
     op demote timeout=120s \
     op monitor interval=2s timeout=10s role=Promoted \
     op monitor interval=10s timeout=10s role=Unpromoted \
-    op reload-agent timeout=120s \
     op notify timeout=60s \
     promotable promoted-max=1 notify=true interleave=true
 

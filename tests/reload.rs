@@ -5,13 +5,14 @@
 mod support;
 
 use std::fs;
+use std::process::Command;
 
 use pgbaton::cluster::about;
 use pgbaton::sys::now;
 use pgbaton::types::{About, Pending, Reply};
 use support::agent::Call;
 use support::cluster::Cluster;
-use support::node::{Node, Seen, own};
+use support::node::{Node, Seen, own, run};
 use support::rejoin::primary_and_standby;
 use support::transition::Promotion;
 
@@ -66,6 +67,7 @@ fn settings_are_applied_by_a_reload_by_a_monitor_alone_and_by_a_start() {
     assert_eq!(told.pending, [Pending { name: "max_locks_per_transaction".to_owned(), values: Some((64, 70)) }]);
     assert_eq!((told.overridden, told.refusal), (vec!["max_connections".to_owned()], None));
 
+    assert_eq!(reload(&node, "cluster_name = x").pending, [Pending { name: "cluster_name".to_owned(), values: None }]);
     monitor(&node).parameter("settings", "work_mem = 8MB").run().expect_code(0);
     assert_eq!((node.sql("show work_mem"), about(&node).pending), ("8MB".to_owned(), Vec::new()));
 
@@ -102,27 +104,39 @@ fn a_file_that_a_killed_action_has_written_is_still_read() {
 }
 
 #[test]
-fn a_setting_that_locks_everybody_out_fails_no_monitor_and_can_be_taken_back() {
-    let (node, settings) = (started(), "session_preload_libraries = missing");
+fn settings_are_applied_though_the_agent_cannot_log_in() {
+    let node = started();
     include(&node);
-    reload(&node, settings);
-    assert!(node.connect().is_err());
-    monitor(&node).parameter("settings", settings).run().expect_code(0);
-    reload(&node, "");
-    assert!(node.connect().is_ok());
+    monitor(&node).parameter("pguser", "nobody").parameter("settings", "work_mem = 7MB").run().expect_code(0);
+    assert_eq!(node.sql("show work_mem"), "7MB");
 }
 
 #[test]
-fn a_server_that_does_not_start_with_them_gets_those_of_its_last_start() {
+fn a_server_whose_checkpoint_is_slow_or_that_would_not_start_is_left_running() {
+    let node = started();
+    let is_refused = |age, words| {
+        let outcome = request(&node, monitor(&node).timeout(6000), &aged(age, "restart srv1"));
+        matches!(outcome, (Reply::Refused(why), false) if why.contains(words))
+    };
+    let checkpointer = node.sql("select pid from pg_stat_activity where backend_type = 'checkpointer'");
+    run(Command::new("kill").args(["-STOP", &checkpointer]));
+    assert!(is_refused(1, "checkpoint"));
+    run(Command::new("kill").args(["-CONT", &checkpointer]));
+    node.write("pg_hba.conf", "local all all turst\n");
+    assert!(is_refused(0, "pg_hba.conf, line 1"));
+}
+
+#[test]
+fn a_server_that_does_not_start_with_them_lacks_only_those_that_need_a_restart() {
     let (node, settings) = (Cluster::new().node("srv1"), "shared_preload_libraries = missing; work_mem = 9MB");
     include(&node);
-    node.call("start").parameter("settings", "work_mem = 7MB").run().expect_code(0);
+    node.call("start").parameter("settings", "cluster_name = last").run().expect_code(0);
     reload(&node, "shared_preload_libraries = missing");
     node.call("stop").run().expect_code(0);
     node.call("start").parameter("settings", settings).run().expect_code(0);
+    assert_eq!([node.sql("show cluster_name"), node.sql("show work_mem")], ["last", "9MB"]);
     monitor(&node).parameter("settings", settings).run().expect_code(0);
     assert!(about(&node).refusal.unwrap().contains("missing"));
-    assert_eq!(node.sql("show work_mem"), "7MB");
 }
 
 #[test]
@@ -155,7 +169,11 @@ fn a_size_is_lowered_only_by_way_of_the_primary() {
     assert_eq!(about(&standby).pending[0].values, Some((64, 40)));
 
     assert!(matches!(request(&primary, call(&primary), &aged(0, "restart srv1")), (Reply::Refused(_), false)));
-    assert_eq!(request(&primary, call(&primary), &aged(0, "restart srv1 in-place")), (Reply::Done, true));
+    assert!(!request(&primary, call(&primary).timeout(20_000), &aged(1, "restart srv1 in-place")).1);
+    assert_eq!(
+        request(&primary, call(&primary).timeout(120_000), &aged(0, "restart srv1 in-place")),
+        (Reply::Done, true)
+    );
     assert_eq!((primary.seen(), about(&primary).pending), (Seen::Primary, Vec::new()));
     primary.sql("insert into rows values (1)");
     support::wait_until("the standby has replayed", || standby.sql("select count(*) from rows") == "1");
@@ -182,5 +200,7 @@ fn a_reloaded_primary_is_promoted_again_and_no_other_node_is() {
     let other = Promotion::new(&standby, &["srv1", "srv2"]);
     other.announce(&[&primary, &standby]);
     other.promote().expect_reason("srv1 takes writes");
+    again.announce(&[&primary, &standby]);
+    assert!(attributes.scores().contains("srv1=1001"), "the vote that it has left is held against it");
     assert_eq!((primary.postmaster(), standby.seen()), (server, Seen::Standby));
 }

@@ -5,8 +5,10 @@ use super::steps::change::requests::Requests;
 use super::steps::change::role::SecondPromotion;
 use super::steps::change::settings::Configuration;
 use super::steps::primary::origin::Provenance;
+use super::steps::sync::upkeep::Upkeep;
 use crate::instance::server::observe;
 use crate::ocf::Request;
+use crate::policy::sync::plan::Occasion;
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::types::{ExitCode, Role, State};
 
@@ -18,6 +20,7 @@ pub(super) struct Reload<'a> {
     promotion: SecondPromotion<'a>,
     provenance: Provenance<'a>,
     requests: Requests<'a>,
+    sync: Upkeep<'a>,
 }
 
 impl<'a> Reload<'a> {
@@ -29,6 +32,7 @@ impl<'a> Reload<'a> {
             promotion: SecondPromotion::new(context),
             provenance: Provenance::new(context),
             requests: Requests::new(context),
+            sync: Upkeep::new(context),
         }
     }
 
@@ -50,6 +54,8 @@ impl<'a> Reload<'a> {
             self.provenance.settle_origin_and_warn(session);
         }
         if self.promotion.is_primary() {
+            // The monitor waits for the standbys' votes, and commits may be waiting for one that hangs.
+            self.sync.on_notification(Occasion::Notification);
             self.promotion.ask();
         }
         Ok(ExitCode::Success)

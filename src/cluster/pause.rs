@@ -52,12 +52,17 @@ pub fn sweep(definition: &Definition, now: Moment, deadline: Deadline) -> Result
     delete(&format!("//meta_attributes[@id='{id}'][rule/date_expression/@end='{}Z']", end.plain()), deadline)
 }
 
-/// Whether a recurring monitor of the resource has a result on that node. Pacemaker removes its result when it cancels it.
+/// Whether a recurring monitor of the resource has a result on that node. Pacemaker removes its result when it cancels it,
+/// but one from before a reload stays.
 #[must_use]
 pub fn is_monitored(cib: &Cib, resource: &str, node: &str) -> bool {
     let states = cib.root.at("status/node_state").into_iter().filter(|state| state.get("uname") == node);
-    let mut results = states.flat_map(|state| state.all("lrm_rsc_op"));
-    results.any(|it| it.get("id").starts_with(&format!("{resource}_monitor_")) && it.get("op-status") != "-1")
+    let results: Vec<_> = states.flat_map(|state| state.all("lrm_rsc_op")).collect();
+    let last_call = |kind: &str| {
+        let of_kind = results.iter().filter(|it| it.get("id").starts_with(&format!("{resource}_{kind}")));
+        of_kind.filter_map(|it| it.get("call-id").parse::<u64>().ok()).max()
+    };
+    last_call("monitor_") > last_call("last_0")
 }
 
 fn is_clone(element: &Element, definition: &Definition) -> bool {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cluster, ClusterError, attributes, cib, complete};
-use crate::sys::{Deadline, Running};
+use super::{Cluster, ClusterError, attributes, bounded, cib, complete};
+use crate::sys::{Deadline, Program, Running};
 use crate::types::NodeName;
 
 /// Shows in a few words what this node's instance is doing, as the public attribute `<resource>-state`. `None` removes
@@ -33,6 +33,15 @@ pub fn begin_showing(cluster: &Cluster, words: Option<&str>) -> Result<Running, 
 
 pub(super) fn state_name(cluster: &Cluster) -> String {
     format!("{}-state", cluster.resource)
+}
+
+/// Makes Pacemaker forget what it knows about that node's instance, and probe it.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn refresh(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
+    let arguments = ["--refresh", "--resource", &cluster.resource, "--node", node.as_str()];
+    Ok(Program::new("crm_resource").args(arguments).run(bounded(deadline)).map(drop)?)
 }
 
 /// Removes that node's monitor results 190 and 191 from the failed actions in `crm_mon`. Unlike `crm_resource

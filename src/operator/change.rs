@@ -17,10 +17,11 @@ use crate::types::{About, NodeName, Order, Reply, Role, Task, span};
 
 /// How long Pacemaker gets to finish what it is doing to the resource.
 const SETTLING: Duration = Duration::from_secs(30);
+const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
 
 /// Asks until there is an answer, or the time is up. A look that fails is tried again.
 pub(super) fn wait_for(time: Duration, is_so: &mut dyn FnMut() -> Result<bool, Error>) -> bool {
-    let (deadline, mut pace) = (Deadline::after(time), Pace::up_to(Duration::from_millis(400)));
+    let (deadline, mut pace) = (Deadline::after(time), Pace::up_to(BETWEEN_LOOKS));
     while is_so() != Ok(true) {
         if !pace.step(deadline) {
             return false;
@@ -36,25 +37,20 @@ pub(super) fn abouts(context: &Context) -> Result<BTreeMap<NodeName, About>, Err
 
 /// The resource once Pacemaker has nothing more to do to it. A change during a start would restart that instance.
 pub(super) fn settled(context: &Context) -> Result<Context, Error> {
-    let look = || {
+    let (deadline, mut pace) = (Deadline::after(SETTLING), Pace::up_to(BETWEEN_LOOKS));
+    loop {
         let fresh = Context::to_change(&context.options)?;
         let (cib, resource) = (&fresh.snapshot.cib, &fresh.definition.resource);
         let is_due = |step: &Planned| step.resource == *resource && !step.is_blocked;
-        if parameter::has_pending_action(cib, resource) || fresh.plan_of(cib)?.iter().any(is_due) {
-            return Err(Exit::Refused
-                .because(format!("Pacemaker is busy with {resource}; try again after crm_resource --wait")));
+        let is_busy = parameter::has_pending_action(cib, resource) || fresh.plan_of(cib)?.iter().any(is_due);
+        if !is_busy {
+            return Ok(fresh);
         }
-        Ok(fresh)
-    };
-    let mut found = look();
-    wait_for(SETTLING, &mut || {
-        let is_busy = found.as_ref().is_err_and(|error| error.exit == Exit::Refused);
-        if is_busy {
-            found = look();
+        if !pace.step(deadline) {
+            let why = format!("Pacemaker is busy with {resource}; try again after crm_resource --wait");
+            return Err(Exit::Refused.because(why));
         }
-        Ok(!is_busy)
-    });
-    found
+    }
 }
 
 /// Refuses a change to which Pacemaker would answer with anything but reloads, or which would not reach a node. `only`

@@ -11,7 +11,7 @@ use super::options::{Options, duration};
 use super::output::{Tone, confirm, object};
 use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::overview::facts::Overview;
-use crate::types::{About, Gather, NodeName, Role, Task, listed, span};
+use crate::types::{About, Gather, NodeName, Role, Score, Task, listed, span};
 
 /// A standby's monitor, which tells what is still pending, has run within this time.
 const REPORTED: Duration = Duration::from_secs(15);
@@ -44,12 +44,14 @@ type Step = (NodeName, Manner);
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let context = change::settled(&Context::to_change(options)?)?;
-    let steps = plan(&context, arguments)?;
+    let before = look(&context)?;
+    let steps = plan(&context, &before, arguments)?;
     show(&context, &steps);
     if !arguments.dry_run && !steps.is_empty() {
         confirm(arguments.yes, "Each restart ends the connections to that server.", "yes")?;
         for (done, step) in steps.iter().enumerate() {
-            take(&context, step, arguments.wait).map_err(|error| stopped(&context, arguments, error, &steps, done))?;
+            take(&context, &before, step, arguments.wait)
+                .map_err(|error| stopped(&context, arguments, error, &steps, done))?;
         }
     }
     let left = if arguments.dry_run { Vec::new() } else { still_pending(&context, arguments, !steps.is_empty()) };
@@ -74,9 +76,9 @@ fn look(context: &Context) -> Result<Overview, Error> {
     context.again()?.overview(context.options.deadline(5))
 }
 
-fn plan(context: &Context, arguments: &Arguments) -> Result<Vec<Step>, Error> {
-    let (overview, abouts, nothing) = (look(context)?, change::abouts(context)?, About::default());
-    arguments.nodes.iter().try_for_each(|name| named(&overview, name).map(drop))?;
+fn plan(context: &Context, overview: &Overview, arguments: &Arguments) -> Result<Vec<Step>, Error> {
+    let (abouts, nothing) = (change::abouts(context)?, About::default());
+    arguments.nodes.iter().try_for_each(|name| named(overview, name).map(drop))?;
     let (mut primary, mut standbys) = (None, Vec::new());
     for member in &overview.status.members {
         let node = &member.name;
@@ -118,39 +120,48 @@ fn show(context: &Context, steps: &[Step]) {
     }
 }
 
-fn take(context: &Context, (node, manner): &Step, wait: Duration) -> Result<(), Error> {
+fn take(context: &Context, before: &Overview, (node, manner): &Step, wait: Duration) -> Result<(), Error> {
+    look_as(context, before)?;
     if *manner == Manner::StandbyAfterPrimary {
-        await_replay(context, node, wait)?;
+        await_return(context, before, node, wait)?;
     }
     context.out.step(&format!("restarting {node} {}", how(*manner)));
     match manner {
         Manner::Standby | Manner::StandbyAfterPrimary => {
             change::order(context, node, Task::Restart, wait)?;
-            await_replay(context, node, wait)?;
+            await_return(context, before, node, wait)?;
         }
         Manner::InPlace => change::order(context, node, Task::RestartInPlace, wait)?,
-        Manner::Switchover if look(context)?.primary().is_none_or(|primary| primary.name != *node) => {
-            return Err(Exit::Refused.because(format!("{node} is not the primary any more")));
-        }
         Manner::Switchover => drop(super::switchover::carry_out(&change::settled(context)?, None, "restart", wait)?),
     }
     context.out.step(&format!("{node} is back"));
     Ok(())
 }
 
-/// Waits until a standby streams and has replayed what the primary has now. A delayed one only has to receive it.
-fn await_replay(context: &Context, node: &NodeName, wait: Duration) -> Result<(), Error> {
-    let first = look(context)?;
-    let Some(primary) = first.primary() else { return Ok(()) };
-    let end = first.server(&primary.name).map(|server| server.position.end);
+/// A new look, unless the primary is not the one that the plan was made for.
+fn look_as(context: &Context, before: &Overview) -> Result<Overview, Error> {
+    let now = look(context)?;
+    let is_same = now.leader().map(|it| &it.name) == before.leader().map(|it| &it.name);
+    is_same.then_some(now).ok_or_else(|| Exit::Refused.because("the primary has changed or failed meanwhile"))
+}
+
+/// Waits until a standby streams, has replayed what the primary has now, and counts as it did before. A delayed one only
+/// has to receive that WAL.
+fn await_return(context: &Context, before: &Overview, node: &NodeName, wait: Duration) -> Result<(), Error> {
+    let Some(primary) = before.leader().map(|primary| &primary.name) else { return Ok(()) };
+    let first = look_as(context, before).map_err(|error| Exit::Attention.because(error.message))?;
+    let end = first.server(primary).map(|server| server.position.end);
+    let holds_commits = |view: &Overview| view.durable.claim.claim().is_some_and(|claim| claim.nodes.contains(node));
+    let is_eligible = |view: &Overview| {
+        view.status.member(node.as_str()).and_then(|it| it.score).is_some_and(Score::allows_promotion)
+    };
     let has_returned = change::wait_for(wait, &mut || {
-        let overview = look(context)?;
-        let reached =
-            overview.server(node).map(|it| it.replayed.filter(|_| it.delay.is_none()).unwrap_or(it.position.end));
-        Ok(overview.streams(named(&overview, node.as_str())?) && (reached.is_none() || reached >= end))
+        let now = look(context)?;
+        let reached = now.server(node).map(|it| it.replayed.filter(|_| it.delay.is_none()).unwrap_or(it.position.end));
+        let counts = (holds_commits(&now) || !holds_commits(before)) && (is_eligible(&now) || !is_eligible(before));
+        Ok(counts && now.streams(named(&now, node.as_str())?) && (reached.is_none() || reached >= end))
     });
-    let late =
-        || Exit::UnderWay.because(format!("{node} has not caught up with {} within {}", primary.name, span(wait)));
+    let late = || Exit::UnderWay.because(format!("{node} has not caught up with {primary} within {}", span(wait)));
     has_returned.then_some(()).ok_or_else(late)
 }
 

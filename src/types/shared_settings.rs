@@ -10,7 +10,15 @@ use super::text::{excerpt, stable_hash};
 const LONGEST: usize = 8192;
 
 /// The names that may not be set, by reason. A `*` stands for any beginning or end.
-const REFUSED: [(&str, &str); 3] = [
+const REFUSED: [(&str, &str); 5] = [
+    (
+        "would lock the clients out of all nodes at once if it were mistyped",
+        "session_preload_libraries local_preload_libraries",
+    ),
+    (
+        "must stay on for failovers and rewinds to be safe",
+        "fsync full_page_writes update_process_title allow_alter_system",
+    ),
     (
         "names a path or an address of one node",
         "*_file *_directory *_keyfile *_dir include* port listen_addresses unix_socket_*",
@@ -48,7 +56,7 @@ impl SharedSettings {
             return Err(malformed());
         }
         if let Some(why) = objection(&name, &value) {
-            return Err(format!("{name} {why}; set it in each node's own configuration"));
+            return Err(format!("{name} {why}; it is left to each node's own configuration"));
         }
         self.0.insert(name, value);
         Ok(())
@@ -67,6 +75,13 @@ impl SharedSettings {
             Err(_) => format!("{name} = '{}'", value.replace('\'', "''")),
         };
         self.0.iter().map(assignment).collect()
+    }
+
+    /// Whether they let a commit be acknowledged before a synchronous standby has flushed it.
+    #[must_use]
+    pub fn weaken_commits(&self) -> bool {
+        let is_safe = |value: &String| ["on", "remote_apply"].iter().any(|safe| value.eq_ignore_ascii_case(safe));
+        !self.0.get("synchronous_commit").is_none_or(is_safe)
     }
 
     /// The same for equal settings, however they were written.
@@ -110,7 +125,8 @@ fn unquoted(value: &str) -> Option<String> {
 }
 
 fn objection(name: &str, value: &str) -> Option<&'static str> {
-    if matches!((name, value.to_ascii_lowercase().as_str()), ("wal_level", "minimal") | ("max_wal_senders", "0")) {
+    let has_senders = name != "max_wal_senders" || value.parse::<u32>().is_ok_and(|senders| senders >= 2);
+    if !has_senders || name == "wal_level" && value.eq_ignore_ascii_case("minimal") {
         return Some("would end replication with this value");
     }
     let matches = |pattern: &str| match pattern.split_once('*') {
@@ -143,7 +159,18 @@ mod tests {
     #[test]
     fn what_is_local_or_secret_is_refused() {
         let is_allowed = |name: &str| format!("{name} = minimal").parse::<SharedSettings>().is_ok();
-        for name in ["PORT", "hba_file", "include", "primary_conninfo", "hot_standby", "x.password", "wal_level"] {
+        for name in [
+            "PORT",
+            "hba_file",
+            "include",
+            "primary_conninfo",
+            "hot_standby",
+            "x.password",
+            "wal_level",
+            "fsync",
+            "max_wal_senders",
+            "session_preload_libraries",
+        ] {
             assert!(!is_allowed(name), "{name}");
         }
         for name in ["hot_standby_feedback", "password_encryption", "temp_file_limit", "search_path"] {

@@ -25,7 +25,7 @@ pub enum SettingsError {
     #[error("cannot read setting {name}: {cause}")]
     Read {
         /// The setting.
-        name: &'static str,
+        name: String,
         /// What `postgres -C` said.
         cause: ProgramError,
     },
@@ -36,7 +36,7 @@ pub enum SettingsError {
 ///
 /// # Errors
 /// When one of the settings cannot be read.
-pub fn read(instance: &Instance, names: &[&'static str], deadline: Deadline) -> Result<Settings, SettingsError> {
+pub fn read(instance: &Instance, names: &[&str], deadline: Deadline) -> Result<Settings, SettingsError> {
     read_in(instance, &instance.parameters.pgdata, &[], names, deadline)
 }
 
@@ -63,7 +63,7 @@ pub fn hba_file(instance: &Instance, deadline: Deadline) -> Option<(PathBuf, Str
 pub(in crate::instance) fn read_for(
     instance: &Instance,
     data: &Path,
-    names: &[&'static str],
+    names: &[&str],
     deadline: Deadline,
 ) -> Result<Settings, SettingsError> {
     let is_apart = instance.parameters.pgdata != instance.data_directory();
@@ -89,17 +89,20 @@ fn read_in(
     instance: &Instance,
     pgdata: &Path,
     besides: &[&str],
-    names: &[&'static str],
+    names: &[&str],
     deadline: Deadline,
 ) -> Result<Settings, SettingsError> {
-    let ask = |name: &'static str| -> Result<(&'static str, Running), SettingsError> {
+    let ask = |name: &str| -> Result<(String, Running), SettingsError> {
         let program = question(instance, pgdata, name)?.args(besides);
-        program.spawn().map(|running| (name, running)).map_err(|cause| SettingsError::Read { name, cause })
+        program
+            .spawn()
+            .map(|running| (name.to_owned(), running))
+            .map_err(|cause| SettingsError::Read { name: name.to_owned(), cause })
     };
     let asked: Vec<_> = names.iter().map(|name| ask(name)).collect::<Result<_, _>>()?;
     let answers = asked.into_iter().map(|(name, running)| {
-        let value = running.finish(deadline).map_err(|cause| SettingsError::Read { name, cause })?;
-        Ok((name.to_owned(), value.trim_end_matches('\n').to_owned()))
+        let value = running.finish(deadline).map_err(|cause| SettingsError::Read { name: name.clone(), cause })?;
+        Ok((name, value.trim_end_matches('\n').to_owned()))
     });
     answers.collect::<Result<Vec<_>, SettingsError>>().map(|pairs| pairs.into_iter().into_map())
 }

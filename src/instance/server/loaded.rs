@@ -32,6 +32,15 @@ pub fn settings(session: &Session, shared: &SharedSettings, deadline: Deadline) 
     Ok(session.query(&sql, deadline)?.iter().filter_map(loaded).collect())
 }
 
+/// The number of a wrong line in `pg_hba.conf` with the reason, if the role may see it. A reload passes over such a file,
+/// but a start fails.
+#[must_use]
+pub fn mistake_in_hba(session: &Session, deadline: Deadline) -> Option<String> {
+    // The view also has warnings, for lines that were understood.
+    let sql = "select line_number || ': ' || error from pg_hba_file_rules where error is not null and type is null";
+    session.value(sql, deadline).ok()?
+}
+
 fn loaded(row: &Row) -> Option<Loaded> {
     let origin = match (row.text("source")?, row.text("sourcefile")) {
         ("command line", _) => Origin::CommandLine,

@@ -12,7 +12,7 @@ use crate::operator::error::{Error, Exit, Outcome};
 use crate::operator::output::{Tone, confirm};
 use crate::policy::change::effect::Effect;
 use crate::survey::overview;
-use crate::types::SharedSettings;
+use crate::types::{SharedSettings, SyncMode};
 
 /// A node that gets no `reload-agent` answers with its next monitor.
 const ANSWERS: Duration = Duration::from_secs(45);
@@ -23,6 +23,11 @@ pub(super) fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool
     if before.as_ref() == Ok(wanted) {
         context.out.say("These settings are stored already.");
         return Ok(show::nodes(context, wanted, &show::effects(context, wanted)?));
+    }
+    if wanted.weaken_commits() && context.definition.parameters().sync() != Ok(SyncMode::Off) {
+        return Err(Exit::Refused.because(
+            "with this synchronous_commit a failover could lose commits despite sync; use on or remote_apply",
+        ));
     }
     check_here(context, wanted)?;
     plan(context, &old, &new)?;

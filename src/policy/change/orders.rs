@@ -8,6 +8,8 @@
 //! 4. It is obeyed only within a minute of its time. Clocks may differ, so the reply to an untimely order has this node's
 //!    clock. A command that still waits then gives the order again, with that time.
 
+use std::time::Duration;
+
 use crate::types::{Order, Reply, Role, State};
 
 /// For how many seconds an order is valid.
@@ -40,16 +42,20 @@ pub fn verdict(order: &Order, noted: Option<&[u64]>, is_steady: bool, now: u64) 
     }
 }
 
-/// Why a server in this state is not restarted in this role.
+/// With less time, a busy primary's shutdown would end as a crash.
+const IN_PLACE: Duration = Duration::from_secs(60);
+
+/// Why a server in this state is not restarted in this role. `time` is the timeout of `reload-agent`; zero in a monitor.
 #[must_use]
-pub fn objection_to_restart(wanted: Role, state: &State, is_monitor: bool) -> Option<String> {
+pub fn objection_to_restart(wanted: Role, state: &State, time: Duration) -> Option<String> {
     match state {
         State::Running(role) | State::Restricted { role, .. } if *role != wanted => {
             Some(format!("the server is a {role} now, and the request was for a {wanted}"))
         }
-        State::Running(Role::Primary) if is_monitor => Some(
-            "a monitor has too little time to restart a primary; it needs reload-agent, and Pacemaker 2.1".to_owned(),
-        ),
+        State::Running(Role::Primary) if time < IN_PLACE => Some(format!(
+            "a restart in place needs the operation reload-agent with a timeout of at least {} s; see pgbaton-settings(7)",
+            IN_PLACE.as_secs()
+        )),
         State::Restricted { role: Role::Primary, why } => Some(format!("the primary refuses the agent: {why}")),
         State::Running(_) | State::Restricted { .. } => None,
         _ => Some("the server does not accept connections; wait until it does".to_owned()),

@@ -2,7 +2,8 @@
 //!
 //! PostgreSQL's `pending_restart` misleads for a setting on the command line. It is true after a reload if a file has
 //! another value, though `start_opts` will win again. It is false after a start with the primary's higher value
-//! ([`crate::policy::lifecycle::raised`]), though the configured one is not in effect.
+//! ([`crate::policy::lifecycle::raised`]), though the configured one is not in effect. It also stays true for a
+//! setting that was added and removed again. So the configured value decides.
 
 use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::settings::Settings;
@@ -35,18 +36,23 @@ pub enum Origin {
 impl Loaded {
     /// Whether its configured value is needed, which takes a program to read.
     #[must_use]
-    pub fn is_size_in_doubt(&self) -> bool {
-        SIZES.contains(&self.name.as_str()) && (self.is_pending || self.origin == Origin::CommandLine)
+    pub fn is_in_doubt(&self) -> bool {
+        if self.origin == Origin::CommandLine { self.is_size() } else { self.is_pending }
+    }
+
+    fn is_size(&self) -> bool {
+        SIZES.contains(&self.name.as_str())
     }
 
     fn pending(&self, configured: &Settings) -> Option<Pending> {
-        let values = self.value.parse().ok().zip(configured.get(&self.name).and_then(|value| value.parse().ok()));
-        let by_server = self.is_pending && self.origin != Origin::CommandLine;
-        values.map_or(by_server, |(running, next)| running != next).then(|| Pending { name: self.name.clone(), values })
+        let next = configured.get(&self.name);
+        let values = self.value.parse().ok().zip(next.and_then(|next| next.parse().ok())).filter(|_| self.is_size());
+        let differs = next.map_or(self.is_pending, |next| *next != self.value);
+        (self.is_in_doubt() && differs).then(|| Pending { name: self.name.clone(), values })
     }
 }
 
-/// Completes what a node tells. `configured` has the values of the [`SIZES`] for the next start, if any is in doubt.
+/// Completes what a node tells. `configured` has the next start's values of the settings in doubt.
 #[must_use]
 pub fn described(about: About, loaded: &[Loaded], configured: &Settings, shared: &SharedSettings) -> About {
     let value = |name: &str| loaded.iter().find(|it| it.name == name)?.value.split(' ').next();
@@ -72,7 +78,8 @@ mod tests {
     #[test]
     fn only_what_a_restart_would_change_is_pending() {
         for (name, origin, is_pending, configured, expected) in [
-            ("shared_buffers", Elsewhere, true, "", (1, 0)),
+            ("shared_buffers", SharedOrUnknown, true, "200", (0, 0)),
+            ("shared_buffers", Elsewhere, true, "100", (1, 0)),
             ("shared_buffers", Elsewhere, false, "", (0, 1)),
             ("shared_buffers", SharedOrUnknown, false, "", (0, 0)),
             ("shared_buffers", CommandLine, true, "", (0, 1)),

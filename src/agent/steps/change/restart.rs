@@ -12,7 +12,7 @@ use crate::agent::steps::server::shutdown::Shutdown;
 use crate::instance::files::{settings, signal_file};
 use crate::instance::process::{launch, progress, stale_pid};
 use crate::instance::server::error::SqlError;
-use crate::instance::server::{connect, observe, standbys};
+use crate::instance::server::{connect, loaded, observe, standbys};
 use crate::instance::{Instance, Session};
 use crate::ocf::Request;
 use crate::policy::change::orders::objection_to_restart;
@@ -57,7 +57,12 @@ impl<'a> Restart<'a> {
         }
         let restarted = match role {
             Role::Standby => self.shutdown.stop_for_restart().and_then(|()| self.launch.become_standby(Check::Nothing)),
-            Role::Primary => self.restart_primary(found.session),
+            Role::Primary => {
+                let restarted = self.restart_primary(found.session);
+                // Also one that is still starting.
+                self.notes.change(|notes| notes.promoted_server = progress::postmaster_identity(self.instance));
+                restarted
+            }
         };
         if let Err(failure) = restarted {
             return Reply::Failed(failure.to_string());
@@ -68,21 +73,33 @@ impl<'a> Restart<'a> {
 
     /// All that can be done while the server still serves.
     fn prepare(&self, role: Role, state: &State, session: Option<&Session>) -> Result<(), String> {
-        objection_to_restart(role, state, self.request.meta.interval_ms > 0).map_or(Ok(()), Err)?;
+        let time = if self.request.meta.interval_ms > 0 { Duration::ZERO } else { self.request.meta.timeout };
+        objection_to_restart(role, state, time).map_or(Ok(()), Err)?;
         let readable = settings::read(self.instance, &["port"], self.deadline.at_most(ONE_LOOK));
         readable.map_err(|error| format!("the server would not start again: {error}"))?;
-        let Some(session) = session.filter(|_| role == Role::Primary) else { return Ok(()) };
+        let Some(session) = session else { return Ok(()) };
+        if let Some(mistake) = loaded::mistake_in_hba(session, self.deadline.at_most(ONE_LOOK)) {
+            return Err(format!("the server would not start again: pg_hba.conf, line {mistake}"));
+        }
+        if role == Role::Primary {
+            self.check_primary(session)?;
+        }
+        // Otherwise the shutdown would have this to write, and be cut short. It goes on after a refusal.
+        let patience = self.deadline.at_most(self.deadline.remaining() / 3);
+        match connect::connect(self.instance, self.deadline).and_then(|session| session.checkpoint(patience)) {
+            Ok(()) | Err(SqlError::Refused(_)) => Ok(()),
+            Err(error) => Err(format!("its checkpoint has not ended yet: {error}; try again")),
+        }
+    }
+
+    fn check_primary(&self, session: &Session) -> Result<(), String> {
         if self.provenance.settle_origin(session, self.deadline).map_err(|e| e.to_string())? == Origin::ByHand {
             return Err(self.provenance.by_hand_in_words());
         }
         if signal_file::has_standby_signal(self.instance) || signal_file::has_recovery_signal(self.instance) {
             return Err("the primary's data directory has a standby.signal or recovery.signal; remove it".to_owned());
         }
-        let patience = self.deadline.at_most(self.deadline.remaining() / 2);
-        match connect::connect(self.instance, self.deadline).and_then(|session| session.checkpoint(patience)) {
-            Ok(()) | Err(SqlError::Refused(_)) => Ok(()),
-            Err(error) => Err(format!("no checkpoint: {error}; try again, or raise the timeout of reload-agent")),
-        }
+        Ok(())
     }
 
     /// The only start as a primary. Pacemaker promotes nobody while this action runs, unless it has fenced this node. If
@@ -99,7 +116,6 @@ impl<'a> Restart<'a> {
             return Err(Failure::generic(format!("the server exited during startup: {words}")));
         }
         self.configuration.note_started();
-        self.notes.change(|notes| notes.promoted_server = progress::postmaster_identity(self.instance));
         Ok(())
     }
 

@@ -8,8 +8,8 @@
 //! The next one finds no promoted instance, and promotes the one with the best score: this one. That changes nothing in
 //! the server, and is recorded like any promotion.
 //!
-//! The standbys vote as always, since they cannot be sure that the candidate still runs. The primary does not, so the
-//! votes are never complete and nobody corrects a score. If another node is the candidate, the primary's vote refuses it.
+//! The standbys vote as always, since they cannot be sure that the candidate still runs. The primary does not, and
+//! nobody judges it or corrects a score. If another node is the candidate, the primary's vote refuses it.
 
 use crate::agent::context::Context;
 use crate::agent::notes::Notebook;

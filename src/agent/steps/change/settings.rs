@@ -8,8 +8,7 @@ use crate::instance::process::processes;
 use crate::instance::server::{connect, loaded};
 use crate::instance::{Instance, Session};
 use crate::parameters::Parameters;
-use crate::policy::change::pending::{Loaded, described};
-use crate::policy::lifecycle::raised::SIZES;
+use crate::policy::change::pending::described;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
 use crate::types::{About, SharedSettings, Timeline};
@@ -54,7 +53,7 @@ impl<'a> Configuration<'a> {
     /// Before a launch. Settings that failed the last one get another chance: what they lacked may be there now.
     pub(crate) fn prepare_launch(&self) {
         self.notes.change(|notes| (notes.unstartable, notes.settings_loaded_at) = (None, None));
-        if let Err(why) = self.parameters.settings.parse().and_then(|wanted| self.install(&wanted, self.time())) {
+        if let Err(why) = self.install() {
             log::warn!("the parameter settings is not applied: {why}");
         }
     }
@@ -64,43 +63,46 @@ impl<'a> Configuration<'a> {
         if !shared_settings::fall_back(self.instance, self.time()) {
             return false;
         }
-        let why = format!("the server did not start with these settings, and has those of its last start: {words}");
+        let why = format!("the server did not start with these settings, and lacks those that need a restart: {words}");
         log::warn!("parameter settings: {why}");
         let digest = self.parameters.settings.parse().as_ref().map_or(0, SharedSettings::digest);
         self.notes.change(|notes| notes.unstartable = Some((digest, why)));
         true
     }
 
-    /// After a launch that has succeeded.
+    /// After a launch that has succeeded. A fallback must cost only the settings that need a restart: durability or the
+    /// archive may depend on the others.
     pub(crate) fn note_started(&self) {
         shared_settings::note_started(self.instance, self.time());
+        if self.notes.load().unstartable.is_some() && self.install() == Ok(true) {
+            processes::reload(self.instance);
+        }
     }
 
     fn time(&self) -> Deadline {
         self.deadline.at_most(2 * ONE_LOOK)
     }
 
-    fn install(&self, wanted: &SharedSettings, deadline: Deadline) -> Result<bool, String> {
-        match self.notes.load().unstartable {
-            Some((digest, why)) if digest == wanted.digest() => Err(why),
-            _ => shared_settings::install(self.instance, wanted, deadline),
-        }
+    fn install(&self) -> Result<bool, String> {
+        shared_settings::install(self.instance, &self.parameters.settings.parse()?, self.time())
     }
 
     fn apply_and_describe(&self, before: About, session: Option<&Session>, deadline: Deadline) -> About {
         let wanted = self.parameters.settings.parse::<SharedSettings>();
         let applied = wanted.clone().and_then(|wanted| self.apply(&wanted, session, deadline));
-        let refusal = applied.as_ref().err().cloned();
+        let digest = wanted.as_ref().ok().map(SharedSettings::digest);
+        let unstartable = self.notes.load().unstartable.filter(|(failed, _)| Some(*failed) == digest);
+        let refusal = applied.as_ref().err().cloned().or(unstartable.map(|(_, why)| why));
         if let Some(why) = refusal.as_ref().filter(|_| self.notes.load().settings_refused != refusal) {
             log::warn!("the parameter settings is not applied: {why}");
         }
         self.notes.change(|notes| notes.settings_refused.clone_from(&refusal));
-        let about = About { settings: wanted.as_ref().ok().map(SharedSettings::digest), refusal, ..before };
+        let about = About { settings: digest, refusal, ..before };
         let shared = wanted.ok().filter(|_| applied.is_ok()).unwrap_or_default();
         let session = applied.as_ref().ok().and_then(Option::as_ref).or(session);
         let Some(Ok(found)) = session.map(|session| loaded::settings(session, &shared, deadline)) else { return about };
-        let in_doubt: &[_] = if found.iter().any(Loaded::is_size_in_doubt) { &SIZES } else { &[] };
-        described(about, &found, &settings::read(self.instance, in_doubt, deadline).unwrap_or_default(), &shared)
+        let in_doubt: Vec<_> = found.iter().filter(|it| it.is_in_doubt()).map(|it| it.name.as_str()).collect();
+        described(about, &found, &settings::read(self.instance, &in_doubt, deadline).unwrap_or_default(), &shared)
     }
 
     /// Returns a new session if the server was made to read its files. The postmaster does that before it accepts one.
@@ -112,7 +114,7 @@ impl<'a> Configuration<'a> {
     ) -> Result<Option<Session>, String> {
         let expected = (!wanted.values().is_empty()).then(|| wanted.digest());
         let is_behind = |session: &Session| loaded::digest(session, deadline).is_ok_and(|read| read != expected);
-        if !self.install(wanted, deadline)? {
+        if !shared_settings::install(self.instance, wanted, deadline)? {
             if !session.is_some_and(is_behind) {
                 return Ok(None);
             }

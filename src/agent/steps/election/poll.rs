@@ -11,7 +11,7 @@ use super::unmonitored::Unmonitored;
 use super::voter::Voter;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
-use crate::cluster::{Cluster, scores};
+use crate::cluster::{Cluster, scores, state};
 use crate::ocf::Request;
 use crate::parameters::Parameters;
 use crate::policy::election::ballots::is_complete;
@@ -30,6 +30,7 @@ use crate::policy::election::words::verdict_in_words;
 use crate::survey::election::Count;
 use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
+use crate::survey::primary::Primaries;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Failure, NodeName, Score, Vote};
 
@@ -88,11 +89,18 @@ impl<'a> Election<'a> {
         if !is_complete(&own, candidate, &among, &ballots) {
             // The last node to vote would not raise this objection.
             let durable = durable.and_then(Result::ok).unwrap_or_default();
+            if let Some(primary) = self.forgotten_primary(&durable).filter(|_| own == *candidate) {
+                return self.have_probed(primary, candidate);
+            }
             let found = objection_before_votes(&among, &ballots, &durable).filter(|_| own == *candidate);
             return found
                 .map_or(Ok(()), |objection| self.carry_out(&Verdict::Barred { objection }, candidate, &scores));
         }
         let (vote, nothing) = (vote_of(candidate, &ballots), Durable::default());
+        // A primary that is promoted again may still have its vote of an election that it made fail.
+        if vote == Vote::Primary && own != *candidate {
+            return Ok(());
+        }
         let round =
             Round { candidate, vote: &vote, among: &among, ballots: &ballots, durable: &nothing, insists: false };
         // No position on record is ahead of the primary that hands over; `promote` checks anyway.
@@ -112,6 +120,19 @@ impl<'a> Election<'a> {
             verdict = self.judge_and_note_voters(Round { insists: true, ..round })?;
         }
         self.carry_out(&verdict, candidate, &scores)
+    }
+
+    /// A primary whose node went into maintenance between its reload and its second promotion.
+    fn forgotten_primary<'b>(&self, durable: &'b Durable) -> Option<&'b NodeName> {
+        let last = &durable.record.as_ref()?.primary;
+        (durable.in_maintenance.contains(last) && Primaries::new(self.node).is_reloaded(last.as_str())).then_some(last)
+    }
+
+    /// Only a probe runs on that node. Without one, Pacemaker would try to promote the standbys until it gives them up.
+    fn have_probed(&self, primary: &NodeName, candidate: &NodeName) -> Result<(), Failure> {
+        log::warn!("Pacemaker has forgotten that {primary}, which is in maintenance, is the primary; having it probed");
+        self.write_scores(&[(candidate.clone(), Score::NEVER)])?;
+        state::refresh(self.cluster, primary, self.deadline).map_err(Failure::of)
     }
 
     /// The scores by which Pacemaker picked the candidate. They are corrected only after this node has voted.

@@ -76,6 +76,8 @@ pub(crate) struct Scenario {
     example: Option<&'static str>,
     /// Whether its instances have data checksums.
     checksums: bool,
+    /// Whether it sets the clocks of its nodes.
+    clocks: bool,
     /// Whether nothing of other scenarios may be left: a rewind copies all WAL files of its source, used or not, and its duration
     /// tells nothing where others have written much.
     fresh: bool,
@@ -96,6 +98,7 @@ const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
         nodes: None,
         example: None,
         checksums: true,
+        clocks: false,
         fresh: false,
         bare: false,
         upgrades: false,
@@ -189,6 +192,7 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("reload_then_another_dc", operator::reload::then_another_dc),
     long_scenario("reload_overtaken", operator::reload::overtaken),
     long_scenario("reload_overtaken_on_one_node", operator::reload::overtaken_on_one_node),
+    long_scenario("reload_overtaken_for_the_resource", operator::reload::overtaken_for_the_resource),
     long_scenario("reload_takes_effect", operator::reload::takes_effect),
     long_scenario("reload_fails_on_a_standby", operator::reload::fails_on_a_standby),
     scenario("settings_set_and_restart_a_standby", operator::settings::set_and_restart_a_standby),
@@ -313,6 +317,10 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     // Clusters of their own.
     Scenario {
+        clocks: true,
+        ..long_scenario("restart_with_other_clocks", operator::settings::restart_with_other_clocks)
+    },
+    Scenario {
         nodes: Some(names_that_are_prefixes::NODES),
         long: true,
         ..scenario("names_that_are_prefixes", names_that_are_prefixes::names_that_are_prefixes)
@@ -436,6 +444,7 @@ fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<
         example.clone_into(&mut wish.example);
     }
     wish.checksums = scenario.checksums;
+    wish.clocks = scenario.clocks;
     let upgrade = match (scenario.upgrades, released) {
         (true, Some(released)) => wish.install.replace(released.to_owned()),
         (true, None) => return unexpected("it needs --released DIR, which `make lab-scenarios` builds and passes"),

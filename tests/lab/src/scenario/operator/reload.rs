@@ -45,8 +45,8 @@ fn undisturbed(lab: &Lab, story: &dyn Fn(&str) -> Verdict) -> Verdict {
 
 /// Sets the switch, sees that Pacemaker still knows the primary, and removes it.
 fn maintenance(lab: &Lab, primary: &str, on: &str, off: &str) -> Verdict {
-    lab.expect(primary, &format!("{on} >&2 && crm_resource --wait"), &[0])?;
-    let known = lab.wait_until_idle().and_then(|()| lab.assert_primary(primary));
+    let begun = lab.expect(primary, &format!("{on} >&2 && crm_resource --wait"), &[0]);
+    let known = begun.and_then(|_| lab.wait_until_idle()).and_then(|()| lab.assert_primary(primary));
     lab.expect(primary, &format!("{off} >&2 && crm_resource --wait"), &[0])?;
     known
 }
@@ -99,20 +99,42 @@ fn before_reloads(lab: &Lab, node: &str, line: &str, story: &dyn Fn() -> Verdict
 }
 
 /// Maintenance begins before the second promotion, and ends.
-fn overtake(lab: &Lab, primary: &str, attribute: &str) -> Verdict {
+fn overtake(lab: &Lab, primary: &str, attribute: &str, meanwhile: &dyn Fn() -> Verdict) -> Verdict {
     let forgotten = before_reloads(lab, primary, &format!("{attribute} --update true"), &|| {
         lab.change_parameter("pgsql", "keep_aside", "4")?;
-        lab.wait_until("a forgotten role", LIMIT, |state| state.promoted.is_empty())?;
+        meanwhile()?;
         lab.wait_until_idle()
     });
     lab.expect(primary, &format!("{attribute} --delete >&2 && crm_resource --wait"), &[0])?;
     forgotten
 }
 
-/// Pacemaker then tries to promote the standbys, and stops the address.
+/// Pacemaker then stops the address, until somebody does what pgbaton-settings(7) says.
+pub(crate) fn overtaken_for_the_resource(lab: &Lab) -> Verdict {
+    let (primary, meta) = (lab.primary()?, "crm_resource --resource pgsql-clone --meta");
+    restarts(lab, &[], &|| {
+        let cured = before_reloads(lab, &primary, &format!("{meta} -p maintenance -v true"), &|| {
+            lab.change_parameter("pgsql", "keep_aside", "4")?;
+            lab.wait_until("a stopped address", LIMIT, |state| state.address.is_none())?;
+            lab.expect(&primary, &format!("crm_resource --refresh -r pgsql -N {primary}"), &[0])?;
+            lab.wait_until("the address", LIMIT, |state| state.address.as_ref() == Some(&primary)).map(drop)
+        });
+        lab.expect(&primary, &format!("{meta} -d maintenance >&2"), &[0]).and(cured)
+    })?;
+    lab.assert_primary(&primary)?;
+    lab.assert_no_failures()
+}
+
+/// Pacemaker then picks a standby, which has the primary probed.
 pub(crate) fn overtaken_on_one_node(lab: &Lab) -> Verdict {
-    let primary = lab.primary()?;
-    restarts(lab, &[], &|| overtake(lab, &primary, &format!("crm_attribute --node {primary} --name maintenance")))?;
+    let (primary, mark) = (lab.primary()?, lab.mark_logs()?);
+    let remembered = || {
+        lab.wait_until_logged(&mark, "having it probed")?;
+        lab.wait_for_primary_on(&primary).map(drop)
+    };
+    restarts(lab, &[], &|| {
+        overtake(lab, &primary, &format!("crm_attribute --node {primary} --name maintenance"), &remembered)
+    })?;
     lab.assert_primary(&primary)?;
     lab.assert_no_failures()
 }
@@ -120,11 +142,18 @@ pub(crate) fn overtaken_on_one_node(lab: &Lab) -> Verdict {
 /// By maintenance of the whole cluster. Then changes follow each other without a pause.
 pub(crate) fn overtaken(lab: &Lab) -> Verdict {
     undisturbed(lab, &|primary| {
-        overtake(lab, primary, CLUSTER)?;
+        let forgotten = || lab.wait_until("a forgotten role", LIMIT, |state| state.promoted.is_empty()).map(drop);
+        overtake(lab, primary, CLUSTER, &forgotten)?;
         let changes =
             "for n in $(seq 5 24); do crm_resource -r pgsql -p keep_aside -v $n >/dev/null; sleep 0.$((n % 10)); done";
         lab.expect(primary, &format!("{changes}; crm_resource --wait"), &[0])?;
-        maintenance_by(lab, primary, CLUSTER)
+        maintenance_by(lab, primary, CLUSTER)?;
+        maintenance(
+            lab,
+            primary,
+            "crm_resource -r pgsql -p keep_aside -v 4 >&2 && pgbaton pause --yes",
+            "pgbaton resume --yes",
+        )
     })
 }
 

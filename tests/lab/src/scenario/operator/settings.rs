@@ -76,6 +76,7 @@ pub(crate) fn up_and_down(lab: &Lab) -> Verdict {
     let (old, standby, restart) = (lab.primary()?, lab.a_standby()?, "pgbaton restart --pending --yes");
     lab.set_parameter("sync", "on")?;
     lab.take_back_later("settings")?;
+    types(lab, "pgbaton settings set synchronous_commit=local --yes", 107, &["could lose commits"])?;
     let client = lab.writing_client()?;
     types(lab, "pgbaton settings set max_connections=120 --yes", 0, &["waiting for a restart: max_connections"])?;
     types(lab, &format!("{restart} {old} --in-place"), 107, &["could not follow"])?;
@@ -97,5 +98,15 @@ pub(crate) fn up_and_down(lab: &Lab) -> Verdict {
     report.assert_nothing_lost()?;
     report.assert_no_two_writers()?;
     lab.assert_primary(&new)?;
+    lab.assert_no_failures()
+}
+
+/// A request is valid for a minute by the clock of the node that is to obey.
+pub(crate) fn restart_with_other_clocks(lab: &Lab) -> Verdict {
+    let (primary, standbys, mark) = (lab.primary()?, lab.standbys()?, lab.mark_logs()?);
+    standbys.iter().zip([3600, -3600]).try_for_each(|(node, seconds)| lab.set_clock(node, seconds))?;
+    let line = format!("pgbaton restart --yes {}", standbys.join(" "));
+    restarts(lab, &Vec::from_iter(&standbys), &|| lab.expect(&primary, &line, &[0]).map(drop))?;
+    lab.wait_until_logged(&mark, "ignoring the request")?;
     lab.assert_no_failures()
 }

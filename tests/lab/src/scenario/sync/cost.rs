@@ -75,7 +75,6 @@ fn compare_moments(lab: &Lab) -> Verdict {
 }
 
 /// The rates of the same servers under the same setting: in maintenance mode, where no agent runs, and with its monitors.
-/// A change of `sync` would restart them.
 fn alternate(lab: &Lab) -> Result<(Vec<f64>, Vec<f64>)> {
     // It writes most pages whole, and does not count.
     lab.pgbench_rate(CLIENTS, ROUND)?;
