@@ -204,7 +204,10 @@ fn mend(lab: &Lab) -> Result<()> {
     if !lab.plan.profile.uses_slots() {
         lab.wait_until_slots_are_taken_back()?;
     }
-    lab.nodes().iter().try_for_each(|node| lab.forget_what_was_kept(node))
+    lab.nodes().iter().try_for_each(|node| lab.forget_what_was_kept(node))?;
+    // A monitor would do it within the next scenario, which may count the changes of the CIB.
+    let lists = "//nvpair[@name='pgbaton-pgsql-kept']";
+    lab.run_somewhere(&["cibadmin", "--delete-all", "--force", "--xpath", lists]).map(drop)
 }
 
 /// A standby that does not follow by itself is rebuilt for an agent that leaves this to a person. For one that does it, a
