@@ -5,6 +5,12 @@
 mod support;
 
 use std::fs;
+use std::time::Duration;
+
+use pgbaton::instance::Instance;
+use pgbaton::instance::rejoin::inventory;
+use pgbaton::parameters::Parameters;
+use pgbaton::sys::Deadline;
 
 use support::agent::Call;
 use support::cluster::Cluster;
@@ -58,7 +64,7 @@ fn a_standby_is_cloned_once_whatever_rejoin_says_and_lists_its_old_directory() {
 
     let [kept] = &standby.kept_aside()[..] else { panic!("{:?}", standby.kept_aside()) };
     let listed = standby.cluster.attributes.permanent("srv2", "kept");
-    let [name, bytes, "no-commits"] = listed.split(' ').collect::<Vec<_>>()[..] else { panic!("{listed}") };
+    let [name, bytes, "commits"] = listed.split(' ').collect::<Vec<_>>()[..] else { panic!("{listed}") };
     assert!(kept.ends_with(format!("data.kept-{name}")) && bytes.parse::<u64>().unwrap() > 1 << 20, "{listed}");
     fs::remove_dir_all(kept).unwrap();
     call(&standby, "monitor").run().expect_code(0);
@@ -142,4 +148,30 @@ fn a_copy_of_another_standby_follows_the_primary() {
     monitor_until_streaming(&standbys[0], &asked(&standbys[0], &order("srv2 srv3")));
     expect_following(&standbys[0], &primary);
     assert!(fs::read_to_string(standbys[0].data.join("backup_label.old")).unwrap().contains("BACKUP FROM: standby"));
+}
+
+#[test]
+fn a_requested_clone_displaces_nothing_and_the_last_database_is_not_removed() {
+    let (_primary, standby) = in_service();
+    let older = standby.directory_beside("data.kept-20200101T000000Z-1-0-100");
+    fs::write(older.join("README.txt"), "Kept aside by pgbaton\nNumber: 1\n").unwrap();
+    monitor_until_streaming(&standby, &asked(&standby, &order("srv2")).parameter("keep_aside", "1"));
+    assert_eq!(standby.kept_aside().len(), 2);
+
+    let parameters = Parameters::read(|name| standby.data.to_str().filter(|_| name == "pgdata"));
+    let instance = Instance::new(&parameters, "pg");
+    let items = inventory::list(&instance, Deadline::after(Duration::from_secs(30))).unwrap();
+    assert_eq!(inventory::need_for(&instance, &items[0]), None);
+    standby.stop_fast();
+    fs::remove_file(standby.data.join("PG_VERSION")).unwrap();
+    assert!(inventory::need_for(&instance, &items[0]).unwrap().contains("holds no database"));
+    assert_eq!(inventory::need_for(&instance, &items[1]), None);
+}
+
+#[test]
+fn a_standby_that_streams_is_not_given_up_while_another_copy_is_unfinished() {
+    let (_primary, standby) = in_service();
+    standby.cluster.attributes.set(&format!("{}-state", standby.cluster.resource), "srv3", "cloning fails");
+    asked(&standby, &order("srv2")).run().expect_code(0);
+    expect_reply(&standby, "refused it streams, and srv3");
 }

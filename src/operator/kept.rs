@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
+use super::layout::paragraph;
 use super::options::Options;
 use super::output::{Tone, confirm, object, text};
 use crate::cluster::kept;
@@ -124,7 +125,10 @@ fn show(context: &Context, path: Option<&Path>) -> Outcome {
         out.labelled(Tone::Plain, "fork  ", &format!("{} on timeline {}", fork.end, fork.timeline));
         out.command("read  ", &waldump);
     }
-    item.readme.lines().skip(2).for_each(|line| out.say(&without_sizes(line)));
+    out.print(Tone::Plain, "\nIts README.txt, which the database's system user can change:");
+    for line in item.readme.lines().skip(3) {
+        out.print(Tone::Plain, &paragraph("# ", &without_sizes(line)).replace("\n ", "\n#"));
+    }
     Ok(Exit::Done)
 }
 
@@ -139,7 +143,12 @@ fn waldump(context: &Context, item: &Item) -> Option<String> {
     let (fork, parameters) = (item.summary.fork()?, context.definition.parameters());
     let [program, wal] = [parameters.bindir.join("pg_waldump"), item.path().join("pg_wal")]
         .map(|path| for_shell(&path.to_string_lossy()));
-    Some(format!("runuser -u {} -- {program} -p {wal} -t {} -s {}", parameters.system_user, fork.timeline, fork.end))
+    Some(format!(
+        "runuser --pty -u {} -- {program} -p {wal} -t {} -s {}",
+        for_shell(&parameters.system_user),
+        fork.timeline,
+        fork.end
+    ))
 }
 
 fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
@@ -151,11 +160,12 @@ fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
     };
     refuse_if_needed()?;
     let risk = if item.summary.has_commits { " It may hold the only copy of some commits." } else { "" };
-    confirm(yes, &format!("Remove {path} ({size}) for good?{risk}"), "yes")?;
+    let all = item.outside.iter().fold(path.clone(), |all, place| format!("{all} and {}", place.display()));
+    confirm(yes, &format!("Remove {all} ({size}) for good?{risk}"), "yes")?;
     refuse_if_needed()?;
     inventory::remove(&instance, &item, Deadline::after(REMOVAL))
         .map_err(|error| Exit::Attention.because(format!("cannot remove all of {path}: {error}; see what is left")))?;
-    context.out.say(&format!("Removed {path} ({size})."));
+    context.out.say(&format!("Removed {all} ({size})."));
     if publish(context).is_none() {
         context.out.say("Other nodes list it until the instance here runs in the cluster again.");
     }

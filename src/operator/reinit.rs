@@ -54,7 +54,13 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let question = format!("Move the data directory of {node} aside, and copy that of {}?", first.source());
     confirm(arguments.yes, &question, node.as_str())?;
 
+    if is_steady(&first.target) {
+        change::settled(&first.context)?;
+    }
     let plan = plan(options, arguments)?;
+    if plan.permit != first.permit {
+        return Err(Exit::Refused.because("the primary or the standbys have changed meanwhile; run the command again"));
+    }
     out.step(&format!("asking {node} to clone {}", plan.source()));
     plan.give_order()?;
     follow(&plan.context, node, Deadline::after(arguments.wait))?;
@@ -143,7 +149,7 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
     let (mut pace, mut shown) = (Pace::up_to(Duration::from_secs(2)), String::new());
     loop {
         let state = match look(context, node) {
-            Err(error) if error.exit == Exit::CannotTell => "not known: the cluster does not answer".to_owned(),
+            Err(error) if error.exit == Exit::CannotTell => context.again().map(|_| "not known".to_owned())?,
             Err(error) => return Err(error),
             Ok(Some(state)) => state,
             Ok(None) => return Ok(()),
@@ -166,16 +172,14 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
     }
 }
 
-/// The node's state, or `None` once it streams. Its server says so two monitors before its attribute does.
+/// The node's state, or `None` once it streams. The attribute has to say so, because the next command goes by it.
 fn look(context: &Context, node: &NodeName) -> Result<Option<String>, Error> {
-    let overview = context.again()?.overview(context.options.deadline(5))?;
     // The CIB may still have the state from before the order; the attribute daemon had the new one before the reply.
     let state = state::read_all(&context.cluster, context.options.deadline(5))?.remove(node);
     // Last, because the agent takes its reply back before it starts the old instance again.
     if let Some((_, failed @ Reply::Failed(_))) = last_reply(context, node)? {
         accept(node, failed)?;
     }
-    let streams = overview.server(node).and_then(|server| server.streams);
-    let is_done = streams.unwrap_or_else(|| state.as_deref().is_some_and(shows_streaming));
+    let is_done = state.as_deref().is_some_and(shows_streaming);
     Ok((!is_done).then(|| state.unwrap_or_else(|| "stopped".to_owned())))
 }

@@ -19,7 +19,7 @@ use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
 use crate::cluster::{Cluster, here, state};
 use crate::ocf::Request;
-use crate::policy::condition::{Condition, Showing, showing};
+use crate::policy::condition::{Condition, Showing, showing, shows_rejoin, shows_streaming};
 use crate::policy::degraded::{Memory, Step, step};
 use crate::survey::node::Node;
 use crate::sys::{Deadline, ms_since_boot};
@@ -112,7 +112,9 @@ impl<'a> Report<'a> {
     fn show(&self, words: &str, notes: &mut Notes) {
         let [was_seen, was_published] =
             [&notes.state_seen, &notes.state_shown].map(|old| old.as_deref() == Some(words));
-        match showing(was_seen, was_published, || self.republish_if_lost(notes)) {
+        // The end of a rejoin is no transient state, and somebody may be waiting for it.
+        let is_back = shows_streaming(words) && notes.state_shown.as_deref().is_some_and(shows_rejoin);
+        match showing(was_seen || is_back, was_published, || self.republish_if_lost(notes)) {
             Showing::Remember => notes.state_seen = Some(words.to_owned()),
             Showing::Keep => {}
             Showing::Publish => match state::show(self.cluster, Some(words), self.deadline.at_most(CALL)) {

@@ -120,6 +120,9 @@ impl Clone<'_> {
         }
         marker.phase = Phase::Kept;
         marker.save(data)?;
+        if marker.requested {
+            return Ok(());
+        }
         let spared: Vec<_> = before.into_iter().chain(marker.kept.as_deref()).collect();
         if let Err(error) = remove_oldest(data, marker.keep, &spared, &marker.worked_in) {
             log::warn!("cannot remove old kept-aside directories: {error}");
@@ -353,7 +356,8 @@ fn list(marker: &Marker, home: &Path, left: usize) -> String {
         }
         None => format!("The whole data directory of {node}."),
     };
-    format!("{spare}Why: {why}\n{what}\nWAL files not archived yet: {left}")
+    let stays = if marker.requested { format!("{}\n", readme::ON_REQUEST) } else { String::new() };
+    format!("{spare}{stays}Why: {why}\n{what}\nWAL files not archived yet: {left}")
 }
 
 /// The staging directories for all locations that the clone fills.

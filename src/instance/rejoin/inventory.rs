@@ -20,6 +20,8 @@ pub struct Item {
     pub summary: KeptAside,
     /// Its `README.txt`.
     pub readme: String,
+    /// The directories of WAL and tablespaces that belong to it.
+    pub outside: Vec<PathBuf>,
     kept: Kept,
 }
 
@@ -57,9 +59,10 @@ pub fn list(instance: &Instance, deadline: Deadline) -> Result<Vec<Item>, AsOwne
 
 fn item(kept: Kept, counting: Deadline) -> Item {
     let name = kept::suffix(&kept.data, &kept.path).unwrap_or_default().replacen(".kept-", "", 1);
-    let bytes = size([kept::moved_with(&kept.data, &kept.path), vec![kept.path.clone()]].concat(), counting);
+    let outside = kept::moved_with(&kept.data, &kept.path);
+    let bytes = size([outside.clone(), vec![kept.path.clone()]].concat(), counting);
     let readme = text_of(&kept.path.join(LIST)).unwrap_or_default();
-    Item { summary: KeptAside { name, bytes, has_commits: kept.has_commits }, readme, kept }
+    Item { summary: KeptAside { name, bytes, has_commits: kept.has_commits }, readme, outside, kept }
 }
 
 fn size(mut directories: Vec<PathBuf>, deadline: Deadline) -> Option<u64> {
@@ -87,11 +90,20 @@ pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
         Ok(Rejoining::Interrupted(marker) | Rejoining::Done(marker)) if has_made(&marker, &directory) => {
             "the rewind or clone that made it is unfinished; wait until this node streams, or see pgbaton abandon"
         }
+        _ if is_last_copy(data, &directory) => {
+            "the data directory holds no database, and this is the last that it had; wait until this node streams"
+        }
         _ if resolve(data).starts_with(&directory) => "the data directory is a link into it; rename it",
         _ if kept::worked_in(data).contains(&directory) => "a server or a shell works in it; stop or leave that first",
         _ => return None,
     };
     Some(why.to_owned())
+}
+
+fn is_last_copy(data: &Path, directory: &Path) -> bool {
+    let is_database = |path: &Path| path.join("PG_VERSION").exists();
+    let newest = kept::all_kept(data).iter().map(Kept::directory).rfind(|kept| is_database(kept));
+    !is_database(data) && newest.as_deref() == Some(directory)
 }
 
 fn has_made(marker: &Marker, directory: &Path) -> bool {

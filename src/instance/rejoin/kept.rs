@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use super::paths::{entries, links, resolve};
-use super::readme::{FIRST_LINE, LIST, NO_COMMIT, NUMBER, SPARE, text_of};
+use super::readme::{FIRST_LINE, LIST, NO_COMMIT, NUMBER, ON_REQUEST, SPARE, text_of};
 use crate::instance::files::io::beside;
 use crate::policy::rejoin::retention;
 use crate::sys::now;
@@ -37,6 +37,8 @@ pub(super) struct Kept {
     pub(super) data: PathBuf,
     /// Its sequence number; 0 if an older agent made it.
     number: u64,
+    /// It neither counts for `keep_aside` nor is removed for it.
+    is_requested: bool,
     /// The primary had all of its data.
     is_spare: bool,
     /// It may hold commits that the primary lacks.
@@ -87,7 +89,14 @@ fn kept_beside(data: &Path) -> Vec<Kept> {
         let number = text.lines().nth(1).and_then(|line| line.strip_prefix(NUMBER)?.parse().ok());
         let says = |words: &str| text.lines().any(|line| line == words);
         let (is_spare, has_commits) = (says(SPARE), !says(SPARE) && !says(NO_COMMIT));
-        Some(Kept { path: entry.path(), data: data.to_owned(), number: number.unwrap_or(0), is_spare, has_commits })
+        Some(Kept {
+            path: entry.path(),
+            data: data.to_owned(),
+            number: number.unwrap_or(0),
+            is_requested: says(ON_REQUEST),
+            is_spare,
+            has_commits,
+        })
     });
     kept.collect()
 }
@@ -133,7 +142,7 @@ fn not_in_use(data: &Path, spared: &[&Path], used: &[PathBuf]) -> Vec<(Kept, ret
         let facts = retention::Directory { has_commits: kept.has_commits, is_current: spared.contains(&directory) };
         (!home.starts_with(&directory) && !is_worked_in(&directory, &used)).then_some((kept, facts))
     };
-    all_kept(data).into_iter().filter_map(with_facts).collect()
+    all_kept(data).into_iter().filter(|kept| !kept.is_requested).filter_map(with_facts).collect()
 }
 
 /// The kept directories that are in use. Only root can see that for all processes, so the agent checks on the worker's

@@ -18,6 +18,8 @@ pub(super) const NUMBER: &str = "Number: ";
 /// The line for a directory whose data the primary also has.
 pub(super) const SPARE: &str = "The primary has all of it.";
 
+/// The line for a directory that an administrator has had replaced. Only that person can tell what it is worth.
+pub(super) const ON_REQUEST: &str = "It stays until you remove it.";
 /// The line for a rewound directory that had no acknowledged commit beyond the fork.
 pub(super) const NO_COMMIT: &str = "No transaction was committed beyond the fork.";
 

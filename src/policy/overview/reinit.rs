@@ -6,6 +6,7 @@
 
 use super::facts::{Overview, Silence};
 use super::pacemaker::{Member, Presence};
+use crate::policy::rejoin::requested::is_unfinished;
 use crate::types::{NodeName, Role, SyncMode};
 
 /// A clone that may be asked for.
@@ -71,7 +72,9 @@ fn is_being_rebuilt(member: &Member) -> bool {
 /// The consequences of losing a standby that streams.
 fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Result<Vec<String>, String> {
     let (members, parameters) = (&overview.status.members, overview.definition.parameters());
-    if let Some(Member { name, .. }) = members.iter().find(|member| is_being_rebuilt(member)) {
+    if let Some(Member { name, .. }) =
+        members.iter().find(|it| it.name != *node && it.state.as_deref().is_some_and(is_unfinished))
+    {
         return Err(format!("{name} is being rewound or cloned, and {node} streams; wait until both do"));
     }
     let others = || members.iter().filter(|member| member.name != *node && overview.streams(member));
@@ -103,7 +106,9 @@ mod tests {
         let strict: Change = |it| drop(it.definition.values.insert("sync".into(), "strict".into()));
         let (down, other_down): (Change, Change) = (|it| stop(it, 1).score = None, |it| stop(it, 2).score = None);
         let other_clones: Change = |it| it.status.members[2].state = Some("cloning 35 %".into());
-        let rows: [(&[Change], &str); 16] = [
+        let rows: [(&[Change], &str); 18] = [
+            (&[|it| it.status.members[2].state = Some("cloning fails".into())], "Err(srv3 is being"),
+            (&[|it| it.status.members[2].state = Some("recovering".into())], "Err(srv3 is being"),
             (&[], "Ok([])"),
             (&[strict], "Ok([])"),
             (&[other_down], "Ok([no other standby streams"),

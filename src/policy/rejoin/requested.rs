@@ -4,12 +4,14 @@
 //! |---|---|
 //! | it is a primary, by its server or by Pacemaker | |
 //! | no other node is promoted | it may be the last copy |
-//! | it belongs to another cluster | `pgdata` may be wrong |
+//! | it belongs to another cluster, or the directory holds something else | `pgdata` may be wrong |
+//! | it is a restored backup | if the clone were called off, it would be started as a standby |
+//! | it streams, and another node's copy is unfinished | two requests in a row would leave the primary alone |
 //! | a worker is running | two would share the directory |
 //! | the source is a standby that does not stream | that may have diverged |
 //! | the source is a standby, and commits are synchronous | the copy could lack commits that this node has confirmed, and still vouch for them in an election |
 
-use crate::policy::condition::shows_streaming;
+use crate::policy::condition::shows_rejoin;
 use crate::types::{NodeName, Record, SystemId};
 
 /// What the node knows when it is asked.
@@ -21,6 +23,12 @@ pub struct Facts<'a> {
     pub primary: Option<&'a Record>,
     /// Its own system identifier, if that can be read.
     pub system: Option<SystemId>,
+    /// The directory has files and no trace of an instance, or its control file was not read in time.
+    pub is_unidentified: bool,
+    /// It has a `recovery.signal`.
+    pub is_restored: bool,
+    /// If it streams: another node whose copy is unfinished.
+    pub waits_for: Option<&'a NodeName>,
     /// A worker is running.
     pub is_at_work: bool,
     /// The standby to copy from instead of the primary, and whether it streams.
@@ -38,11 +46,20 @@ pub fn permit(facts: Facts<'_>) -> Result<&Record, String> {
         return Err("it is a primary; switch over first".to_owned());
     }
     let primary = facts.primary.ok_or("there is no primary, so its data may be needed; see pgbaton status")?;
+    if let Some(other) = facts.waits_for {
+        return Err(format!("it streams, and {other} is being rewound or cloned; wait until both stream"));
+    }
     match (facts.system.filter(|system| *system != primary.system), facts.standby) {
         (Some(ours), _) => Err(format!(
             "its system identifier is {ours}, the primary's is {}; correct pgdata, or move the directory away first",
             primary.system
         )),
+        _ if facts.is_unidentified => {
+            Err("its directory cannot be identified; check pgdata and the disk, or move it away first".to_owned())
+        }
+        _ if facts.is_restored => {
+            Err("it has a recovery.signal, like a restored backup; move the directory away first".to_owned())
+        }
         _ if facts.is_at_work => {
             Err("it is being rewound or cloned already, or archives WAL; wait for that".to_owned())
         }
@@ -54,12 +71,10 @@ pub fn permit(facts: Facts<'_>) -> Result<&Record, String> {
     }
 }
 
-/// Whether the primary has all of an instance whose monitor last saw this state. Its directory then displaces none
-/// that holds lost commits.
+/// Whether a node that shows this state is no usable copy yet, however well its rewind or clone is going.
 #[must_use]
-pub fn is_spare(state: Option<&str>, is_on_the_primarys_history: impl FnOnce() -> bool) -> bool {
-    state.is_some_and(|state| shows_streaming(state) || state.starts_with("too far behind"))
-        && is_on_the_primarys_history()
+pub fn is_unfinished(state: &str) -> bool {
+    shows_rejoin(state) || state == "recovering"
 }
 
 /// Whether a start that was refused for this reason needs a new copy. Pacemaker keeps only 128 bytes of a reason, which
@@ -81,6 +96,9 @@ mod tests {
             is_primary: false,
             primary: Some(&record),
             system: Some(SystemId(7)),
+            is_unidentified: false,
+            is_restored: false,
+            waits_for: None,
             is_at_work: false,
             standby: None,
             is_synchronous: true,
@@ -92,6 +110,9 @@ mod tests {
             (Facts { is_primary: true, ..fit }, "it is a primary"),
             (Facts { primary: None, ..fit }, "there is no primary"),
             (Facts { system: Some(SystemId(8)), ..fit }, "its system identifier is 8"),
+            (Facts { is_unidentified: true, ..fit }, "its directory cannot"),
+            (Facts { is_restored: true, ..fit }, "it has a recovery.signal"),
+            (Facts { waits_for: Some(&other), ..fit }, "it streams, and srv3"),
             (Facts { is_at_work: true, ..fit }, "it is being rewound"),
             (Facts { standby: Some((&other, false)), ..fit }, "srv3 is no other standby"),
             (Facts { standby: Some((&other, true)), ..fit }, "commits are synchronous"),
@@ -99,12 +120,5 @@ mod tests {
             let verdict = permit(facts).err().unwrap_or("permitted".to_owned());
             assert!(verdict.starts_with(expected), "{facts:?}: {verdict}");
         }
-    }
-
-    #[test]
-    fn in_doubt_a_directory_is_not_spare() {
-        assert!(is_spare(Some("streaming"), || true) && is_spare(Some("too far behind"), || true));
-        assert!(!is_spare(Some("streaming"), || false));
-        assert!(!is_spare(Some("not streaming"), || true) && !is_spare(None, || true));
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! | the directory | counts | is removed |
 //! |---|---|---|
-//! | is in use, or is the data directory itself | no | never; it is not passed to this rule |
+//! | is in use, was replaced on request, or is the data directory itself | no | never; it is not passed to this rule |
 //! | was made by the current rejoin | yes | never |
 //! | may hold commits that the primary lacks | yes | oldest first, and only to make way for others of its kind |
 //! | holds no such commits | yes | oldest first, to make way for any other |

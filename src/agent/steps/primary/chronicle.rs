@@ -68,7 +68,7 @@ impl<'a> Chronicle<'a> {
             at,
             seen_promoted: self.notes.load().seen_promoted,
             handovers: handover::announced(self.cluster, deadline)?,
-            intents: handover::intents(self.cluster, deadline)?,
+            intents: handover::intents(self.cluster, deadline).unwrap_or_default(),
             causes: found.causes.clone(),
         };
         promotions::write_with_record(self.cluster, &found, &entry(record, before, facts), record, deadline)

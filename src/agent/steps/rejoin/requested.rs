@@ -8,19 +8,18 @@ use std::time::Duration;
 use super::plan::Planner;
 use super::words::in_words;
 use crate::agent::context::Context;
-use crate::agent::notes::Notebook;
 use crate::agent::steps::report::Report;
 use crate::agent::steps::server::shutdown::Shutdown;
 use crate::cluster::{ledger, members, retry, state};
 use crate::instance::Instance;
 use crate::instance::files::{control, data_directory, signal_file};
-use crate::instance::process::processes;
+use crate::instance::process::{processes, progress};
 use crate::instance::rejoin::supervisor::{self, Rejoining};
 use crate::instance::rejoin::{Marker, Phase, Task};
 use crate::policy::condition::shows_streaming;
 use crate::policy::follow::address;
 use crate::policy::rejoin::attempt::{self, Attempt};
-use crate::policy::rejoin::requested::{Facts, is_spare, permit};
+use crate::policy::rejoin::requested::{Facts, is_unfinished, permit};
 use crate::policy::rejoin::standing::Trouble;
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::survey::primary::Primaries;
@@ -35,7 +34,6 @@ const CHECKS: Duration = Duration::from_secs(5);
 pub(crate) struct RequestedClone<'a> {
     node: &'a Node,
     instance: &'a Instance,
-    notes: &'a Notebook,
     deadline: Deadline,
     comparison: Comparison<'a>,
     planner: Planner<'a>,
@@ -49,7 +47,6 @@ impl<'a> RequestedClone<'a> {
         Self {
             node: &context.node,
             instance: &context.node.instance,
-            notes: &context.notes,
             deadline: context.node.deadline,
             comparison: Comparison::new(&context.node),
             planner: Planner::new(context),
@@ -79,12 +76,23 @@ impl<'a> RequestedClone<'a> {
         let (own, cluster) = (self.node.name()?, &self.node.cluster);
         let primary = self.primaries.promoted().map_err(Failure::of)?;
         let standby = source.filter(|source| primary.as_ref().is_some_and(|record| record.primary != **source));
+        let states = state::read_all(cluster, self.deadline).map_err(Failure::of)?;
+        let streams = |node: &NodeName| states.get(node).is_some_and(|state| shows_streaming(state));
+        let unfinished = states.iter().find(|(node, state)| **node != own && is_unfinished(state));
+        let look = self.deadline.at_most(ONE_LOOK);
+        let system = control::read(self.instance, look).ok().map(|control| control.system);
+        let is_unidentified = system.is_none() && (look.has_passed() || self.holds_something_else());
         let facts = Facts {
             is_primary: self.may_take_writes() || self.primaries.is_promoted(&own)?,
             primary: primary.as_ref(),
-            system: control::read(self.instance, self.deadline.at_most(ONE_LOOK)).ok().map(|control| control.system),
+            system,
+            is_unidentified,
+            is_restored: signal_file::has_recovery_signal(self.instance),
+            waits_for: unfinished
+                .map(|(node, _)| node)
+                .filter(|_| progress::streams_by_title(self.instance).unwrap_or_else(|| streams(&own))),
             is_at_work: supervisor::is_at_work(self.instance),
-            standby: standby.map(|node| (node, *node != own && self.streams(node))),
+            standby: standby.map(|node| (node, *node != own && streams(node))),
             is_synchronous: self.node.parameters.sync()? != SyncMode::Off
                 || ledger::read(cluster, self.deadline).map_err(Failure::of)?.claim != Recorded::Absent,
         };
@@ -101,41 +109,41 @@ impl<'a> RequestedClone<'a> {
         }
     }
 
-    fn streams(&self, node: &NodeName) -> bool {
-        let states = state::read_all(&self.node.cluster, self.deadline).unwrap_or_default();
-        states.get(node).is_some_and(|state| shows_streaming(state))
+    fn holds_something_else(&self) -> bool {
+        let has_trace = ["PG_VERSION", "global"].iter().any(|name| self.instance.data_directory().join(name).exists());
+        !has_trace
+            && !data_directory::is_empty(self.instance)
+            && matches!(supervisor::rejoining(self.instance), Ok(Rejoining::No))
     }
 
     fn marker(&self, primary: &Record) -> Result<Marker, Failure> {
         let marker = match supervisor::rejoining(self.instance)? {
-            Rejoining::No | Rejoining::Waiting(_) => self.new_marker(primary)?,
+            Rejoining::No | Rejoining::Waiting(_) => self.new_marker()?,
             Rejoining::Interrupted(old) if !old.is_untouched() => self.take_over(old, primary)?,
             Rejoining::Interrupted(old) | Rejoining::UnderWay(old) | Rejoining::Done(old) => Marker {
                 kept_before: old.first_kept().cloned(),
                 done: old.done_for_next(),
                 restored: old.restored || old.phase == Phase::Done,
-                ..self.new_marker(primary)?
+                ..self.new_marker()?
             },
         };
         self.planner.next_marker(&Attempt::Resume, &marker, Some(primary))
     }
 
-    fn new_marker(&self, primary: &Record) -> Result<Marker, Failure> {
+    fn new_marker(&self) -> Result<Marker, Failure> {
         let is_empty = data_directory::is_empty(self.instance);
-        let can_follow = || matches!(self.comparison.of_stopped(primary), Ok(None));
         Ok(Marker {
             why: "an administrator asked for a new copy".to_owned(),
             requested: true,
             was_empty: is_empty,
             apart: is_empty,
-            spare: is_spare(self.notes.load().state_seen.as_deref(), can_follow),
             ..self.planner.new_marker(Task::Clone, &Trouble::Empty)?
         })
     }
 
     /// Goes on with a half rewound or half cloned directory, where `rejoin=clone` could.
     fn take_over(&self, old: Marker, primary: &Record) -> Result<Marker, Failure> {
-        let marker = Marker { requested: true, failures: 0, last_failure: None, ..old };
+        let marker = Marker { requested: true, spare: false, failures: 0, last_failure: None, ..old };
         match attempt::next(&self.comparison.attempt_facts(&marker, Some(primary))?) {
             Attempt::Refuse(why) => Err(Failure::generic(why)),
             _ if marker.task == Task::Rewind => Ok(marker.clone_instead()),
