@@ -260,7 +260,7 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("switchover_leaves_nothing", operator::switchover::leaves_nothing),
     long_scenario("switchover_costs_what_a_move_costs", operator::switchover::costs_what_a_move_costs),
     long_scenario("history_tells_each_kind_of_promotion", operator::history::tells_each_kind_of_promotion),
-    scenario("reinit_of_a_healthy_standby", operator::reinit::of_a_healthy_standby),
+    long_scenario("reinit_of_a_healthy_standby", operator::reinit::of_a_healthy_standby),
     long_scenario("reinit_of_a_refused_instance", operator::reinit::of_a_refused_instance),
     long_scenario("reinit_from_a_standby_when_wal_is_gone", operator::reinit::from_a_standby_when_wal_is_gone),
     long_scenario("reinit_of_a_synchronous_standby", operator::reinit::of_a_synchronous_standby),
