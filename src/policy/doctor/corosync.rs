@@ -21,13 +21,15 @@ pub(super) fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if configured > SHORT_TOKEN {
         let short = token.saturating_sub(configured) + SHORT_TOKEN;
         let cost = |token: u32, consensus: u32| span(Duration::from_millis(u64::from(token) + u64::from(consensus)));
-        let (now, then) = (cost(token, consensus), cost(short, number("totem.consensus").unwrap_or(short / 5 * 6)));
+        let (now, then) = (cost(token, consensus), cost(short, short / 5 * 6));
+        // crmsh writes a fixed value, which would not follow the token.
+        let reset = if keys.contains_key("totem.consensus") { " consensus=" } else { "" };
         sheet
             .note(format!(
                 "with token={configured} a lost node costs {now} before it is even fenced; with token={SHORT_TOKEN} \
                  that is {then}, but a node that stalls for so long is fenced too"
             ))
-            .cure(format!("pcs cluster config update totem token={SHORT_TOKEN}"));
+            .cure(format!("pcs cluster config update totem token={SHORT_TOKEN}{reset}"));
     }
     Ok(())
 }

@@ -135,6 +135,6 @@ mod tests {
 /// The cure for the token needs pcsd, which only this cluster has.
 fn ask_the_doctor(lab: &Lab) -> Result<()> {
     lab.expect("srv1", &format!("pgbaton {DOCTOR} --strict"), &[0])?;
-    lab.expect("srv1", "pcs cluster config update totem token=5000", &[0])?;
+    lab.expect("srv1", "pcs cluster config update totem token=5000 consensus=7000", &[0])?;
     lab.cure("srv1", &["note token with token=5000 a lost node costs 12 s"])
 }

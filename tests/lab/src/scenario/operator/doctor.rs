@@ -18,7 +18,7 @@ pub(crate) fn doctor_accepts_the_example(lab: &Lab) -> Verdict {
     assert_says(&lab.expect(node, "pgbaton doctor --ignore nonsense", &[64])?, &["no check 'nonsense'"])?;
 
     let watched = lab.expect(node, &format!("{} {DOCTOR}", lab.as_haclient(node)?), &[0])?;
-    assert_says(&watched, &["note links", "not checked that needs root (versions,"])?;
+    assert_says(&watched, &["that needs root (versions,", "Corosync cannot be asked here"])?;
     let saved = format!("cibadmin --query >/tmp/saved.xml && pgbaton {DOCTOR} --cib /tmp/saved.xml");
     assert_says(&lab.expect(node, &saved, &[0])?, &["not checked the CIB is from a file (versions,"])
 }
