@@ -3,12 +3,13 @@
 use crate::policy::lifecycle::raised::SIZES;
 
 /// The settings, each with the first version that has it. `SHOW` works on a physical replication connection, too.
-const SETTINGS: [(&str, u32); 12] = [
+const SETTINGS: [(&str, u32); 13] = [
     ("archive_mode", 12),
     ("data_checksums", 12),
     ("full_page_writes", 12),
     ("hot_standby_feedback", 12),
     ("max_slot_wal_keep_size", 13),
+    ("primary_slot_name", 12),
     ("restart_after_crash", 12),
     ("sync_replication_slots", 17),
     ("synchronized_standby_slots", 17),
@@ -24,9 +25,10 @@ const ARCHIVER: &str = "select case when last_failed_time > greatest(last_archiv
 
 /// `failover` exists from version 17 on. A standby's copy is temporary until it can be used.
 const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where lasts) as failover_slots, \
-     string_agg(name, ', ' order by name) filter (where lasts is not true) as local_slots \
-     from (select slot_name::text as name, to_jsonb(slot) ->> 'failover' = 'true' as lasts \
-     from pg_replication_slots slot where slot_type = 'logical' and not temporary) as slots";
+     string_agg(name, ', ' order by name) filter (where is_logical and lasts is not true) as local_slots, \
+     string_agg(name, ', ' order by name) as slots \
+     from (select slot_name::text as name, to_jsonb(slot) ->> 'failover' = 'true' as lasts, \
+     slot_type = 'logical' as is_logical from pg_replication_slots slot where not temporary) as slots";
 
 /// The rights that `pg_rewind` needs and this role lacks, as `GRANT` names them.
 pub const REWIND_RIGHTS: &str = "select quote_ident(current_user) as role, string_agg(name, ', ') as denied from (\

@@ -9,7 +9,7 @@ use super::options::{Options, duration};
 use super::output::{Tone, confirm, object, text};
 use crate::cluster::{pause, scheduler};
 use crate::policy::overview::definition::Pause;
-use crate::policy::overview::facts::{Overview, Silence};
+use crate::policy::overview::outlook::difference;
 use crate::policy::overview::pacemaker::{Member, Presence, in_words};
 use crate::sys::now;
 
@@ -100,17 +100,6 @@ fn confirm_consequences(context: &Context, yes: bool) -> Result<(), Error> {
     news.extend((!plan.is_empty()).then(|| format!("Pacemaker will {}", in_words(&plan))));
     news.iter().for_each(|line| context.out.labelled(Tone::Warning, "warn  ", line));
     confirm(yes || news.is_empty(), "Resume?", "yes")
-}
-
-fn difference(overview: &Overview, member: &Member) -> Option<String> {
-    let name = &member.name;
-    match overview.answer(name)? {
-        Ok(server) if Some(server.role) != member.role => {
-            Some(format!("{name} is a {} without Pacemaker's knowledge, and may be restarted", server.role))
-        }
-        Err(Silence::NoAnswer(why)) if member.role.is_some() => Some(format!("{name} may be recovered: {why}")),
-        _ => None,
-    }
 }
 
 /// Waits until the monitors are cancelled, or run again, and there is a primary.

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use super::sheet::{Checked, Sheet, Skip};
+use super::sheet::{Checked, Grade, Sheet, Skip};
 use crate::parameters::Parameters;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Silence, Source};
-use crate::policy::overview::pacemaker::Presence;
 use crate::types::NodeName;
 
 /// A fact, or why it is missing.
@@ -57,12 +56,31 @@ pub struct Configuration {
     pub symmetrical_orders: Vec<String>,
     /// The mandatory orders that stop something after the demotion, and whether they say so by a score.
     pub mandatory_orders: Vec<(String, bool)>,
+    /// Another clone that this one is ordered after.
+    pub earlier_clone: Option<String>,
+    /// All virtual addresses.
+    pub addresses: Vec<Address>,
     /// The fence devices that are not disabled.
     pub devices: Vec<Device>,
     /// The resource's actions that are still in the status.
     pub runs: Vec<Run>,
     /// What is ignored among pgbaton's own entries.
     pub damaged: Vec<String>,
+}
+
+/// A virtual address, and its constraints with this resource. Those of its group count.
+#[derive(Debug, Default)]
+pub struct Address {
+    /// Its id.
+    pub id: String,
+    /// Its parameter `ip`.
+    pub ip: String,
+    /// Whether colocations keep it with the primary.
+    pub is_colocated: bool,
+    /// Whether it is ordered after the promotion.
+    pub after_promotion: bool,
+    /// Whether it is ordered after the demotion.
+    pub after_demotion: bool,
 }
 
 /// A fence device.
@@ -72,6 +90,8 @@ pub struct Device {
     pub id: String,
     /// Its parameters that begin with `pcmk_`, and `delay`.
     pub values: Pairs,
+    /// Whether it is `fence_watchdog`, which only tells the nodes that have a watchdog.
+    pub is_watchdog: bool,
     /// Whether it has a monitor.
     pub is_monitored: bool,
 }
@@ -104,6 +124,8 @@ pub struct Local {
     pub programs: Option<String>,
     /// About `pg_hba.conf`.
     pub hba: Known<Option<String>>,
+    /// The host in `primary_conninfo`.
+    pub host: Option<String>,
     /// About the host in `primary_conninfo`.
     pub upstream: Known<Option<String>>,
     /// About `listen_addresses`.
@@ -166,9 +188,7 @@ impl Facts {
     pub(super) fn require_status(&self) -> Checked {
         let why = match self.overview.source {
             Source::Disk => "the cluster does not run here",
-            _ if self.overview.status.members.iter().all(|it| it.presence == Presence::Unknown) => {
-                "the CIB has no status"
-            }
+            _ if !self.overview.has_status() => "the CIB has no status",
             Source::Live | Source::File => return Ok(()),
         };
         Err(Skip::Unknown(why.to_owned()))
@@ -213,6 +233,13 @@ impl Facts {
             Some((node, Err(silence))) => silent(node, silence),
             None => "no single primary is known".to_owned(),
         }))
+    }
+
+    /// Whether another check, on which a cure's safety depends, is complete and finds no error.
+    pub(super) fn passes(&self, check: fn(&Facts, &mut Sheet) -> Checked) -> bool {
+        let mut sheet = Sheet::default();
+        !matches!(check(self, &mut sheet), Err(Skip::Unknown(_)))
+            && sheet.0.iter().all(|finding| matches!(finding.grade, Grade::Note | Grade::Warning))
     }
 
     /// The command that changes a setting on all nodes.

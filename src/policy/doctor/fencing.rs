@@ -14,9 +14,9 @@ pub(super) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const FOUND: &str = "stonith-enabled is false: two primaries can take writes at once";
     match facts.overview.status.has_fencing {
         true => {}
-        // Without a device Pacemaker would start nothing any more.
-        false if facts.configuration.devices.is_empty() && !fences_by_watchdog(facts) => {
-            sheet.error(format!("{FOUND}; create fence devices, then set it to true"));
+        // Pacemaker would wait for ever for a node that it cannot fence.
+        false if !facts.passes(devices) || !facts.passes(monitors) => {
+            sheet.error(format!("{FOUND}; make sure that every node can be fenced, then set it to true"));
         }
         false => sheet.error(FOUND).cure("pcs property set stonith-enabled=true"),
     }
@@ -24,9 +24,10 @@ pub(super) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 pub(super) fn devices(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    for member in facts.overview.status.members.iter().filter(|_| !fences_by_watchdog(facts)) {
+    for member in facts.overview.status.members.iter().filter(|it| !fences_by_watchdog(facts, it.name.as_str())) {
         let node = member.name.as_str();
-        let answers: Vec<_> = facts.configuration.devices.iter().map(|device| can_fence(device, node)).collect();
+        let real = facts.configuration.devices.iter().filter(|device| !device.is_watchdog);
+        let answers: Vec<_> = real.map(|device| can_fence(device, node)).collect();
         if answers.contains(&Some(true)) {
             continue;
         }
@@ -85,6 +86,14 @@ pub(super) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
         return Ok(());
     }
     let sbd = facts.sbd.as_ref()?;
+    if get(sbd, "SBD_DEVICE").is_empty() && get(&facts.corosync.as_ref()?.keys, "runtime.votequorum.two_node") == "1" {
+        sheet.add(
+            if timeout.is_some() { Grade::Error } else { Grade::Warning },
+            "with two_node both halves of a split keep quorum, so SBD without a disk cannot fence; add a quorum device \
+             or a disk".to_owned(),
+        );
+        return Ok(());
+    }
     let fires = parse_span(get(sbd, "SBD_WATCHDOG_TIMEOUT")).unwrap_or(WATCHDOG);
     let (grade, harm) = match timeout.map(parse_span) {
         None if !get(sbd, "SBD_DEVICE").is_empty() => return Ok(()),
@@ -107,6 +116,10 @@ fn watchdog_timeout(facts: &Facts) -> Option<&str> {
     values.into_iter().find(|value| !value.is_empty()).filter(|value| parse_span(value) != Some(Duration::ZERO))
 }
 
-fn fences_by_watchdog(facts: &Facts) -> bool {
-    is_true(facts.property("have-watchdog")) && watchdog_timeout(facts).is_some()
+/// See `node_does_watchdog_fencing` in fenced_commands.c.
+fn fences_by_watchdog(facts: &Facts, node: &str) -> bool {
+    let excludes = |device: &Device| device.is_watchdog && can_fence(device, node) == Some(false);
+    !facts.configuration.devices.iter().any(excludes)
+        && is_true(facts.property("have-watchdog"))
+        && watchdog_timeout(facts).is_some()
 }

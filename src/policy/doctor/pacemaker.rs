@@ -1,10 +1,12 @@
 //! The clone, the cluster's properties, the constraints, and what was left behind.
 
-use super::facts::Facts;
+use super::corosync::two_nodes;
+use super::facts::{Address, Facts};
 use super::sheet::{Checked, Grade, Sheet, modify};
-use crate::policy::overview::pacemaker::FailedAction;
+use crate::policy::overview::outlook::difference;
+use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::policy::settings::{advice_on_order, complaints_of_clone};
-use crate::types::{Recorded, for_shell, is_true, parse_span};
+use crate::types::{Recorded, Role, Score, for_shell, is_true, parse_span};
 
 pub(super) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (resource, clone) = (facts.resource(), for_shell(&facts.overview.definition.clone));
@@ -24,6 +26,11 @@ pub(super) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let promoted_max = ["promoted-max", "master-max"].iter().find_map(|name| facts.meta(name).parse().ok());
     for text in complaints_of_clone(true, None, promoted_max) {
         sheet.error(text).cure(meta("promoted-max=1"));
+    }
+    if let Some(other) = facts.configuration.earlier_clone.as_ref().filter(|_| !is_true(facts.meta("interleave"))) {
+        sheet
+            .warn(format!("the clone follows {other} without interleave: a node's return restarts the primary"))
+            .cure(meta("interleave=true"));
     }
     Ok(())
 }
@@ -87,7 +94,31 @@ pub(super) fn orders(facts: &Facts, sheet: &mut Sheet) -> Checked {
             ))
             .cure(modify("rsc_order", id, name, value));
     }
+    let host = facts.local.as_ref().ok().and_then(|local| local.host.as_ref());
+    let is_the_primarys = |it: &&Address| it.is_colocated || it.after_promotion || Some(&it.ip) == host;
+    facts.configuration.addresses.iter().filter(is_the_primarys).for_each(|it| missing_constraints(facts, it, sheet));
     Ok(())
+}
+
+fn missing_constraints(facts: &Facts, address: &Address, sheet: &mut Sheet) {
+    let (id, clone) = (for_shell(&address.id), for_shell(&facts.overview.definition.clone));
+    if !address.is_colocated {
+        // A chain or a set of colocations may do the same.
+        let grade = if facts.overview.definition.concerns(&address.id) { Grade::Warning } else { Grade::Error };
+        sheet
+            .add(grade, format!("no colocation keeps {id} directly with the primary"))
+            .cure(format!("pcs constraint colocation add {id} with Promoted {clone} INFINITY"));
+    }
+    if !address.after_promotion {
+        sheet
+            .warn(format!("no order starts {id} after the promotion: clients reach a standby"))
+            .cure(format!("pcs constraint order promote {clone} then start {id} symmetrical=false"));
+    }
+    if !address.after_demotion {
+        sheet
+            .warn(format!("no order stops {id} after the demotion: standbys that stream through it miss the last WAL"))
+            .cure(format!("pcs constraint order demote {clone} then stop {id} symmetrical=false kind=Optional"));
+    }
 }
 
 pub(super) fn failed_actions(facts: &Facts, sheet: &mut Sheet) -> Checked {
@@ -109,8 +140,11 @@ pub(super) fn enter(grade: Grade, failure: &FailedAction, sheet: &mut Sheet) {
 pub(super) fn maintenance(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (status, resource, clone) =
         (&facts.overview.status, facts.resource(), for_shell(&facts.overview.definition.clone));
-    let mut warn =
-        |what: &str, cure: String| sheet.warn(format!("{what}: a server that fails is not recovered")).cure(cure);
+    let surprise = status.members.iter().find_map(|member| difference(&facts.overview, member));
+    let mut warn = |what: &str, cure: String| match &surprise {
+        Some(surprise) => _ = sheet.warn(format!("{what}, and ending that is not harmless: {surprise}")),
+        None => sheet.warn(format!("{what}: a server that fails is not recovered")).cure(cure),
+    };
     if status.in_maintenance {
         warn("the cluster is in maintenance mode", "pcs property set maintenance-mode=false".to_owned());
     }
@@ -133,14 +167,33 @@ pub(super) fn maintenance(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+pub(super) fn successor(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    let (overview, program) = (&facts.overview, &facts.program);
+    let runs = |it: &Member| it.presence == Presence::Online && it.role.is_some() && !it.in_standby_mode;
+    let may_take_over = |it: &Member| {
+        let is_barred = it.in_maintenance || it.banned_by.is_some() || it.unpromotable_by.is_some();
+        runs(it) && !is_barred && it.role == Some(Role::Standby) && it.score.is_some_and(Score::allows_promotion)
+    };
+    match overview.primary() {
+        None => _ = sheet.error(format!("there is no single primary; see {program} status")),
+        Some(_) if overview.status.members.iter().any(may_take_over) => {}
+        Some(it) => _ = sheet.error(format!("no standby could take over from {}; see {program} explain", it.name)),
+    }
+    for member in overview.status.members.iter().filter(|it| overview.is_expected(it) && !runs(it)) {
+        sheet.warn(format!("{} is out of service; see {program} status", member.name));
+    }
+    Ok(())
+}
+
 pub(super) fn quorum(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if let policy @ ("ignore" | "freeze") = facts.property("no-quorum-policy") {
-        sheet
-            .add(
-                if policy == "ignore" { Grade::Error } else { Grade::Warning },
-                format!("no-quorum-policy is {policy}: a primary that is cut off goes on taking writes"),
-            )
-            .cure("pcs property set no-quorum-policy=stop");
+        let grade = if policy == "ignore" { Grade::Error } else { Grade::Warning };
+        let found = format!("no-quorum-policy is {policy}: a primary that is cut off goes on taking writes");
+        match facts.overview.status.has_quorum && facts.passes(two_nodes) {
+            true => sheet.add(grade, found).cure("pcs property set no-quorum-policy=stop"),
+            false => _ = sheet.add(grade, found + "; secure quorum first, or setting it to stop may stop the primary"),
+        }
     }
     facts.require_status()?;
     if !facts.overview.status.has_quorum {

@@ -8,7 +8,7 @@ use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::slots::plan::{BOUNDED_FROM, advice};
 use crate::policy::sync::checks::{advice_on_retry, advice_on_status, warning_of_commit};
 use crate::policy::sync::target::Wish;
-use crate::types::{Follow, Rank, Rejoin, UseSlots, parse_span};
+use crate::types::{Follow, Rank, Rejoin, SlotName, UseSlots, parse_span};
 
 pub(super) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let groups = facts.grouped("version", sheet);
@@ -72,7 +72,30 @@ pub(super) fn slot_bound(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if version < BOUNDED_FROM {
         sheet.note(text);
     } else if let Some(nodes) = facts.nodes_with(NAME, "-1", sheet) {
-        sheet.warn(format!("on {nodes} {text}")).cure(facts.set(NAME, "10GB"));
+        let slots = facts.values("slots", sheet);
+        let found = format!("on {nodes} {text}; the size must fit the WAL volume");
+        match slots.iter().find(|(_, names)| !names.is_empty()) {
+            None if slots.len() == facts.servers.len() => sheet.warn(found).cure(facts.set(NAME, "10GB")),
+            used => {
+                let names = used.map(|(node, names)| format!(" ({node} has {names})")).unwrap_or_default();
+                sheet.warn(format!("{found}, and any slot that is further behind is lost for good{names}"));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The agent creates only its own slots on the other nodes.
+pub(super) fn slot_name(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let named = facts.values("primary_slot_name", sheet).into_iter();
+    for (node, name) in named.filter(|(_, name)| !name.is_empty() && SlotName::recognized(name).is_none()) {
+        let mut others = facts.values("slots", sheet).into_iter().filter(|(other, _)| *other != node);
+        if let Some((other, _)) = others.find(|(_, slots)| slots.split(", ").all(|slot| slot != name)) {
+            sheet.error(format!(
+                "{node} cannot stream from {other}, which lacks its slot {name}; clear primary_slot_name on {node}, \
+                 and drop that slot where it exists"
+            ));
+        }
     }
     Ok(())
 }

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::checks::{ALL, examine};
-use super::facts::{Configuration, Corosync, Device, Facts, Local, Run, Systemd};
+use super::facts::{Address, Configuration, Corosync, Device, Facts, Local, Run, Systemd};
 use super::sheet::Grade;
 use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::overview::definition::{Move, Operation, Pairs, Pause};
 use crate::policy::overview::facts::{Silence, Source};
-use crate::policy::overview::sample::{changed, fail, node, preference};
+use crate::policy::overview::sample::{changed, fail, node, preference, stop};
 use crate::types::{Moment, Newer, Recorded, Role, Stored};
 
 /// One paragraph for each case: `id: changes`, then the findings with their cures. See [`apply`].
@@ -41,12 +41,16 @@ fn healthy() -> Facts {
         + "version=17.2 archive_mode=on unarchived= data_checksums=off wal_log_hints=on full_page_writes=on \
            max_slot_wal_keep_size=1GB failover_slots= local_slots= hot_standby_feedback=on sync_replication_slots=off \
            synchronous_commit=on restart_after_crash=on wal_retrieve_retry_interval=5s wal_receiver_status_interval=10s \
-           checkpoint_bytes=8192 checkpoint_sync_ms=5";
+           checkpoint_bytes=8192 checkpoint_sync_ms=5 slots= primary_slot_name=";
     let answers = |text: &str| NODES.map(|name| (node(name), Ok(pairs(text)))).to_vec();
     let mut streaming = answers("");
     streaming[2].1 = refused("pg_hba.conf rejects replication connection");
-    let device =
-        Device { id: "fence".to_owned(), values: pairs("pcmk_host_map=srv1:1,2;SRV2:3;srv3=4"), is_monitored: true };
+    let device = Device {
+        id: "fence".to_owned(),
+        values: pairs("pcmk_host_map=srv1:1,2;SRV2:3;srv3=4"),
+        is_watchdog: false,
+        is_monitored: true,
+    };
     Facts {
         parameters: overview.definition.parameters(),
         overview,
@@ -75,6 +79,7 @@ fn healthy_instance() -> Local {
     Local {
         complaints: vec![],
         needs_password: false,
+        host: Some("192.0.2.100".to_owned()),
         programs: None,
         login,
         parent,
@@ -138,6 +143,11 @@ fn ran(facts: &mut Facts, action: &str, interval: u64, took: u64) {
     facts.configuration.runs.push(Run { action: action.to_owned(), interval, node: "srv2".to_owned(), took });
 }
 
+fn address<'a>(facts: &'a mut Facts, ip: &str) -> &'a mut Address {
+    facts.configuration.addresses = vec![Address { id: "vip".to_owned(), ip: ip.to_owned(), ..Address::default() }];
+    &mut facts.configuration.addresses[0]
+}
+
 fn local(facts: &mut Facts) -> &mut Local {
     facts.local.as_mut().unwrap()
 }
@@ -175,6 +185,15 @@ const FAULTS: &[Case] = &[
     ("switching", |it| it.overview.definition.moves.push(Move { is_switchover: true, ..preference("srv2") })),
     ("symmetrical", |it| it.configuration.symmetrical_orders.push("up".to_owned())),
     ("mandatory", |it| it.configuration.mandatory_orders = vec![("down".into(), false), ("old".into(), true)]),
+    ("bare address of the standbys", |it| _ = address(it, "192.0.2.100")),
+    ("foreign address", |it| _ = address(it, "192.0.2.9")),
+    ("only colocated", |it| address(it, "192.0.2.9").is_colocated = true),
+    ("after another clone", |it| it.configuration.earlier_clone = Some("dlm-clone".to_owned())),
+    ("srv2 stopped", |it| _ = stop(&mut it.overview, 1)),
+    ("srv3 unpromotable", |it| it.overview.status.members[2].unpromotable_by = Some("never".to_owned())),
+    ("srv3 without score", |it| it.overview.status.members[2].score = None),
+    ("promoted by hand", |it| it.overview.status.members[0].role = Some(Role::Standby)),
+    ("fence_watchdog", |it| it.configuration.devices[0].is_watchdog = true),
     ("failure", |it| fail(&mut it.overview, "no space")),
     ("of the device", |it| it.overview.status.failures[0].resource = "fence".to_owned()),
     ("cluster in maintenance", |it| it.overview.status.in_maintenance = true),

@@ -1,6 +1,6 @@
 //! What a forecast means for quorum, commits and clients, and how far it can be trusted.
 
-use super::facts::Overview;
+use super::facts::{Overview, Silence};
 use super::forecast::{Election, Forecast};
 use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::rules::Verdict;
@@ -50,6 +50,19 @@ pub fn doubts(overview: &Overview, election: &Election<'_>, elects: bool, quorum
         doubts.push("while clients write, whichever standby has received most at that instant wins".to_owned());
     }
     doubts
+}
+
+/// What Pacemaker would be surprised by on this node, if it managed the instance again.
+#[must_use]
+pub fn difference(overview: &Overview, member: &Member) -> Option<String> {
+    let name = &member.name;
+    match overview.answer(name)? {
+        Ok(server) if Some(server.role) != member.role => {
+            Some(format!("{name} is a {} without Pacemaker's knowledge, and may be restarted", server.role))
+        }
+        Err(Silence::NoAnswer(why)) if member.role.is_some() => Some(format!("{name} may be recovered: {why}")),
+        _ => None,
+    }
 }
 
 /// What is gone after this promotion.

@@ -64,8 +64,7 @@ fn begin_local(overview: &Overview, deadline: Deadline) -> Background<Option<Kno
 fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
     let (definition, members) = (&overview.definition, &overview.status.members);
     overview::instance(overview.source, definition).map_err(|silence| silence.why().to_owned())?;
-    if !members.iter().any(|member| Some(&member.name) == overview.here.as_ref() && servers::is_host(overview, member))
-    {
+    if !members.iter().any(|member| Some(&member.name) == overview.here.as_ref() && overview.is_expected(member)) {
         return Err("this node is not meant to run the resource".to_owned());
     }
     let node = &Node::new(&definition.resource, &definition.parameters(), overview.here.clone(), deadline);
@@ -79,6 +78,7 @@ fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
         parent: known(advice::on_parent(node)),
         programs: advice::on_programs(node),
         hba: known(advice::on_hba(node)),
+        host: advice::upstream_host(node).ok().flatten(),
         upstream: known(advice::on_upstream(node, &names)),
         listening: known(advice::on_listening(node)),
         commits: session.and_then(|session| known(advice::on_commits(node, &session))),

@@ -34,14 +34,9 @@ pub(super) fn oldest_version(overview: &Overview) -> Option<u32> {
     overview.servers.iter().filter_map(|(_, answer)| answer.as_ref().ok()).map(|server| major(&server.version)).min()
 }
 
-/// Whether a node is meant to run an instance: no permanent constraint keeps it away.
-pub(super) fn is_host(overview: &Overview, member: &Member) -> bool {
-    member.banned_by.as_ref().is_none_or(|ban| overview.definition.moves.iter().any(|it| it.id == *ban))
-}
-
 /// A server that was silent for the overview is not waited for again.
 fn ask(overview: &Overview, way: Way, statements: &[String], deadline: Deadline) -> Answers {
-    let hosts = || overview.status.members.iter().filter(|member| is_host(overview, member));
+    let hosts = || overview.status.members.iter().filter(|member| overview.is_expected(member));
     let running: Vec<_> = hosts().filter(|member| overview.server(&member.name).is_some()).collect();
     let answers = ask_by(way, overview, &running, statements, deadline);
     let answer = |member: &Member| match answers.iter().find(|(node, _)| *node == member.name) {

@@ -37,7 +37,10 @@ pub(crate) fn doctor_in_a_failing_cluster(lab: &Lab) -> Verdict {
     lab.cure(node, &["warn maintenance the cluster is"])?;
 
     lab.stop_services(&others)?;
-    lab.wait_for_findings(node, &["ERROR quorum this partition has no quorum", "runs no server (versions,"])?;
+    lab.wait_for_findings(
+        node,
+        &["ERROR successor", "ERROR quorum this partition has no quorum", "runs no server (versions,"],
+    )?;
     let report = lab.expect(&others[0], &format!("pgbaton {DOCTOR}"), &[102])?;
     assert_says(&report, &["the cluster does not run here (durations,", "Corosync cannot be asked here"])?;
     lab.wait_for_grade(&others[0], &["instance", "timeouts", "fence-devices"], "ok")?;
@@ -73,7 +76,10 @@ fn on_a_copy(lab: &Lab, node: &str) -> Verdict {
     const COPY: &str = r#"export CIB_file=/tmp/copy.xml; pcs() { command pcs -f $CIB_file "$@"; }"#;
     let script = format!(
         "cibadmin --query >/tmp/copy.xml; {COPY}
-         pcs resource meta pgsql-clone notify= promoted-max=2 is-managed=false maintenance=true
+         pcs resource meta pgsql-clone notify= interleave= promoted-max=2 is-managed=false maintenance=true
+         pcs constraint delete order-pgsql-clone-pgsql-vip-Optional colocation-pgsql-vip-pgsql-clone-INFINITY
+         pcs resource create early ocf:heartbeat:Dummy clone
+         pcs constraint order set early-clone pgsql-clone
          crm_attribute --name stonith-watchdog-timeout --update 10
          modify op \"id='pgsql-monitor-interval-2s' interval='10s'\"
          sed -i '/operation=\"promote\"/s/exec-time=\"[0-9]*/exec-time=\"45000/' $CIB_file"
@@ -85,7 +91,13 @@ fn on_a_copy(lab: &Lab, node: &str) -> Verdict {
         &report,
         &["notify=false", "promoted-max=2", "without SBD", "two monitors", "promote took 45 s", "is unmanaged"],
     )?;
-    lab.type_cures(node, COPY, &report, &["monitors", "clone", "watchdog", "durations", "maintenance"])?;
+    assert_says(&report, &["no order stops pgsql-vip", "no colocation keeps pgsql-vip", "follows early-clone"])?;
+    lab.type_cures(
+        node,
+        COPY,
+        &report,
+        &["monitors", "clone", "watchdog", "durations", "address-order", "maintenance"],
+    )?;
     lab.expect(node, &doctor, &[0]).map(drop)
 }
 
@@ -174,6 +186,7 @@ fn links(lab: &Lab, node: &str, standby: &str) -> Verdict {
 }
 
 fn access(lab: &Lab, node: &str, standby: &str) -> Verdict {
+    const SLOT: &str = "primary_slot_name = 'by_hand'";
     lab.sql(node, "revoke all on function pg_stat_file(text, boolean), pg_read_binary_file(text) from replicator")?;
     lab.cure(node, &["warn rewind-rights the role replicator lacks"])?;
 
@@ -189,10 +202,14 @@ fn access(lab: &Lab, node: &str, standby: &str) -> Verdict {
     slip(lab, node, "echo '*:*:*:postgres:secret' | install -o postgres -m 600 /dev/stdin ~postgres/.pgpass")?;
     edit_hba(node, r"1i host replication all samehost trust\nlocal all all scram-sha-256")?;
     edit_hba(standby, r"1i host replication,postgres replicator all reject\nlocal all all reject")?;
-    lab.configure(node, &format!("primary_conninfo = 'host={standby} user=replicator application_name=other'"))?;
+    lab.configure(
+        node,
+        &format!("primary_conninfo = 'host={standby} user=replicator application_name=other'\n{SLOT}"),
+    )?;
     let findings = [
         "ERROR instance application_name in primary_conninfo is 'other'",
         "ERROR upstream",
+        "ERROR slot-name",
         &format!("ERROR replication this node cannot stream from {standby}: pg_hba.conf rejects"),
         "warn self-replication line 1 of",
         "note agent-login",
@@ -201,7 +218,11 @@ fn access(lab: &Lab, node: &str, standby: &str) -> Verdict {
     lab.wait_for_findings(standby, &["ERROR agent-login the server is alive and refuses the agent"])?;
     [node, standby].iter().try_for_each(|each| edit_hba(each, "1,2d"))?;
     lab.configure(node, "")?;
-    lab.wait_for_grade(node, &["instance", "upstream", "replication", "self-replication", "agent-login"], "ok")
+    lab.wait_for_grade(
+        node,
+        &["instance", "slot-name", "upstream", "replication", "self-replication", "agent-login"],
+        "ok",
+    )
 }
 
 fn settings(lab: &Lab, node: &str) -> Verdict {
