@@ -1,5 +1,6 @@
 //! What `doctor` asks any node's server. None of it needs a privilege, and each statement gives one row.
 
+use crate::policy::doctor::facts::REWIND_FUNCTIONS;
 use crate::policy::lifecycle::raised::SIZES;
 
 /// The settings, each with the first version that has it. `SHOW` works on a physical replication connection, too.
@@ -30,13 +31,17 @@ const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where l
      from (select slot_name::text as name, to_jsonb(slot) ->> 'failover' = 'true' as lasts, \
      slot_type = 'logical' as is_logical from pg_replication_slots slot where not temporary) as slots";
 
-/// The rights that `pg_rewind` needs and this role lacks, as `GRANT` names them.
-pub const REWIND_RIGHTS: &str = "select quote_ident(current_user) as role, string_agg(name, ', ') as denied from (\
-     select 'EXECUTE ON FUNCTION ' || it as name from unnest(array['pg_ls_dir(text,bool,bool)', 'pg_stat_file(text,bool)', \
-     'pg_read_binary_file(text)', 'pg_read_binary_file(text,int8,int8,bool)']) as it \
-     where not has_function_privilege(it, 'execute') union all \
-     select 'TEMP ON DATABASE ' || quote_ident(current_database()) where current_setting('server_version_num')::int < 140000 \
-     and not has_database_privilege(current_database(), 'temp')) as rights";
+/// The functions that `pg_rewind` needs and this role may not call, and `TEMP` if it lacks that before version 14.
+#[must_use]
+pub fn rewind_rights() -> String {
+    format!(
+        "select string_agg(name, ' ') as denied from (select name from unnest(array['{}']) as name \
+         where not has_function_privilege(session_user, name, 'execute') union all \
+         select 'TEMP' where current_setting('server_version_num')::int < 140000 \
+         and not has_database_privilege(session_user, current_database(), 'temp')) as rights",
+        REWIND_FUNCTIONS.join("', '")
+    )
+}
 
 /// The statements that a server of this major version understands.
 #[must_use]

@@ -64,7 +64,7 @@ pub(crate) fn on_upstream(node: &Node, nodes: &dyn Fn() -> Vec<NodeName>) -> Adv
     if node.parameters.follow() != Ok(Follow::Conninfo) {
         return Ok(None);
     }
-    Ok(upstream_host(node)?.filter(|host| nodes().iter().any(|node| node.is_named(host))).map(|host| {
+    Ok(conninfo(node)?.get("host").filter(|host| nodes().iter().any(|node| node.is_named(host))).map(|host| {
         format!(
             "primary_conninfo points only at {host}, even when another node is the primary; use the virtual address, \
              list all nodes, or set follow=promoted; pg_basebackup -R writes it to postgresql.auto.conf, which \
@@ -73,10 +73,9 @@ pub(crate) fn on_upstream(node: &Node, nodes: &dyn Fn() -> Vec<NodeName>) -> Adv
     }))
 }
 
-/// The host in `primary_conninfo`.
-pub(crate) fn upstream_host(node: &Node) -> Fact<Option<String>> {
-    let conninfo: Conninfo = setting(node, "primary_conninfo")?.parse().map_err(|e| unknown(&e))?;
-    Ok(conninfo.get("host").map(str::to_owned))
+/// `primary_conninfo` as the files have it.
+pub(crate) fn conninfo(node: &Node) -> Fact<Conninfo> {
+    setting(node, "primary_conninfo")?.parse().map_err(|e| unknown(&e))
 }
 
 /// Warns of local-only listening, which goes unnoticed on a standby because it only connects to others.

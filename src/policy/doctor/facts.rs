@@ -8,6 +8,14 @@ use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Silence, Source};
 use crate::types::NodeName;
 
+/// The functions that `pg_rewind` calls on its source.
+pub const REWIND_FUNCTIONS: [&str; 4] = [
+    "pg_ls_dir(text,bool,bool)",
+    "pg_stat_file(text,bool)",
+    "pg_read_binary_file(text)",
+    "pg_read_binary_file(text,int8,int8,bool)",
+];
+
 /// A fact, or why it is missing.
 pub type Known<T> = Result<T, String>;
 
@@ -126,6 +134,8 @@ pub struct Local {
     pub hba: Known<Option<String>>,
     /// The host in `primary_conninfo`.
     pub host: Option<String>,
+    /// The role in `primary_conninfo`.
+    pub role: Option<String>,
     /// About the host in `primary_conninfo`.
     pub upstream: Known<Option<String>>,
     /// About `listen_addresses`.

@@ -1,6 +1,6 @@
 //! The connections that this node needs when another one is the primary, tried for real.
 
-use super::facts::{Facts, get, silent};
+use super::facts::{Facts, REWIND_FUNCTIONS, get, silent};
 use super::sheet::{Checked, Sheet, only_if};
 use crate::policy::overview::facts::Silence;
 use crate::types::{Follow, Rejoin, for_shell};
@@ -46,7 +46,7 @@ pub(super) fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
         match answer {
             Ok(pairs) if !pairs.contains_key("denied") => sheet.unchecked(format!("{node} does not show the rights")),
             Ok(pairs) if get(pairs, "denied").is_empty() => {}
-            Ok(pairs) => denied(facts, get(pairs, "role"), get(pairs, "denied"), sheet),
+            Ok(pairs) => denied(facts, get(pairs, "denied"), sheet),
             Err(Silence::NoAnswer(why)) if facts.overview.server(node).is_some() => {
                 sheet.warn(format!("pg_rewind cannot connect to {node}: {why}; see RIGHTS in pgbaton-rejoin(7)"));
             }
@@ -56,16 +56,27 @@ pub(super) fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-/// Only the primary takes a `GRANT`.
-fn denied(facts: &Facts, role: &str, rights: &str, sheet: &mut Sheet) {
-    let found = format!("the role {role} lacks {rights}, so an old primary cannot be rewound");
-    if !facts.overview.primary().is_some_and(|primary| facts.is_here(&primary.name)) {
-        sheet.warn(found + "; doctor prints the GRANT on the primary's node");
-        return;
-    }
+/// Only the primary takes a `GRANT`. A superuser runs it, so the other server's answer merely selects among known rights.
+fn denied(facts: &Facts, answer: &str, sheet: &mut Sheet) {
     let it = &facts.parameters;
+    let lacks = |name: &str| answer.split(' ').any(|denied| denied == name);
+    let functions =
+        REWIND_FUNCTIONS.iter().filter(|name| lacks(name)).map(|name| format!("EXECUTE ON FUNCTION {name}"));
+    let temp = lacks("TEMP").then(|| format!("TEMP ON DATABASE {}", identifier(&it.pgdatabase)));
+    let rights: Vec<_> = functions.chain(temp).collect();
+    let found = format!("the replication role lacks {}, so an old primary cannot be rewound", rights.join(", "));
+    let is_on_primary = facts.overview.primary().is_some_and(|primary| facts.is_here(&primary.name));
+    let Some(role) = facts.local.as_ref().ok().and_then(|local| local.role.as_deref()).filter(|_| is_on_primary) else {
+        sheet.warn(found + "; grant that on the primary");
+        return;
+    };
     let (user, host, database) = (for_shell(&it.system_user), for_shell(&it.pghost), for_shell(&it.pgdatabase));
-    let mut cure = format!("runuser -u {user} -- psql -h {host} -p {} -d {database}", it.pgport().unwrap_or(5432));
-    cure.extend(rights.split(", ").map(|right| format!(" -c {}", for_shell(&format!("GRANT {right} TO {role}")))));
-    sheet.warn(found).cure(cure);
+    // With root's own terminal, the system user could type into it.
+    let psql = format!("runuser --pty -u {user} -- psql -X -h {host} -p {} -d {database}", it.pgport().unwrap_or(5432));
+    let grant = |right| format!(" -c {}", for_shell(&format!("GRANT {right} TO {}", identifier(role))));
+    sheet.warn(found).cure(psql + &rights.iter().map(grant).collect::<String>());
+}
+
+fn identifier(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
 }

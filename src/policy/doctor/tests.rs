@@ -66,7 +66,7 @@ fn healthy() -> Facts {
         },
         servers: answers(&settings),
         streaming,
-        rewinding: answers("role=replicator denied="),
+        rewinding: answers("denied="),
         local: Ok(healthy_instance()),
         corosync: Ok(healthy_corosync()),
         systemd: Ok(healthy_systemd()),
@@ -79,6 +79,7 @@ fn healthy_instance() -> Local {
     Local {
         complaints: vec![],
         needs_password: false,
+        role: Some("a\"';$(reboot)".to_owned()),
         host: Some("192.0.2.100".to_owned()),
         programs: None,
         login,
@@ -171,7 +172,9 @@ const FAULTS: &[Case] = &[
     ("srv2 refuses", |it| (it.streaming[1].1, it.rewinding[1].1) = (refused("no entry"), refused("no entry"))),
     ("lets itself in", |it| it.streaming[2].1 = Ok(Pairs::new())),
     ("has no sender free", |it| it.streaming[2].1 = refused("too many")),
-    ("a hostile role lacks a right", |it| it.rewinding[1].1 = Ok(pairs("role=\"a';$(reboot)\" denied=RIGHT"))),
+    ("a hostile answer", |it| {
+        it.rewinding[1].1 = Ok([("denied".into(), "pg_stat_file(text,bool) ALL;DROP TEMP".into())].into())
+    }),
     ("two nodes", |it| it.overview.status.members.truncate(2)),
     ("one host", |it| it.servers.truncate(1)),
     ("no clone", |it| it.overview.definition.clone = "pgsql".to_owned()),

@@ -71,6 +71,8 @@ fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
     let session = connect::connect(&node.instance, deadline.at_most(ONE_LOOK)).map_err(|error| error.to_string());
     let names = || members.iter().map(|member| member.name.clone()).collect::<Vec<NodeName>>();
     let known = |advice: Advice| advice.map_err(|why| why.0);
+    let conninfo = advice::conninfo(node).ok();
+    let option = |name| conninfo.as_ref()?.get(name).map(str::to_owned);
     Ok(Local {
         complaints: requirements::all_complaints(node, session.as_ref().ok()).iter().map(ToString::to_string).collect(),
         login: known(advice::on_login(node)),
@@ -78,7 +80,8 @@ fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
         parent: known(advice::on_parent(node)),
         programs: advice::on_programs(node),
         hba: known(advice::on_hba(node)),
-        host: advice::upstream_host(node).ok().flatten(),
+        host: option("host"),
+        role: option("user"),
         upstream: known(advice::on_upstream(node, &names)),
         listening: known(advice::on_listening(node)),
         commits: session.and_then(|session| known(advice::on_commits(node, &session))),

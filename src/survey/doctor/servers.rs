@@ -27,17 +27,19 @@ pub(super) fn streaming(overview: &Overview, deadline: Deadline) -> Answers {
 
 /// Whether they let this node's `pg_rewind` in, and which rights it lacks.
 pub(super) fn rewinding(overview: &Overview, deadline: Deadline) -> Answers {
-    ask(overview, Way::AsStandby(SQL), &[checkup::REWIND_RIGHTS.to_owned()], deadline)
+    ask(overview, Way::AsStandby(SQL), &[checkup::rewind_rights()], deadline)
 }
 
 pub(super) fn oldest_version(overview: &Overview) -> Option<u32> {
     overview.servers.iter().filter_map(|(_, answer)| answer.as_ref().ok()).map(|server| major(&server.version)).min()
 }
 
-/// A server that was silent for the overview is not waited for again.
+/// A server that was silent for the overview is not waited for again. One that refused the login is asked: the overview
+/// does not hold that against it, but the checks do.
 fn ask(overview: &Overview, way: Way, statements: &[String], deadline: Deadline) -> Answers {
     let hosts = || overview.status.members.iter().filter(|member| overview.is_expected(member));
-    let running: Vec<_> = hosts().filter(|member| overview.server(&member.name).is_some()).collect();
+    let may_answer = |it: &&Member| matches!(overview.answer(&it.name), Some(Ok(_) | Err(Silence::NotAsked(_))));
+    let running: Vec<_> = hosts().filter(may_answer).collect();
     let answers = ask_by(way, overview, &running, statements, deadline);
     let answer = |member: &Member| match answers.iter().find(|(node, _)| *node == member.name) {
         Some((_, answer)) => answer.clone().map(|answer| answer.into_pairs()),

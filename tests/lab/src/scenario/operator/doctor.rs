@@ -188,7 +188,7 @@ fn links(lab: &Lab, node: &str, standby: &str) -> Verdict {
 fn access(lab: &Lab, node: &str, standby: &str) -> Verdict {
     const SLOT: &str = "primary_slot_name = 'by_hand'";
     lab.sql(node, "revoke all on function pg_stat_file(text, boolean), pg_read_binary_file(text) from replicator")?;
-    lab.cure(node, &["warn rewind-rights the role replicator lacks"])?;
+    lab.cure(node, &["warn rewind-rights the replication role lacks"])?;
 
     let data = lab.plan.pgdata().display().to_string();
     let edit_hba = |node: &str, edit: &str| {
