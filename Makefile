@@ -40,10 +40,12 @@ LAB_OPTIONS ?=
 # A panic ends the program: nobody looks for the tables of an unwinding, an eighth of it.
 # Nor is it worth loading libgcc_s for the unwinder in every monitor.
 UNWINDING = $(TARGET)/without-unwinding.ld
+# Packed relocations save 85 kB. The binary then needs glibc 2.36; for older machines build there, or with PACKING= .
+PACKING ?= $(shell grep -qs GLIBC_ABI_DT_RELR "$$($(CC) -print-file-name=libc.so.6)" && echo -C link-arg=-Wl,-z,pack-relative-relocs)
 build: has-cargo
 	@mkdir -p $(TARGET)
 	@echo 'SECTIONS { /DISCARD/ : { *(.eh_frame) *(.gcc_except_table .gcc_except_table.*) } } INSERT AFTER .text;' >$(UNWINDING)
-	$(CARGO) rustc --release --locked --package pgbaton --bin pgbaton -- -l static:-bundle=gcc_eh -C link-arg=-Wl,--no-eh-frame-hdr,-T,$(abspath $(UNWINDING))
+	$(CARGO) rustc --release --locked --package pgbaton --bin pgbaton -- -l static:-bundle=gcc_eh $(PACKING) -C link-arg=-Wl,--no-eh-frame-hdr,-T,$(abspath $(UNWINDING))
 
 # Pacemaker may call the agent at any moment: a name never stands for half a file.
 install:
