@@ -8,7 +8,7 @@ use crate::policy::overview::definition::Move;
 use crate::sys::{Deadline, Program, ProgramError, now};
 use crate::types::{Moment, NodeName};
 
-/// The constraint of one switchover. It has the id and the form of `crm_resource --move`, so `--clear` removes it.
+/// The constraint of one switchover. It has the id of `crm_resource --move`, so there is only ever one of the two.
 #[derive(Clone, Debug)]
 pub struct Preference {
     constraint: Element,

@@ -27,7 +27,10 @@ pub fn monitor(cib: &Cib, deadline: Deadline) -> Result<Element, ClusterError> {
 /// As [`monitor`].
 pub fn status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<Status, ClusterError> {
     let root = monitor(cib, deadline)?;
-    Ok(Reader { root: &root, cib, definition }.status())
+    let status = Reader { root: &root, cib, definition }.status();
+    // For a schema that it does not know, the tool succeeds and prints nothing (seen with 2.1.5).
+    let is_read = !root.at("summary").is_empty();
+    if is_read { Ok(status) } else { Err(ClusterError::Rejected("crm_mon")) }
 }
 
 /// What Pacemaker would do, if these nodes were lost. Where it runs its fence devices is left out.

@@ -6,9 +6,10 @@ use crate::types::{Position, Role};
 
 /// The first query gives what `IDENTIFY_SYSTEM` does, for when no WAL sender can be had. A receiver's status is null to
 /// a role without `pg_monitor`. `wal_status` exists from version 13 on.
-const STATEMENTS: [&str; 9] = [
+const STATEMENTS: [&str; 10] = [
     "IDENTIFY_SYSTEM",
     "SHOW server_version",
+    "SHOW listen_addresses",
     "SHOW transaction_read_only",
     "SHOW recovery_min_apply_delay",
     "SHOW synchronous_standby_names",
@@ -46,6 +47,7 @@ pub fn read(answer: &Answer) -> Option<Server> {
         streams: answer.text("streams").map(|streams| streams == "t"),
         standby_names: answer.get("synchronous_standby_names"),
         senders: all("sender").zip(all("sync_state")).collect(),
+        listens_on: answer.get("listen_addresses"),
         lost_slots: all("lost_slot").collect(),
     })
 }

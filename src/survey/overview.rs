@@ -43,10 +43,11 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
 
 /// A server that refuses this node's login is alive, and may be perfectly well.
 fn portraits(overview: &Overview, members: &[&Member], limit: Deadline) -> Vec<(NodeName, Result<Server, Silence>)> {
-    let is_refusal = |why: &str| ["pg_hba.conf", "password", "authentication"].iter().any(|word| why.contains(word));
     let read = |answer| match answer {
         Ok(answer) => portrait::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".to_owned())),
-        Err(Silence::NoAnswer(why)) if is_refusal(&why) => Err(Silence::NotAsked(format!("{why}; see pgbaton doctor"))),
+        Err(it @ Silence::NoAnswer(_)) if it.is_refusal() => {
+            Err(Silence::NotAsked(format!("{}; see pgbaton doctor", it.why())))
+        }
         Err(silence) => Err(silence),
     };
     ask(overview, members, &portrait::statements(), limit).into_iter().map(|(node, it)| (node, read(it))).collect()

@@ -69,7 +69,10 @@ impl Plan {
     /// Prints the checks, and returns the warnings among them.
     pub(super) fn present(&self, context: &Context) -> Vec<String> {
         let checks = [self.target(), Ok(format!("Pacemaker would {}, nothing else", in_words(&self.steps)))];
-        let all: Vec<_> = checks.into_iter().chain(self.work_in_hand(context)).collect();
+        let is_here = self.before.here.as_ref() == Some(&self.to);
+        let untested =
+            is_here.then(|| Err(format!("whether others can reach {} is only tested from their nodes", self.to)));
+        let all: Vec<_> = checks.into_iter().chain(untested).chain(self.work_in_hand(context)).collect();
         for check in &all {
             match check {
                 Ok(text) => context.out.labelled(Tone::Plain, "ok    ", text),

@@ -175,11 +175,8 @@ impl Run<'_> {
     }
 
     fn what_is_left(&self) -> String {
-        let (end, clone, to) = (self.plan.until.time_of_day(), &self.context.definition.clone, &self.plan.to);
-        match self.is_asking {
-            true => format!("; the constraint ends at {end} UTC, or with: crm_resource --clear -r {clone} --node {to}"),
-            false => format!("; follow it with: {} status", self.context.program()),
-        }
+        let end = format!("; the constraint ends at {} UTC", self.plan.until.time_of_day());
+        format!("{}; see {} status", if self.is_asking { &end } else { "" }, self.context.program())
     }
 
     fn limit(&self) -> Deadline {

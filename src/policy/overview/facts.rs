@@ -51,6 +51,12 @@ pub enum Silence {
 }
 
 impl Silence {
+    /// Whether the server has rejected this node's replication role, by the server's or libpq's words.
+    #[must_use]
+    pub fn is_refusal(&self) -> bool {
+        ["pg_hba.conf", "password", "authentication"].iter().any(|word| self.why().contains(word))
+    }
+
     /// The reason.
     #[must_use]
     pub fn why(&self) -> &str {
@@ -59,7 +65,7 @@ impl Silence {
     }
 }
 
-/// What a server says about itself. Without SQL, only the first five fields are known.
+/// What a server says about itself. Without SQL, its replay, senders and slots are not known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Server {
     /// Its system identifier.
@@ -82,6 +88,8 @@ pub struct Server {
     pub standby_names: Option<String>,
     /// The `application_name` and `sync_state` of its WAL senders. Only `pg_monitor` sees the latter.
     pub senders: Vec<(String, String)>,
+    /// `listen_addresses`.
+    pub listens_on: Option<String>,
     /// The slots whose WAL it has removed.
     pub lost_slots: Vec<String>,
 }

@@ -6,11 +6,11 @@ use std::cmp::Reverse;
 
 use super::advice::clear_command;
 use super::definition::Move;
-use super::facts::{Overview, Published, Silence};
+use super::facts::{Overview, Published, Server, Silence};
 use super::forecast::{Election, promotes};
 use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::rules::REPLAY_TOLERANCE;
-use crate::types::{NodeName, Role, Score, size};
+use crate::types::{NodeName, Role, Score, SyncMode, size};
 
 /// The primary, if it can be moved at all.
 ///
@@ -55,6 +55,15 @@ pub fn objection(overview: &Overview, target: &Member) -> Option<String> {
         _ if target.in_maintenance => "is in maintenance".to_owned(),
         _ if target.role.is_none() || target.has_failed => "runs no standby".to_owned(),
         Some(Err(Silence::NoAnswer(why))) => format!("could not be asked: {why}"),
+        Some(Err(silence)) if silence.is_refusal() => {
+            return Some(format!("{name} refuses the login: {}", silence.why()));
+        }
+        Some(Ok(server)) if server.listens_on.as_deref().is_some_and(is_loopback) => {
+            return Some(format!("nobody could reach {name}; set its listen_addresses, and restart it"));
+        }
+        Some(Ok(server)) if waits_for_itself(overview, name, server) => {
+            return Some(format!("commits on {name} would wait for itself; correct its synchronous_standby_names"));
+        }
         _ if overview.is_paused(target) => "has paused its replay".to_owned(),
         _ if overview.is_obscure(target) => "is not known yet to stream".to_owned(),
         _ if !overview.streams(target) => "does not stream".to_owned(),
@@ -63,6 +72,18 @@ pub fn objection(overview: &Overview, target: &Member) -> Option<String> {
         _ => return None,
     };
     Some(format!("{name} {why}; see pgbaton status"))
+}
+
+fn is_loopback(addresses: &str) -> bool {
+    addresses.split(',').all(|address| matches!(address.trim(), "" | "localhost" | "127.0.0.1" | "::1"))
+}
+
+/// Whether the user's own setting names no standby but this node, as after a base backup of the primary.
+fn waits_for_itself(overview: &Overview, node: &NodeName, server: &Server) -> bool {
+    let setting = server.standby_names.as_deref().unwrap_or("");
+    let names = setting.rsplit('(').next().unwrap_or("").split(',');
+    matches!(overview.definition.parameters().sync(), Ok(SyncMode::Off))
+        && names.map(|name| name.trim_matches([' ', '"', ')'])).all(|name| node.is_named(name))
 }
 
 /// The standby to take if none is named: one that is not delayed on purpose, that would win an election, and has the
@@ -156,6 +177,9 @@ mod tests {
     fn a_standby_that_could_not_take_over_at_once_is_refused_and_passed_over() {
         let table: &[(Change, &str)] = &[
             (|it| stop(it, 1).presence = Presence::Offline, "srv2 is offline"),
+            (|it| it.servers[1].1 = Err(Silence::NotAsked("no pg_hba.conf entry".into())), "srv2 refuses the login"),
+            (|it| server(it, 1).listens_on = Some("localhost".into()), "nobody could reach srv2"),
+            (|it| server(it, 1).standby_names = Some("ANY 1 (\"srv2\")".into()), "commits on srv2 would wait"),
             (|it| server(it, 1).is_paused = true, "srv2 has paused its replay"),
             (|it| server(it, 1).streams = Some(false), "srv2 does not stream"),
             (|it| server(it, 1).replayed = Some(Lsn(0)), "srv2 has 1.0 GB to replay"),

@@ -134,8 +134,12 @@ impl Advice<'_> {
     }
 }
 
-/// The command that removes a constraint, and none about another node.
+/// The command that removes a constraint, and none about another node. `crm_resource --clear` does not find a preference
+/// that has a lifetime (seen with 2.1.5).
 #[must_use]
 pub fn clear_command(constraint: &Move) -> String {
-    format!("crm_resource --clear -r {} --node {}", constraint.resource, constraint.node)
+    match constraint.until {
+        Some(_) => format!("cibadmin --delete --xpath \"//rsc_location[@id='{}']\"", constraint.id),
+        None => format!("crm_resource --clear -r {} --node {}", constraint.resource, constraint.node),
+    }
 }

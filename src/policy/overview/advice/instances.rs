@@ -24,11 +24,11 @@ impl Advice<'_> {
         checks.iter().find_map(|check| check(self, member))
     }
 
-    /// `stat` names the mount point.
     fn disk(&self, member: &Member) -> Option<Issue> {
         let (name, reason) = (&member.name, self.standing_failure(member).map_or("", |failure| &failure.reason));
         let wal = self.overview.definition.parameters().data_directory().join("pg_wal/.");
-        let largest = format!("du -ahx $(stat -c %m {}) | sort -h | tail -20", for_shell(&wal.to_string_lossy()));
+        let largest =
+            format!("du -ahx $(findmnt -no TARGET -T {}) | sort -h | tail -20", for_shell(&wal.to_string_lossy()));
         let text = format!("a volume of {name} is full; enlarge it or remove files, but never WAL");
         let is_full = ["No space left", "bytes free"].iter().any(|words| reason.contains(words));
         let is_shown =

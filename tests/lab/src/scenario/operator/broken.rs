@@ -82,8 +82,9 @@ pub(crate) fn disk_full(lab: &Lab) -> Verdict {
         Ok(lab.server_log(&full)?[logged..].contains("No space left"))
     })?;
     let listed = obey(lab, &here, &[&format!("a volume of {full} is full")])?;
-    let largest = listed.lines().rev().nth(1).and_then(|line| line.split_whitespace().nth(1)).unwrap_or_default();
-    assert_says(largest, &["ballast"])?;
+    let Some(largest) = listed.split_whitespace().find(|word| word.ends_with("/ballast")) else {
+        return unexpected(listed);
+    };
     lab.run(&full, &["rm", largest])?;
     finish(lab, &here)
 }

@@ -122,6 +122,8 @@ pub(crate) fn left_behind_is_harmless(lab: &Lab) -> Verdict {
     let back =
         "cibadmin -Q | sed '/name=\"standby\"/d; /name=\"master-pgsql\" value=\"[^-]/{/1001/!d}' | crm_simulate -pR";
     let plan = lab.type_in(&primary, back)?.stdout;
+    lab.expect(&primary, "pgbaton status | grep -o 'cibadmin .*' | sh", &[0])?;
+    lab.expect(&primary, HAS_CONSTRAINT, &[1])?;
     assert_says(&plan, &["Start pgsql:"])?;
     if plan.contains("-> Unpromoted") { unexpected(plan) } else { Ok(()) }
 }
