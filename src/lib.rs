@@ -90,6 +90,12 @@
 //! `operator/change.rs` simulates and sets a reloadable parameter, `settings` or `request`. Pacemaker passes it to
 //! `reload-agent` or a monitor, `agent/steps/change/` acts on it, and the reply comes back through [`cluster::about`].
 //!
+//! # How does `status` know?
+//!
+//! [`survey::snapshot`] reads the CIB once, and [`cluster::scheduler`] gives copies of it to `crm_mon` and `crm_simulate`.
+//! [`survey::overview`] adds what each server says over a replication connection. [`policy::overview`] turns that into
+//! the next command, the forecast of `explain`, and the rules of a switchover.
+//!
 //! # Four words for a timeline's number
 //!
 //! No number may be used twice, so a promotion records the one it is about to use. It is *promised* in a file beside the

@@ -192,6 +192,9 @@ fn a_reloaded_primary_is_promoted_again_and_no_other_node_is() {
     attributes.set_promoted(&[]);
     let (scores, again) = (attributes.scores(), Promotion::new(&primary, &["srv1", "srv2"]));
     again.announce(&[&primary, &standby]);
+    again.conclude(&standby);
+    assert_eq!(attributes.paper("srv2"), "", "a vote that the primary could not discard would count later");
+    again.announce(&[&primary, &standby]);
     again.promote().expect_code(0);
     assert_eq!([attributes.scores(), attributes.paper("srv1"), attributes.paper("srv2")], [&scores, "", ""]);
     monitor(&primary).run().expect_code(8);

@@ -3,6 +3,7 @@
 use super::context::{Context, Outcome};
 use super::notes::{Notebook, Notes};
 use super::steps::change::role::SecondPromotion;
+use super::steps::election::final_position::FinalPositions;
 use super::steps::election::lineage::Lineage;
 use super::steps::election::poll::Election;
 use super::steps::follow::Follower;
@@ -29,6 +30,7 @@ pub(super) struct Notify<'a> {
     notes: &'a Notebook,
     chronicle: Chronicle<'a>,
     election: Election<'a>,
+    final_position: FinalPositions<'a>,
     follow: Follower<'a>,
     gate: Gate<'a>,
     handover: Handover<'a>,
@@ -47,6 +49,7 @@ impl<'a> Notify<'a> {
             notes: &context.notes,
             chronicle: Chronicle::new(context),
             election: Election::new(context),
+            final_position: FinalPositions::new(context),
             follow: Follower::new(context),
             gate: Gate::new(context),
             handover: Handover::new(context),
@@ -121,12 +124,17 @@ impl<'a> Notify<'a> {
         }
         let (reserved, ()) =
             concurrently(|| self.lineage.promise_what_is_reserved().ok(), || self.follow.follow_after_promotion());
-        // The second promotion of a reloaded primary reserves no timeline.
+        // The second promotion of a reloaded primary reserves no timeline, and succeeds even if votes are left.
         let candidates = &self.request.notification.promote;
         let was_reloaded = || candidates.iter().any(|node| Primaries::new(self.node).is_reloaded(node.as_str()));
+        let reserved = reserved.map(|known| known.map(|timeline| timeline.0));
+        let is_decided = is_decided(reserved, self.notes.load().reserved_timeline);
+        let was_reloaded = !is_decided && was_reloaded();
+        if was_reloaded {
+            self.node.name().iter().for_each(|own| self.final_position.withdraw_vote(own));
+        }
         self.notes.change(|notes| {
-            let reserved = reserved.map(|known| known.map(|timeline| timeline.0));
-            if is_decided(reserved, notes.reserved_timeline) || was_reloaded() {
+            if is_decided || was_reloaded {
                 notes.forget_election();
             }
             notes.reserved_timeline = reserved.flatten();

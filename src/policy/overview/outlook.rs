@@ -58,7 +58,7 @@ pub fn difference(overview: &Overview, member: &Member) -> Option<String> {
     let name = &member.name;
     match overview.answer(name)? {
         Ok(server) if Some(server.role) != member.role => {
-            Some(format!("{name} is a {} without Pacemaker's knowledge, and may be restarted", server.role))
+            Some(format!("{name} is a {} without Pacemaker's knowledge, and may be restarted or rewound", server.role))
         }
         Err(Silence::NoAnswer(why)) if member.role.is_some() => Some(format!("{name} may be recovered: {why}")),
         _ => None,

@@ -89,7 +89,10 @@ fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Re
     let is_alone = others().next().is_none();
     let names = overview.server(primary).and_then(|server| server.standby_names.as_deref());
     let names = names.filter(|names| !names.is_empty() && parameters.sync() == Ok(SyncMode::Off));
+    let is_counted = overview.durable.claim.claim().is_some() && on_record(node);
     let warnings = [
+        is_counted
+            .then(|| format!("{node} holds synchronous commits: there may be no failover until {primary} drops it")),
         is_alone.then(|| format!("no other standby streams: nobody can replace {primary} until the clone is done")),
         names.map(|names| format!("synchronous_standby_names is '{names}': commits wait if that needs {node}")),
     ];
@@ -98,18 +101,20 @@ fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Re
 
 #[cfg(test)]
 mod tests {
-    use super::super::sample::{Change, changed, server, stop};
+    use super::super::sample::{Change, changed, node, server, stop};
     use super::*;
+    use crate::types::{Claim, Recorded, SystemId};
 
     #[test]
     fn a_new_copy_on_srv2() {
         let strict: Change = |it| drop(it.definition.values.insert("sync".into(), "strict".into()));
         let (down, other_down): (Change, Change) = (|it| stop(it, 1).score = None, |it| stop(it, 2).score = None);
         let other_clones: Change = |it| it.status.members[2].state = Some("cloning 35 %".into());
-        let rows: [(&[Change], &str); 18] = [
+        let rows: [(&[Change], &str); 19] = [
             (&[|it| it.status.members[2].state = Some("cloning fails".into())], "Err(srv3 is being"),
             (&[|it| it.status.members[2].state = Some("recovering".into())], "Err(srv3 is being"),
             (&[], "Ok([])"),
+            (&[|it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv2")))], "Ok([srv2 holds"),
             (&[strict], "Ok([])"),
             (&[other_down], "Ok([no other standby streams"),
             (&[other_down, strict], "Err(with sync=strict"),

@@ -59,7 +59,7 @@ impl<'a> SecondPromotion<'a> {
         is_noticed.then_some(()).ok_or_else(|| Failure::generic("its score has not reached the configuration"))
     }
 
-    /// In `promote`: no later election may count these votes. If this fails, the standbys' monitors withdraw them.
+    /// In `promote`: no later election may count these votes. If this fails, each standby withdraws its own afterwards.
     pub(crate) fn discard_votes(&self) {
         let (cluster, deadline) = (&self.node.cluster, self.node.deadline.at_most(2 * ONE_LOOK));
         let discarded = ballots::read_all(cluster, deadline).and_then(|all| {
