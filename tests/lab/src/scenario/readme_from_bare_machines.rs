@@ -116,6 +116,13 @@ fn assert_role_may_rewind(lab: &Lab) -> Result<()> {
     lab.run("srv1", &["runuser", "-u", "postgres", "--", "psql", "-Xw", source, "-c", reads]).map(drop)
 }
 
+/// The cure for the token needs pcsd, which only this cluster has.
+fn ask_the_doctor(lab: &Lab) -> Result<()> {
+    lab.expect("srv1", &format!("pgbaton {DOCTOR} --strict"), &[0])?;
+    lab.expect("srv1", "pcs cluster config update totem token=5000 consensus=7000", &[0])?;
+    lab.cure("srv1", &["note token with token=5000 a lost node costs 12 s"])
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -130,11 +137,4 @@ mod tests {
         }
         assert!(steps("# On srv1: this\ntrue\n\nfalse\n").is_err());
     }
-}
-
-/// The cure for the token needs pcsd, which only this cluster has.
-fn ask_the_doctor(lab: &Lab) -> Result<()> {
-    lab.expect("srv1", &format!("pgbaton {DOCTOR} --strict"), &[0])?;
-    lab.expect("srv1", "pcs cluster config update totem token=5000 consensus=7000", &[0])?;
-    lab.cure("srv1", &["note token with token=5000 a lost node costs 12 s"])
 }
