@@ -1,6 +1,6 @@
 //! Changing a parameter of the resource, in a copy of the CIB or in the cluster.
 
-use super::cib::Cib;
+use super::cib::{Cib, delete};
 use super::xml::Element;
 use super::{ClusterError, bounded};
 use crate::sys::{Deadline, Program};
@@ -67,7 +67,8 @@ impl Change {
     /// When the cluster does not answer or refuses.
     pub fn write(&self, deadline: Deadline) -> Result<(), ClusterError> {
         let xml = Element::new("primitive", &[("id", &self.resource)]).with(self.set.clone()).to_string();
-        cibadmin(&["--modify", "--scope", "resources", "--xml-text", &xml], deadline)
+        let tool = Program::new("cibadmin").args(["--modify", "--scope", "resources", "--xml-text", &xml]);
+        Ok(tool.run(bounded(deadline)).map(drop)?)
     }
 }
 
@@ -78,7 +79,7 @@ impl Change {
 pub fn withdraw(resource: &str, order: &Order, deadline: Deadline) -> Result<(), ClusterError> {
     let set = Change::of_order(resource, order).set;
     let path = format!("//instance_attributes[@id='{}'][nvpair/@value='{order}']", set.get("id"));
-    cibadmin(&["--delete", "--xpath", &path], deadline)
+    delete(&path, deadline)
 }
 
 /// Whether an action of this resource has begun and not ended.
@@ -86,10 +87,6 @@ pub fn withdraw(resource: &str, order: &Order, deadline: Deadline) -> Result<(),
 pub fn has_pending_action(cib: &Cib, resource: &str) -> bool {
     let histories = cib.root.all("lrm_resource").into_iter().filter(|it| it.get("id") == resource);
     histories.flat_map(|it| &it.children).any(|op| op.get("op-status") == "-1" && op.get("interval") == "0")
-}
-
-fn cibadmin(arguments: &[&str], deadline: Deadline) -> Result<(), ClusterError> {
-    Ok(Program::new("cibadmin").args(arguments).run(bounded(deadline)).map(drop)?)
 }
 
 /// As `cibadmin --modify` does it.

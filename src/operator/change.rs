@@ -35,6 +35,11 @@ pub(super) fn abouts(context: &Context) -> Result<BTreeMap<NodeName, About>, Err
     Ok(about::read_all(&context.cluster, context.options.deadline(5))?)
 }
 
+/// The id of a node's last order, and what became of it.
+pub(super) fn last_reply(context: &Context, node: &NodeName) -> Result<Option<(u64, Reply)>, Error> {
+    Ok(abouts(context)?.remove(node).and_then(|about| about.reply))
+}
+
 /// The resource once Pacemaker has nothing more to do to it. A change during a start would restart that instance.
 pub(super) fn settled(context: &Context) -> Result<Context, Error> {
     let (deadline, mut pace) = (Deadline::after(SETTLING), Pace::up_to(BETWEEN_LOOKS));
@@ -121,16 +126,15 @@ pub(super) fn accept(node: &NodeName, reply: Reply) -> Result<(), Error> {
 /// `ahead` is the wrapping difference between that node's clock and this one's.
 fn give(context: &Context, node: &NodeName, task: &Task, ahead: u64, wait: Duration) -> Result<Reply, Error> {
     let (context, resource) = (&settled(context)?, &context.definition.resource);
-    let last_reply = || Ok::<_, Error>(abouts(context)?.remove(node).and_then(|about| about.reply));
     let mut order = Order { time: now().as_secs().wrapping_add(ahead), node: node.clone(), task: task.clone() };
     // A second order within one second would pass for the first.
-    order.time += u64::from(last_reply()?.is_some_and(|(id, _)| id == order.id()));
+    order.time += u64::from(last_reply(context, node)?.is_some_and(|(id, _)| id == order.id()));
     let change = Change::of_order(resource, &order);
     check(context, &change, Some(node))?;
     change.write(context.options.deadline(5))?;
     let mut reply = None;
     wait_for(wait, &mut || {
-        reply = last_reply()?.filter(|(id, _)| *id == order.id()).map(|(_, reply)| reply);
+        reply = last_reply(context, node)?.filter(|(id, _)| *id == order.id()).map(|(_, reply)| reply);
         Ok(reply.is_some())
     });
     // The withdrawal is a change too. An order that stays does less harm than a change at the wrong moment.

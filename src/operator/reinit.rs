@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use super::change::{self, abouts, accept};
+use super::change::{self, accept, last_reply};
 use super::context::{Context, named};
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
@@ -138,10 +138,6 @@ impl Plan {
             "no start on {node} has replied in {VALID_FOR} s, and the order is withdrawn; pgbaton status shows why"
         )))
     }
-}
-
-fn last_reply(context: &Context, node: &NodeName) -> Result<Option<(u64, Reply)>, Error> {
-    Ok(abouts(context)?.remove(node).and_then(|about| about.reply))
 }
 
 /// Prints each state of the node until it streams.

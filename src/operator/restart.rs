@@ -182,7 +182,7 @@ fn stopped(context: &Context, arguments: &Arguments, error: Error, steps: &[Step
 fn still_pending(context: &Context, arguments: &Arguments, has_restarted: bool) -> Vec<String> {
     let mut lines = Vec::new();
     change::wait_for(if has_restarted { REPORTED } else { Duration::ZERO }, &mut || {
-        let (status, abouts) = (look(context)?.status, change::abouts(context)?);
+        let (status, abouts) = (context.again()?.glance()?.status, change::abouts(context)?);
         lines.clear();
         for member in
             status.members.iter().filter(|it| arguments.pending && it.role.is_some() && arguments.means(&it.name))
