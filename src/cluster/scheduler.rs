@@ -38,12 +38,21 @@ pub fn status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<
 /// # Errors
 /// When the tool fails, as it does for a CIB of a newer Pacemaker.
 pub fn plan(cib: &Cib, lost: &[NodeName], deadline: Deadline) -> Result<Vec<Planned>, ClusterError> {
-    let failures: Vec<_> = lost.iter().map(|node| format!("--node-fail={node}")).collect();
-    let (root, _) = simulate(cib, "--run", &failures, deadline)?;
+    let (root, _) = simulate(&having_lost(cib, lost), "--run", deadline)?;
     let primitives = cib.root.all("primitive");
     let is_device = |id: &str| primitives.iter().any(|it| it.get("id") == id && it.get("class") == "stonith");
     let steps = root.at("actions").into_iter().flat_map(|list| &list.children).map(planned);
     Ok(steps.filter(|step| !is_device(&step.resource)).collect())
+}
+
+/// What `--node-fail` is meant to do; with Pacemaker 3.0.0 that has no effect here. `in_ccm` is a boolean up to 2.1.6,
+/// and the time of joining since then.
+fn having_lost(cib: &Cib, lost: &[NodeName]) -> Cib {
+    cib.edited(&mut |element| {
+        if element.tag == "node_state" && lost.iter().any(|node| node.as_str() == element.get("uname")) {
+            element.set("in_ccm", "0");
+        }
+    })
 }
 
 /// The CIB after Pacemaker has carried out its plan, if every action succeeds.
@@ -51,14 +60,14 @@ pub fn plan(cib: &Cib, lost: &[NodeName], deadline: Deadline) -> Result<Vec<Plan
 /// # Errors
 /// As [`plan`].
 pub fn outcome(cib: &Cib, deadline: Deadline) -> Result<Cib, ClusterError> {
-    let (_, output) = simulate(cib, "--simulate", &[], deadline)?;
+    let (_, output) = simulate(cib, "--simulate", deadline)?;
     let text = std::fs::read_to_string(output.path()).unwrap_or_default();
     Cib::parse(&text).ok_or(ClusterError::Output("crm_simulate --save-output"))
 }
 
 /// Without a file for its output, the tool would make a shadow CIB.
-fn simulate(cib: &Cib, mode: &str, more: &[String], limit: Deadline) -> Result<(Element, MemoryFile), ClusterError> {
-    let tool = Program::new("crm_simulate").args([mode, "--output-as=xml"]).args(more);
+fn simulate(cib: &Cib, mode: &str, limit: Deadline) -> Result<(Element, MemoryFile), ClusterError> {
+    let tool = Program::new("crm_simulate").args([mode, "--output-as=xml"]);
     let (input, output) = (cib.as_file(&tool)?, cib.as_file(&tool)?);
     let tool = tool.args(["--xml-file", &input.path(), "--save-output", &output.path()]);
     Ok((result("crm_simulate", &tool, limit)?, output))
