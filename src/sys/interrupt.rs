@@ -1,9 +1,12 @@
 //! Signals that ask a command to end, for one that has to clean up first.
 
 use std::io;
+use std::time::Duration;
 
 use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
+
+use super::deadline::{Deadline, Pace};
 
 /// While this exists, Ctrl-C, a hangup and SIGTERM are only noted. Programs that are started meanwhile inherit the
 /// mask, so the terminal does not kill them halfway either.
@@ -21,10 +24,16 @@ impl Interrupts {
         Ok(held)
     }
 
-    /// Whether one has come since the last call.
+    /// Waits for one, and returns whether it has come since the last call.
     #[must_use]
-    pub fn has_come(&self) -> bool {
-        matches!(self.0.read_signal(), Ok(Some(_)))
+    pub fn comes_before(&self, deadline: Deadline) -> bool {
+        let mut pace = Pace::up_to(Duration::from_millis(50));
+        while !matches!(self.0.read_signal(), Ok(Some(_))) {
+            if !pace.step(deadline) {
+                return false;
+            }
+        }
+        true
     }
 }
 

@@ -15,8 +15,11 @@ use crate::survey::published;
 use crate::sys::{Deadline, Interrupts};
 use crate::types::{Intent, NodeName, Role, span};
 
-/// Each look runs two programs, which compete with the switchover itself.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
+/// Each look runs two programs, which compete with the switchover: on two cores they lengthened the outage by a tenth.
+/// So the first comes when a usual switchover is through, and they are rare until then.
+const FIRST_LOOK: Duration = Duration::from_secs(2);
+const WHILE_SWITCHING: Duration = Duration::from_secs(1);
+const AFTERWARDS: Duration = Duration::from_millis(400);
 
 /// Asks Pacemaker for the switchover and follows it.
 pub(super) fn carry_out(context: &Context, plan: &Plan, reason: Option<&str>, wait: Duration) -> Result<(), Error> {
@@ -87,9 +90,13 @@ impl Run<'_> {
     /// quickest way to a primary is forward, so only a second interrupt is obeyed.
     fn await_promotion(&mut self) -> Result<Option<String>, Error> {
         let (Plan { from, to, before, .. }, mut interrupts) = (self.plan, 0);
+        let mut rest = FIRST_LOOK;
         loop {
-            self.pause(&format!("the promotion of {to}"))?;
-            interrupts += usize::from(self.interrupts.has_come());
+            if self.deadline.has_passed() {
+                return Err(self.under_way(&format!("the promotion of {to}")));
+            }
+            interrupts += usize::from(self.interrupts.comes_before(self.deadline.at_most(rest)));
+            rest = WHILE_SWITCHING;
             let interrupted = (interrupts > 0).then(|| "the command was interrupted".to_owned());
             let Some((now, seen)) = self.look().filter(|_| interrupts < 2) else {
                 if interrupts > 0 { return Ok(interrupted) } else { continue }
@@ -164,14 +171,14 @@ impl Run<'_> {
     }
 
     fn pause(&self, awaited: &str) -> Result<(), Error> {
-        if self.deadline.has_passed() || (!self.is_asking && self.interrupts.has_come()) {
-            let (step, ago) = (self.told.last().map_or("", String::as_str), span(self.last.elapsed()));
-            let (left, state) = (self.what_is_left(), if self.has_primary { "" } else { ", with NO PRIMARY" });
-            return Err(Exit::UnderWay
-                .because(format!("still under way{state}: waiting for {awaited}; {ago} ago: {step}{left}")));
-        }
-        std::thread::sleep(BETWEEN_LOOKS);
-        Ok(())
+        let gives_up = self.deadline.has_passed() || self.interrupts.comes_before(Deadline::after(AFTERWARDS));
+        if gives_up { Err(self.under_way(awaited)) } else { Ok(()) }
+    }
+
+    fn under_way(&self, awaited: &str) -> Error {
+        let (step, ago) = (self.told.last().map_or("", String::as_str), span(self.last.elapsed()));
+        let (left, state) = (self.what_is_left(), if self.has_primary { "" } else { ", with NO PRIMARY" });
+        Exit::UnderWay.because(format!("still under way{state}: waiting for {awaited}; {ago} ago: {step}{left}"))
     }
 
     fn what_is_left(&self) -> String {
@@ -202,9 +209,11 @@ fn events(plan: &Plan, seen: &Overview) -> Vec<String> {
     }
     let promoting = seen.status.members.iter().filter(|it| it.doing.as_deref() == Some("promoting"));
     events.extend(promoting.map(|member| format!("{} is being promoted", member.name)));
+    let promoted = seen.leader().filter(|it| it.name != *from && it.doing.is_none() && !it.has_failed);
+    events.extend(promoted.map(|member| format!("{} takes writes", member.name)));
     if let Some(record) = seen.durable.record.as_ref().filter(|now| plan.before.durable.record.as_ref() != Some(now)) {
         let last = record.history.last();
-        events.push(format!("{} takes writes: timeline {} begins at {}", record.primary, last.timeline, last.begin));
+        events.push(format!("timeline {} of {} begins at {}", last.timeline, record.primary, last.begin));
     }
     let moved = seen.dependents().into_iter().filter(|it| !plan.before.dependents().contains(it));
     events.extend(moved.filter_map(|(id, node)| Some(format!("{id} on {}", node?))));

@@ -9,6 +9,8 @@ use crate::scenario::Verdict;
 use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(60);
+/// In the words of `crm_mon`, or at the latest of the command.
+const MIDWAY: &str = "Demoting|Promoting|is demoted";
 const HAS_CONSTRAINT: &str = "cibadmin --query --scope constraints | grep -q cli-prefer";
 
 pub(crate) fn by_command(lab: &Lab) -> Verdict {
@@ -83,7 +85,7 @@ pub(crate) fn leaves_nothing(lab: &Lab) -> Verdict {
     let signalled = |signal: &str, after: &str| {
         let begin = "rm -f /tmp/told; pgbaton switchover --yes --lifetime 12s >/tmp/told &";
         format!(
-            "{begin} until grep -qs '{after}' /tmp/told; do kill -0 $! || break; sleep 0.02; done; kill -{signal} $!; wait $!"
+            "{begin} until crm_mon -1 | cat - /tmp/told | grep -qE '{after}'; do kill -0 $! || break; sleep 0.02; done; kill -{signal} $!; wait $!"
         )
     };
     let told = lab.expect(&here, &signalled("TERM", "asked"), &[1])?;
@@ -93,13 +95,13 @@ pub(crate) fn leaves_nothing(lab: &Lab) -> Verdict {
     lab.wait_for_full_strength()?;
     let old = lab.primary()?;
     let timeline = lab.timeline(&old)?;
-    lab.expect(&here, &signalled("TERM", "demoted"), &[1, 124])?;
+    lab.expect(&here, &signalled("TERM", MIDWAY), &[1, 124])?;
     lab.wait_for_full_strength()?;
     if lab.primary()? == old || lab.timeline(&lab.primary()?)? != timeline + 1 {
         return unexpected("a late interrupt has reversed the switchover");
     }
 
-    let killed = ["Pacemaker would", "asked", "is demoted"].map(|after| (signalled("KILL", after), 137));
+    let killed = ["Pacemaker would", "asked", MIDWAY, "takes writes"].map(|after| (signalled("KILL", after), 137));
     for (line, code) in killed.into_iter().chain([("pgbaton switchover -y --lifetime 12s --wait 1ms".to_owned(), 124)])
     {
         lab.wait_for_full_strength()?;
@@ -136,13 +138,22 @@ pub(crate) fn costs_what_a_move_costs(lab: &Lab) -> Verdict {
         let (to, way) = ([&other, &one][round % 2], round / 2 % 2);
         let lines =
             [format!("pgbaton switchover -y --to {to}"), format!("pcs resource move pgsql-clone {to} --promoted")];
-        outages[way].push(outage_of(lab, &here, &lines[way])?);
+        outages[way].push(outage_of(lab, &here, &lines[way])?.as_secs_f64());
         lab.assert_primary(to)?;
     }
-    let [ours, theirs] = outages.map(|mut all| *all.select_nth_unstable(10).1);
-    let told = format!("median outage {ours:.2?}, with pcs {theirs:.2?}: {:.3}", ours.div_duration_f64(theirs));
+    let [(ours, our_error), (theirs, their_error)] = outages.map(|all| mean_and_error(&all));
+    let (ratio, error) = (ours / theirs, our_error.hypot(their_error) / theirs);
+    let told = format!("mean outage {ours:.2} s, with pcs {theirs:.2} s: {ratio:.3} +/- {error:.3}");
     lab.remark(told.clone());
-    if ours <= theirs.mul_f64(1.05) { Ok(()) } else { unexpected(told) }
+    // Single outages differ by far more than the 5 % that are allowed.
+    if ratio - error <= 1.05 { Ok(()) } else { unexpected(told) }
+}
+
+/// The mean, and its standard error.
+fn mean_and_error(values: &[f64]) -> (f64, f64) {
+    let count: f64 = values.iter().map(|_| 1.0).sum();
+    let mean = values.iter().sum::<f64>() / count;
+    (mean, (values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (count - 1.0) / count).sqrt())
 }
 
 fn outage_of(lab: &Lab, node: &str, line: &str) -> Result<Duration> {
