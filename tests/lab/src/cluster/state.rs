@@ -192,14 +192,14 @@ fn score(value: &str) -> Option<i64> {
 fn failure_text(failure: Element<'_, '_>) -> String {
     let read = |name| failure.attribute(name).unwrap_or_default();
     let what = text(failure, "op_key").or(text(failure, "id")).unwrap_or_default();
-    format!("{what} on {}: {} '{}'", read("node"), read("exitstatus"), read("exitreason"))
+    // Each version of Pacemaker has other words for these two.
+    let status = if matches!(read("exitcode"), "190" | "191") { "degraded" } else { read("exitstatus") };
+    format!("{what} on {}: {status} '{}'", read("node"), read("exitreason"))
 }
 
-/// Whether a failed action, as it is listed, is an instance that runs and lacks something: the exit codes 190 and 191, which
-/// Pacemaker 2.1.5 calls "OCF_DEGRADED" and "promoted (degraded)".
+/// Whether a failed action, as it is listed, is an instance that runs and lacks something.
 pub(crate) fn is_degraded(failure: &str) -> bool {
-    let status = failure.split(" '").next().unwrap_or_default();
-    status.ends_with(": OCF_DEGRADED") || status.ends_with(": degraded") || status.ends_with(": promoted (degraded)")
+    failure.split(" '").next().is_some_and(|status| status.ends_with(": degraded"))
 }
 
 fn descendants<'a, 'i>(root: Element<'a, 'i>, tag: &'static str) -> impl Iterator<Item = Element<'a, 'i>> {

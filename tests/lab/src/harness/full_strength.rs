@@ -279,6 +279,8 @@ fn undo_what_scenarios_do(lab: &Lab) -> Result<()> {
             lab.stop_leaks(&node)?;
             // A server without processes, or none stopped: both are well.
             let _ = run_on(&node, &["pkill", "-CONT", "-u", "postgres"], COMMAND_LIMIT);
+            // Only a standby that runs can have paused.
+            let _ = lab.sql(&node, "select pg_wal_replay_resume() where pg_is_in_recovery()");
             drop_scenario_settings(lab, &node)?;
         } else {
             // Its layer can be written to; most often there is no such file.
@@ -336,6 +338,9 @@ fn undo_in_the_cluster(lab: &Lab) -> Result<()> {
     for node in &state.standby_mode {
         lab.standby_mode(node, false)?;
     }
+    // `crm_mon` shows no preference, and `crm_resource --clear` misses one that has a lifetime.
+    let preferences = "//rsc_location[starts-with(@id, 'cli-prefer-')]";
+    lab.run_somewhere(&["cibadmin", "--delete-all", "--force", "--xpath", preferences])?;
     if !state.bans.is_empty() {
         lab.clear_moves()?;
         lab.lift_agents_bans()?;

@@ -1,5 +1,5 @@
 //! An instance that runs and lacks something. Pacemaker is told, and nothing is left of it when the reason is gone, also when
-//! maintenance mode or a new DC came in between. Nothing is recovered, nobody changes roles. The definition gets the monitors
+//! maintenance mode, a reload or a new DC came in between. Nothing is recovered, nobody changes roles. The definition gets the monitors
 //! that tell.
 
 use std::time::Duration;
@@ -58,10 +58,17 @@ fn tell(lab: &Lab) -> Verdict {
     lab.configure(&standby, &format!("primary_conninfo = 'host={VIP} port=1 application_name={standby}'"))?;
     wait_until_told(lab, &standby, "not streaming")?;
     wait_until_told(lab, &primary, "primary, 1 of 2 standbys")?;
+    // A reload starts all monitors anew, those that are listed as failed included.
+    let server = lab.server_of(&primary)?;
+    lab.set_parameter("keep_aside", "4")?;
+    lab.wait_for_primary_on(&primary)?;
     lab.configure(&standby, "")?;
     wait_until_nothing_is_listed(lab, &standby)?;
     lab.wait_for_full_strength()?;
     lab.assert_nobody_fenced(&before)?;
+    if lab.server_of(&primary)? != server {
+        return unexpected("the reload has restarted the primary");
+    }
 
     // For a new DC every node lists again what it once was told.
     lab.power_off(&dc)?;
