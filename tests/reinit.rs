@@ -5,6 +5,7 @@
 mod support;
 
 use std::fs;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use pgbaton::instance::Instance;
@@ -47,6 +48,19 @@ fn in_service() -> (Node, Node) {
     cluster.attributes.set_promoted(&["srv1"]);
     monitor_until_streaming(&standby, &call(&standby, "monitor"));
     (primary, standby)
+}
+
+fn kept_long_ago(node: &Node) -> PathBuf {
+    let kept = node.directory_beside("data.kept-20200101T000000Z-1-0-100");
+    fs::write(kept.join("README.txt"), "Kept aside by pgbaton\nNumber: 1\n").unwrap();
+    kept
+}
+
+/// Why each kept directory may not be removed, newest first.
+fn needs_for_kept(node: &Node) -> Vec<Option<String>> {
+    let instance = Instance::new(&Parameters::read(|name| node.data.to_str().filter(|_| name == "pgdata")), "pg");
+    let items = inventory::list(&instance, Deadline::after(Duration::from_secs(30))).unwrap();
+    items.iter().map(|item| inventory::need_for(&instance, item)).collect()
 }
 
 #[test]
@@ -126,6 +140,10 @@ fn a_half_rewound_instance_is_cloned_and_keeps_its_wal() {
     let failing = bindir_with(&old, "pg_rewind", script);
     old.call("start").parameter("bindir", failing.to_str().unwrap()).run_to_the_end().expect_code(0);
     call(&old, "start").run().expect_code(1).expect_reason("half rewound");
+    let whole = kept_long_ago(&old);
+    fs::write(whole.join("PG_VERSION"), "15\n").unwrap();
+    assert!(needs_for_kept(&old).into_iter().flatten().any(|why| why.contains("holds no database")));
+    fs::remove_dir_all(whole).unwrap();
 
     cluster.attributes.set(&format!("pgbaton-{}-request", cluster.resource), "srv1", &order("srv1"));
     call(&old, "start").parameter("keep_aside", "1").run().expect_code(0);
@@ -153,19 +171,14 @@ fn a_copy_of_another_standby_follows_the_primary() {
 #[test]
 fn a_requested_clone_displaces_nothing_and_the_last_database_is_not_removed() {
     let (_primary, standby) = in_service();
-    let older = standby.directory_beside("data.kept-20200101T000000Z-1-0-100");
-    fs::write(older.join("README.txt"), "Kept aside by pgbaton\nNumber: 1\n").unwrap();
+    kept_long_ago(&standby);
     monitor_until_streaming(&standby, &asked(&standby, &order("srv2")).parameter("keep_aside", "1"));
     assert_eq!(standby.kept_aside().len(), 2);
 
-    let parameters = Parameters::read(|name| standby.data.to_str().filter(|_| name == "pgdata"));
-    let instance = Instance::new(&parameters, "pg");
-    let items = inventory::list(&instance, Deadline::after(Duration::from_secs(30))).unwrap();
-    assert_eq!(inventory::need_for(&instance, &items[0]), None);
+    assert_eq!(needs_for_kept(&standby), [None, None]);
     standby.stop_fast();
     fs::remove_file(standby.data.join("PG_VERSION")).unwrap();
-    assert!(inventory::need_for(&instance, &items[0]).unwrap().contains("holds no database"));
-    assert_eq!(inventory::need_for(&instance, &items[1]), None);
+    assert!(matches!(&needs_for_kept(&standby)[..], [Some(why), None] if why.contains("holds no database")));
 }
 
 #[test]

@@ -90,7 +90,7 @@ pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
         Ok(Rejoining::Interrupted(marker) | Rejoining::Done(marker)) if has_made(&marker, &directory) => {
             "the rewind or clone that made it is unfinished; wait until this node streams, or see pgbaton abandon"
         }
-        _ if is_last_copy(data, &directory) => {
+        Ok(rejoining) if lacks_database(data, &rejoining) && is_newest_database(data, &directory) => {
             "the data directory holds no database, and this is the last that it had; wait until this node streams"
         }
         _ if resolve(data).starts_with(&directory) => "the data directory is a link into it; rename it",
@@ -100,10 +100,14 @@ pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
     Some(why.to_owned())
 }
 
-fn is_last_copy(data: &Path, directory: &Path) -> bool {
-    let is_database = |path: &Path| path.join("PG_VERSION").exists();
-    let newest = kept::all_kept(data).iter().map(Kept::directory).rfind(|kept| is_database(kept));
-    !is_database(data) && newest.as_deref() == Some(directory)
+/// A half rewound directory cannot be started.
+fn lacks_database(data: &Path, rejoining: &Rejoining) -> bool {
+    !data.join("PG_VERSION").exists() || matches!(rejoining, Rejoining::Interrupted(marker) if marker.touched)
+}
+
+fn is_newest_database(data: &Path, directory: &Path) -> bool {
+    let newest = kept::all_kept(data).iter().map(Kept::directory).rfind(|kept| kept.join("PG_VERSION").exists());
+    newest.as_deref() == Some(directory)
 }
 
 fn has_made(marker: &Marker, directory: &Path) -> bool {
