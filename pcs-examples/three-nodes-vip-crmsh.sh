@@ -53,7 +53,7 @@ primitive pgsql $AGENT \\
     op demote timeout=120s interval=0 \\
     op monitor interval=2s timeout=10s role=Promoted \\
     op monitor interval=10s timeout=10s role=Unpromoted \\
-    op reload-agent timeout=120s interval=0 \
+    op reload-agent timeout=120s interval=0 \\
     op notify timeout=60s interval=0
 clone pgsql-clone pgsql \\
     meta promotable=true promoted-max=1 notify=true interleave=true

@@ -11,5 +11,6 @@ primary=$(pgbaton status --primary)
 here=$(crm_node --name)
 
 if [ "$here" = "$primary" ]; then
-    exec runuser -u postgres -- pgbackrest "$@" backup
+    # In a session of its own, so that it cannot type into root's terminal.
+    exec setsid --wait runuser -u postgres -- pgbackrest "$@" backup
 fi

@@ -19,6 +19,13 @@ pub fn in_copy(cib: &Cib, definition: &Definition, pause: Option<&Pause>) -> Cib
     })
 }
 
+/// A copy of the CIB without a pause or any other kind of maintenance.
+#[must_use]
+pub fn all_managed(cib: &Cib) -> Cib {
+    let is_switch = |it: &Element| matches!(it.get("name"), "maintenance-mode" | "maintenance" | "is-managed");
+    cib.edited(&mut |element| element.children.retain(|child| !is_switch(child)))
+}
+
 /// Begins a pause, or replaces the present one without a gap.
 ///
 /// # Errors

@@ -13,6 +13,7 @@ use super::rejoin::{passfile, source};
 use super::server::{connect, upstream};
 use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
+use crate::policy::overview::facts::UNPROVEN;
 use crate::sys::{Deadline, Program, ProgramError};
 use crate::types::{Conninfo, Follow, Gather, sort_by_key, span};
 
@@ -20,9 +21,9 @@ use crate::types::{Conninfo, Follow, Gather, sort_by_key, span};
 const LOOKUP: Duration = Duration::from_secs(2);
 
 /// Without the first two, the owner of the database could choose the functions and the role. With the third,
-/// `transaction_read_only` tells whether the server is a standby.
-const SETTINGS: &str =
-    "-c search_path=pg_catalog -c role=none -c default_transaction_read_only=off -c statement_timeout=10s";
+/// `transaction_read_only` tells whether the server is a standby. A standby refuses serializable transactions.
+const SETTINGS: &str = "-c search_path=pg_catalog -c role=none -c default_transaction_read_only=off -c statement_timeout=10s \
+     -c default_transaction_isolation=read\\ committed";
 
 /// The values of libpq's `replication`. The first takes both SQL and replication commands, the others one of them.
 pub const BOTH: &str = "database";
@@ -30,6 +31,9 @@ pub const BOTH: &str = "database";
 pub const PHYSICAL: &str = "true";
 /// An ordinary connection.
 pub const SQL: &str = "false";
+
+/// In libpq's complaint that it has no password to give.
+pub const NO_PASSWORD: &str = "fe_sendauth";
 
 /// The way to one server.
 #[derive(Clone, Debug)]
@@ -112,17 +116,41 @@ impl Route {
         Route(self.0.with("passfile", "/dev/null/none"))
     }
 
+    /// Like [`Route::ask`], for a port that any user of that host may have bound. Such a listener could ask for the
+    /// password in clear text, or relay SCRAM to a real server. Only channel binding prevents both, and it needs TLS.
+    ///
+    /// # Errors
+    /// [`UNPROVEN`] if the listener wants a password and has not shown that it is the server.
+    pub fn ask_warily(
+        &self,
+        instance: &Instance,
+        kinds: &[&str],
+        sql: &[String],
+        limit: Deadline,
+    ) -> Result<Answer, String> {
+        match Route(self.0.without_secrets().with("password", "")).without_passfile().ask(instance, kinds, sql, limit) {
+            Err(why) if why.contains(NO_PASSWORD) => {
+                let bound = Route(self.0.with("channel_binding", "require"));
+                bound.ask(instance, kinds, sql, limit).map_err(|_| UNPROVEN.to_owned())
+            }
+            answer => answer,
+        }
+    }
+
     /// Runs the statements over the first of these kinds of connection that the server accepts. A statement that fails
     /// adds nothing to the answer. None may name a secret: they are arguments of a program.
     ///
     /// # Errors
-    /// Why the first kind was refused, or that time ran out.
+    /// That a password is missing, else why the first kind was refused, or that time ran out.
     pub fn ask(&self, instance: &Instance, kinds: &[&str], sql: &[String], limit: Deadline) -> Result<Answer, String> {
         let (patience, mut refusal) = (limit.remaining(), None);
         for kind in kinds {
             let statements = sql.iter().filter(|statement| is_understood(kind, statement)).flat_map(|it| ["-c", it]);
             match self.psql(instance, kind, limit)?.args(statements).output(limit) {
-                Ok(output) if output.status.code() == Some(2) => refusal = refusal.or(Some(cause(&output.stderr))),
+                Ok(output) if output.status.code() == Some(2) => {
+                    let why = cause(&output.stderr);
+                    refusal = refusal.filter(|_| !why.contains(NO_PASSWORD)).or(Some(why));
+                }
                 Ok(output) => return Ok(answer(&output.stdout)),
                 Err(ProgramError::Timeout(_)) => break,
                 Err(error) => return Err(error.to_string()),
@@ -137,6 +165,8 @@ impl Route {
         // Not under the node's name, or it would be taken for the standby.
         let to = self.0.without_secrets().with("application_name", "pgbaton").with("options", SETTINGS);
         let to = to.with("replication", kind).with("dbname", database).with("connect_timeout", "10");
+        // Only here does an empty password outrank that of a service file.
+        let to = if self.0.get("password") == Some("") { to.with("password", "") } else { to };
         let psql = environment::as_server(instance, Program::new(instance.program("psql")).owned_by(&owner));
         let psql = psql.args(["-XAtqwx0", "-F", "\x1f", "-d", to.expose()]);
         let (database, user, home) = (database.to_owned(), owner.name().to_owned(), owner.home().to_owned());

@@ -72,9 +72,8 @@ impl From<Failure> for Error {
 impl From<Unavailable> for Error {
     fn from(why: Unavailable) -> Self {
         match why {
-            Unavailable::Forbidden => {
-                Exit::Forbidden.because("no right to ask the cluster; use sudo, or: sudo usermod -aG haclient $USER")
-            }
+            Unavailable::Forbidden => Exit::Forbidden
+                .because("no right to ask the cluster; use sudo, or (as good as root): usermod -aG haclient $USER"),
             Unavailable::Down => {
                 Exit::NoCluster.because("the cluster does not run on this node; use another, or: pcs cluster start")
             }

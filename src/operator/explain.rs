@@ -143,8 +143,8 @@ impl Account<'_> {
             );
         let Some((why, command)) = words.rsplit_once(" with: ").filter(|_| has_command) else { return (words, None) };
         let may_mend = |step: &Planned| step.resource.is_empty() || step.resource == self.overview.definition.resource;
-        let is_final =
-            self.is_stuck() && self.overview.primaries().is_empty() && !self.forecast.plan.iter().any(may_mend);
+        let nobody_writes = self.overview.primaries().is_empty() && outlook::outsider(self.overview).is_none();
+        let is_final = self.is_stuck() && nobody_writes && !self.forecast.plan.iter().any(may_mend);
         (why.to_owned(), (is_final && self.lost.is_empty()).then(|| command.to_owned()))
     }
 

@@ -81,7 +81,7 @@ fn of_this_node(readings: &Readings, kept_bytes: Option<u64>) -> Vec<Sample> {
     let following = readings.following.as_ref();
     let timeline = readings.sending.as_ref().map(|it| it.timeline).or_else(|| following?.timeline);
     let plain = [
-        ("up", "Whether the server serves clients.", Some(readings.role.is_some().into())),
+        ("up", "Whether the server runs and answers.", Some(readings.role.is_some().into())),
         ("timeline", "The timeline that is written or received.", timeline.map(|it| it.0.into())),
         ("streaming", "Whether this standby receives WAL.", following.map(|it| (it.streams && !it.from_itself).into())),
         ("replay_paused", "Whether this standby's replay is paused.", following.map(|it| it.paused.into())),

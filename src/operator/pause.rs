@@ -9,7 +9,8 @@ use super::options::{Options, duration};
 use super::output::{Tone, confirm, object, text};
 use crate::cluster::{pause, scheduler};
 use crate::policy::overview::definition::Pause;
-use crate::policy::overview::outlook::difference;
+use crate::policy::overview::facts::Silence;
+use crate::policy::overview::outlook::{difference, unwatched_loss};
 use crate::policy::overview::pacemaker::{Member, Presence, in_words};
 use crate::sys::now;
 
@@ -44,7 +45,7 @@ pub(super) fn pause(options: &Options, arguments: &PauseArguments) -> Outcome {
     let out = Context::to_change(options)?.out;
     let risk = "While paused, a server that dies is not recovered, and synchronous commits wait for a standby that you \
                 stop. If the primary's node leaves, no standby is promoted and the address stops. Do not stop \
-                Pacemaker on a node or refresh the resource; see pgbaton-operations(7).";
+                Pacemaker on a node, or refresh or clean up the resource; see pgbaton-operations(7).";
     out.labelled(Tone::Warning, "", risk);
     confirm(arguments.yes, "Pause?", "yes")?;
     let context = settled(&Context::to_change(options)?)?;
@@ -96,6 +97,12 @@ fn refuse_surprises(context: &Context, wish: &Pause) -> Result<(), Error> {
 fn confirm_consequences(context: &Context, yes: bool) -> Result<(), Error> {
     let overview = context.overview(context.options.deadline(3))?;
     let mut news: Vec<_> = overview.status.members.iter().filter_map(|it| difference(&overview, it)).collect();
+    news.extend(unwatched_loss(&overview));
+    for (node, answer) in &overview.servers {
+        if let Err(Silence::NotAsked(why)) = answer {
+            news.push(format!("{node} was not checked: {why}"));
+        }
+    }
     let plan = context.plan_of(&pause::in_copy(&context.snapshot.cib, &context.definition, None))?;
     news.extend((!plan.is_empty()).then(|| format!("Pacemaker will {}", in_words(&plan))));
     news.iter().for_each(|line| context.out.labelled(Tone::Warning, "warn  ", line));

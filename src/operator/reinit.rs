@@ -51,6 +51,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let first = plan(options, arguments)?;
     let (out, node) = (first.context.out, &first.target.name);
     first.permit.warnings.iter().for_each(|warning| out.labelled(Tone::Warning, "warn  ", warning));
+    if first.permit.needs_release {
+        change::warn_of_dependents(&first.context);
+    }
     let question = format!("Move the data directory of {node} aside, and copy that of {}?", first.source());
     confirm(arguments.yes, &question, node.as_str())?;
 
@@ -61,8 +64,11 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     if plan.permit != first.permit {
         return Err(Exit::Refused.because("the primary or the standbys have changed meanwhile; run the command again"));
     }
+    if plan.permit.needs_release {
+        plan.release()?;
+    }
     out.step(&format!("asking {node} to clone {}", plan.source()));
-    plan.give_order()?;
+    plan.give_order().map_err(|error| plan.after_release(error))?;
     follow(&plan.context, node, Deadline::after(arguments.wait))?;
     out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", plan.context.program()));
     plan.context.json("reinit", object(vec![("node", node.as_str().into()), ("from", plan.source().as_str().into())]));
@@ -75,12 +81,37 @@ fn plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
     let target = named(&overview, &arguments.node)?.clone();
     let from = arguments.from.as_deref().map(|name| named(&overview, name)).transpose()?.map(|it| it.name.clone());
     let permit = permit(&overview, &target).map_err(|why| Exit::Refused.because(why))?;
+    if permit.needs_release && from.as_ref().is_some_and(|from| *from != permit.primary) {
+        return Err(Exit::Refused.because("commits are synchronous, so only the primary is copied; leave out --from"));
+    }
     Ok(Plan { context, target, from, permit })
 }
 
 impl Plan {
     fn source(&self) -> &NodeName {
         self.from.as_ref().unwrap_or(&self.permit.primary)
+    }
+
+    /// Returns once the record does not count on the node. That ends by itself if no clone follows.
+    fn release(&self) -> Result<(), Error> {
+        let (context, node, primary) = (&self.context, &self.target.name, &self.permit.primary);
+        change::check_order(context, node, Task::Clone(None))?;
+        context.out.step(&format!("asking {primary} to take {node} out of its synchronous commits"));
+        change::order(context, primary, Task::Release(node.clone()), REPLY)?;
+        let is_released = change::wait_for(REPLY / 2, &mut || {
+            let now = context.again()?.glance()?;
+            Ok(now.leader().is_some_and(|it| it.name == *primary) && !now.holds_commits(node))
+        });
+        let late = Exit::Refused.because(format!("{primary} has not released {node} in time; see pgbaton status"));
+        if is_released { Ok(()) } else { Err(self.after_release(late)) }
+    }
+
+    /// "Refused" promises that nothing was changed.
+    fn after_release(&self, error: Error) -> Error {
+        if error.exit != Exit::Refused || !self.permit.needs_release {
+            return error;
+        }
+        Exit::Attention.because(format!("{error}; nothing is cloned, and commits go without that standby for a minute"))
     }
 
     /// A running instance gets the order as a parameter, and a stopped one with its next start.

@@ -151,14 +151,14 @@ fn await_return(context: &Context, before: &Overview, node: &NodeName, wait: Dur
     let Some(primary) = before.leader().map(|primary| &primary.name) else { return Ok(()) };
     let first = look_as(context, before).map_err(|error| Exit::Attention.because(error.message))?;
     let end = first.server(primary).map(|server| server.position.end);
-    let holds_commits = |view: &Overview| view.durable.claim.claim().is_some_and(|claim| claim.nodes.contains(node));
     let is_eligible = |view: &Overview| {
         view.status.member(node.as_str()).and_then(|it| it.score).is_some_and(Score::allows_promotion)
     };
     let has_returned = change::wait_for(wait, &mut || {
         let now = look(context)?;
         let reached = now.server(node).map(|it| it.replayed.filter(|_| it.delay.is_none()).unwrap_or(it.position.end));
-        let counts = (holds_commits(&now) || !holds_commits(before)) && (is_eligible(&now) || !is_eligible(before));
+        let counts =
+            (now.holds_commits(node) || !before.holds_commits(node)) && (is_eligible(&now) || !is_eligible(before));
         Ok(counts && now.streams(named(&now, node.as_str())?) && (reached.is_none() || reached >= end))
     });
     let late = || Exit::UnderWay.because(format!("{node} has not caught up with {primary} within {}", span(wait)));

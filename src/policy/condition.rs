@@ -54,6 +54,12 @@ pub fn shows_rejoin(words: &str) -> bool {
     ["rewinding", "cloning", "waiting for a", "empty"].iter().any(|begin| words.starts_with(begin))
 }
 
+/// Whether an instance that shows this state may have no server.
+#[must_use]
+pub fn shows_no_server(words: &str) -> bool {
+    shows_rejoin(words) || words.starts_with("not started") || words == "cannot be rewound"
+}
+
 /// Whether this state tells of a trouble that the server does not show to anybody else.
 #[must_use]
 pub fn shows_hidden_trouble(words: &str) -> bool {

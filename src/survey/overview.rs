@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::snapshot::{Snapshot, is_root};
-use crate::cluster::{Cluster, ClusterError, scheduler};
+use crate::cluster::{Cluster, ClusterError, pause, scheduler};
 use crate::instance::Instance;
 use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL};
 use crate::instance::portrait;
 use crate::policy::overview::definition::Definition;
-use crate::policy::overview::facts::{Overview, Server, Silence, Source};
-use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::policy::overview::facts::{Overview, Server, Silence, Source, UNPROVEN};
+use crate::policy::overview::pacemaker::{Member, Planned, Presence};
 use crate::sys::{Background, Deadline, concurrently, now};
 use crate::types::NodeName;
 
@@ -21,8 +21,8 @@ const STRAY: Duration = Duration::from_millis(500);
 /// # Errors
 /// When Pacemaker's tools cannot read the CIB.
 pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
-    let mut overview = without_servers(snapshot, definition, deadline)?;
-    let is_unwatched = |member: &Member| overview.status.is_unmanaged || member.in_maintenance;
+    let overview = without_servers(snapshot, definition, deadline)?;
+    let is_unwatched = |member: &Member| overview.status.is_unwatched(member.name.as_str());
     let may_run = |member: &&Member| match member.presence {
         Presence::Online => member.role.is_some() || is_unwatched(member),
         Presence::Offline => is_unwatched(member),
@@ -31,14 +31,21 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
     let (running, mut others): (Vec<_>, Vec<_>) = overview.status.members.iter().partition(may_run);
     others.retain(|member| overview.is_expected(member));
     let deadline = deadline.at_most(deadline.remaining() * 2 / 3);
-    let (strays, servers) = concurrently(
-        || portraits(&overview, &others, deadline.at_most(STRAY)),
+    let ((strays, held_back), servers) = concurrently(
+        || (portraits(&overview, &others, deadline.at_most(STRAY)), held_back(snapshot, &overview, deadline)),
         || portraits(&overview, &running, deadline),
     );
     let system = overview.durable.record.as_ref().map(|record| record.system);
-    let strays = strays.into_iter().filter(|(_, it)| it.as_ref().is_ok_and(|server| Some(server.system) == system));
-    overview.servers = servers.into_iter().chain(strays).collect();
-    Ok(overview)
+    let strays = strays.into_iter().filter(|(_, answer)| match answer {
+        Ok(server) => system.is_none_or(|system| server.system == system),
+        Err(silence) => silence.why() == UNPROVEN,
+    });
+    Ok(Overview { servers: servers.into_iter().chain(strays).collect(), held_back, ..overview })
+}
+
+fn held_back(snapshot: &Snapshot, Overview { status, .. }: &Overview, deadline: Deadline) -> Option<Vec<Planned>> {
+    let in_maintenance = status.members.iter().any(|member| status.is_unwatched(member.name.as_str()));
+    if in_maintenance { scheduler::plan(&pause::all_managed(&snapshot.cib), &[], deadline).ok() } else { None }
 }
 
 /// A server that refuses this node's login is alive, and may be perfectly well.
@@ -66,6 +73,7 @@ pub fn without_servers(from: &Snapshot, definition: &Definition, deadline: Deadl
         status: scheduler::status(&from.cib, definition, deadline)?,
         durable: from.cib.durable(&Cluster::new(&definition.resource))?,
         servers: Vec::new(),
+        held_back: None,
     })
 }
 
@@ -106,8 +114,9 @@ pub fn ask_by(
             Way::AsStandby(kind) => (Some(member.address.clone()), vec![kind]),
         };
         let (source, definition, statements) = (overview.source, overview.definition.clone(), statements.to_vec());
-        let ask =
-            move |it| route(&it, host, deadline)?.ask(&it, &kinds, &statements, deadline).map_err(Silence::NoAnswer);
+        let how = if host.is_none() || member.holds_its_port() { Route::ask } else { Route::ask_warily };
+        let silence = |why| if why == UNPROVEN { Silence::NotAsked(why) } else { Silence::NoAnswer(why) };
+        let ask = move |it| how(&route(&it, host, deadline)?, &it, &kinds, &statements, deadline).map_err(silence);
         let work = move || instance(source, &definition).and_then(ask);
         (member.name.clone(), Background::begin(work))
     };

@@ -5,7 +5,8 @@ use std::fmt;
 use super::node::NodeName;
 use super::text::stable_hash;
 
-/// The value of the parameter `request`: `TIME restart NODE [in-place]` or `TIME clone NODE [SOURCE]`.
+/// The value of the parameter `request`: `TIME restart NODE [in-place]`, `TIME clone NODE [SOURCE]` or
+/// `TIME release NODE STANDBY`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
     /// When it was given, in seconds since 1970 by the clock of `node`.
@@ -25,6 +26,8 @@ pub enum Task {
     RestartInPlace,
     /// Replace a standby's data by a base backup of this node, or else of the primary.
     Clone(Option<NodeName>),
+    /// Have the primary take this standby out of its synchronous commits for a minute, as before a planned stop.
+    Release(NodeName),
 }
 
 impl Order {
@@ -38,6 +41,7 @@ impl Order {
             ("restart", ["in-place"]) => Task::RestartInPlace,
             ("clone", []) => Task::Clone(None),
             ("clone", [source]) => Task::Clone(Some(source.parse().ok()?)),
+            ("release", [standby]) => Task::Release(standby.parse().ok()?),
             _ => return None,
         };
         Some(Order { time: time.parse().ok()?, node: node.parse().ok()?, task })
@@ -58,6 +62,7 @@ impl fmt::Display for Order {
             Task::RestartInPlace => write!(f, "{time} restart {node} in-place"),
             Task::Clone(None) => write!(f, "{time} clone {node}"),
             Task::Clone(Some(source)) => write!(f, "{time} clone {node} {source}"),
+            Task::Release(standby) => write!(f, "{time} release {node} {standby}"),
         }
     }
 }
@@ -65,7 +70,7 @@ impl fmt::Display for Order {
 /// What became of an [`Order`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// The server was restarted, or the clone has begun.
+    /// The server was restarted, or the clone or the release has begun.
     Done,
     /// Nothing was changed, for this reason.
     Refused(String),
@@ -81,7 +86,8 @@ mod tests {
 
     #[test]
     fn an_order_is_read_as_it_is_written() {
-        for text in ["7 restart srv1", "7 restart srv1 in-place", "7 clone srv1", "7 clone srv1 srv2"] {
+        for text in ["7 restart srv1", "7 restart srv1 in-place", "7 clone srv1", "7 clone srv1 srv2", "7 release a b"]
+        {
             assert_eq!(Order::parse(text).unwrap().to_string(), text);
         }
         for text in ["", "restart srv1", "now restart srv1", "7 restart srv1 srv2", "7 stop srv1", "v2 7 clone srv1"] {

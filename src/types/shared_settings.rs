@@ -129,6 +129,10 @@ fn objection(name: &str, value: &str) -> Option<&'static str> {
     if !has_senders || name == "wal_level" && value.eq_ignore_ascii_case("minimal") {
         return Some("would end replication with this value");
     }
+    // `doctor` cures with this.
+    if (name, value) == ("full_page_writes", "on") {
+        return None;
+    }
     let matches = |pattern: &str| match pattern.split_once('*') {
         Some((begin, end)) => name.starts_with(begin) && name.ends_with(end),
         None => name == pattern,

@@ -13,12 +13,16 @@ adopt() {
     settle
     primary=$(pgbaton --resource "$resource" status --primary)
     crm_attribute --node "$primary" --promotion="$resource" --update "$primary_score"
+    await "//node_state[@uname='$primary']//nvpair[@name='master-$resource'][@value=$primary_score]"
     settle
 }
 
-# Changes of attributes reach the scheduler a moment later.
+# An attribute reaches the CIB a moment later.
+await() {
+    timeout 30 sh -c 'until cibadmin --query --xpath "$0" >/dev/null 2>&1; do sleep 0.1; done' "$1"
+}
+
 settle() {
-    sleep 1
     crm_resource --wait --timeout 120s
 }
 
@@ -44,7 +48,8 @@ switch() {
     saved=$(mktemp -d /var/tmp/pgbaton-convert.XXXXXX)
     cibadmin --query >"$saved/before.xml"
     echo "The configuration so far is in $saved/before.xml."
-    trap 'echo "Stopped in maintenance mode: no failover. Cure the above, and repeat." >&2' EXIT
+    trap 'echo "Stopped in maintenance mode: no failover. Cure the above, and repeat." >&2
+        echo "Do not end that mode by hand: Pacemaker may stop the database." >&2' EXIT
     trap 'exit 1' HUP INT TERM
     crm_attribute --name maintenance-mode --update true
     settle

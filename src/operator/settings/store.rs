@@ -33,6 +33,7 @@ pub(super) fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool
     plan(context, &old, &new)?;
     print_difference(context, &before.clone().unwrap_or_default(), wanted);
     change::warn_of_dependents(context);
+    warn_of_commits(context, &before.clone().unwrap_or_default(), wanted);
     if is_dry_run {
         context.out.say("Pacemaker would restart no server. Nothing was changed.");
         return Ok(show::nodes(context, wanted, &Vec::new()));
@@ -51,6 +52,14 @@ pub(super) fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool
     }
     let exit = show::nodes(context, wanted, &effects);
     Ok(if have_all_answered(&effects) { exit } else { Exit::UnderWay })
+}
+
+fn warn_of_commits(context: &Context, before: &SharedSettings, wanted: &SharedSettings) {
+    let [was_shared, is_shared] = [before, wanted].map(|it| it.values().contains_key("synchronous_commit"));
+    if was_shared && !is_shared && context.definition.parameters().sync() != Ok(SyncMode::Off) {
+        let text = "each node's own synchronous_commit applies again; sync needs on or remote_apply";
+        context.out.labelled(Tone::Warning, "warn  ", text);
+    }
 }
 
 /// Most mistakes are found by this node's PostgreSQL, if it has one, before any node sees them.

@@ -72,5 +72,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 /// When it is refused, taken back, or still under way after `wait`.
 pub fn carry_out(context: &Context, to: Option<&str>, reason: &str, wait: Duration) -> Result<NodeName, Error> {
     let plan = Plan::make(context, to, LIFETIME.max(wait))?;
+    if let Some(delay) = plan.delays().next() {
+        return Err(plan::refused(format!("{delay}; see pgbaton status")));
+    }
+    plan.present(context);
     progress::carry_out(context, &plan, Some(reason), wait).map(|()| plan.to)
 }

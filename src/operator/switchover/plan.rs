@@ -13,7 +13,7 @@ use crate::policy::overview::pacemaker::{Planned, in_words};
 use crate::policy::overview::switchover::{best, objection, origin, surprise};
 use crate::survey::overview::ask;
 use crate::sys::now;
-use crate::types::{Gather, Moment, NodeName, Score, size};
+use crate::types::{Gather, Moment, NodeName, Role, Score, size};
 
 /// A switchover that nothing speaks against.
 pub(super) struct Plan {
@@ -72,7 +72,12 @@ impl Plan {
         let is_here = self.before.here.as_ref() == Some(&self.to);
         let untested =
             is_here.then(|| Err(format!("whether others can reach {} is only tested from their nodes", self.to)));
-        let all: Vec<_> = checks.into_iter().chain(untested).chain(self.work_in_hand(context)).collect();
+        let all: Vec<_> = checks
+            .into_iter()
+            .chain(untested)
+            .chain(self.delays().map(Err))
+            .chain(self.work_in_hand(context))
+            .collect();
         for check in &all {
             match check {
                 Ok(text) => context.out.labelled(Tone::Plain, "ok    ", text),
@@ -88,6 +93,14 @@ impl Plan {
             Some((behind, left)) => Ok(format!("{to} streams; behind: {}, unreplayed: {}", size(behind), size(left))),
             None => Err(format!("{to} streams according to its agent, but its lag is not known here")),
         }
+    }
+
+    /// The standbys whose vote the election may have to wait for.
+    pub(super) fn delays(&self) -> impl Iterator<Item = String> {
+        let standbys =
+            self.before.status.members.iter().filter(|it| it.role == Some(Role::Standby) && it.holds_its_port());
+        let silent = standbys.filter(|it| self.before.is_silent(&it.name));
+        silent.map(|it| format!("{} does not answer, and may delay the promotion by election_timeout", it.name))
     }
 
     fn work_in_hand(&self, context: &Context) -> Vec<Result<String, String>> {

@@ -67,7 +67,7 @@ pub(super) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     }
     facts.require_status()?;
     for Device { id, .. } in devices {
-        status.failures.iter().filter(|it| it.resource == *id).for_each(|it| enter(Grade::Error, it, sheet));
+        status.failures.iter().filter(|it| it.resource == *id).for_each(|it| _ = enter(Grade::Error, it, sheet));
         if !status.others.iter().any(|(other, node)| other == id && node.is_some()) {
             sheet.unchecked(format!("{id} is not started anywhere"));
         }
@@ -77,12 +77,12 @@ pub(super) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
 
 /// Pacemaker takes a lost node for dead after `stonith-watchdog-timeout`, so its watchdog must have fired by then.
 pub(super) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let timeout = watchdog_timeout(facts);
+    let (name, timeout) = (watchdog_property(facts), watchdog_timeout(facts));
     if !is_true(facts.property("have-watchdog")) {
         let value = timeout.ok_or(Skip::Inapplicable)?;
         sheet
-            .error(format!("stonith-watchdog-timeout is {value} without SBD, and Pacemaker refuses to run so"))
-            .cure("crm_attribute --name stonith-watchdog-timeout --delete");
+            .error(format!("{name} is {value} without SBD, and Pacemaker refuses to run so"))
+            .cure(format!("crm_attribute --name {name} --delete"));
         return Ok(());
     }
     let sbd = facts.sbd.as_ref()?;
@@ -105,15 +105,19 @@ pub(super) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
     };
     let value = timeout.unwrap_or("0");
     sheet
-        .add(grade, format!("stonith-watchdog-timeout is {value} and SBD_WATCHDOG_TIMEOUT {}: {harm}", span(fires)))
-        .cure(format!("pcs property set stonith-watchdog-timeout={}", fires.as_secs() * 2));
+        .add(grade, format!("{name} is {value} and SBD_WATCHDOG_TIMEOUT {}: {harm}", span(fires)))
+        .cure(format!("pcs property set {name}={}", fires.as_secs() * 2));
     Ok(())
 }
 
-/// `None` if it is off. Pacemaker 3.0.2 has renamed the property.
+/// Pacemaker 3.0.2 has renamed it.
+fn watchdog_property(facts: &Facts) -> &'static str {
+    Some("fencing-watchdog-timeout").filter(|new| !facts.property(new).is_empty()).unwrap_or("stonith-watchdog-timeout")
+}
+
+/// `None` if it is off.
 fn watchdog_timeout(facts: &Facts) -> Option<&str> {
-    let values = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"].map(|name| facts.property(name));
-    values.into_iter().find(|value| !value.is_empty()).filter(|value| parse_span(value) != Some(Duration::ZERO))
+    Some(facts.property(watchdog_property(facts))).filter(|it| !it.is_empty() && parse_span(it) != Some(Duration::ZERO))
 }
 
 /// See `node_does_watchdog_fencing` in fenced_commands.c.

@@ -6,7 +6,7 @@ use super::facts::{Facts, get};
 use super::sheet::{Checked, Grade, Sheet, Skip, modify};
 use crate::policy::lifecycle::stop::{budget, for_shutdown};
 use crate::policy::overview::definition::Operation;
-use crate::types::{Role, for_shell, is_true, parse_span, size, span};
+use crate::types::{Role, for_shell, parse_span, size, span};
 
 /// Bytes per second. Nothing measures this: checkpoints are slowed down on purpose, and doctor writes nothing.
 const ASSUMED_RATE: u64 = 50 << 20;
@@ -15,7 +15,11 @@ pub(super) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for action in ["start", "stop", "promote", "demote", "notify"] {
         compare_with_advice(facts, action, Duration::ZERO, "", sheet)?;
     }
-    monitors_of(facts).try_for_each(|op| compare_with_advice(facts, "monitor", op.interval, "", sheet))
+    facts
+        .overview
+        .definition
+        .monitors()
+        .try_for_each(|op| compare_with_advice(facts, "monitor", op.interval, "", sheet))
 }
 
 pub(super) fn reload_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
@@ -81,27 +85,21 @@ pub(super) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let is_free = |seconds: &u64| operations.iter().all(|op| op.interval != Duration::from_secs(*seconds));
     let free = |from: u64| format!("{}s", (from..u64::MAX).find(is_free).unwrap_or(from));
     for (role, title, from) in [(Role::Primary, "Promoted", 2), (Role::Standby, "Unpromoted", 10)] {
-        if !monitors_of(facts).any(|op| op.role.unwrap_or(Role::Standby) == role) {
+        if !facts.overview.definition.monitors().any(|op| op.role.unwrap_or(Role::Standby) == role) {
             let (resource, interval) = (facts.resource(), free(from));
             sheet
                 .error(format!("no monitor has role={title}: the failure of such an instance goes unnoticed"))
                 .cure(format!("pcs resource op add {resource} monitor interval={interval} timeout=10s role={title}"));
         }
     }
-    for (index, op) in monitors_of(facts).enumerate() {
-        if monitors_of(facts).take(index).any(|earlier| earlier.interval == op.interval) {
+    for (index, op) in facts.overview.definition.monitors().enumerate() {
+        if facts.overview.definition.monitors().take(index).any(|earlier| earlier.interval == op.interval) {
             sheet
                 .error(format!("two monitors have the interval {}, so Pacemaker ignores them", span(op.interval)))
                 .cure(modify("op", get(&op.options, "id"), "interval", &free(op.interval.as_secs() + 1)));
         }
     }
     Ok(())
-}
-
-fn monitors_of(facts: &Facts) -> impl Iterator<Item = &Operation> {
-    let enabled = facts.overview.definition.operations.iter();
-    let enabled = enabled.filter(|op| op.options.get("enabled").is_none_or(|value| is_true(value)));
-    enabled.filter(|op| op.name == "monitor" && !op.interval.is_zero())
 }
 
 fn find<'a>(facts: &'a Facts, action: &str, interval: Duration) -> Option<&'a Operation> {

@@ -2,8 +2,8 @@
 
 use super::corosync::two_nodes;
 use super::facts::{Address, Facts};
-use super::sheet::{Checked, Grade, Sheet, modify};
-use crate::policy::overview::outlook::difference;
+use super::sheet::{Checked, Finding, Grade, Sheet, modify};
+use crate::policy::overview::outlook::{difference, interruption};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::policy::settings::{advice_on_order, complaints_of_clone};
 use crate::types::{Recorded, Role, Score, for_shell, is_true, parse_span};
@@ -52,8 +52,11 @@ pub(super) fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
         Ok(2..1_000_000) => None,
         _ => Some("unlimited: an instance that keeps failing is restarted for ever"),
     };
-    if let Some(harm) = harm {
-        sheet.warn(format!("migration-threshold is {harm}")).cure(meta("migration-threshold=5"));
+    let has_failed = facts.overview.status.failures.iter().any(|it| it.resource == facts.overview.definition.resource);
+    match harm.map(|harm| format!("migration-threshold is {harm}")) {
+        Some(text) if has_failed => _ = sheet.warn(text + "; clean up first, since old failures count against a limit"),
+        Some(text) => sheet.warn(text).cure(meta("migration-threshold=5")),
+        None => {}
     }
     let timeout = facts.meta("failure-timeout");
     if timeout.is_empty() || parse_span(timeout).is_some_and(|time| time.is_zero()) {
@@ -125,22 +128,28 @@ pub(super) fn failed_actions(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     let failures =
         facts.overview.status.failures.iter().filter(|failure| facts.overview.definition.concerns(&failure.resource));
-    failures.for_each(|failure| enter(Grade::Warning, failure, sheet));
+    for failure in failures {
+        let finding = enter(Grade::Warning, failure, sheet);
+        // Pacemaker would forget the role until its next probe, and stop the address.
+        finding.cure.take_if(|_| facts.overview.status.is_unwatched(&failure.node));
+    }
     Ok(())
 }
 
-pub(super) fn enter(grade: Grade, failure: &FailedAction, sheet: &mut Sheet) {
+pub(super) fn enter<'a>(grade: Grade, failure: &FailedAction, sheet: &'a mut Sheet) -> &'a mut Finding {
     let FailedAction { resource, action, node, reason, is_degraded, .. } = failure;
     let verb = if *is_degraded { "was degraded" } else { "failed" };
-    sheet
-        .add(grade, format!("{action} of {resource} {verb} on {node}: {reason}; remove the cause first"))
-        .cure(format!("crm_resource --cleanup --resource {} --node {}", for_shell(resource), for_shell(node)));
+    let finding =
+        sheet.add(grade, format!("{action} of {resource} {verb} on {node}: {reason}; remove the cause first"));
+    finding.cure(format!("crm_resource --cleanup --resource {} --node {}", for_shell(resource), for_shell(node)));
+    finding
 }
 
 pub(super) fn maintenance(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (status, resource, clone) =
         (&facts.overview.status, facts.resource(), for_shell(&facts.overview.definition.clone));
     let surprise = status.members.iter().find_map(|member| difference(&facts.overview, member));
+    let surprise = surprise.or_else(|| interruption(&facts.overview));
     let mut warn = |what: &str, cure: String| match &surprise {
         Some(surprise) => _ = sheet.warn(format!("{what}, and ending that is not harmless: {surprise}")),
         None => sheet.warn(format!("{what}: a server that fails is not recovered")).cure(cure),

@@ -272,3 +272,10 @@ fn each_check_has_a_case_and_an_entry_in_the_manual() {
         assert!(EXPECTED.lines().any(|line| line.starts_with(&format!("{}: ", check.id))), "{}", check.id);
     }
 }
+
+#[test]
+fn every_setting_of_a_cure_may_be_shared() {
+    for assignment in EXPECTED.split("settings set ").skip(1).filter_map(|rest| rest.split_whitespace().next()) {
+        assert_eq!(crate::types::SharedSettings::default().set(assignment), Ok(()));
+    }
+}

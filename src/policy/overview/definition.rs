@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::parameters::Parameters;
-use crate::types::{Moment, NodeName, Role};
+use crate::types::{Moment, NodeName, Role, is_true};
 
 /// Names with their values.
 pub type Pairs = BTreeMap<String, String>;
@@ -34,6 +34,12 @@ pub struct Definition {
 }
 
 impl Definition {
+    /// The recurring monitors that are not disabled.
+    pub fn monitors(&self) -> impl Iterator<Item = &Operation> {
+        let enabled = self.operations.iter().filter(|op| op.options.get("enabled").is_none_or(|value| is_true(value)));
+        enabled.filter(|op| op.name == "monitor" && !op.interval.is_zero())
+    }
+
     /// Whether this primitive is the resource, or is colocated with it.
     #[must_use]
     pub fn concerns(&self, id: &str) -> bool {

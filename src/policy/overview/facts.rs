@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::definition::Definition;
-use super::pacemaker::{Member, Presence, Status};
+use super::pacemaker::{Member, Planned, Presence, Status};
 use crate::policy::condition::shows_streaming;
 use crate::policy::election::ballots::Ballots;
 use crate::policy::election::correction::Scores;
@@ -39,7 +39,12 @@ pub struct Overview {
     pub durable: Durable,
     /// What the servers said. Nodes that should run none are listed only if one answers.
     pub servers: Vec<(NodeName, Result<Server, Silence>)>,
+    /// During a maintenance: what Pacemaker would do at its end, if that could be simulated.
+    pub held_back: Option<Vec<Planned>>,
 }
+
+/// Why a listener was not asked: it wants a password, and may be any user's.
+pub const UNPROVEN: &str = "something listens that Pacemaker does not know; a login there takes TLS and SCRAM";
 
 /// Why a server has said nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,6 +112,21 @@ impl Overview {
         self.answer(node)?.as_ref().ok()
     }
 
+    /// Whether that node's server has not answered.
+    #[must_use]
+    pub fn is_silent(&self, node: &NodeName) -> bool {
+        matches!(self.answer(node), Some(Err(Silence::NoAnswer(_))))
+    }
+
+    /// Whether a primary answers on that node, or something listens there that could be one.
+    #[must_use]
+    pub fn may_take_writes(&self, node: &NodeName) -> bool {
+        self.answer(node).is_some_and(|answer| match answer {
+            Ok(server) => server.role == Role::Primary,
+            Err(silence) => silence.why() == UNPROVEN,
+        })
+    }
+
     /// The role of a node's instance: what its server says, else what Pacemaker believes.
     #[must_use]
     pub fn role(&self, member: &Member) -> Option<Role> {
@@ -158,6 +178,12 @@ impl Overview {
         };
         primary.state.as_ref().is_some_and(|words| words.contains("commits wait"))
             || self.server(&primary.name).is_some_and(lacks_senders)
+    }
+
+    /// Whether the record of synchronous commits counts on this node.
+    #[must_use]
+    pub fn holds_commits(&self, node: &NodeName) -> bool {
+        self.durable.claim.claim().is_some_and(|claim| claim.nodes.contains(node))
     }
 
     /// Whether the CIB says anything about the present.

@@ -38,6 +38,7 @@ pub fn doubts(overview: &Overview, election: &Election<'_>, elects: bool, quorum
         doubts.push("half of the nodes have quorum only by two_node, a tie breaker or a quorum device".to_owned());
     }
     doubts.extend(overview.status.broken_devices.iter().map(|id| format!("fencing may fail: {id} does not work")));
+    doubts.extend(outsider(overview).map(|node| format!("{node} may take writes outside of Pacemaker's control")));
     if !elects || quorum == Some(false) {
         return doubts;
     }
@@ -63,6 +64,68 @@ pub fn difference(overview: &Overview, member: &Member) -> Option<String> {
         Err(Silence::NoAnswer(why)) if member.role.is_some() => Some(format!("{name} may be recovered: {why}")),
         _ => None,
     }
+}
+
+/// A node that may serve the clients outside of Pacemaker's control, while no promoted one answers. Bringing the
+/// cluster back would stop or fence that server, and might discard what it has written.
+#[must_use]
+pub fn outsider(overview: &Overview) -> Option<&NodeName> {
+    let status = &overview.status;
+    if status.has_quorum
+        && status.promoted().is_some_and(|it| it.presence == Presence::Online && !overview.is_silent(&it.name))
+    {
+        return None;
+    }
+    let is_in_hand = |it: &&Member| match (it.presence, status.in_maintenance || status.is_unwatched(it.name.as_str()))
+    {
+        (_, true) => is_recorded(overview, &it.name),
+        (Presence::Online, false) => it.role.is_some(),
+        (Presence::Unclean, false) => status.has_quorum,
+        (Presence::Offline | Presence::Pending | Presence::Unknown, false) => false,
+    };
+    status.members.iter().filter(|it| !is_in_hand(it)).map(|it| &it.name).find(|node| overview.may_take_writes(node))
+}
+
+/// Whether this is the primary that the cluster has made, as far as it can be seen.
+fn is_recorded(overview: &Overview, node: &NodeName) -> bool {
+    let is_on = |timeline| overview.server(node).is_none_or(|server| server.position.timeline == timeline);
+    overview
+        .durable
+        .record
+        .as_ref()
+        .is_some_and(|record| record.primary == *node && is_on(record.history.last().timeline))
+}
+
+/// How the end of a maintenance could cost the clients their primary, or its last commits.
+#[must_use]
+pub fn interruption(overview: &Overview) -> Option<String> {
+    let is_stranger = |it: &&Member| overview.serving() != Some(it) && !overview.is_silent(&it.name);
+    let stranger = overview.primaries().into_iter().filter(is_stranger).find_map(|it| difference(overview, it));
+    unwatched_loss(overview).or(stranger).or_else(|| planned_interruption(overview))
+}
+
+/// Without monitors, a primary records no standby as left behind.
+#[must_use]
+pub fn unwatched_loss(overview: &Overview) -> Option<String> {
+    let last = overview.durable.record.as_ref()?.primary.as_str();
+    (overview.status.member(last)?.presence != Presence::Online && overview.status.is_unwatched(last))
+        .then(|| format!("the last primary {last} is away, and nobody has watched whether the standbys kept up"))
+}
+
+/// Where no primary works, Pacemaker's plan is the cure.
+fn planned_interruption(overview: &Overview) -> Option<String> {
+    let works = |it: &&Member| overview.may_take_writes(&it.name) || (overview.primary() == Some(it) && !it.has_failed);
+    let primary = overview.status.members.iter().find(works)?.name.as_str();
+    let Some(plan) = &overview.held_back else { return Some("what Pacemaker would do is not known".to_owned()) };
+    let interrupts = |step: &&Planned| match step.verb.as_str() {
+        "fence" => step.node == primary,
+        verb if step.resource != overview.definition.resource => {
+            !matches!(verb, "start" | "reload") && overview.definition.followers.contains(&step.resource)
+        }
+        verb if step.node == primary => !matches!(verb, "start" | "promote" | "reload"),
+        _ => step.ends_promoted,
+    };
+    plan.iter().find(interrupts).map(|step| format!("Pacemaker would {step}"))
 }
 
 /// What is gone after this promotion.
@@ -108,6 +171,7 @@ pub fn commits(overview: &Overview, primary: &NodeName, lost: &[NodeName]) -> Op
         }
         _ if are_enough => "go on: enough standbys remain".to_owned(),
         SyncMode::Strict => "WAIT until another standby is back, because of sync=strict".to_owned(),
+        SyncMode::On if overview.status.is_unwatched(primary.as_str()) => "WAIT until the maintenance ends".to_owned(),
         SyncMode::On => "go on with fewer copies, after the fencing".to_owned(),
     })
 }

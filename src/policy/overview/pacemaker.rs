@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::definition::Pairs;
+use crate::policy::condition::shows_no_server;
 use crate::types::{NodeName, Role, Score};
 
 /// The cluster's status.
@@ -27,6 +28,12 @@ pub struct Status {
 }
 
 impl Status {
+    /// Whether Pacemaker leaves that node's instance alone.
+    #[must_use]
+    pub fn is_unwatched(&self, node: &str) -> bool {
+        self.is_unmanaged || self.member(node).is_some_and(|member| member.in_maintenance)
+    }
+
     /// The node of this name.
     #[must_use]
     pub fn member(&self, name: &str) -> Option<&Member> {
@@ -74,6 +81,18 @@ pub struct Member {
     pub address: String,
     /// All its public attributes, while it is online.
     pub attributes: Pairs,
+}
+
+impl Member {
+    /// Whether a server is known to run there. An instance counts as running without one while it rejoins.
+    #[must_use]
+    pub fn holds_its_port(&self) -> bool {
+        let is_up = self.role.is_some() && !matches!(self.doing.as_deref(), Some("starting" | "stopping"));
+        self.presence == Presence::Online
+            && is_up
+            && !self.has_failed
+            && !self.state.as_deref().is_some_and(shows_no_server)
+    }
 }
 
 /// Whether a node is in the cluster.

@@ -4,7 +4,7 @@
 //! cluster shows. A standby that streams is worth something, so it is not given up while another is being rebuilt, or
 //! while commits need it.
 
-use super::facts::{Overview, Silence};
+use super::facts::Overview;
 use super::pacemaker::{Member, Presence};
 use crate::policy::rejoin::requested::is_unfinished;
 use crate::types::{NodeName, Role, SyncMode};
@@ -14,6 +14,9 @@ use crate::types::{NodeName, Role, SyncMode};
 pub struct Permit {
     /// The primary.
     pub primary: NodeName,
+    /// The primary has to drop the node from its synchronous commits first. Otherwise commits would wait for
+    /// `sync_timeout`, and an election in that time would need the data that is being replaced.
+    pub needs_release: bool,
     /// What the administrator should know first.
     pub warnings: Vec<String>,
 }
@@ -28,7 +31,7 @@ pub fn permit(overview: &Overview, target: &Member) -> Result<Permit, String> {
         return Err(format!("{node} is the primary; move that role first: pgbaton switchover"));
     }
     let primary = overview.leader().filter(|it| is_steady(it));
-    let primary = primary.filter(|it| !matches!(overview.answer(&it.name), Some(Err(Silence::NoAnswer(_)))));
+    let primary = primary.filter(|it| !overview.is_silent(&it.name));
     let primary = primary
         .ok_or_else(|| format!("no single primary answers, so the data of {node} may be needed; see pgbaton status"))?;
     obstacle(overview, target).map_or(Ok(()), Err)?;
@@ -38,7 +41,8 @@ pub fn permit(overview: &Overview, target: &Member) -> Result<Permit, String> {
             vec![format!("commits that only {node} has, if any, will be only in the directory that is kept aside")]
         }
     };
-    Ok(Permit { primary: primary.name.clone(), warnings })
+    let needs_release = overview.streams(target) && overview.holds_commits(node);
+    Ok(Permit { primary: primary.name.clone(), needs_release, warnings })
 }
 
 /// Whether Pacemaker counts the instance as running and has no action for it under way.
@@ -89,10 +93,10 @@ fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Re
     let is_alone = others().next().is_none();
     let names = overview.server(primary).and_then(|server| server.standby_names.as_deref());
     let names = names.filter(|names| !names.is_empty() && parameters.sync() == Ok(SyncMode::Off));
-    let is_counted = overview.durable.claim.claim().is_some() && on_record(node);
+    let has_fewer_copies = overview.holds_commits(node) && left < needed;
     let warnings = [
-        is_counted
-            .then(|| format!("{node} holds synchronous commits: there may be no failover until {primary} drops it")),
+        has_fewer_copies
+            .then(|| format!("commits will wait for {left} standbys, not {needed}, until {node} counts again")),
         is_alone.then(|| format!("no other standby streams: nobody can replace {primary} until the clone is done")),
         names.map(|names| format!("synchronous_standby_names is '{names}': commits wait if that needs {node}")),
     ];
@@ -101,6 +105,7 @@ fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Re
 
 #[cfg(test)]
 mod tests {
+    use super::super::facts::Silence;
     use super::super::sample::{Change, changed, node, server, stop};
     use super::*;
     use crate::types::{Claim, Recorded, SystemId};
@@ -114,7 +119,7 @@ mod tests {
             (&[|it| it.status.members[2].state = Some("cloning fails".into())], "Err(srv3 is being"),
             (&[|it| it.status.members[2].state = Some("recovering".into())], "Err(srv3 is being"),
             (&[], "Ok([])"),
-            (&[|it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv2")))], "Ok([srv2 holds"),
+            (&[|it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv2")))], "Ok([commits will"),
             (&[strict], "Ok([])"),
             (&[other_down], "Ok([no other standby streams"),
             (&[other_down, strict], "Err(with sync=strict"),

@@ -1,6 +1,6 @@
 //! A healthy cluster of three nodes, for tests to break.
 
-use super::definition::{Definition, Move};
+use super::definition::{Definition, Move, Operation};
 use super::facts::{Overview, Server, Source};
 use super::pacemaker::{FailedAction, Member, Planned, Presence, Status};
 use crate::policy::election::durable::Durable;
@@ -24,7 +24,15 @@ pub(crate) fn changed(changes: &[Change]) -> Overview {
         durable: Durable { nodes: members.iter().map(|it| it.name.clone()).collect(), ..Durable::default() },
         servers: members.iter().map(|it| (it.name.clone(), Ok(answer(it.role.unwrap())))).collect(),
         status: Status { has_quorum: true, has_fencing: true, members, others, ..Status::default() },
+        held_back: Some(Vec::new()),
     };
+    overview.definition.operations.push(Operation {
+        name: "monitor".to_owned(),
+        role: Some(Role::Primary),
+        interval: std::time::Duration::from_secs(2),
+        timeout: None,
+        options: Default::default(),
+    });
     changes.iter().for_each(|change| change(&mut overview));
     overview
 }

@@ -78,12 +78,17 @@ fn is_loopback(addresses: &str) -> bool {
     addresses.split(',').all(|address| matches!(address.trim(), "" | "localhost" | "127.0.0.1" | "::1"))
 }
 
-/// Whether the user's own setting names no standby but this node, as after a base backup of the primary.
+/// Whether the user's own setting cannot be met without this node, as after a base backup of the primary.
 fn waits_for_itself(overview: &Overview, node: &NodeName, server: &Server) -> bool {
-    let setting = server.standby_names.as_deref().unwrap_or("");
-    let names = setting.rsplit('(').next().unwrap_or("").split(',');
     matches!(overview.definition.parameters().sync(), Ok(SyncMode::Off))
-        && names.map(|name| name.trim_matches([' ', '"', ')'])).all(|name| node.is_named(name))
+        && server.standby_names.as_deref().is_some_and(|setting| needs(setting, node))
+}
+
+fn needs(standby_names: &str, node: &NodeName) -> bool {
+    let (head, list) = standby_names.split_once('(').unwrap_or(("1", standby_names));
+    let count = head.split_whitespace().last().and_then(|count| count.parse().ok()).unwrap_or(1);
+    let names: Vec<_> = list.split(',').map(|name| name.trim_matches([' ', '"', ')'])).collect();
+    names.len() <= count && !names.contains(&"*") && names.iter().any(|name| node.is_named(name))
 }
 
 /// The standby to take if none is named: one that is not delayed on purpose, that would win an election, and has the
@@ -172,6 +177,16 @@ mod tests {
     use super::*;
     use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop};
     use crate::types::{Lsn, Moment};
+
+    #[test]
+    fn a_setting_that_cannot_do_without_srv2() {
+        for setting in ["srv2", "FIRST 1 (\"srv2\")", "ANY 2 (srv2, srv3)", "2(srv3,srv2)"] {
+            assert!(needs(setting, &node("srv2")), "{setting}");
+        }
+        for setting in ["", "srv3", "srv2, srv3", "ANY 2 (srv1, srv2, srv3)", "2 (srv2, *)"] {
+            assert!(!needs(setting, &node("srv2")), "{setting}");
+        }
+    }
 
     #[test]
     fn a_standby_that_could_not_take_over_at_once_is_refused_and_passed_over() {

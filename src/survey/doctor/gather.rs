@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{configuration, machine, servers};
 use crate::cluster::cib::Cib;
 use crate::cluster::corosync;
-use crate::instance::peer::{Route, SQL};
+use crate::instance::peer::{NO_PASSWORD, Route, SQL};
 use crate::instance::server::connect;
 use crate::policy::doctor::facts::{Facts, Known, Local};
 use crate::policy::overview::facts::{Overview, Source};
@@ -92,5 +92,5 @@ fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
 fn needs_password(node: &Node) -> bool {
     let ask =
         |route: Route| route.without_passfile().ask(&node.instance, &[SQL], &["select".to_owned()], node.deadline);
-    Route::local(&node.instance).map(ask).is_some_and(|answer| answer.is_err_and(|why| why.contains("fe_sendauth")))
+    Route::local(&node.instance).map(ask).is_some_and(|answer| answer.is_err_and(|why| why.contains(NO_PASSWORD)))
 }

@@ -7,8 +7,8 @@ use crate::agent::notes::Notebook;
 use crate::agent::steps::rejoin::requested::RequestedClone;
 use crate::ocf::Request;
 use crate::policy::change::orders::{REMEMBERED, Verdict, verdict};
-use crate::sys::now;
-use crate::types::{About, Order, Reply, Role, Task};
+use crate::sys::{ms_since_boot, now};
+use crate::types::{About, NodeName, Order, Reply, Role, Task};
 
 /// Takes the orders for this node.
 pub(crate) struct Requests<'a> {
@@ -36,8 +36,8 @@ impl<'a> Requests<'a> {
         self.take(false);
     }
 
-    /// Carries out a new order and publishes the reply. Returns whether one was done. A server that is left down is for
-    /// the monitor to find.
+    /// Carries out a new order and publishes the reply. Returns whether the server was restarted or is being cloned.
+    /// One that is left down is for the monitor to find.
     pub(crate) fn obey(&self) -> bool {
         let is_done = self.take(true).is_some_and(|order| self.carry_out(&order));
         if self.request.parameters.request().is_ok_and(|order| order.is_some()) {
@@ -52,9 +52,16 @@ impl<'a> Requests<'a> {
             Task::Restart => self.restart.run(Role::Standby),
             Task::RestartInPlace => self.restart.run(Role::Primary),
             Task::Clone(source) => self.clone.begin(source.as_ref()),
+            Task::Release(standby) => self.release(standby),
         };
         self.reply(order, reply.clone());
-        reply == Reply::Done
+        reply == Reply::Done && !matches!(order.task, Task::Release(_))
+    }
+
+    /// The next monitors change the setting and the record.
+    fn release(&self, standby: &NodeName) -> Reply {
+        self.notes.change(|notes| notes.sync.note_leaving(std::slice::from_ref(standby), ms_since_boot()));
+        Reply::Done
     }
 
     /// Notes the order, and returns it if it is to be obeyed.

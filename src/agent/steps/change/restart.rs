@@ -103,16 +103,13 @@ impl<'a> Restart<'a> {
     }
 
     /// The only start as a primary. Pacemaker promotes nobody while this action runs, unless it has fenced this node. If
-    /// the action is killed, the instance is recovered like any failed primary.
+    /// the action is killed, the instance is recovered like any failed primary. So is one that does not start: earlier
+    /// settings are only tried on a standby, since commits may depend on the present ones.
     fn restart_primary(&self, session: Option<Session>) -> Result<(), Failure> {
         let decoding = session.and_then(|session| standbys::decoding(&session, self.deadline.at_most(ONE_LOOK)).ok());
         self.configuration.prepare_launch();
         self.shutdown.end(self.deadline.remaining() * 6 / 10, &decoding.unwrap_or_default(), &|| false)?;
-        let mut exit = self.launch_primary()?;
-        if exit.as_ref().is_some_and(|words| self.configuration.fall_back(words)) {
-            exit = self.launch_primary()?;
-        }
-        if let Some(words) = exit {
+        if let Some(words) = self.launch_primary()? {
             return Err(Failure::generic(format!("the server exited during startup: {words}")));
         }
         self.configuration.note_started();

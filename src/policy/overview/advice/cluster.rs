@@ -1,13 +1,17 @@
 //! The issues on Pacemaker's side: nodes, quorum, modes and constraints.
 
 use super::issue::Issue;
-use crate::policy::overview::definition::Move;
+use crate::policy::overview::definition::{Move, Operation};
 use crate::policy::overview::facts::Overview;
+use crate::policy::overview::outlook::{interruption, keeps_quorum, outsider};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::types::{Role, listed};
 
 /// Its unit requires Corosync's.
 const START: &str = "systemctl start pacemaker";
+
+/// Where no command is safe without a decision.
+const READ: &str = "man pgbaton-operations";
 
 pub(super) struct Advice<'a> {
     pub(super) overview: &'a Overview,
@@ -15,9 +19,31 @@ pub(super) struct Advice<'a> {
 }
 
 impl Advice<'_> {
+    /// From here nobody can tell whether the cluster runs on the other nodes.
     pub(super) fn down(&self) -> Issue {
-        let issue = Issue::error("cluster-down", "the cluster does not run on this node".to_owned(), START.to_owned());
-        Issue { on: self.overview.here.clone(), ..issue }
+        let (here, text) = (self.overview.here.clone(), "the cluster does not run on this node");
+        let (text, next) = match outsider(self.overview) {
+            Some(node) if here.as_ref() == Some(node) => {
+                (format!("{text}, but {node} takes writes; starting it may stop that server"), READ)
+            }
+            Some(node) => (
+                format!(
+                    "{text}; if {node} serves without the cluster, do NOT start it here: see pgbaton-operations(7)"
+                ),
+                START,
+            ),
+            None => (text.to_owned(), START),
+        };
+        Issue { on: here, ..Issue::error("cluster-down", text, next.to_owned()) }
+    }
+
+    pub(super) fn outsider(&self) -> Option<Issue> {
+        let text = format!(
+            "{} may take writes outside of this cluster's control; run status there. If it was started or promoted by \
+             hand, starting nodes or ending a maintenance stops it, and may discard its commits",
+            outsider(self.overview)?
+        );
+        Some(Issue::error("outside-primary", text, READ.to_owned()))
     }
 
     pub(super) fn two_primaries(&self) -> Option<Issue> {
@@ -46,7 +72,7 @@ impl Advice<'_> {
             }
             _ if member.in_maintenance => {
                 let text = format!("{name} is in maintenance mode, so its server is not watched");
-                Issue::warning("node-maintenance", text, remove("maintenance"))
+                self.unless_harmful(Issue::warning("node-maintenance", text, remove("maintenance")))
             }
             Presence::Online | Presence::Unknown => return None,
         })
@@ -63,14 +89,35 @@ impl Advice<'_> {
         let issue = |id, what: &str, cure| Issue::error(id, format!("{what}; there is no failover"), cure);
         if status.in_maintenance {
             let cure = "crm_attribute --name maintenance-mode --delete".to_owned();
-            return Some(issue("maintenance", "the cluster is in maintenance mode", cure));
+            return Some(self.unless_harmful(issue("maintenance", "the cluster is in maintenance mode", cure)));
         }
         if let Some(pause) = definition.pause.as_ref().filter(|pause| pause.holds(*at)) {
-            return Some(issue("paused", &format!("PAUSED {pause}"), format!("{} resume", self.program)));
+            let harm = interruption(self.overview).map(|harm| format!("; at its end: {harm}")).unwrap_or_default();
+            return Some(issue("paused", &format!("PAUSED {pause}{harm}"), format!("{} resume", self.program)));
         }
         let is_set = |(name, harmless): &(&str, &str)| definition.meta.get(*name).is_some_and(|it| it != harmless);
         let (name, _) = [("maintenance", "false"), ("is-managed", "true")].into_iter().find(is_set)?;
-        status.is_unmanaged.then(|| issue("unmanaged", &format!("{} is unmanaged", definition.clone), self.unset(name)))
+        let unmanaged = issue("unmanaged", &format!("{} is unmanaged", definition.clone), self.unset(name));
+        status.is_unmanaged.then(|| self.unless_harmful(unmanaged))
+    }
+
+    /// Withholds the command that ends a maintenance, if clients would lose their primary by it.
+    fn unless_harmful(&self, issue: Issue) -> Issue {
+        let Some(harm) = interruption(self.overview) else { return issue };
+        let text = format!("{}; finish or undo the work before you end that: {harm}", issue.text);
+        Issue { text, command: READ.to_owned(), ..issue }
+    }
+
+    /// `pcs resource unmanage --monitor` leaves that behind.
+    pub(super) fn unmonitored(&self) -> Option<Issue> {
+        let (definition, text) = (&self.overview.definition, "the primary has no monitor, so a crash goes unnoticed");
+        let is_primarys = |op: &&Operation| op.name == "monitor" && op.role == Some(Role::Primary);
+        let cure = match definition.operations.iter().find(is_primarys) {
+            _ if definition.monitors().any(|op| is_primarys(&op)) || self.overview.status.is_unmanaged => return None,
+            Some(_) => format!("pcs resource manage {} --monitor", definition.clone),
+            None => format!("{} doctor", self.program),
+        };
+        Some(Issue::error("unmonitored", text.to_owned(), cure))
     }
 
     pub(super) fn target_role(&self) -> Option<Issue> {
@@ -101,7 +148,9 @@ impl Advice<'_> {
     }
 
     pub(super) fn no_primary(&self) -> Option<Issue> {
-        let lacks = self.overview.has_status() && self.overview.serving().is_none();
+        let is_dead =
+            |it: &Member| self.overview.is_silent(&it.name) && self.overview.status.is_unwatched(it.name.as_str());
+        let lacks = self.overview.has_status() && self.overview.serving().is_none_or(is_dead);
         let text = "no promoted node is known to take writes".to_owned();
         lacks.then(|| Issue::error("no-primary", text, format!("{} explain", self.program)))
     }
@@ -113,7 +162,9 @@ impl Advice<'_> {
             it.role == Some(Role::Standby) && it.presence == Presence::Online && !it.in_maintenance && is_allowed
         };
         let is_alone = overview.durable.claim.claim().is_some_and(|claim| claim.copies == 1);
-        let lacks = primary.in_maintenance || is_alone || !overview.status.members.iter().any(could_follow);
+        let loses_quorum = keeps_quorum(overview, std::slice::from_ref(&primary.name), None) == Some(false);
+        let lacks =
+            primary.in_maintenance || loses_quorum || is_alone || !overview.status.members.iter().any(could_follow);
         let text = format!("if {} is lost now, no standby takes over", primary.name);
         (lacks && !overview.status.is_unmanaged)
             .then(|| Issue::error("no-failover", text, format!("{} explain", self.program)))

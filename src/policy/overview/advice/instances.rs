@@ -97,6 +97,10 @@ impl Advice<'_> {
         let FailedAction { resource, action, node, reason, .. } = self.failed(member)?;
         let given_up = if member.is_given_up { ", too often to be tried again" } else { "" };
         let text = format!("{action} failed on {node}{given_up}: {reason}");
+        // A cleanup would have Pacemaker forget the role until its next probe, and stop the address.
+        if self.overview.status.is_unwatched(node) {
+            return Some(self.see_log("failed-action", text, member));
+        }
         Some(Issue::warning("failed-action", text, format!("crm_resource --cleanup -r {resource} --node {node}")))
     }
 
@@ -116,6 +120,12 @@ impl Advice<'_> {
         let claim = claim.then(|| "the record of synchronous commits cannot be read".to_owned());
         let text = newer.or(claim).or_else(|| self.published.damaged.first().cloned())?;
         Some(Issue::warning("record", text, self.own("doctor")))
+    }
+
+    /// A reload cannot refuse a wrong value.
+    pub(super) fn parameters(&self) -> Option<Issue> {
+        let complaint = self.overview.definition.parameters().complaints().into_iter().next()?;
+        Some(Issue::warning("parameters", complaint.to_string(), self.own("doctor")))
     }
 
     pub(super) fn settings(&self) -> Option<Issue> {

@@ -23,17 +23,24 @@ pub fn issues(overview: &Overview, published: &Published, program: &str) -> Vec<
         all.push(cluster.down());
         return all;
     }
+    // Every other advice would work against that server.
+    if let Some(outsider) = cluster.outsider() {
+        return [outsider].into_iter().chain(cluster.quorum()).collect();
+    }
     let instances = instances::Advice { overview, published, program };
     all.extend(members.iter().filter_map(|member| cluster.node(member)));
-    all.extend([cluster.quorum(), cluster.unmanaged(), cluster.target_role()].into_iter().flatten());
+    all.extend([cluster.quorum(), cluster.target_role()].into_iter().flatten());
     all.extend(overview.definition.moves.iter().map(|constraint| cluster.constraint(constraint)));
+    all.extend(cluster.unmanaged().or_else(|| cluster.unmonitored()));
     all.extend(members.iter().filter_map(|member| instances.trouble(member)));
     all.extend(members.iter().filter_map(|member| instances.failure(member)));
     all.extend(
         [cluster.no_primary(), cluster.dependent(), cluster.fencing(), cluster.no_failover()].into_iter().flatten(),
     );
     all.extend(
-        [instances.commits(), instances.record(), instances.settings(), instances.restart()].into_iter().flatten(),
+        [instances.commits(), instances.record(), instances.parameters(), instances.settings(), instances.restart()]
+            .into_iter()
+            .flatten(),
     );
     all
 }

@@ -422,7 +422,7 @@ impl Lab {
 }
 
 /// Settings that a scenario makes; included by each node's own file.
-pub(super) const SCENARIO_CONF: &str = "/etc/postgresql/scenario.conf";
+pub(crate) const SCENARIO_CONF: &str = "/etc/postgresql/scenario.conf";
 /// How much WAL a server keeps, when a scenario says so; [`SCENARIO_CONF`] wins.
 const WAL_CONF: &str = "/etc/postgresql/wal.conf";
 const KEEP_MUCH_WAL: &str = "wal_keep_size = '512MB'";

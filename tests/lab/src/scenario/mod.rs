@@ -195,8 +195,10 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("reload_overtaken_for_the_resource", operator::reload::overtaken_for_the_resource),
     long_scenario("reload_takes_effect", operator::reload::takes_effect),
     long_scenario("reload_fails_on_a_standby", operator::reload::fails_on_a_standby),
+    long_scenario("reload_after_an_upgrade", operator::reload::after_an_upgrade),
     scenario("settings_set_and_restart_a_standby", operator::settings::set_and_restart_a_standby),
     long_scenario("settings_mistakes", operator::settings::mistakes),
+    long_scenario("settings_keep_the_primary_from_starting", operator::settings::keep_the_primary_from_starting),
     long_scenario("settings_up_and_down", operator::settings::up_and_down),
     long_scenario("refresh_of_a_primary_in_maintenance", node_in_maintenance::refresh_of_a_primary_in_maintenance),
     long_scenario("degraded_is_told", degraded_is_told::degraded_is_told),
@@ -264,6 +266,7 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("reinit_of_a_refused_instance", operator::reinit::of_a_refused_instance),
     long_scenario("reinit_from_a_standby_when_wal_is_gone", operator::reinit::from_a_standby_when_wal_is_gone),
     long_scenario("reinit_of_a_synchronous_standby", operator::reinit::of_a_synchronous_standby),
+    long_scenario("reinit_of_the_last_synchronous_standby", operator::reinit::of_the_last_synchronous_standby),
     long_scenario("broken_no_primary", operator::broken::no_primary),
     long_scenario("broken_nobody_may_be_promoted", operator::broken::nobody_may_be_promoted),
     long_scenario("broken_diverged_and_refused", operator::broken::diverged_and_refused),
@@ -369,11 +372,6 @@ pub(crate) const ALL: &[Scenario] = &[
         upgrades: true,
         fresh: true,
         ..long_scenario("upgrade_and_downgrade", upgrade_and_downgrade::upgrade_and_downgrade)
-    },
-    Scenario {
-        upgrades: true,
-        fresh: true,
-        ..long_scenario("reload_after_an_upgrade", operator::reload::after_an_upgrade)
     },
     Scenario { upgrades: true, fresh: true, ..long_scenario("sync_upgrade", sync::versions::upgrade) },
     Scenario {

@@ -115,7 +115,9 @@ pub(crate) fn maintenance_left_on(lab: &Lab) -> Verdict {
         lab.expect(&here, &format!("pcs {slip} && crm_resource --wait"), &[0])?;
         mend(lab, &here, &[words])?;
     }
-    Ok(())
+    lab.expect(&here, "pcs resource unmanage pgsql-clone --monitor && crm_resource --wait", &[0])?;
+    obey(lab, &here, &["pgsql-clone is unmanaged"])?;
+    mend(lab, &here, &["the primary has no monitor"])
 }
 
 fn mend(lab: &Lab, here: &str, diagnosis: &[&str]) -> Verdict {

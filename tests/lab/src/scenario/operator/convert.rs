@@ -17,6 +17,7 @@ pub(crate) fn convert(before: &Lab) -> Verdict {
     let lab = of_pgbaton(before)?;
 
     lab.expect(&node, "sed 's/^    adopt$/kill -9 $$/' /root/convert.sh | sh -s switch >&2", &[137])?;
+    assert_says(&lab.expect(&node, "pgbaton status", &[1])?, &["before you end that", "next: man"])?;
     lab.expect(&node, "mv /usr/lib/ocf/resource.d/pgbaton /root/", &[0])?;
     let refusal = lab.expect(&primary, "sh /root/convert.sh switch >&2", &[1])?;
     assert_says(&refusal, &[&format!("No instance is found on {node}"), "Stopped in maintenance mode"])?;

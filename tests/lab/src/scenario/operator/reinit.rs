@@ -70,6 +70,23 @@ pub(crate) fn of_a_synchronous_standby(lab: &Lab) -> Verdict {
     lab.wait_until_all_in_sync(Rule::Any(1))
 }
 
+/// No commit waits for it.
+pub(crate) fn of_the_last_synchronous_standby(lab: &Lab) -> Verdict {
+    let [primary, last, stopped] = &lab.cast()?;
+    lab.stop_standby(stopped)?;
+    lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
+    let client = lab.patient_client()?;
+    let from = client.acknowledged();
+
+    let told = lab.expect(primary, &format!("pgbaton reinit {last} --yes"), &[0])?;
+
+    lab.assert_commits_below(&client, from, "during the clone", Duration::from_secs(1))?;
+    assert_says(&told, &["commits will wait for 0 standbys"])?;
+    lab.wait_for_sync(Rule::Any(1), &[primary, last])?;
+    lab.finish(client)?;
+    lab.assert_no_failures()
+}
+
 /// Types the command on the primary's node while a client writes, and gives back the old directory.
 fn reinit(lab: &Lab, node: &str, options: &str) -> Result<Kept> {
     let (primary, before, client) = (lab.primary()?, lab.kept_on(node)?, lab.writing_client()?);

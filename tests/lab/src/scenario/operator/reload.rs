@@ -6,7 +6,6 @@ use crate::error::{Result, unexpected};
 use crate::harness::operator::assert_says;
 use crate::harness::{Lab, full_strength};
 use crate::scenario::Verdict;
-use crate::scenario::upgrade_and_downgrade::replace_agent;
 use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -87,7 +86,12 @@ pub(crate) fn then_another_dc(lab: &Lab) -> Verdict {
 
 /// While the agent's entry on that node runs a line of shell before each `reload-agent`.
 fn before_reloads(lab: &Lab, node: &str, line: &str, story: &dyn Fn() -> Verdict) -> Verdict {
-    let script = format!("#!/bin/sh\n[ \"$1\" != reload-agent ] || {line}\nexec /usr/sbin/pgbaton ocf \"$@\"");
+    with_entry(lab, node, &format!("[ $1 != reload-agent ] || {line}"), story)
+}
+
+/// The same before every action.
+fn with_entry(lab: &Lab, node: &str, line: &str, story: &dyn Fn() -> Verdict) -> Verdict {
+    let script = format!("#!/bin/sh\n{line}\nexec /usr/sbin/pgbaton ocf $1");
     lab.expect(
         node,
         &format!("echo '{script}' >/root/entry && chmod 755 /root/entry && mount --bind /root/entry {ENTRY}"),
@@ -190,26 +194,28 @@ pub(crate) fn fails_on_a_standby(lab: &Lab) -> Verdict {
 
 /// Pacemaker notes at a start whether the agent can reload: on no node, on all, and on the standbys only.
 pub(crate) fn after_an_upgrade(lab: &Lab) -> Verdict {
-    let (Some(released), Some(current)) = (&lab.plan.install, &lab.upgrade) else {
-        return unexpected("two versions are needed: --install and --released");
+    const OLDER: &str = r#"[ $1 != meta-data ] || { /usr/sbin/pgbaton ocf $1 | sed "/name=.reload-agent/d"; exit; }"#;
+    let start_older = |node: &str| {
+        with_entry(lab, node, OLDER, &|| lab.restart_instance(node).and_then(|()| lab.wait_for_full_strength()))
     };
+    let promote = |node: &str| lab.switch_over_to(node).and_then(|()| lab.wait_for_full_strength());
     let change = |expected: &[&String], value: &str| {
         let code = if expected.is_empty() { 0 } else { 107 };
         let said = lab.expect(&lab.primary()?, "pgbaton settings set work_mem=5MB --dry-run", &[code])?;
         expected.iter().try_for_each(|node| assert_says(&said, &[&format!("restart pgsql on {node}")]))?;
         restarts(lab, expected, &|| lab.set_parameter("keep_aside", value))
     };
-    lab.nodes().iter().try_for_each(|node| replace_agent(node, current))?;
+    let [old, new, other] = lab.cast()?;
+    start_older(&new)?;
+    promote(&new)?;
+    start_older(&old)?;
+    start_older(&other)?;
     change(&Vec::from_iter(&lab.nodes()), "4")?;
     change(&[], "5")?;
 
     let next = lab.a_standby()?;
-    replace_agent(&next, released)?;
-    lab.restart_instance(&next)?;
-    lab.wait_for_full_strength()?;
-    lab.switch_over_to(&next)?;
-    lab.wait_for_full_strength()?;
-    replace_agent(&next, current)?;
+    start_older(&next)?;
+    promote(&next)?;
     change(&[&next], "6")?;
     lab.assert_no_failures()
 }

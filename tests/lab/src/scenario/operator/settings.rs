@@ -71,6 +71,18 @@ pub(crate) fn mistakes(lab: &Lab) -> Verdict {
     lab.assert_no_failures()
 }
 
+/// It is not started as the primary with earlier settings, but recovered by Pacemaker.
+pub(crate) fn keep_the_primary_from_starting(lab: &Lab) -> Verdict {
+    let (primary, client) = (lab.primary()?, lab.writing_client()?);
+    lab.take_back_later("settings")?;
+    types(lab, "pgbaton settings set shared_preload_libraries=missing work_mem=7MB --yes", 0, &[])?;
+    types(lab, &format!("pgbaton restart {primary} --in-place --yes"), 1, &["exited during startup", "missing"])?;
+    lab.wait_for_full_strength()?;
+    assert_everywhere(lab, "work_mem", "7MB")?;
+    client.wait_for_rows(50)?;
+    client.stop()?.assert_nothing_lost()
+}
+
 /// Raised in two goes, then one raised and one lowered, then lowered; with synchronous commits.
 pub(crate) fn up_and_down(lab: &Lab) -> Verdict {
     let (old, standby, restart) = (lab.primary()?, lab.a_standby()?, "pgbaton restart --pending --yes");
