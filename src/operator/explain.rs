@@ -145,7 +145,10 @@ impl Account<'_> {
         let may_mend = |step: &Planned| step.resource.is_empty() || step.resource == self.overview.definition.resource;
         let nobody_writes = self.overview.primaries().is_empty() && outlook::outsider(self.overview).is_none();
         let is_final = self.is_stuck() && nobody_writes && !self.forecast.plan.iter().any(may_mend);
-        (why.to_owned(), (is_final && self.lost.is_empty()).then(|| command.to_owned()))
+        (
+            why.to_owned(),
+            (is_final && self.lost.is_empty() && !self.overview.status.has_unwatched()).then(|| command.to_owned()),
+        )
     }
 
     fn line(&self, label: &str, text: &str) {

@@ -92,17 +92,22 @@ impl Plan {
         self.from.as_ref().unwrap_or(&self.permit.primary)
     }
 
-    /// Returns once the record does not count on the node. That ends by itself if no clone follows.
+    /// Returns once the record counts on all its nodes but this one. That ends by itself if no clone follows.
     fn release(&self) -> Result<(), Error> {
         let (context, node, primary) = (&self.context, &self.target.name, &self.permit.primary);
         change::check_order(context, node, Task::Clone(None))?;
+        let mut others = context.glance()?.durable.claim.claim().map(|claim| claim.nodes.clone()).unwrap_or_default();
+        others.remove(node);
         context.out.step(&format!("asking {primary} to take {node} out of its synchronous commits"));
         change::order(context, primary, Task::Release(node.clone()), REPLY)?;
         let is_released = change::wait_for(REPLY / 2, &mut || {
             let now = context.again()?.glance()?;
-            Ok(now.leader().is_some_and(|it| it.name == *primary) && !now.holds_commits(node))
+            Ok(now.leader().is_some_and(|it| it.name == *primary)
+                && !now.holds_commits(node)
+                && others.iter().all(|other| now.holds_commits(other)))
         });
-        let late = Exit::Refused.because(format!("{primary} has not released {node} in time; see pgbaton status"));
+        let late = Exit::Refused
+            .because(format!("{primary} has not released {node}, or has lost another standby; see pgbaton status"));
         if is_released { Ok(()) } else { Err(self.after_release(late)) }
     }
 

@@ -44,8 +44,7 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
 }
 
 fn held_back(snapshot: &Snapshot, Overview { status, .. }: &Overview, deadline: Deadline) -> Option<Vec<Planned>> {
-    let in_maintenance = status.members.iter().any(|member| status.is_unwatched(member.name.as_str()));
-    if in_maintenance { scheduler::plan(&pause::all_managed(&snapshot.cib), &[], deadline).ok() } else { None }
+    if status.has_unwatched() { scheduler::plan(&pause::all_managed(&snapshot.cib), &[], deadline).ok() } else { None }
 }
 
 /// A server that refuses this node's login is alive, and may be perfectly well.

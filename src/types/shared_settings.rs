@@ -10,7 +10,8 @@ use super::text::{excerpt, stable_hash};
 const LONGEST: usize = 8192;
 
 /// The names that may not be set, by reason. A `*` stands for any beginning or end.
-const REFUSED: [(&str, &str); 5] = [
+const REFUSED: [(&str, &str); 6] = [
+    ("would end all standbys at the next failover if its program were missing", "restore_command"),
     (
         "would lock the clients out of all nodes at once if it were mistyped",
         "session_preload_libraries local_preload_libraries",
@@ -172,6 +173,7 @@ mod tests {
             "x.password",
             "wal_level",
             "fsync",
+            "restore_command",
             "max_wal_senders",
             "session_preload_libraries",
         ] {

@@ -114,7 +114,7 @@ fn details(report: &Report) -> Vec<(&'static str, String)> {
         let last = it.history.last();
         ("record", format!("system {}, timeline {} from {} by {}", it.system, last.timeline, last.begin, it.primary))
     }));
-    lines.extend(durable.claim.claim().map(|claim| ("commits", format!("each acknowledged one is on {claim}"))));
+    lines.extend(durable.claim.claim().map(|claim| ("commits", format!("each synchronous one is on {claim}"))));
     lines.extend(durable.final_positions.iter().map(|(node, at, _)| ("stopped", format!("{node} at {at}"))));
     lines.extend(durable.lacks.iter().map(|(node, lacks)| ("ruled out", format!("{node}: {lacks}"))));
     lines.extend(status.members.iter().map(|member| ("node", node_details(report, member))));

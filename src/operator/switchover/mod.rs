@@ -53,7 +53,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         let like = format!("crm_resource -r {clone} --move --promoted --node {to} --lifetime PT{seconds}S");
         context.out.command("would: ", &like);
     } else {
-        if !arguments.yes {
+        if arguments.yes {
+            plan.refuse_delays()?;
+        } else {
             confirm(false, &format!("Disconnect all clients of {} and promote {}?", plan.from, plan.to), "yes")?;
             context = Context::to_change(options)?;
             plan = plan.renewed(&context, lifetime)?;
@@ -72,9 +74,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 /// When it is refused, taken back, or still under way after `wait`.
 pub fn carry_out(context: &Context, to: Option<&str>, reason: &str, wait: Duration) -> Result<NodeName, Error> {
     let plan = Plan::make(context, to, LIFETIME.max(wait))?;
-    if let Some(delay) = plan.delays().next() {
-        return Err(plan::refused(format!("{delay}; see pgbaton status")));
-    }
+    plan.refuse_delays()?;
     plan.present(context);
     progress::carry_out(context, &plan, Some(reason), wait).map(|()| plan.to)
 }

@@ -95,8 +95,13 @@ impl Plan {
         }
     }
 
+    /// For a switchover whose warnings nobody reads first.
+    pub(super) fn refuse_delays(&self) -> Result<(), Error> {
+        self.delays().next().map_or(Ok(()), |delay| Err(refused(format!("{delay}; see pgbaton status"))))
+    }
+
     /// The standbys whose vote the election may have to wait for.
-    pub(super) fn delays(&self) -> impl Iterator<Item = String> {
+    fn delays(&self) -> impl Iterator<Item = String> {
         let standbys =
             self.before.status.members.iter().filter(|it| it.role == Some(Role::Standby) && it.holds_its_port());
         let silent = standbys.filter(|it| self.before.is_silent(&it.name));

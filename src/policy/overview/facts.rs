@@ -246,7 +246,8 @@ impl Overview {
     #[must_use]
     pub fn behind(&self, node: &NodeName) -> Option<u64> {
         let (primary, standby) = (self.server(&self.primary()?.name)?, self.server(node)?);
-        let is_comparable = standby.role == Role::Standby && standby.system == primary.system;
+        let may_have_diverged = standby.position.timeline != primary.position.timeline && standby.streams != Some(true);
+        let is_comparable = standby.role == Role::Standby && !may_have_diverged && standby.system == primary.system;
         is_comparable.then(|| primary.position.end.bytes_beyond(standby.position.end))
     }
 

@@ -5,6 +5,7 @@
 //!
 //! | the instance | its vote |
 //! |---|---|
+//! | is a standby on a node in maintenance mode | none: it gets no notification |
 //! | has voted in an election that is under way, and its server reports no more | that vote |
 //! | answers | its server's position |
 //! | is being rewound or cloned | void |
@@ -68,7 +69,9 @@ impl<'a> Election<'a> {
     /// The voters whose position is not known. In the real election they may still read it from their files.
     #[must_use]
     pub fn unknown(&self) -> Vec<&NodeName> {
-        self.voters.iter().filter(|node| self.vote(node).may_change()).collect()
+        let is_asked =
+            |node: &&NodeName| self.overview.status.member(node.as_str()).is_some_and(|it| !it.in_maintenance);
+        self.voters.iter().filter(is_asked).filter(|node| self.vote(node).may_change()).collect()
     }
 
     /// The verdict if Pacemaker picked this candidate, for the first time or despite corrected scores.
@@ -179,6 +182,7 @@ fn vote(overview: &Overview, published: &Published, member: &Member) -> Vote {
     let cast = Some(vote_of(&member.name, &published.ballots)).filter(|_| overview.primaries().is_empty());
     match (overview.answer(&member.name), cast.filter(|vote| !matches!(vote, Vote::Silent | Vote::Primary))) {
         (Some(Ok(server)), _) if server.role == Role::Primary => Vote::Primary,
+        _ if member.in_maintenance => Vote::Silent,
         (Some(Ok(server)), Some(cast)) if matches!(cast, Vote::Fork(_)) || cast.at_least() >= Some(server.position) => {
             cast
         }
@@ -218,6 +222,7 @@ mod tests {
         let lags: Change = |it| server(it, 1).position.end.0 -= 100;
         let lags_far: Change = |it| server(it, 1).position.end = Lsn(1);
         let third_banned: Change = |it| it.status.members[2].unpromotable_by = Some("ban".to_owned());
+        let third_in_maintenance: Change = |it| it.status.members[2].in_maintenance = true;
         let unscored: Change = |it| it.status.members.iter_mut().for_each(|it| it.score = Some(Score::NEVER));
         let alone: Change = |it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv1")));
         let struck: Change = |it| {
@@ -230,6 +235,9 @@ mod tests {
             (&[lags, third_banned], Some("srv2 fetches")),
             (&[lags_far, third_banned], Some("srv2 fetches")),
             (&[lags, unscored], Some("srv3")),
+            (&[lags, third_in_maintenance], Some("srv2")),
+            (&[sample::two_of_three], Some("srv2")),
+            (&[sample::two_of_three, third_in_maintenance], None),
             (&[alone], None),
             (&[struck], None),
         ] {

@@ -47,6 +47,9 @@ pub fn doubts(overview: &Overview, election: &Election<'_>, elects: bool, quorum
         doubts.push(format!("the position of {node} is not known here ({why}); it may win, or be waited for"));
     }
     let voters = overview.status.members.iter().filter(|member| election.voters.contains(&member.name));
+    for Member { name, .. } in voters.clone().filter(|member| member.in_maintenance) {
+        doubts.push(format!("{name} is in maintenance mode and cannot vote; it is left out after election_timeout"));
+    }
     if voters.filter(|member| overview.streams(member)).count() > 1 {
         doubts.push("while clients write, whichever standby has received most at that instant wins".to_owned());
     }
@@ -185,6 +188,7 @@ pub fn verdict_in_brief(election: &Election<'_>, forecast: &Forecast, member: &M
         _ if winner == Some(name) => "promoted".to_owned(),
         _ if member.presence != Presence::Online => member.presence.to_string(),
         _ if member.role.is_none() => "stopped".to_owned(),
+        _ if member.in_maintenance => "in maintenance".to_owned(),
         (_, Some(constraint)) => format!("banned by {constraint}"),
         _ if election.vote(name).may_change() => "position not known".to_owned(),
         (Verdict::Yield { to, .. }, _) => format!("would yield to {to}"),

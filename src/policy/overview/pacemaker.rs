@@ -28,6 +28,12 @@ pub struct Status {
 }
 
 impl Status {
+    /// Whether Pacemaker leaves any instance alone.
+    #[must_use]
+    pub fn has_unwatched(&self) -> bool {
+        self.is_unmanaged || self.members.iter().any(|member| member.in_maintenance)
+    }
+
     /// Whether Pacemaker leaves that node's instance alone.
     #[must_use]
     pub fn is_unwatched(&self, node: &str) -> bool {

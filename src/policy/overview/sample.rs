@@ -4,7 +4,7 @@ use super::definition::{Definition, Move, Operation};
 use super::facts::{Overview, Server, Source};
 use super::pacemaker::{FailedAction, Member, Planned, Presence, Status};
 use crate::policy::election::durable::Durable;
-use crate::types::{Lsn, Moment, NodeName, Position, Role, Score, SystemId, Timeline};
+use crate::types::{Claim, Lsn, Moment, NodeName, Position, Recorded, Role, Score, SystemId, Timeline};
 
 pub(crate) type Change = fn(&mut Overview);
 
@@ -43,6 +43,12 @@ pub(crate) fn node(name: &str) -> NodeName {
 
 pub(crate) fn server(overview: &mut Overview, index: usize) -> &mut Server {
     overview.servers[index].1.as_mut().unwrap()
+}
+
+/// Each commit is on two nodes.
+pub(crate) fn two_of_three(overview: &mut Overview) {
+    let nodes = overview.durable.nodes.iter().cloned().collect();
+    overview.durable.claim = Recorded::Claim(SystemId(7), Claim { copies: 2, nodes });
 }
 
 /// Stops an instance.

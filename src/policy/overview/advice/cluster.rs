@@ -5,7 +5,8 @@ use crate::policy::overview::definition::{Move, Operation};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::outlook::{interruption, keeps_quorum, outsider};
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::types::{Role, listed};
+use crate::policy::sync::guards::covers;
+use crate::types::{Gather, Role, listed};
 
 /// Its unit requires Corosync's.
 const START: &str = "systemctl start pacemaker";
@@ -85,20 +86,28 @@ impl Advice<'_> {
     }
 
     pub(super) fn unmanaged(&self) -> Option<Issue> {
-        let Overview { status, definition, at, .. } = self.overview;
+        let Overview { status, definition, .. } = self.overview;
         let issue = |id, what: &str, cure| Issue::error(id, format!("{what}; there is no failover"), cure);
         if status.in_maintenance {
             let cure = "crm_attribute --name maintenance-mode --delete".to_owned();
             return Some(self.unless_harmful(issue("maintenance", "the cluster is in maintenance mode", cure)));
         }
-        if let Some(pause) = definition.pause.as_ref().filter(|pause| pause.holds(*at)) {
-            let harm = interruption(self.overview).map(|harm| format!("; at its end: {harm}")).unwrap_or_default();
-            return Some(issue("paused", &format!("PAUSED {pause}{harm}"), format!("{} resume", self.program)));
+        if let Some(paused) = self.paused() {
+            return Some(paused);
         }
         let is_set = |(name, harmless): &(&str, &str)| definition.meta.get(*name).is_some_and(|it| it != harmless);
         let (name, _) = [("maintenance", "false"), ("is-managed", "true")].into_iter().find(is_set)?;
         let unmanaged = issue("unmanaged", &format!("{} is unmanaged", definition.clone), self.unset(name));
         status.is_unmanaged.then(|| self.unless_harmful(unmanaged))
+    }
+
+    /// `resume` asks before it does harm, but the end of the pause's time does not.
+    pub(super) fn paused(&self) -> Option<Issue> {
+        let pause = self.overview.definition.pause.as_ref().filter(|pause| pause.holds(self.overview.at))?;
+        let harm = interruption(self.overview).map(|harm| format!("; at its end: {harm}"));
+        let verb = if harm.is_some() && pause.until.is_some() { "pause" } else { "resume" };
+        let text = format!("PAUSED {pause}; there is no failover{}", harm.unwrap_or_default());
+        Some(Issue::error("paused", text, format!("{} {verb}", self.program)))
     }
 
     /// Withholds the command that ends a maintenance, if clients would lose their primary by it.
@@ -157,14 +166,14 @@ impl Advice<'_> {
 
     pub(super) fn no_failover(&self) -> Option<Issue> {
         let (overview, primary) = (self.overview, self.overview.leader()?);
-        let could_follow = |it: &Member| {
-            let is_allowed = it.unpromotable_by.is_none() && !overview.durable.lacks.contains_key(&it.name);
-            it.role == Some(Role::Standby) && it.presence == Presence::Online && !it.in_maintenance && is_allowed
-        };
-        let is_alone = overview.durable.claim.claim().is_some_and(|claim| claim.copies == 1);
+        let votes =
+            |it: &&Member| it.role == Some(Role::Standby) && it.presence == Presence::Online && !it.in_maintenance;
+        let mut voters = overview.status.members.iter().filter(votes);
+        let names = voters.clone().map(|it| it.name.clone()).into_set();
+        let is_uncovered = overview.durable.claim.claim().is_some_and(|claim| !covers(&names, claim));
+        let is_allowed = |it: &Member| it.unpromotable_by.is_none() && !overview.durable.lacks.contains_key(&it.name);
         let loses_quorum = keeps_quorum(overview, std::slice::from_ref(&primary.name), None) == Some(false);
-        let lacks =
-            primary.in_maintenance || loses_quorum || is_alone || !overview.status.members.iter().any(could_follow);
+        let lacks = primary.in_maintenance || loses_quorum || is_uncovered || !voters.any(is_allowed);
         let text = format!("if {} is lost now, no standby takes over", primary.name);
         (lacks && !overview.status.is_unmanaged)
             .then(|| Issue::error("no-failover", text, format!("{} explain", self.program)))

@@ -25,7 +25,7 @@ pub fn issues(overview: &Overview, published: &Published, program: &str) -> Vec<
     }
     // Every other advice would work against that server.
     if let Some(outsider) = cluster.outsider() {
-        return [outsider].into_iter().chain(cluster.quorum()).collect();
+        return [Some(outsider), cluster.paused(), cluster.quorum()].into_iter().flatten().collect();
     }
     let instances = instances::Advice { overview, published, program };
     all.extend(members.iter().filter_map(|member| cluster.node(member)));

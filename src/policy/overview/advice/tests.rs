@@ -1,7 +1,8 @@
 use super::*;
+use crate::policy::overview::definition::Pause;
 use crate::policy::overview::facts::{Silence, UNPROVEN};
 use crate::policy::overview::pacemaker::Presence;
-use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop};
+use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop, two_of_three};
 use crate::types::{History, Lsn, Record, Role, SystemId};
 
 #[test]
@@ -27,6 +28,7 @@ fn causes_come_before_their_effects() {
         ),
         (&[|it| drop(it.definition.values.insert("follow".into(), "promote".into()))], "parameters"),
         (&[|it| drop(it.definition.operations[0].options.insert("enabled".into(), "false".into()))], "unmonitored"),
+        (&[two_of_three, |it| it.status.members[2].in_maintenance = true], "node-maintenance no-failover"),
         (&[|it| it.status.has_fencing = false], "no-fencing"),
         (&[|it| it.status.others[0].1 = None], "dependent-stopped"),
         (&[|it| it.definition.moves.push(preference("srv1"))], "constraint"),
@@ -69,6 +71,7 @@ fn no_command_is_offered_that_interrupts_a_working_primary() {
     let dead: Change = |it| it.servers[0].1 = Err(Silence::NoAnswer(String::new()));
     let away: Change = |it| (it.status.members[0].presence, it.status.members[0].role) = (Presence::Offline, None);
     let unproven: Change = |it| it.servers[0].1 = Err(Silence::NotAsked(UNPROVEN.to_owned()));
+    let paused: Change = |it| it.definition.pause = Some(Pause { until: None, by: String::new() });
     let down: Change = |it| {
         it.source = Source::Disk;
         it.status.members.iter_mut().for_each(|it| (it.presence, it.role) = (Presence::Unknown, None));
@@ -93,6 +96,7 @@ fn no_command_is_offered_that_interrupts_a_working_primary() {
         ),
         (&[maintenance, |it| server(it, 1).role = Role::Primary], "pgbaton man pgbaton"),
         (&[maintenance, |it| it.held_back = Some(vec![step("promote", "pgsql", "srv2")])], "man"),
+        (&[maintenance, paused, dead, |it| server(it, 1).role = Role::Primary], "man pgbaton"),
         (&[away], "man"),
         (&[away, unproven, |it| it.status.has_quorum = false], "man corosync-quorumtool"),
         (&[down], "systemctl"),

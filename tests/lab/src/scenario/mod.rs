@@ -280,6 +280,7 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("switchover_left_behind_is_harmless", operator::switchover::left_behind_is_harmless),
     long_scenario("status_sees_what_pacemaker_does_not", operator::status::sees_what_pacemaker_does_not),
     long_scenario("pause_and_resume", operator::switchover::pause_and_resume),
+    long_scenario("explain_with_a_standby_in_maintenance", operator::prediction::with_a_standby_in_maintenance),
     long_scenario("explain_predicts_1", operator::prediction::ten_losses::<1>),
     long_scenario("explain_predicts_2", operator::prediction::ten_losses::<2>),
     long_scenario("explain_predicts_3", operator::prediction::ten_losses::<3>),

@@ -11,6 +11,8 @@ use crate::campaign::fault::{Fault, Kind};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::lab::CLONE;
+use crate::harness::operator::assert_says;
+use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
 
 const LIMIT: Duration = Duration::from_secs(90);
@@ -47,6 +49,17 @@ pub(crate) fn ten_losses<const SEED: u64>(lab: &Lab) -> Verdict {
         release(lab, &lost)?;
     }
     Ok(())
+}
+
+/// That standby streams and is on record, but casts no vote.
+pub(crate) fn with_a_standby_in_maintenance(lab: &Lab) -> Verdict {
+    let [primary, here, unwatched] = lab.cast()?;
+    lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
+    lab.change(&["pcs", "node", "maintenance", &unwatched])?;
+    let (status, outcome) = (lab.expect(&here, "pgbaton status --nagios", &[2]), compare(lab, &primary));
+    lab.change(&["pcs", "node", "unmaintenance", &unwatched])?;
+    assert_says(&(status? + &outcome?), &["no standby takes over", "NO PRIMARY"])?;
+    lab.wait_for_another_primary(&primary).map(drop)
 }
 
 fn hold(lab: &Lab, fault: &Fault) -> Result<String> {
