@@ -95,6 +95,7 @@ impl Account<'_> {
     fn exit(&self) -> Exit {
         let is_open = !self.election.unknown().is_empty() || self.forecast.plan.iter().any(|step| step.ends_promoted);
         match self.primary() {
+            Some(node) if self.overview.is_silent(node) => Exit::CannotTell,
             Some(_) => Exit::Done,
             None if is_open && self.quorum != Some(false) => Exit::CannotTell,
             None => Exit::Attention,
@@ -142,13 +143,13 @@ impl Account<'_> {
                 Verdict::Barred { .. } | Verdict::DataElsewhere { .. }
             );
         let Some((why, command)) = words.rsplit_once(" with: ").filter(|_| has_command) else { return (words, None) };
+        if self.overview.status.has_unwatched() {
+            return (format!("{why}; but first end the pause or maintenance, on offline nodes too"), None);
+        }
         let may_mend = |step: &Planned| step.resource.is_empty() || step.resource == self.overview.definition.resource;
         let nobody_writes = self.overview.primaries().is_empty() && outlook::outsider(self.overview).is_none();
         let is_final = self.is_stuck() && nobody_writes && !self.forecast.plan.iter().any(may_mend);
-        (
-            why.to_owned(),
-            (is_final && self.lost.is_empty() && !self.overview.status.has_unwatched()).then(|| command.to_owned()),
-        )
+        (why.to_owned(), (is_final && self.lost.is_empty()).then(|| command.to_owned()))
     }
 
     fn line(&self, label: &str, text: &str) {
@@ -157,11 +158,12 @@ impl Account<'_> {
 
     fn result(&self) -> String {
         match (&self.stays, &self.forecast.winner) {
+            (Some(primary), _) if self.overview.is_silent(primary) => format!("none, but {primary} does not answer"),
             (Some(primary), _) => format!("none: {primary} stays the primary"),
             (_, Some((node, Verdict::CatchUp { from, because, .. }))) => {
                 format!("{node}, after fetching the WAL of {from} ({because})")
             }
-            (_, Some((node, _))) => format!("{node}: no node that remains has more WAL"),
+            (_, Some((node, _))) => format!("{node}: no node that votes has more WAL"),
             _ if self.quorum == Some(false) => "NO PRIMARY: the nodes that remain have no quorum".to_owned(),
             _ if self.exit() == Exit::CannotTell => "its result cannot be told from here".to_owned(),
             _ if self.election.voters.iter().any(|node| promotes(&self.election.verdict(node, false))) => {

@@ -107,10 +107,10 @@ pub fn interruption(overview: &Overview) -> Option<String> {
     unwatched_loss(overview).or(stranger).or_else(|| planned_interruption(overview))
 }
 
-/// Without monitors, a primary records no standby as left behind.
+/// Without monitors, a primary records no standby as left behind. The record of synchronous commits stays true.
 #[must_use]
 pub fn unwatched_loss(overview: &Overview) -> Option<String> {
-    let last = overview.durable.record.as_ref()?.primary.as_str();
+    let last = overview.durable.record.as_ref().filter(|_| overview.durable.claim.claim().is_none())?.primary.as_str();
     (overview.status.member(last)?.presence != Presence::Online && overview.status.is_unwatched(last))
         .then(|| format!("the last primary {last} is away, and nobody has watched whether the standbys kept up"))
 }

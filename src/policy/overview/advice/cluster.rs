@@ -96,8 +96,10 @@ impl Advice<'_> {
             return Some(paused);
         }
         let is_set = |(name, harmless): &(&str, &str)| definition.meta.get(*name).is_some_and(|it| it != harmless);
-        let (name, _) = [("maintenance", "false"), ("is-managed", "true")].into_iter().find(is_set)?;
-        let unmanaged = issue("unmanaged", &format!("{} is unmanaged", definition.clone), self.unset(name));
+        let attribute = [("maintenance", "false"), ("is-managed", "true")].into_iter().find(is_set);
+        // Without one, a rule has done it.
+        let cure = attribute.map_or("cibadmin --query --xpath //rule".to_owned(), |(name, _)| self.unset(name));
+        let unmanaged = issue("unmanaged", &format!("{} is unmanaged", definition.clone), cure);
         status.is_unmanaged.then(|| self.unless_harmful(unmanaged))
     }
 

@@ -29,6 +29,7 @@ fn causes_come_before_their_effects() {
         (&[|it| drop(it.definition.values.insert("follow".into(), "promote".into()))], "parameters"),
         (&[|it| drop(it.definition.operations[0].options.insert("enabled".into(), "false".into()))], "unmonitored"),
         (&[two_of_three, |it| it.status.members[2].in_maintenance = true], "node-maintenance no-failover"),
+        (&[|it| it.status.is_unmanaged = true], "unmanaged"),
         (&[|it| it.status.has_fencing = false], "no-fencing"),
         (&[|it| it.status.others[0].1 = None], "dependent-stopped"),
         (&[|it| it.definition.moves.push(preference("srv1"))], "constraint"),

@@ -118,6 +118,8 @@ pub(crate) fn left_behind_is_harmless(lab: &Lab) -> Verdict {
     let [_, target, here] = lab.cast()?;
     lab.expect(&here, &format!("pgbaton switchover -y --to {target} --wait 1ms"), &[124])?;
     lab.wait_for_primary_on(&target)?;
+    // A primary that is stopped before any standby follows it is rightly waited for.
+    lab.wait_for_full_strength()?;
     lab.change(&["crm_standby", "--node", &target, "--update", "on"])?;
     let primary = lab.wait_for_another_primary(&target)?;
     lab.wait_until_idle()?;
