@@ -78,7 +78,9 @@ fn act(action: Action, context: &Context) -> Outcome {
             outcome => outcome,
         },
         // Only a standby obeys in a monitor, and that may have taken all its time.
-        Action::Monitor if is_recurring && Requests::new(context).obey() => Ok(ExitCode::Success),
+        Action::Monitor if is_recurring && Requests::are_due(context) && Requests::new(context).obey() => {
+            Ok(ExitCode::Success)
+        }
         Action::ReloadAgent => Reload::new(context).run(),
         Action::Stop => Stop::new(context).run(),
         Action::Monitor => Monitor::new(context).run(),

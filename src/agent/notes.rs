@@ -24,13 +24,12 @@ use std::fs;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::policy::sync::memory::Memory;
-use crate::sys::{ms_since_boot, read_object, read_text};
+use crate::sys::{Memo, ms_since_boot, read_object};
 
 /// A server, and the end of its WAL on disk.
 type SeenWal = ((i32, u64), u64);
@@ -395,8 +394,8 @@ impl Notes {
     }
 }
 
-/// The text that was last read or written, with its meaning. A monitor loads the notes a dozen times.
-static LAST: Mutex<Option<(String, Notes)>> = Mutex::new(None);
+/// A monitor loads the notes two dozen times.
+static LAST: Memo<Notes> = Memo::empty();
 
 /// The file in which the notes of one resource are kept.
 #[derive(Debug)]
@@ -411,21 +410,17 @@ impl Notebook {
 
     /// Reads the notes; missing ones are empty.
     pub(crate) fn load(&self) -> Notes {
-        let text = read_text(&self.path).unwrap_or_default();
-        let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
-        last.take_if(|(before, _)| *before != text);
-        let read = || {
-            let notes = parse(&text);
+        let interpret = |text: &str| {
+            let notes = parse(text);
             if notes.is_none() && !text.is_empty() {
                 log::warn!("{} is in no known format; continuing with empty notes", self.path.display());
             }
-            let notes = notes.unwrap_or_else(|| {
-                let Lasting { promoted_server } = read_object(&text).unwrap_or_default();
+            notes.unwrap_or_else(|| {
+                let Lasting { promoted_server } = read_object(text).unwrap_or_default();
                 Notes { promoted_server, ..Notes::default() }
-            });
-            (text, notes)
+            })
         };
-        last.get_or_insert_with(read).1.clone()
+        LAST.read(&self.path, interpret).unwrap_or_default()
     }
 
     /// Writes the notes when they differ from `before`; a failure is logged and changes nothing else.
@@ -477,7 +472,7 @@ impl Notebook {
         let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
         let text = serde_json::to_string(notes)?;
         file.write_all(text.as_bytes())?;
-        *LAST.lock().unwrap_or_else(PoisonError::into_inner) = Some((text, notes.clone()));
+        LAST.remember(file, notes.clone());
         fs::rename(&temporary, &self.path)
     }
 }

@@ -34,7 +34,7 @@ fn notes_are_read_back_and_damaged_ones_are_empty() {
     assert_eq!(notebook.load(), Notes::default());
     let notes = Notes { candidate: true, ..Notes::default() };
     notebook.save(&notes, &Notes::default());
-    assert_eq!(parse(&read_text(&notebook.path).unwrap()).as_ref(), Some(&notes));
+    assert_eq!(parse(&fs::read_to_string(&notebook.path).unwrap()).as_ref(), Some(&notes));
     assert_eq!(notebook.load(), notes);
     fs::write(&notebook.path, "{\"ignored\": 7").unwrap();
     assert_eq!(notebook.load(), Notes::default());

@@ -54,10 +54,20 @@ fn work_as_child(agent: Pid, mut there: UnixStream, work: impl FnOnce() -> i32) 
         std::process::exit(1);
     }
     leave_terminal();
+    share_heap();
     let code = work();
     let _ = std::io::stdout().flush();
     let _ = there.write_all(&code.to_le_bytes());
     std::process::exit(code)
+}
+
+/// glibc would map a heap for each thread. These threads only take turns, and live for milliseconds.
+fn share_heap() {
+    // SAFETY: it takes two integers, and no other thread exists yet that could be allocating.
+    #[cfg(target_env = "gnu")]
+    unsafe {
+        nix::libc::mallopt(nix::libc::M_ARENA_MAX, 1);
+    }
 }
 
 /// Detaches from the terminal. PostgreSQL's programs run as the instance's system user, who could otherwise type into

@@ -1,11 +1,13 @@
 //! Keeps the attribute `-about` up to date. The notes have its text, so it is written only when it changes.
 
 use crate::agent::context::Context;
-use crate::agent::notes::Notebook;
+use crate::agent::notes::{Notebook, Notes};
 use crate::cluster::{Cluster, about};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
-use crate::types::About;
+use crate::types::{About, Timeline};
+
+const AGENT: &str = env!("CARGO_PKG_VERSION");
 
 /// Tells the operator's commands about this instance.
 pub(crate) struct Bulletin<'a> {
@@ -19,6 +21,12 @@ impl<'a> Bulletin<'a> {
         Self { cluster: &context.node.cluster, notes: &context.notes, deadline: context.node.deadline }
     }
 
+    /// Whether this version of the agent has published it, with this timeline.
+    pub(crate) fn is_up_to_date(notes: &Notes, timeline: Option<Timeline>) -> bool {
+        let about = about::parse(&notes.about).unwrap_or_default();
+        notes.about_published && about.timeline == timeline && about.agent == AGENT
+    }
+
     /// What is published, or is about to be.
     pub(crate) fn noted(&self) -> About {
         about::parse(&self.notes.load().about).unwrap_or_default()
@@ -26,7 +34,7 @@ impl<'a> Bulletin<'a> {
 
     /// Notes what the next [`Self::publish`] tells.
     pub(crate) fn note(&self, about: About) {
-        let text = about::text(&About { agent: env!("CARGO_PKG_VERSION").to_owned(), ..about });
+        let text = about::text(&About { agent: AGENT.to_owned(), ..about });
         self.notes.change(|notes| {
             notes.about_published &= notes.about == text;
             notes.about = text;

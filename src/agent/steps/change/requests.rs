@@ -31,6 +31,11 @@ impl<'a> Requests<'a> {
         }
     }
 
+    /// Whether [`Self::obey`] has anything to do. A monitor at rest does not even set up the steps.
+    pub(crate) fn are_due(context: &Context) -> bool {
+        context.request.parameters.request() != Ok(None) || context.notes.load().orders.is_none()
+    }
+
     /// Makes sure that the present order is never obeyed.
     pub(crate) fn pass_over(&self) {
         self.take(false);

@@ -38,15 +38,20 @@ impl<'a> Configuration<'a> {
     /// without a session too, so that a setting that locks the agent out can be taken back.
     pub(crate) fn look_after(&self, session: Option<&Session>) {
         let notes = self.notes.load();
-        let (mut about, loaded_at) = (self.about.noted(), session.map_or("", Session::loaded_at));
-        if notes.settings_loaded_at.as_deref() != Some(loaded_at) {
+        let loaded_at = session.map_or("", Session::loaded_at);
+        let is_described = notes.settings_loaded_at.as_deref() == Some(loaded_at);
+        let timeline = notes.published_timeline.or(notes.followed_timeline).map(Timeline);
+        if is_described && Bulletin::is_up_to_date(&notes, timeline) {
+            return;
+        }
+        let mut about = self.about.noted();
+        if !is_described {
             let deadline = self.time();
             about = self.apply_and_describe(about, session, deadline);
             self.notes
                 .change(|notes| notes.settings_loaded_at = (!deadline.has_passed()).then(|| loaded_at.to_owned()));
         }
-        about.timeline = notes.published_timeline.or(notes.followed_timeline).map(Timeline);
-        self.about.note(about);
+        self.about.note(About { timeline, ..about });
         self.about.publish();
     }
 
