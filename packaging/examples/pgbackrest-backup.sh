@@ -4,7 +4,7 @@
 # All nodes need the same repository, and archive_command = 'pgbackrest --stanza=main archive-push %p'.
 set -eu
 # cron's own has no sbin.
-PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 # With no primary or with two this fails, so that a missed backup is noticed.
 primary=$(pgbaton status --primary)

@@ -16,6 +16,7 @@ const CHANGING: [&str; 6] = [
     "restart srv1 --yes",
     "settings set work_mem=8MB --yes",
 ];
+const LOCAL: [&str; 3] = ["kept show x", "kept remove x --yes", "metrics"];
 const WITH_NODE: [&str; 5] =
     ["explain srv9", "explain --if-lost srv9", "switchover -y --to srv9", "reinit srv9 --yes", "restart srv9 --yes"];
 const NOBODY: &str = "setpriv --reuid nobody --regid nogroup --clear-groups pgbaton";
@@ -25,9 +26,12 @@ pub(crate) fn in_a_healthy_cluster(lab: &Lab) -> Verdict {
     let newer = "s/crm_feature_set=\"[^\"]*\"/crm_feature_set=\"99.0.0\"/; s/pacemaker-[0-9.]*\"/pacemaker-99.0\"/";
     lab.expect(&here, &format!("cibadmin --query | sed '1{{{newer}}}' >/tmp/newer.xml"), &[0])?;
     lab.expect(&here, "cibadmin --query | sed 's/srv1/$(id)/' >/tmp/hostile.xml", &[0])?;
-    let all = [LOOKING, CHANGING].concat();
+    let all = [&LOOKING[..], &CHANGING, &LOCAL].concat();
     let of_primary = [format!("switchover -y --to {primary}"), format!("reinit {primary} --yes")];
-    let table: [(&str, &[&str], i32, &str); 11] = [
+    let table: [(&str, &[&str], i32, &str); 14] = [
+        ("pgbaton", &["convert"], 105, "nothing to convert"),
+        (NOBODY, &["convert"], 77, "use sudo"),
+        ("pgbaton -r pgsql", &["health"], 64, "choose with --pgport"),
         ("pgbaton", &WITH_NODE, 68, "there is no node 'srv9'; name one of"),
         ("pgbaton", &of_primary.each_ref().map(String::as_str), 107, "is the primary"),
         ("pgbaton", &["stats", "status --all", "pause --for ever", "switchover --to"], 64, "see --help"),

@@ -76,7 +76,7 @@ fn on_a_copy(lab: &Lab, node: &str) -> Verdict {
     const COPY: &str = r#"export CIB_file=/tmp/copy.xml; pcs() { command pcs -f $CIB_file "$@"; }"#;
     let script = format!(
         "cibadmin --query >/tmp/copy.xml; {COPY}
-         pcs resource meta pgsql-clone notify= interleave= promoted-max=2 is-managed=false maintenance=true
+         pcs resource meta pgsql-clone notify= interleave= promoted-max=2
          pcs constraint delete order-pgsql-clone-pgsql-vip-Optional colocation-pgsql-vip-pgsql-clone-INFINITY
          pcs resource create early ocf:heartbeat:Dummy clone
          pcs constraint order set early-clone pgsql-clone
@@ -87,17 +87,17 @@ fn on_a_copy(lab: &Lab, node: &str) -> Verdict {
     slip(lab, node, &script)?;
     let doctor = format!("pgbaton {DOCTOR} --strict --cib /tmp/copy.xml");
     let report = lab.expect(node, &doctor, &[1])?;
-    assert_says(
-        &report,
-        &["notify=false", "promoted-max=2", "without SBD", "two monitors", "promote took 45 s", "is unmanaged"],
-    )?;
+    assert_says(&report, &["notify=false", "promoted-max=2", "without SBD", "two monitors", "promote took 45 s"])?;
     assert_says(&report, &["no order stops pgsql-vip", "no colocation keeps pgsql-vip", "follows early-clone"])?;
-    lab.type_cures(
-        node,
-        COPY,
-        &report,
-        &["monitors", "clone", "watchdog", "durations", "address-order", "maintenance"],
-    )?;
+    lab.type_cures(node, COPY, &report, &["monitors", "clone", "watchdog", "durations", "address-order"])?;
+    lab.expect(node, &doctor, &[0])?;
+
+    // The new clone has yet to start, which restarts the primary.
+    let unmanage = format!("{COPY}; pcs resource meta pgsql-clone is-managed=false maintenance=true");
+    slip(lab, node, &unmanage)?;
+    assert_says(&lab.expect(node, &doctor, &[1])?, &["is unmanaged, and ending that is not harmless"])?;
+    slip(lab, node, &format!("cibadmin --query >/tmp/copy.xml; {unmanage}"))?;
+    lab.type_cures(node, COPY, &lab.expect(node, &doctor, &[1])?, &["maintenance"])?;
     lab.expect(node, &doctor, &[0]).map(drop)
 }
 

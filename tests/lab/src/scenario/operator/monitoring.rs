@@ -61,7 +61,8 @@ fn assert_routes(lab: &Lab, proxy: &Haproxy, primary: &str, readers: &[String]) 
     {
         proxy.wait_until(backend, "UP", nodes)?;
         let psql = format!("psql -XAt -h {} -p {port} -c 'show cluster_name' postgres client", proxy.address);
-        let reached = lab.expect(primary, &[psql.as_str(); 4].join(" && "), &[0])?;
+        // A server that has just come up may get its turn only in HAProxy's next round of 16.
+        let reached = lab.expect(primary, &[psql.as_str(); 20].join(" && "), &[0])?;
         if reached.lines().collect::<BTreeSet<_>>() != nodes.iter().map(String::as_str).collect() {
             return unexpected(format!("port {port} should lead to {nodes:?}, and led to {reached:?}"));
         }

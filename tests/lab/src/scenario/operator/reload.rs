@@ -196,7 +196,13 @@ pub(crate) fn fails_on_a_standby(lab: &Lab) -> Verdict {
 pub(crate) fn after_an_upgrade(lab: &Lab) -> Verdict {
     const OLDER: &str = r#"[ $1 != meta-data ] || { /usr/sbin/pgbaton ocf $1 | sed "/name=.reload-agent/d"; exit; }"#;
     let start_older = |node: &str| {
-        with_entry(lab, node, OLDER, &|| lab.restart_instance(node).and_then(|()| lab.wait_for_full_strength()))
+        with_entry(lab, node, OLDER, &|| {
+            lab.restart_instance(node)?;
+            lab.wait_for_full_strength()?;
+            // The CIB merges a new result into the old one, which has the present agent's support.
+            lab.expect(node, &format!("crm_resource --refresh -r pgsql -N {node} && crm_resource --wait"), &[0])?;
+            lab.wait_for_full_strength()
+        })
     };
     let promote = |node: &str| lab.switch_over_to(node).and_then(|()| lab.wait_for_full_strength());
     let change = |expected: &[&String], value: &str| {
