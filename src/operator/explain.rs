@@ -144,7 +144,7 @@ impl Account<'_> {
             );
         let Some((why, command)) = words.rsplit_once(" with: ").filter(|_| has_command) else { return (words, None) };
         if self.overview.status.has_unwatched() {
-            return (format!("{why}; but first end the pause or maintenance, on offline nodes too"), None);
+            return (format!("{why} (no command is shown while any node is paused or in maintenance)"), None);
         }
         let may_mend = |step: &Planned| step.resource.is_empty() || step.resource == self.overview.definition.resource;
         let nobody_writes = self.overview.primaries().is_empty() && outlook::outsider(self.overview).is_none();

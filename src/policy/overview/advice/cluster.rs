@@ -97,6 +97,9 @@ impl Advice<'_> {
         }
         let is_set = |(name, harmless): &(&str, &str)| definition.meta.get(*name).is_some_and(|it| it != harmless);
         let attribute = [("maintenance", "false"), ("is-managed", "true")].into_iter().find(is_set);
+        if attribute.is_none() && status.members.iter().any(|member| member.in_maintenance) {
+            return None;
+        }
         // Without one, a rule has done it.
         let cure = attribute.map_or("cibadmin --query --xpath //rule".to_owned(), |(name, _)| self.unset(name));
         let unmanaged = issue("unmanaged", &format!("{} is unmanaged", definition.clone), cure);
