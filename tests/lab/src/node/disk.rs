@@ -182,7 +182,7 @@ fn node_conf(plan: &Plan, node: &Node) -> String {
     let profile: String = plan.profile.lines(&nodes, name).iter().map(|line| format!("{line}\n")).collect();
     format!(
         "{profile}cluster_name = '{name}'\n\
-         primary_conninfo = 'host={upstream} user=replicator application_name={name} connect_timeout=3'\n\
+         primary_conninfo = 'host={upstream} user=replicator application_name={name} connect_timeout=3 keepalives_idle=10'\n\
          hba_file = '{HBA}'\n\
          ident_file = '/etc/postgresql/pg_ident.conf'\n\
          include_if_exists '/etc/postgresql/wal.conf'\n\
