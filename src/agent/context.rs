@@ -12,8 +12,12 @@ use crate::types::{ExitCode, Failure};
 pub(crate) type Outcome = Result<ExitCode, Failure>;
 
 /// The time reserved for returning a result: Pacemaker kills an action at its timeout, and the exit reason is lost.
+///
+/// A tenth is too little for a short action. Its last look, its log and its exit may take 500 ms together, and Pacemaker's
+/// clock already runs while the program is loaded.
 pub(super) fn reserve(timeout: Duration) -> Duration {
-    (timeout / 10).clamp(Duration::from_millis(200), Duration::from_secs(3))
+    let of_a_short_action = (timeout / 5).min(Duration::from_millis(800));
+    (timeout / 10).max(of_a_short_action).clamp(Duration::from_millis(200), Duration::from_secs(3))
 }
 
 /// Writes to standard output. `println!` would panic on a closed pipe.

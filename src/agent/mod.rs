@@ -128,6 +128,13 @@ mod tests {
     }
 
     #[test]
+    fn a_short_action_keeps_time_for_its_end() {
+        for (timeout, kept) in [(1_000, 200), (2_500, 500), (4_000, 800), (8_000, 800), (10_000, 1_000)] {
+            assert_eq!(reserve(Duration::from_millis(timeout)), Duration::from_millis(kept), "{timeout} ms");
+        }
+    }
+
+    #[test]
     fn the_answer_comes_before_the_timeout() {
         for ms in [300, 1_000, 10_000, 60_000, 3_600_000] {
             let timeout = Duration::from_millis(ms);
