@@ -11,7 +11,7 @@ fn main() {
         report(&Failure::generic(format!("internal error{place}, please report it: {panic}")));
         std::process::exit(1);
     }));
-    std::process::exit(exit_code());
+    sys::exit(exit_code());
 }
 
 /// The OCF side is parsed by hand: an unknown action must exit 3, and clap's usage errors exit 2, which

@@ -154,10 +154,7 @@ impl<'a> Monitor<'a> {
                             self.blind.look_after(role)
                         }
                     };
-                    // A repair may have stopped the server, and handed its directory to a worker.
-                    if role == Role::Primary || processes::postmaster(self.instance).is_some() {
-                        self.configuration.look_after(session.as_ref());
-                    }
+                    self.configuration.look_after(session.as_ref());
                     condition.or(login_refused).map_or(healthy(role), |condition| self.report.publish(&condition))
                 }
             }

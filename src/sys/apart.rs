@@ -7,6 +7,7 @@
 
 use std::fs::File;
 use std::io::{ErrorKind, Read, Write};
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
@@ -44,8 +45,16 @@ pub fn apart(patience: Duration, work: impl FnOnce() -> i32) -> Result<i32, Stri
     }
 }
 
+/// The directory has two links, and one for each thread (`proc_task_getattr` in Linux's base.c).
 fn is_single_threaded() -> bool {
-    std::fs::read_dir("/proc/self/task").is_ok_and(|tasks| tasks.count() == 1)
+    std::fs::metadata("/proc/self/task").is_ok_and(|tasks| tasks.nlink() == 3)
+}
+
+/// Flushes the output and exits. What the runtimes of Rust and C would tidy up first, the kernel does for less.
+pub fn exit(code: i32) -> ! {
+    let _ = std::io::stdout().flush();
+    // SAFETY: it takes an integer, and may be called at any time.
+    unsafe { nix::libc::_exit(code) }
 }
 
 /// The child dies with the agent.
@@ -58,7 +67,7 @@ fn work_as_child(agent: Pid, mut there: UnixStream, work: impl FnOnce() -> i32) 
     let code = work();
     let _ = std::io::stdout().flush();
     let _ = there.write_all(&code.to_le_bytes());
-    std::process::exit(code)
+    exit(code)
 }
 
 /// glibc would map a heap for each thread. These threads only take turns, and live for milliseconds.

@@ -16,12 +16,14 @@ const SESSIONS: &str = "/user.slice/";
 /// # Errors
 /// When the system refuses.
 pub fn take_out_of_sessions(pids: &[i32]) -> io::Result<bool> {
-    let own = read_text("/proc/self/cgroup")?;
     let mut moved = false;
     for pid in pids {
         // A process that has exited is in no group.
         let theirs = read_text(format!("/proc/{pid}/cgroup")).unwrap_or_default();
-        for group in moves(&own, &theirs) {
+        if !theirs.contains(SESSIONS) {
+            continue;
+        }
+        for group in moves(&read_text("/proc/self/cgroup")?, &theirs) {
             enter(&group, *pid)?;
             moved = true;
         }

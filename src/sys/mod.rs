@@ -23,7 +23,7 @@ mod terminal;
 mod utc;
 mod volume;
 
-pub use apart::apart;
+pub use apart::{apart, exit};
 pub use cgroup::take_out_of_sessions;
 pub use concurrently::concurrently;
 pub use deadline::{Deadline, Pace, ms_since_boot, since_boot};

@@ -59,8 +59,9 @@ pub(in crate::instance) fn certain_place(instance: &Instance) -> Option<Place> {
 /// The addresses to try, in order. Links in directories are resolved: Debian's `/var/run` is one.
 fn where_to_ask(instance: &Instance, file: Option<&PidFile>) -> Vec<Place> {
     let host = resolved(&instance.parameters.pghost);
+    let directory = file.and_then(|file| file.socket_directory.as_deref()).map(Path::to_string_lossy);
     let directory =
-        file.and_then(|file| file.socket_directory.as_deref()).map(|path| resolved(&path.to_string_lossy()));
+        directory.map(|path| if path == instance.parameters.pghost { host.clone() } else { resolved(&path) });
     let port = file.and_then(|file| file.port);
     let is_named = |pid| processes::of(instance).is_postmaster(pid);
     let is_alive = file.and_then(|file| file.pid).is_some_and(is_named);

@@ -44,6 +44,10 @@ impl<'a> Configuration<'a> {
         if is_described && Bulletin::is_up_to_date(&notes, timeline) {
             return;
         }
+        // A repair may have stopped the server, and handed its directory to a worker.
+        if processes::postmaster(self.instance).is_none() {
+            return;
+        }
         let mut about = self.about.noted();
         if !is_described {
             let deadline = self.time();
