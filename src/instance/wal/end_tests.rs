@@ -370,6 +370,11 @@ fn a_record_that_was_given_up_does_not_end_it() {
     writer.put_header(0, 8);
     writer.record(40);
     writer.assert_ends(1, writer.at);
+    // The flag of version 19 means something else in 18.
+    for (magic, ends) in [(0xD122_u16, writer.at), (0xD118, end)] {
+        writer.put(page, &[magic, 4].map(u16::to_ne_bytes).concat());
+        writer.assert_ends(1, ends);
+    }
 }
 
 #[test]

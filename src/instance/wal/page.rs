@@ -1,4 +1,4 @@
-//! The header of a WAL page, as `xlog_internal.h` of PostgreSQL 12 to 18 has it, in the machine's byte order.
+//! The header of a WAL page, as `xlog_internal.h` of PostgreSQL 13 to 19 has it, in the machine's byte order.
 //!
 //! A preallocated segment is zeroed, or holds the pages of the segment it was recycled from. The page addresses reveal
 //! that.
@@ -14,8 +14,15 @@ pub(super) const PAGE_HEADER: u64 = 24;
 pub(super) const LONG_PAGE_HEADER: u64 = 40;
 const FIRST_IS_CONTRECORD: u16 = 0x0001;
 const LONG_HEADER: u16 = 0x0002;
-const FIRST_IS_OVERWRITE_CONTRECORD: u16 = 0x0008;
 const ALL_FLAGS: u16 = 0x000F;
+
+/// `XLOG_PAGE_MAGIC` of version 18. Each version has a higher one.
+const MAGIC_OF_18: u16 = 0xD118;
+
+/// `XLP_FIRST_IS_OVERWRITE_CONTRECORD`. Version 19 gave it the bit of `XLP_BKP_REMOVABLE`, which most older pages have.
+fn overwrite_flag(magic: u16) -> u16 {
+    if magic > MAGIC_OF_18 { 0x0004 } else { 0x0008 }
+}
 
 /// What the pages of an instance have in common.
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +72,8 @@ impl Page {
         }
         let rest = u64::from(u32::from_ne_bytes(at(&bytes, 16)?));
         let continued = (info & FIRST_IS_CONTRECORD != 0).then_some(rest);
-        Some(Page { address, timeline, continued, overwrites: info & FIRST_IS_OVERWRITE_CONTRECORD != 0, bytes })
+        let overwrites = info & overwrite_flag(u16::from_ne_bytes(at(&bytes, 0)?)) != 0;
+        Some(Page { address, timeline, continued, overwrites, bytes })
     }
 
     /// Where its contents begin.
