@@ -5,7 +5,7 @@
 //! | the standby | repairs |
 //! |---|---|
 //! | could follow | drop its overrides; target the primary's timeline; leave a hanging archive |
-//! | is too far behind | drop its overrides; catch up from the archive; rewind or clone |
+//! | is too far behind | drop its overrides; target the primary's timeline; catch up from the archive; rewind or clone |
 //! | has any other trouble | catch up from the archive; rewind or clone |
 //!
 //! It is restarted only while Pacemaker confirms that the primary is promoted, and:
@@ -51,7 +51,12 @@ pub fn steps(trouble: Option<&Trouble>) -> Vec<Step<'_>> {
     match trouble {
         None => vec![Step::DropOverrides { needs_archive: false }, Step::TargetTimeline, Step::LeaveArchive],
         Some(behind @ Trouble::TooFarBehind { .. }) => {
-            vec![Step::DropOverrides { needs_archive: true }, Step::CatchUp(behind), Step::Rejoin(behind)]
+            vec![
+                Step::DropOverrides { needs_archive: true },
+                Step::TargetTimeline,
+                Step::CatchUp(behind),
+                Step::Rejoin(behind),
+            ]
         }
         Some(other @ (Trouble::Diverged(..) | Trouble::Wrote(_) | Trouble::Empty | Trouble::Foreign { .. })) => {
             vec![Step::CatchUp(other), Step::Rejoin(other)]
@@ -109,7 +114,7 @@ mod tests {
         let overrides = |needs_archive| Step::DropOverrides { needs_archive };
         for (trouble, expected) in [
             (None, vec![overrides(false), Step::TargetTimeline, Step::LeaveArchive]),
-            (Some(&behind), vec![overrides(true), Step::CatchUp(&behind), Step::Rejoin(&behind)]),
+            (Some(&behind), vec![overrides(true), Step::TargetTimeline, Step::CatchUp(&behind), Step::Rejoin(&behind)]),
             (Some(&wrote), vec![Step::CatchUp(&wrote), Step::Rejoin(&wrote)]),
         ] {
             assert_eq!(steps(trouble), expected);
