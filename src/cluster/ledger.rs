@@ -31,6 +31,9 @@ use crate::types::{Moment, NodeName, Position, Stored, SystemId, Timeline, is_tr
 /// Stands in place of the time in a final position that was given up.
 const GIVEN_UP: &str = "given-up";
 
+/// What defines a remote node, and a guest node. Neither has a `node` element until it gets a permanent attribute.
+const REMOTE: &str = "/cib/configuration/resources//*[@provider='pacemaker' and @type='remote' or @name='remote-node']";
+
 /// Reads the record and the permanent attributes. It is no error if there are none.
 ///
 /// # Errors
@@ -38,7 +41,7 @@ const GIVEN_UP: &str = "given-up";
 pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Durable, ClusterError> {
     let (record, announced) = (record::record_name(cluster), record::announced_name(cluster));
     let names = format!("@name='{record}' or @name='{announced}' or @name='{}'", claim::name(cluster));
-    let path = format!("/cib/configuration/nodes|/cib/configuration/crm_config//nvpair[{names}]");
+    let path = format!("/cib/configuration/nodes|/cib/configuration/crm_config//nvpair[{names}]|{REMOTE}");
     let text = Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))?;
     read_durable(cluster, &text)
 }
@@ -91,7 +94,16 @@ pub(super) fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, Clus
     let members = document.descendants().filter(|element| element.has_tag_name("node"));
     let members = members.filter(|node| node.attribute("type").is_none_or(|kind| kind == "member" || kind == "normal"));
     durable.nodes = members.filter_map(|node| node.attribute("uname")?.parse().ok()).collect();
+    durable.remote = document.descendants().filter_map(|element| remote_node(element)?.parse().ok()).collect();
     Ok(durable)
+}
+
+fn remote_node<'a>(element: roxmltree::Node<'a, '_>) -> Option<&'a str> {
+    match element.tag_name().name() {
+        "primitive" if element.attribute("type") == Some("remote") => element.attribute("id"),
+        "nvpair" if element.attribute("name") == Some("remote-node") => element.attribute("value"),
+        _ => None,
+    }
 }
 
 /// Starts recording the final position of a stopped node, with its database's system identifier and the position
@@ -243,6 +255,8 @@ mod tests {
     </node>
     <node id="remote1" uname="remote1" type="remote"/>
   </nodes>
+  <primitive id="remote1" class="ocf" provider="pacemaker" type="remote"/>
+  <nvpair id="vm-remote-node" name="remote-node" value="guest1"/>
 </xpath-query>"#;
 
     fn durable(xml: &str) -> Result<Durable, ClusterError> {
@@ -259,6 +273,7 @@ mod tests {
         let words = "it lacks what was written after 0/4000000 on timeline 3, since 20261124T070000Z: it was away";
         assert_eq!(durable.lacks[&"srv2".parse().unwrap()].to_string(), words);
         assert_eq!(durable.nodes.iter().map(NodeName::as_str).collect::<Vec<_>>(), ["srv1", "srv2"]);
+        assert_eq!(durable.remote.iter().map(NodeName::as_str).collect::<Vec<_>>(), ["remote1", "guest1"]);
     }
 
     #[test]

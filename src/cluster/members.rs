@@ -35,7 +35,7 @@ pub struct Addresses {
     pub of_nodes: BTreeMap<NodeName, String>,
 }
 
-/// The names of all nodes that the cluster knows, present or not.
+/// The names of all nodes that the cluster knows, present or not, except remote ones.
 ///
 /// # Errors
 /// When the cluster does not answer.

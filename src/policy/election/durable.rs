@@ -36,8 +36,10 @@ pub struct Durable {
     pub given_up: BTreeMap<NodeName, Position>,
     /// The nodes that were disqualified.
     pub lacks: BTreeMap<NodeName, Disqualification>,
-    /// All nodes of the cluster, present or not.
+    /// The nodes that count for quorum, present or not.
     pub nodes: Vec<NodeName>,
+    /// The remote and guest nodes, present or not.
+    pub remote: Vec<NodeName>,
     /// The nodes that are individually in maintenance.
     pub in_maintenance: Vec<NodeName>,
     /// The record of synchronous commits.

@@ -1,4 +1,4 @@
-//! When is the cluster asked for its nodes? That runs two programs, so the answer is kept in the notes.
+//! When is the cluster asked for its nodes? That runs three programs, so the answer is kept in the notes.
 //!
 //! | the last answer | and | ask |
 //! |---|---|---|

@@ -117,7 +117,7 @@ impl<'a> Disqualifications<'a> {
         self.forget_announced(&durable, deadline);
         self.confirm_disqualifications(&durable, deadline);
         let disqualified = durable.lacks.keys().map(ToString::to_string).collect();
-        let nodes = durable.nodes.iter().map(ToString::to_string).collect();
+        let nodes = durable.nodes.iter().chain(&durable.remote).map(ToString::to_string).collect();
         notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified });
         notes.sync.refresh(&durable);
         Some(durable)

@@ -277,6 +277,8 @@ impl<'a> Scoring<'a> {
         if receivers.iter().any(|receiver| is_new(&receiver)) {
             let nodes = members::nodes(deadline).map_err(Failure::of)?;
             known.extend(nodes);
+            // Only the roster has the remote nodes.
+            known.extend(notes.roster.iter().flat_map(|roster| &roster.nodes).filter_map(|name| name.parse().ok()));
         }
         for receiver in receivers {
             if !is_known(&receiver.name, &known) && !notes.ignored.contains(&receiver.name) {

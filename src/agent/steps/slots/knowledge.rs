@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::keeper::{Keeper, QUESTION, RETRY, Surroundings, warn_of_cluster, warn_once};
 use crate::agent::notes::{SlotNotes, now, time_since};
-use crate::cluster::{ClusterError, hold, members, scores};
+use crate::cluster::{ClusterError, hold, ledger, members, scores};
 use crate::instance::files::volume;
 use crate::instance::server::standbys;
 use crate::instance::{Instance, Receiver, SqlError};
@@ -67,7 +67,8 @@ fn refresh_members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Me
 /// Every instance that was started has a promotion score, if only minus infinity.
 fn ask_for_members(keeper: &Keeper<'_>) -> Result<Members, ClusterError> {
     let cluster = keeper.cluster;
-    let nodes: BTreeSet<_> = members::nodes(keeper.deadline.at_most(QUESTION))?.into_iter().into_set();
+    let mut nodes: BTreeSet<_> = members::nodes(keeper.deadline.at_most(QUESTION))?.into_iter().into_set();
+    nodes.extend(ledger::read(cluster, keeper.deadline.at_most(QUESTION))?.remote);
     if !nodes.contains(&keeper.own) {
         return Err(ClusterError::Output("crm_node -l"));
     }
