@@ -240,3 +240,18 @@ fn a_primary_whose_standbys_node_is_lost_is_alone() {
     assert_eq!(state(&cluster, "srv1"), "alone");
     monitor(&primary).run().expect_code(191);
 }
+
+#[test]
+fn a_pacemaker_that_would_elect_a_dc_for_it_gets_no_edit_of_its_status() {
+    for (feature_set, expected) in [("3.17.4", 1), ("3.19.0", 0)] {
+        let (cluster, _primary, standby) = replicating();
+        let monitor = monitor(&standby).parameter("crm_feature_set", feature_set);
+        pause(&standby);
+        monitor.run().expect_code(0);
+        monitor.run().expect_code(190);
+        standby.sql("select pg_wal_replay_resume()");
+        cluster.attributes.take_calls();
+        monitor.run().expect_code(0);
+        assert_eq!(removals(&cluster.attributes.take_calls()), expected, "{feature_set}");
+    }
+}

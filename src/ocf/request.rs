@@ -30,6 +30,9 @@ pub struct Meta {
     /// Whether Pacemaker knows the exit codes 190 and 191, which came with version 1.1 of the resource agent API. Older
     /// versions treat them as failures.
     pub knows_degraded: bool,
+    /// Whether Pacemaker answers an edit of its status with a new election of the DC, and writes the history anew. It
+    /// does from 2.1.7 on (`do_cib_updated` in controld_cib.c).
+    pub restores_history: bool,
 }
 
 impl Meta {
@@ -52,6 +55,7 @@ impl Meta {
             notify: flag("notify"),
             promoted_max: promoted_max.and_then(|n| u32::try_from(n).ok()),
             knows_degraded: api_version(environment) >= (1, 1),
+            restores_history: feature_set(environment) >= Some((3, 18)),
         }
     }
 }
@@ -102,6 +106,12 @@ impl Request {
             run_directory: environment.get("HA_RSCTMP").unwrap_or("/run/resource-agents").into(),
         })
     }
+}
+
+/// The first two numbers of Pacemaker's feature set.
+fn feature_set(environment: &Environment) -> Option<(u32, u32)> {
+    let mut numbers = environment.get("OCF_RESKEY_crm_feature_set")?.split('.').map(|number| number.parse().ok());
+    numbers.next()?.zip(numbers.next()?)
 }
 
 #[cfg(test)]

@@ -186,7 +186,7 @@ impl<'a> Report<'a> {
 
     /// Removes an earlier degraded result from the list of failed actions.
     fn unlist_degraded(&self, notes: &mut Notes) {
-        let Some(last) = notes.degraded_unlisted_ms else { return };
+        let Some(last) = notes.degraded_unlisted_ms.filter(|_| !self.request.meta.restores_history) else { return };
         let now = ms_since_boot();
         if now.saturating_sub(last) < BETWEEN_REMOVALS_MS && last != 0 {
             return;

@@ -105,6 +105,17 @@ fn wait_until_told(lab: &Lab, node: &str, words: &str) -> Verdict {
 
 fn wait_until_nothing_is_listed(lab: &Lab, standby: &str) -> Verdict {
     let streams = |state: &State| state.words.get(standby).is_some_and(|said| said == "streaming");
+    if restores_history(lab)? {
+        let is_whole = |state: &State| streams(state) && state.words.values().any(|said| said == "primary");
+        lab.wait_until("a standby that streams", REMOVAL_LIMIT, is_whole)?;
+        lab.clean_up_failures()?;
+    }
     let gone = |state: &State| streams(state) && state.failures.is_empty();
     lab.wait_until("a standby that streams, and an empty list", REMOVAL_LIMIT, gone).map(drop)
+}
+
+/// There the entries are left to `failure-timeout` or a cleanup; see pgbaton-states(7).
+fn restores_history(lab: &Lab) -> Result<bool> {
+    let is_new = r#"dpkg --compare-versions "$(dpkg-query -Wf '${Version}' pacemaker)" ge 2.1.7"#;
+    Ok(lab.type_in(&lab.primary()?, is_new)?.code == 0)
 }
