@@ -358,7 +358,7 @@ fn a_best_node_whose_vote_is_gone_and_that_is_there_is_not_passed_over() {
 fn a_best_node_that_could_not_tell_where_its_wal_ends_is_asked_anew_after_the_fetch() {
     let case = behind_by(100_000, "");
     let promotion = case.insist().election_timeout("1");
-    let known = case.best.sql("select pg_last_wal_replay_lsn() - 1000000");
+    let known = case.best.lsn_near("pg_last_wal_replay_lsn", -1_000_000);
     case.cluster.attributes.set_paper("srv2", &format!("unknown srv2,srv3 1 {known} its files are not read in time"));
     std::thread::sleep(Duration::from_millis(1100));
     promotion.promote().expect_code(1).expect_reason("srv2 could not report where its WAL ends");

@@ -11,6 +11,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pgbaton::types::Lsn;
 use support::agent::{Answer, Call};
 use support::cluster::Cluster;
 use support::node::{Node, Seen, own, run};
@@ -261,7 +262,8 @@ fn an_instance_with_a_gap_in_its_wal_neither_follows_nor_is_rewound_before_that_
 }
 
 fn archive_and_remove_wal(primary: &Node, archive: &Path) {
-    let last = primary.sql("select pg_walfile_name(pg_switch_wal())");
+    // From version 17 on, the name at a boundary is that of the next segment.
+    let last = primary.sql(&format!("select pg_walfile_name('{}')", primary.lsn_near("pg_switch_wal", -1)));
     wait_until("it is archived", || archive.join(&last).exists());
     primary.sql("checkpoint");
 }
@@ -1035,7 +1037,7 @@ fn a_rewound_instance_that_has_streamed_votes_though_its_server_is_down_before_a
 fn an_instance_that_is_stopped_half_rewound_leaves_the_fork() {
     let Diverged { cluster, old, new } = diverged();
     let history = fs::read_to_string(new.data.join("pg_wal/00000002.history")).unwrap();
-    let last = new.sql(&format!("select '{}'::pg_lsn - 1", history.split('\t').nth(1).unwrap()));
+    let last = Lsn(history.split('\t').nth(1).unwrap().parse::<Lsn>().unwrap().0 - 1).to_string();
     start_interrupted(&old);
     new.crash();
     cluster.attributes.lose_all_of("srv2");

@@ -135,7 +135,7 @@ fn nobody_is_waited_for_where_no_monitor_came_after_the_promotion() {
 #[test]
 fn without_quorum_nothing_holds_up_a_demotion() {
     let (primary, _standbys) = in_service();
-    let asked = || primary.sql("select checkpoints_req from pg_stat_bgwriter");
+    let asked = || primary.requested_checkpoints();
     let before = asked();
     primary.cluster.lose_quorum();
     pre_demote(&primary, "").run().expect_code(0);

@@ -406,7 +406,7 @@ fn what_a_primary_archived_that_was_lost_at_once_holds_up_neither_the_archive_no
     old.sql("create table row (n int)");
     old.await_streaming("srv2");
     let segment = old.sql("select pg_walfile_name(pg_current_wal_lsn())");
-    let later = old.sql("select pg_current_wal_lsn() + 80000");
+    let later = old.lsn_near("pg_current_wal_lsn", 80_000);
     fs::write(archive.join("00000002.history"), format!("1\t{later}\tno recovery target specified\n")).unwrap();
     fs::write(archive.join(format!("{segment}.partial")), "").unwrap();
     cluster.attributes.set_reserved("srv2", 2);

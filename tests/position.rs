@@ -111,7 +111,7 @@ fn with_a_break(is_behind: bool, harm: fn(&Path)) -> (Arc<Cluster>, Node, Node) 
     gapped.sql("select pg_wal_replay_pause()");
     primary.sql("create table rows (n int)");
     write_segments(&primary, 2);
-    let missing = primary.sql("select pg_walfile_name(pg_current_wal_lsn() + 1)");
+    let missing = primary.sql(&format!("select pg_walfile_name('{}')", primary.lsn_near("pg_current_wal_lsn", 1)));
     write_segments(&primary, 2);
     primary.sql("insert into rows values (1)");
     primary.await_streaming("srv3");

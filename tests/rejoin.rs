@@ -385,7 +385,7 @@ fn a_standby_whose_wal_is_gone_is_cloned_when_that_is_allowed() {
 fn a_primary_makes_a_checkpoint_for_a_node_that_is_rewound_and_for_nobody_else() {
     let Diverged { cluster, new, .. } = diverged();
     cluster.attributes.set_score("srv1", "-1000000");
-    let asked = || new.sql("select checkpoints_req from pg_stat_bgwriter");
+    let asked = || new.requested_checkpoints();
     let before = asked();
     new.call("monitor").run().expect_code(8);
     let path = new.data.with_file_name("run").join(format!("pgbaton-{}.json", cluster.resource));
@@ -406,8 +406,8 @@ fn a_primary_makes_a_checkpoint_for_a_node_that_is_rewound_and_for_nobody_else()
 }
 
 /// What it needs is gone from the primary and not from the archive, which is away for a while.
-#[test]
-fn a_standby_that_can_catch_up_from_its_archive_is_not_cloned() {
+/// A primary, a standby that is too far behind, and the file whose creation makes their archive available.
+fn behind_with_an_archive() -> (Node, Node, std::path::PathBuf) {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);
     let primary = cluster.node("srv1");
@@ -424,11 +424,33 @@ fn a_standby_that_can_catch_up_from_its_archive_is_not_cloned() {
     primary.await_streaming("srv2");
     primary.call("monitor").run().expect_code(8);
     miss_wal(&primary, &standby);
+    (primary, standby, gate)
+}
+
+/// Somebody has promoted a third node for a moment, and that has archived its history.
+#[test]
+fn a_standby_that_is_too_far_behind_leaves_a_foreign_timeline_to_catch_up() {
+    let (primary, standby, gate) = behind_with_an_archive();
+    let fork = standby.sql("select pg_last_wal_replay_lsn()");
+    standby.write("pg_wal/00000002.history", &format!("1\t{fork}\tno recovery target specified\n"));
+    standby.stop_fast();
+    standby.run_as_standby();
+    fs::write(gate, "").unwrap();
+    wait_until("its restart", || {
+        primary.call("monitor").run().expect_code(8);
+        standby.call("monitor").timeout(30_000).run().expect_code(0).logged("the abandoned timeline 2") == 1
+    });
+    expect_following(&standby, &primary);
+}
+
+#[test]
+fn a_standby_that_can_catch_up_from_its_archive_is_not_cloned() {
+    let (primary, standby, gate) = behind_with_an_archive();
     let monitor = || standby.call("monitor").parameter("rejoin", "clone").timeout(10_000).run().expect_code(0);
     wait_until("it is shown", || {
         primary.call("monitor").run().expect_code(8);
         monitor();
-        cluster.attributes.state("srv2") == "catching up from its archive"
+        primary.cluster.attributes.state("srv2") == "catching up from its archive"
     });
     for _ in 0..3 {
         monitor();

@@ -58,13 +58,21 @@ fn aged(seconds: u64, words: &str) -> String {
     format!("{} {words}", now().as_secs() - seconds)
 }
 
+/// The default of `max_locks_per_transaction`.
+fn default_locks() -> u32 {
+    if support::node::major_version() >= 19 { 128 } else { 64 }
+}
+
 #[test]
 fn settings_are_applied_by_a_reload_by_a_monitor_alone_and_by_a_start() {
     let node = started();
     include(&node);
     let told = reload(&node, "work_mem = 7MB; max_locks_per_transaction = 70; max_connections = 77; a.b = 'c''\\'");
     assert_eq!([node.sql("show work_mem"), node.sql("show a.b")], ["7MB", "c'\\"]);
-    assert_eq!(told.pending, [Pending { name: "max_locks_per_transaction".to_owned(), values: Some((64, 70)) }]);
+    assert_eq!(
+        told.pending,
+        [Pending { name: "max_locks_per_transaction".to_owned(), values: Some((default_locks(), 70)) }]
+    );
     assert_eq!((told.overridden, told.refusal), (vec!["max_connections".to_owned()], None));
 
     assert_eq!(reload(&node, "cluster_name = x").pending, [Pending { name: "cluster_name".to_owned(), values: None }]);
@@ -166,7 +174,7 @@ fn a_size_is_lowered_only_by_way_of_the_primary() {
     [&primary, &standby].into_iter().for_each(include);
     monitor(&standby).run().expect_code(0);
     assert_eq!(request(&standby, call(&standby), &aged(1, "restart srv2")), (Reply::Done, true));
-    assert_eq!(about(&standby).pending[0].values, Some((64, 40)));
+    assert_eq!(about(&standby).pending[0].values, Some((default_locks(), 40)));
 
     assert!(matches!(request(&primary, call(&primary), &aged(0, "restart srv1")), (Reply::Refused(_), false)));
     assert!(!request(&primary, call(&primary).timeout(20_000), &aged(1, "restart srv1 in-place")).1);

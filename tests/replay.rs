@@ -109,6 +109,8 @@ fn a_query_on_the_standby_holds_up_no_promotion() {
         }
         primary.sql("delete from rows where n > 1");
         primary.sql(conflicts);
+        // VACUUM does not flush its WAL.
+        primary.sql("insert into rows values (0)");
         lose(&cluster, &primary);
         let answer = promote(&standby);
         assert!(answer.logged("a query blocks replay") > 0, "{answer:#?}");

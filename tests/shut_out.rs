@@ -99,13 +99,12 @@ const WAYS: [Way; 14] = [
 ];
 
 /// A setting of the role that would change what the agent's session does.
-const SETTINGS: [&str; 23] = [
+const SETTINGS: [&str; 20] = [
     "default_transaction_isolation = 'serializable'",
     "default_transaction_read_only = on",
     "default_transaction_deferrable = on",
     "statement_timeout = 1",
     "lock_timeout = 1",
-    "idle_session_timeout = 1",
     "idle_in_transaction_session_timeout = 1",
     "search_path = 'nowhere'",
     "role = 'nobody'",
@@ -113,9 +112,7 @@ const SETTINGS: [&str; 23] = [
     "client_min_messages = 'debug5'",
     "local_preload_libraries = 'nowhere'",
     "exit_on_error = on",
-    "force_parallel_mode = regress",
     "jit_above_cost = 0",
-    "standard_conforming_strings = off",
     "datestyle = 'SQL, DMY'",
     "timezone = 'Asia/Kathmandu'",
     "client_encoding = 'LATIN1'",
@@ -123,6 +120,15 @@ const SETTINGS: [&str; 23] = [
     "application_name = 'other'",
     "quote_all_identifiers = on",
     "synchronous_commit = remote_apply",
+];
+
+/// More of them, with the versions that have each.
+const SETTINGS_OF_SOME: [(&str, std::ops::Range<u32>); 5] = [
+    ("idle_session_timeout = 1", 14..u32::MAX),
+    ("transaction_timeout = 1", 17..u32::MAX),
+    ("force_parallel_mode = regress", 0..16),
+    ("debug_parallel_query = regress", 16..u32::MAX),
+    ("standard_conforming_strings = off", 0..19),
 ];
 
 /// Puts the owner's password file there for as long as the value lives. It is one for all tests.
@@ -225,7 +231,8 @@ fn a_server_that_does_not_let_the_agent_in_is_alive() {
 fn a_setting_of_the_role_does_not_reach_the_agent() {
     let (cluster, primary, standby) = pair();
     cluster.attributes.set_score("srv1", "1001");
-    for setting in SETTINGS {
+    let more = SETTINGS_OF_SOME.into_iter().filter(|(_, versions)| versions.contains(&support::node::major_version()));
+    for setting in SETTINGS.into_iter().chain(more.map(|(setting, _)| setting)) {
         let (name, _) = setting.split_once(' ').unwrap();
         primary.sql(&format!("alter role agent set {setting}"));
         primary.await_streaming("srv2");

@@ -544,3 +544,30 @@ fn about_slots(cluster: &Cluster) -> Vec<String> {
     calls.retain(|call| !call.contains("-state]"));
     calls
 }
+
+/// Versions before 18 have no such setting.
+#[test]
+fn a_slot_that_the_server_found_idle_comes_back_only_with_its_node() {
+    if support::node::major_version() < 18 {
+        return;
+    }
+    let (_cluster, primary, standbys) = with_slots();
+    let reason = "select coalesce(invalidation_reason, '') from pg_replication_slots where slot_name = 'pgbaton_srv3'";
+    standbys[1].stop_fast();
+    set(&primary, "idle_replication_slot_timeout = '1s'");
+    wait_until("an idle slot", || {
+        primary.sql("checkpoint");
+        primary.sql(reason) == "idle_timeout"
+    });
+    monitor(&primary, "yes");
+    assert_eq!(primary.sql(reason), "idle_timeout");
+
+    standbys[1].run_as_standby();
+    wait_until("the slot is in use again", || {
+        backdate(&standbys[1], "unfed_since_ms", LONG_AGO.into());
+        backdate(&standbys[1], "name_asked_ms", serde_json::Value::Null);
+        monitor(&standbys[1], "yes");
+        monitor(&primary, "yes");
+        primary.sql(ACTIVE) == "pgbaton_srv2 pgbaton_srv3"
+    });
+}

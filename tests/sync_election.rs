@@ -87,6 +87,10 @@ fn a_candidate_whose_commits_might_not_wait_is_refused() {
     assert_eq!(trio.srv2.seen(), Seen::Standby);
     let reserved = trio.cluster.attributes.all(&format!("pgbaton-{}-reserved", trio.cluster.resource));
     assert!(reserved.is_empty(), "a refusal uses up no timeline: {reserved:?}");
+    // From version 19 on, PostgreSQL's own promotion waits for the checkpointer.
+    if support::node::major_version() >= 19 {
+        signal(checkpointers[1], Signal::SIGCONT);
+    }
     // Its monitor has had the checkpointer read a setting ahead of time.
     trio.promote(&[&trio.srv3, &trio.srv2]).expect_code(0);
     waiting_commit(&trio.srv3, 1);

@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use nix::sys::signal::Signal;
 use nix::unistd::User;
+use pgbaton::types::Lsn;
 use postgres::{Client, NoTls, SimpleQueryMessage};
 
 use super::agent::Call;
@@ -243,7 +244,23 @@ impl Node {
             SimpleQueryMessage::Row(row) => row.get(0),
             _ => None,
         });
-        row.unwrap_or_default().to_owned()
+        // Version 19 pads an LSN with zeros, and the agent does not.
+        let text = row.unwrap_or_default();
+        text.parse::<Lsn>().map_or_else(|_| text.to_owned(), |lsn| lsn.to_string())
+    }
+
+    /// The LSN that this function gives, moved by so many bytes. Version 13 has no operator for that.
+    pub(crate) fn lsn_near(&self, function: &str, bytes: i64) -> String {
+        let Lsn(at) = self.sql(&format!("select {function}()")).parse().unwrap();
+        Lsn(at.saturating_add_signed(bytes)).to_string()
+    }
+
+    /// How many checkpoints have been requested.
+    pub(crate) fn requested_checkpoints(&self) -> String {
+        self.sql(match major_version() {
+            17.. => "select num_requested from pg_stat_checkpointer",
+            _ => "select checkpoints_req from pg_stat_bgwriter",
+        })
     }
 
     pub(crate) fn seen(&self) -> Seen {
@@ -300,7 +317,8 @@ pub(crate) fn init_template(data: &Path) {
     own(data.parent().unwrap());
     let mut initdb = as_owner("initdb");
     initdb.args(["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C", "-D"]);
-    run(initdb.arg(data));
+    // From version 18 on they are the default. With them, no setting makes an instance unfit for a rewind.
+    run(initdb.arg(data).args((major_version() >= 18).then_some("--no-data-checksums")));
     // A standby does not start with smaller settings than its control file has seen on a primary.
     fs::write(data.join("postgresql.auto.conf"), SETTINGS).unwrap();
     let options = format!("-c unix_socket_directories={}", data.display());
@@ -323,6 +341,12 @@ pub(crate) fn bindir() -> PathBuf {
         newest.expect("install postgresql").join("bin")
     };
     BINDIR.get_or_init(|| std::env::var_os("PGBATON_TEST_BINDIR").map_or_else(found, PathBuf::from)).clone()
+}
+
+/// The major version of those programs.
+pub(crate) fn major_version() -> u32 {
+    let version = run(as_owner("postgres").arg("--version"));
+    version.split(|c: char| !c.is_ascii_digit()).find_map(|number| number.parse().ok()).unwrap()
 }
 
 /// One of PostgreSQL's programs, run as the user who owns the instances.

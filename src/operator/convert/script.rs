@@ -84,7 +84,8 @@ fn new_parameters(resource: &Resource<'_>) -> Vec<String> {
     let (old, new) = (&resource.definition.values, &resource.parameters);
     let dropped = old.keys().filter(|name| !new.contains_key(*name));
     let changed = new.iter().filter(|(name, value)| old.get(*name) != Some(value));
-    let deletions = dropped.map(|name| format!("--delete-parameter={}", for_shell(name)));
+    // When the script is repeated, Pacemaker 3.0.3 answers that there is no such object.
+    let deletions = dropped.map(|name| format!("--delete-parameter={} || [ $? = 105 ]", for_shell(name)));
     let settings =
         changed.map(|(name, value)| format!("--set-parameter={name} --parameter-value={}", for_shell(value)));
     deletions.chain(settings).map(|change| format!("crm_resource --resource \"$resource\" {change}")).collect()

@@ -175,7 +175,8 @@ mod tests {
         for now in [0, ms] {
             memory.observe(&look, known.nodes[..2].iter(), now);
         }
-        let (memory, known, running) = (&memory, &known, Some(&nodes("ap")));
+        let running = nodes("ap");
+        let (memory, known, running) = (&memory, &known, Some(&running));
         plan(Facts { own: &own, wish: &ON, occasion, look: &look, memory, known, running, confirmed: None, now: ms })
             .step
     }
@@ -185,7 +186,8 @@ mod tests {
         let look = Look { waiters: [7, 9].map(|at| (at.to_string(), Some(Lsn(at)))).into(), ..look };
         let (own, mut memory, known) = (&node("p"), Memory::default(), &Known::default());
         memory.observe(&look, nodes::<Nodes>("ab").iter(), 0);
-        let (occasion, running) = (Occasion::Monitor, Some(&nodes(running)));
+        let running = nodes(running);
+        let (occasion, running) = (Occasion::Monitor, Some(&running));
         plan(Facts { own, wish: &ON, occasion, look: &look, memory: &memory, known, running, confirmed: None, now: ms })
     }
 
