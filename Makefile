@@ -2,6 +2,11 @@
 #
 #   make build            the release binary
 #   make install          into $(DESTDIR)
+#   make deb              a package of that binary, in target/deb (needs debhelper)
+#   make packages         deb and rpm for amd64 and arm64, from glibc 2.28 on, in target/portable/packages (root, Debian)
+#   make test-packages    has lintian, rpmlint and rpm check them, and builds them again: the same bytes
+#   make cross            binaries for arm64, ppc64le and s390x, tried under an emulator
+#   make test-matrix      that deb on other versions of Debian, Pacemaker and PostgreSQL (needs micromamba); ROWS picks some
 #   make test             all tests, the cluster's included (root, Debian): within an hour on two cores
 #   make test-long        the same with the long scenarios, and random faults on two, three and five nodes: three hours
 #   make lint             formatting, lints, rustdoc; licences and advisories where cargo-deny is installed; a build with the oldest
@@ -31,11 +36,12 @@ UNIT_DIR ?= $(PREFIX)/lib/systemd/system
 ZSH_DIR ?= $(PREFIX)/share/zsh/$(if $(and $(filter /usr,$(PREFIX)),$(wildcard /etc/debian_version)),vendor-completions,site-functions)
 TARGET = target
 LAB = $(TARGET)/release/lab
-STAGE = $(TARGET)/lab/install
+DEB_DIR = $(TARGET)/deb
+DEB = $(DEB_DIR)/*.deb
 # Options of `lab up`: --nodes a,b,c  --example NAME  --agent AGENT
 LAB_OPTIONS ?=
 
-.PHONY: build install lab-deps lab-build lab-check lab-stage lab lab-down demo lab-scenarios bench
+.PHONY: build install lab-deps lab-build lab-check deb lab lab-down demo lab-scenarios bench
 
 # A panic ends the program: nobody looks for the tables of an unwinding, an eighth of it.
 # Nor is it worth loading libgcc_s for the unwinder in every monitor.
@@ -63,20 +69,51 @@ install:
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(ZSH_DIR) packaging/completions/_pgbaton
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d packaging/completions/pgbaton.fish
 
+# What a package has besides.
+PACKAGE = resource-agents-pgbaton
+DOC_DIR = $(DESTDIR)$(PREFIX)/share/doc/$(PACKAGE)
+.PHONY: install-packaged
+install-packaged: install
+	$(INSTALL) -d -m 0750 $(DESTDIR)/var/log/pgbaton
+	$(INSTALL) -D -m 0644 packaging/logrotate $(DESTDIR)/etc/logrotate.d/$(PACKAGE)
+	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/libexec/pgbaton packaging/check-removal
+	$(INSTALL) -D -m 0644 -t $(DOC_DIR) README.md $(wildcard $(TARGET)/release/doc/*)
+	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/examples packaging/examples/*
+	$(INSTALL) -D -m 0755 -t $(DOC_DIR)/pcs-examples pcs-examples/*
+
+IN_ROOT = packaging/release/in-root
+PORTABLE = $(TARGET)/portable
+.PHONY: packages test-packages cross release-deps
+packages: release-deps
+	$(IN_ROOT) $(PORTABLE) packages
+
+# The second build shares nothing with the first but the tools.
+test-packages: packages
+	$(IN_ROOT) $(PORTABLE) check
+	rm -rf $(PORTABLE)-again
+	$(IN_ROOT) $(PORTABLE)-again packages
+	diff $(PORTABLE)/packages/SHA256SUMS $(PORTABLE)-again/packages/SHA256SUMS
+
+cross: release-deps
+	$(IN_ROOT) $(PORTABLE) cross
+
+release-deps: has-cargo lab-deps
+	@python3 -m pip --version >/dev/null 2>&1 || { $(APT_INSTALL) python3-pip; }
+
 # Programs that the lab needs on the machine itself. None of them brings a service.
+APT_INSTALL = apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends
 lab-deps: lab-check
-	@if ! command -v mmdebstrap >/dev/null || ! command -v ip >/dev/null; then \
-		apt-get update && DEBIAN_FRONTEND=noninteractive \
-		apt-get install --yes --no-install-recommends mmdebstrap iproute2 debian-archive-keyring; \
-	fi
+	@(command -v mmdebstrap && command -v ip && command -v dh) >/dev/null || \
+		{ $(APT_INSTALL) mmdebstrap iproute2 debhelper debian-archive-keyring; }
 
 lab-build: has-cargo
 	$(CARGO) build --release --locked --package pgbaton-lab
 
-# What the nodes get: the tree that a package would install.
-lab-stage: build
-	@rm -rf $(STAGE)
-	@$(MAKE) --no-print-directory install DESTDIR=$(STAGE) PREFIX=/usr
+# A package of `make build`'s binary, for machines like this one. The lab's nodes install it.
+PACK = packaging/pack deb "$$(dpkg --print-architecture)"
+deb: build
+	@rm -rf $(DEB_DIR)
+	$(PACK) $(TARGET)/release $(DEB_DIR) >/dev/null
 
 .PHONY: test test-long lint
 test: SHORT = 1
@@ -84,6 +121,10 @@ test: test-agent lab-scenarios lab-faults
 
 test-long: test-agent lab-scenarios lab-faults
 	@for nodes in 2 3 5; do $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=drawn NODES=$$nodes SEED=4$$nodes FAULTS=40 MINUTES= || exit 1; done
+
+.PHONY: test-matrix
+test-matrix: packages
+	tests/release/matrix $(PORTABLE)/packages/*_amd64.deb $(ROWS)
 
 lint: has-cargo
 	$(CARGO) fmt --all --check
@@ -97,27 +138,27 @@ docs: has-cargo
 	PGBATON_REWRITE_DOCS=1 $(CARGO) test --locked --package pgbaton --test reference
 	$(CARGO) run --locked --package pgbaton-generate
 
-lab: lab-deps lab-build lab-stage
-	$(LAB) up --install $(STAGE) $(LAB_OPTIONS)
+lab: lab-deps lab-build deb
+	$(LAB) up --install $(DEB) $(LAB_OPTIONS)
 
 lab-down: lab-build
 	$(LAB) down
 
 # Nothing stays up afterwards, whatever the end was.
-demo: lab-deps lab-build lab-stage
-	@status=0; $(LAB) demo --install $(STAGE) $(LAB_OPTIONS) || status=$$?; $(LAB) down; exit $$status
+demo: lab-deps lab-build deb
+	@status=0; $(LAB) demo --install $(DEB) $(LAB_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
 # EARLIER=COMMIT measures that version as well, or SYNC=on this one with sync=on; BENCH_OPTIONS are those of `lab bench`.
 EARLIER_TREE = $(TARGET)/lab/earlier
-bench: lab-deps lab-build lab-stage $(if $(EARLIER),lab-earlier)
-	$(LAB) bench --install $(STAGE) $(if $(EARLIER),--earlier $(EARLIER_TREE)/install) $(if $(filter on,$(SYNC)),--sync) $(BENCH_OPTIONS)
+bench: lab-deps lab-build deb $(if $(EARLIER),lab-earlier)
+	$(LAB) bench --install $(DEB) $(if $(EARLIER),--earlier $(EARLIER_TREE)/*.deb) $(if $(filter on,$(SYNC)),--sync) $(BENCH_OPTIONS)
 
 .PHONY: lab-earlier
 lab-earlier:
 	rm -rf $(EARLIER_TREE) && mkdir -p $(EARLIER_TREE)
 	git archive $(EARLIER) | tar --extract --directory $(EARLIER_TREE)
 	$(MAKE) --directory $(EARLIER_TREE) build
-	$(MAKE) --directory $(EARLIER_TREE) install DESTDIR=install PREFIX=/usr
+	ENTRY=$(EARLIER_TREE)/ocf/postgresql VERSION=0~earlier-1 $(PACK) $(EARLIER_TREE)/target/release $(EARLIER_TREE) >/dev/null
 
 # Random faults: FAULTS=20 or MINUTES=60; SEED repeats a run, and without one it is drawn and printed first.
 # AGENT=pgbaton, pgsqlms or pgsql. What the cluster is like: PROFILE=drawn (by the seed), plain, or choices like
@@ -132,8 +173,8 @@ CAMPAIGN_OPTIONS = --agent $(AGENT) --profile $(PROFILE) $(if $(NODES),--nodes $
 	$(if $(SYNC_STANDBYS),--sync-standbys $(SYNC_STANDBYS)) $(if $(SYNC_METHOD),--sync-method $(SYNC_METHOD))
 
 .PHONY: campaign
-campaign: lab-deps lab-build lab-stage
-	@status=0; $(LAB) campaign --install $(STAGE) $(CAMPAIGN_OPTIONS) || status=$$?; $(LAB) down; exit $$status
+campaign: lab-deps lab-build deb
+	@status=0; $(LAB) campaign --install $(DEB) $(CAMPAIGN_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
 # The last fixed state of the formats that nodes exchange (src/cluster/formats.rs): a release, once there is one. A long scenario upgrades a cluster from it
 # and back; only that one needs git's history. It is built once.
@@ -142,13 +183,13 @@ RELEASED_TREE = $(TARGET)/lab/released-$(RELEASED)
 UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade sync_upgrade sync_monitor_costs_what_it_did,$(SCENARIOS)),$(if $(SHORT),,yes))
 .PHONY: lab-released
 lab-released:
-	@test -x $(RELEASED_TREE)/install$(OCF_DIR)/postgresql || \
+	@test -f $(RELEASED_TREE)/*.deb || \
 		$(MAKE) --no-print-directory lab-earlier EARLIER=$(RELEASED) EARLIER_TREE=$(RELEASED_TREE)
 
 # SCENARIOS="cold_start ..." runs these only; `$(LAB) scenario --list` names them.
-lab-scenarios: lab-deps lab-build lab-stage
+lab-scenarios: lab-deps lab-build deb
 	$(if $(UPGRADES),@$(MAKE) --no-print-directory lab-released)
-	@status=0; $(LAB) scenario --install $(STAGE) $(if $(UPGRADES),--released $(RELEASED_TREE)/install) $(if $(SHORT),--short) \
+	@status=0; $(LAB) scenario --install $(DEB) $(if $(UPGRADES),--released $(RELEASED_TREE)/*.deb) $(if $(SHORT),--short) \
 		$(LAB_OPTIONS) $(SCENARIOS) || status=$$?; $(LAB) down; exit $$status
 
 # A short campaign of a seed that draws nearly every kind of fault. Results and evidence: target/lab/campaign/pgbaton-12

@@ -153,11 +153,20 @@ fn pcs_accepts_the_agent_and_takes_its_operations() {
     install();
     let directory = public_directory();
     let cib = empty_cluster(directory.path());
-    let mut pcs = Command::new("pcs");
-    pcs.args(["-f", &cib, "resource", "create", "pgsql", "ocf:pgbaton:postgresql", "pgdata=/srv/pgsql"]);
-    let (accepted, text) = output_of(pcs.args(["promotable", "notify=true", "promoted-max=1"]));
+    let create = |cib: &str, resource: &[&str]| {
+        let mut pcs = Command::new("pcs");
+        pcs.args(["-f", cib, "resource", "create"]).args(resource).args([
+            "promotable",
+            "notify=true",
+            "promoted-max=1",
+        ]);
+        output_of(&mut pcs)
+    };
+    let (accepted, text) = create(&cib, &["pgsql", "ocf:pgbaton:postgresql", "pgdata=/srv/pgsql"]);
     assert!(accepted, "{text}");
-    assert!(!text.contains("Warning"), "{text}");
+    // pcs 0.12 has warnings for any agent.
+    let (_, of_any) = create(&empty_cluster(public_directory().path()), &["other", "ocf:pacemaker:Stateful"]);
+    assert!(text.lines().filter(|line| line.contains("Warning")).all(|line| of_any.contains(line)), "{text}");
     let expected = [
         "demote 0s",
         "monitor Promoted 2s",
@@ -207,4 +216,23 @@ fn crmsh_accepts_the_agent() {
     );
     configure("clone pgsql-clone pgsql meta promotable=true notify=true promoted-max=1");
     assert_eq!(operations(&cib).len(), 8);
+}
+
+#[test]
+fn the_packages_have_the_programs_version() {
+    let version = env!("CARGO_PKG_VERSION");
+    assert!(include_str!("../packaging/debian/changelog").starts_with(&format!("pgbaton ({version}-")));
+    assert!(
+        include_str!("../packaging/rpm/resource-agents-pgbaton.spec").contains(&format!("Version:        {version}\n"))
+    );
+}
+
+#[test]
+fn a_log_collector_gets_json_if_it_asks() {
+    let node = Cluster::new().node("srv1");
+    let answer = node.call("start").parameter("log_format", "json").parameter("pgdata", "/no\"where").run();
+    let line = answer.log.last().unwrap();
+    let object: serde_json::Value = serde_json::from_str(&line[line.find('{').unwrap()..]).unwrap();
+    assert_eq!([&object["resource"], &object["action"], &object["level"]], [&node.cluster.resource, "start", "ERROR"]);
+    assert!(object["message"].as_str().unwrap().contains("/no\"where"), "{line}");
 }

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use crate::instance::process::mandate;
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
-use crate::types::{ExitCode, Failure, excerpt};
+use crate::types::{ExitCode, Failure, LogFormat, excerpt};
 use context::{Context, Outcome, print, reserve};
 use demote::Demote;
 use monitor::Monitor;
@@ -44,7 +44,7 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     }
     let request = Request::read(environment);
     let request = request.map_err(|e| Failure::new(ExitCode::Arguments, format!("OCF_RESOURCE_INSTANCE: {e}")))?;
-    crate::sys::start_log(&format!("pgbaton({})", request.resource), log::LevelFilter::Info);
+    start_log(&request, word);
     let context = Context::new(request);
     let outcome = act(action, &context);
     if matches!(action, Action::Promote | Action::Monitor | Action::ReloadAgent) {
@@ -105,8 +105,14 @@ pub fn patience(environment: &Environment) -> Duration {
 /// When the rejoin does not complete.
 pub fn rejoin(environment: &Environment, ticket: u64) -> Result<(), Failure> {
     let request = Request::read(environment).map_err(|e| Failure::generic(format!("OCF_RESOURCE_INSTANCE: {e}")))?;
-    crate::sys::start_log(&format!("pgbaton({})", request.resource), log::LevelFilter::Info);
+    start_log(&request, "rejoin");
     crate::instance::rejoin::work(&request.parameters, &request.resource, ticket)
+}
+
+fn start_log(Request { resource, parameters, .. }: &Request, action: &str) {
+    let fields = [("resource", resource.as_str()), ("action", action)];
+    let is_json = parameters.log_format() == Ok(LogFormat::Json);
+    crate::sys::start_log(&format!("pgbaton({resource})"), is_json.then_some(&fields));
 }
 
 fn unknown_action(word: &str) -> Failure {

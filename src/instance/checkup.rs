@@ -4,7 +4,7 @@ use crate::policy::doctor::facts::REWIND_FUNCTIONS;
 use crate::policy::lifecycle::raised::SIZES;
 
 /// The settings, each with the first version that has it. `SHOW` works on a physical replication connection, too.
-const SETTINGS: [(&str, u32); 13] = [
+const SETTINGS: [(&str, u32); 14] = [
     ("archive_mode", 12),
     ("data_checksums", 12),
     ("full_page_writes", 12),
@@ -15,6 +15,7 @@ const SETTINGS: [(&str, u32); 13] = [
     ("sync_replication_slots", 17),
     ("synchronized_standby_slots", 17),
     ("synchronous_commit", 12),
+    ("wal_level", 12),
     ("wal_log_hints", 12),
     ("wal_receiver_status_interval", 12),
     ("wal_retrieve_retry_interval", 12),
@@ -25,10 +26,11 @@ const ARCHIVER: &str = "select case when last_failed_time > greatest(last_archiv
      then last_failed_wal end as unarchived from pg_stat_archiver";
 
 /// `failover` exists from version 17 on. A standby's copy is temporary until it can be used.
-const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where lasts) as failover_slots, \
+const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where lasts and is_valid) as failover_slots, \
      string_agg(name, ', ' order by name) filter (where is_logical and lasts is not true) as local_slots, \
      string_agg(name, ', ' order by name) as slots \
      from (select slot_name::text as name, to_jsonb(slot) ->> 'failover' = 'true' as lasts, \
+     to_jsonb(slot) ->> 'invalidation_reason' is null as is_valid, \
      slot_type = 'logical' as is_logical from pg_replication_slots slot where not temporary) as slots";
 
 /// The functions that `pg_rewind` needs and this role may not call, and `TEMP` if it lacks that before version 14.

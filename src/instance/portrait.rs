@@ -1,12 +1,13 @@
 //! What any node's server is asked for an overview.
 
 use super::peer::Answer;
+use crate::instance::server::failover_slots;
 use crate::policy::overview::facts::Server;
 use crate::types::{Position, Role};
 
 /// The first query gives what `IDENTIFY_SYSTEM` does, for when no WAL sender can be had. A receiver's status is null to
 /// a role without `pg_monitor`. `wal_status` exists from version 13 on.
-const STATEMENTS: [&str; 10] = [
+const STATEMENTS: [&str; 11] = [
     "IDENTIFY_SYSTEM",
     "SHOW server_version",
     "SHOW listen_addresses",
@@ -24,6 +25,7 @@ const STATEMENTS: [&str; 10] = [
      where pg_is_in_recovery()",
     "select application_name as sender, sync_state from pg_stat_replication",
     "select slot_name as lost_slot from pg_replication_slots slot where to_jsonb(slot) ->> 'wal_status' = 'lost'",
+    failover_slots::READY,
 ];
 
 /// The statements for [`read`]. They need no privilege.
@@ -49,6 +51,7 @@ pub fn read(answer: &Answer) -> Option<Server> {
         senders: all("sender").zip(all("sync_state")).collect(),
         listens_on: answer.get("listen_addresses"),
         lost_slots: all("lost_slot").collect(),
+        failover_slots: all("failover_slot").collect(),
     })
 }
 

@@ -10,7 +10,8 @@ use super::entry::Unset::{Empty, SameAs, Value};
 use super::entry::{Content, Entry, Field, parameters, value};
 use super::parsers::{limit, malformed, one_of, positive, seconds};
 use crate::types::{
-    Degraded, ExitCode, Failure, Follow, Order, Rejoin, SharedSettings, SyncMethod, SyncMode, UseSlots, stable_hash,
+    Degraded, ExitCode, Failure, Follow, LogFormat, Order, Rejoin, SharedSettings, SyncMethod, SyncMode, UseSlots,
+    stable_hash,
 };
 
 parameters! {
@@ -180,6 +181,18 @@ parameters! {
             pgbaton-slots(7).",
     }
 
+    failover_slots: String => bool {
+        parser: one_of(&[("off", false), ("on", true)]),
+        expected: "'off' or 'on'",
+        default: Value("off"),
+        reloadable: true,
+        short: "Help logical slots survive a promotion (PostgreSQL 17): `off` or `on`",
+        long: "With `on` the agent keeps `synchronized_standby_slots` in step with the standbys that stream, so that no \
+            logical subscriber gets ahead of them. On a former primary it drops each failover slot that the new one \
+            has, so that the server can copy it. This has no effect before PostgreSQL 17, or without `slots`. See \
+            pgbaton-slots(7) for what PostgreSQL needs.",
+    }
+
     degraded: String => Degraded {
         parser: one_of(&[("report", Degraded::Report), ("hide", Degraded::Hide)]),
         expected: "'report' or 'hide'",
@@ -190,8 +203,8 @@ parameters! {
             the reason. A standby is degraded when it does not stream, is paused, has diverged, or is being rewound or \
             cloned. A primary is degraded when it has fewer streaming standbys than there are other nodes with an \
             instance, or commits are not as synchronous as `sync` asks. With `report` these codes are returned once two consecutive monitors have seen the condition. \
-            Pacemaker 2.1.0 and newer treats them as success and lists them under `Failed Resource Actions`; the agent \
-            clears them when the cause is gone. With `hide` only the node attribute `RESOURCE-state` shows the \
+            Pacemaker 2.1.0 and newer treats them as success and lists them under `Failed Resource Actions`; up to \
+            2.1.6 the agent clears them when the cause is gone. With `hide` only the node attribute `RESOURCE-state` shows the \
             condition. The plain monitor never returns these codes: while one is listed, Pacemaker does not restart a \
             monitor that was cancelled, for example by maintenance mode. See pgbaton-states(7).",
     }
@@ -257,6 +270,17 @@ parameters! {
             commit. The minimum lets a standby reconnect under PostgreSQL's default `wal_retrieve_retry_interval`. See \
             pgbaton-sync(7).",
         content: Content::Integer,
+    }
+
+    log_format: String => LogFormat {
+        parser: one_of(&[("text", LogFormat::Text), ("json", LogFormat::Json)]),
+        expected: "'text' or 'json'",
+        default: Value("text"),
+        reloadable: true,
+        short: "The agent's messages to syslog: `text` or `json`",
+        long: "With `json` each message to syslog is one object with the keys `resource`, `action`, `level` and \
+            `message`. Exit reasons and the server's own log stay as they are.",
+        worker: true,
     }
 
     pub settings: String {
@@ -421,7 +445,7 @@ mod tests {
             pairs.collect::<Vec<_>>().join(" ").replace("OCF_RESKEY_", "")
         };
         let expected = "system_user=postgres bindir=/usr/bin pgdata=/var/lib/pgsql/data pghost=/var/run/postgresql \
-            pgport=x pgdatabase=postgres start_opts=";
+            pgport=x pgdatabase=postgres start_opts= log_format=text";
         assert_eq!(variables(&[("pgport", "x"), ("pguser", "monitor"), ("maxlag", "1")]), expected);
         assert!(variables(&[("datadir", "/data")]).contains(" datadir=/data "));
     }

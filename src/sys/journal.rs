@@ -14,6 +14,8 @@ use syslog::{Facility, Severity};
 /// thread starts with the first line, since most monitors log nothing.
 struct Journal {
     tag: String,
+    /// What each message begins with, if it is a JSON object.
+    members: Option<String>,
     writer: OnceLock<Sender<Entry>>,
 }
 
@@ -22,11 +24,17 @@ enum Entry {
     Flush(Sender<()>),
 }
 
-/// Starts logging under `tag`, for instance `pgbaton(pgsql)`.
-pub fn start_log(tag: &str, level: LevelFilter) {
-    if log::set_boxed_logger(Box::new(Journal { tag: tag.to_owned(), writer: OnceLock::new() })).is_ok() {
-        log::set_max_level(level);
+/// Starts logging under `tag`, for instance `pgbaton(pgsql)`. With `fields`, each message is a JSON object that has them.
+pub fn start_log(tag: &str, fields: Option<&[(&str, &str)]>) {
+    let journal = Journal { tag: tag.to_owned(), members: fields.map(members), writer: OnceLock::new() };
+    if log::set_boxed_logger(Box::new(journal)).is_ok() {
+        log::set_max_level(LevelFilter::Info);
     }
+}
+
+fn members(fields: &[(&str, &str)]) -> String {
+    let member = |(key, text): &(&str, &str)| format!("\"{key}\":{}", serde_json::Value::from(*text));
+    fields.iter().map(member).collect::<Vec<_>>().join(",")
 }
 
 /// If no thread can be created, nothing is logged.
@@ -48,7 +56,10 @@ impl Log for Journal {
 
     fn log(&self, record: &Record) {
         if self.enabled(record.metadata()) {
-            let line = one_line(&record.args().to_string());
+            let mut line = one_line(&record.args().to_string());
+            if let Some(first) = &self.members {
+                line = format!("{{{first},{}}}", members(&[("level", record.level().as_str()), ("message", &line)]));
+            }
             let _ = self.writer.get_or_init(|| start_writer(self.tag.clone())).send(Entry::Line(record.level(), line));
         }
     }

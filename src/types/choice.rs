@@ -59,3 +59,12 @@ pub enum SyncMethod {
     /// Those with the highest priority among the connected ones.
     First,
 }
+
+/// How the agent words its messages to syslog (the parameter `log_format`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogFormat {
+    /// A sentence.
+    Text,
+    /// An object with that sentence.
+    Json,
+}

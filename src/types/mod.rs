@@ -28,7 +28,7 @@ mod version;
 mod vote;
 
 pub use about::{About, Pending};
-pub use choice::{Degraded, Follow, Rejoin, SyncMethod, SyncMode, UseSlots};
+pub use choice::{Degraded, Follow, LogFormat, Rejoin, SyncMethod, SyncMode, UseSlots};
 pub use claim::{Claim, Nodes, Rank, Recorded, listed};
 pub use conninfo::{Conninfo, ConninfoError};
 pub use exit::{ExitCode, Failure};

@@ -77,6 +77,12 @@ pub fn is_postmaster_suspended(instance: &Instance) -> bool {
     postmaster(instance).is_some_and(super::procfs::is_suspended)
 }
 
+/// Whether a restart would run another `postgres` than this server process does. Without any, none would succeed.
+#[must_use]
+pub fn is_upgraded(instance: &Instance, pid: i32) -> bool {
+    super::procfs::is_outdated(pid) && instance.program("postgres").exists()
+}
+
 /// Whether a login waits for a lock. If so, the server is alive even though it does not answer.
 pub(in crate::instance) fn login_waits_for_lock(instance: &Instance) -> bool {
     of(instance).all().iter().any(|pid| is_waiting_login(&title(*pid)))

@@ -73,6 +73,11 @@ pub(in crate::instance) fn is_asleep_without_hangup(pid: i32) -> bool {
     field("State:").is_some_and(|state| state.starts_with('S')) && is_clear("SigPnd:") && is_clear("ShdPnd:")
 }
 
+/// Whether the program that this process runs has been replaced or removed, as an upgrade of its package does.
+pub(in crate::instance) fn is_outdated(pid: i32) -> bool {
+    fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|link| link.to_string_lossy().ends_with(" (deleted)"))
+}
+
 /// Whether the process has been reaped. Until then the kernel and PostgreSQL consider its id in use.
 pub(super) fn is_gone(pid: i32) -> bool {
     !Path::new(&format!("/proc/{pid}")).exists()

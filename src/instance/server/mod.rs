@@ -4,6 +4,7 @@ pub mod archiver;
 pub mod conflict;
 pub mod connect;
 pub mod error;
+pub mod failover_slots;
 pub mod first_reply;
 pub mod following;
 pub mod loaded;

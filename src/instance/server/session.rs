@@ -38,7 +38,8 @@ pub struct Session {
     answers: Receiver<(usize, Result<Vec<Row>, SqlError>)>,
     /// The number of queries sent, so that a late answer is not mistaken for that to the latest query.
     asked: Cell<usize>,
-    loaded_at: OnceCell<String>,
+    /// The server process, and [`Session::loaded_at`].
+    backend: OnceCell<(Option<i32>, String)>,
 }
 
 /// Connects to this address as the instance's system user.
@@ -68,7 +69,7 @@ pub(super) fn log_in(
     let (queries, inbox) = mpsc::channel::<String>();
     let (outbox, answers) = mpsc::channel();
     let (session, threads) = (
-        Session { target: login.target(), queries, answers, asked: Cell::new(0), loaded_at: OnceCell::new() },
+        Session { target: login.target(), queries, answers, asked: Cell::new(0), backend: OnceCell::new() },
         login.clone(),
     );
     let work = move |became: std::io::Result<()>| {
@@ -187,7 +188,13 @@ impl Session {
     /// When the server had last read its configuration files, as of the login.
     #[must_use]
     pub fn loaded_at(&self) -> &str {
-        self.loaded_at.get().map_or("", String::as_str)
+        self.backend.get().map_or("", |(_, loaded_at)| loaded_at)
+    }
+
+    /// The server process of this session.
+    #[must_use]
+    pub fn backend(&self) -> Option<i32> {
+        self.backend.get()?.0
     }
 
     /// The server process of this session, and the server's role. Every monitor needs both, so they share a query.
@@ -197,7 +204,9 @@ impl Session {
     pub(super) fn backend_and_role(&self, deadline: Deadline) -> Result<(i32, Role), SqlError> {
         let sql = "select pg_backend_pid() as pid, pg_is_in_recovery() as recovers, pg_conf_load_time() as loaded";
         let row = self.row(sql, deadline)?;
-        self.loaded_at.get_or_init(|| row.as_ref().and_then(|row| row.get("loaded")).unwrap_or_default());
+        self.backend.get_or_init(|| {
+            row.as_ref().and_then(|row| Some((row.get("pid"), row.get("loaded")?))).unwrap_or_default()
+        });
         match row.as_ref().and_then(|row| row.get("pid").zip(row.text("recovers"))) {
             Some((pid, "t")) => Ok((pid, Role::Standby)),
             Some((pid, "f")) => Ok((pid, Role::Primary)),

@@ -29,6 +29,7 @@ const QUERY: &str = "select current_setting('server_version_num') as version, \
      where backend_type = 'checkpointer' and wait_event = 'ReplicationSlotDrop') as revoked, \
      to_jsonb(slot) ->> 'invalidation_reason' = 'idle_timeout' as idled_out, \
      current_setting('synchronized_standby_slots', true) as synchronized, checkpoint_lsn, redo_lsn, \
+     current_setting('pgbaton.failover_slots', true) = 'on' as names_are_kept, \
      coalesce(slot.xmin, slot.catalog_xmin) is not null as holds_rows \
      from pg_control_checkpoint() left join pg_replication_slots as slot on true";
 
@@ -56,6 +57,8 @@ pub struct SlotFacts {
     pub slots: Vec<Slot>,
     /// What `synchronized_standby_slots` names.
     pub named: BTreeSet<String>,
+    /// Whether the agent has taken that setting over.
+    pub names_are_kept: bool,
 }
 
 /// Asks for the slots. `None` while a standby has replayed nothing.
@@ -166,6 +169,7 @@ fn facts(rows: &[Row]) -> Option<SlotFacts> {
         streaming: first.boolean("streaming")?,
         slots: rows.iter().filter_map(slot).collect(),
         named: first.text("synchronized").map(listed).unwrap_or_default(),
+        names_are_kept: first.is_true("names_are_kept"),
     })
 }
 
@@ -209,7 +213,10 @@ mod tests {
             ("lasting_physical", "t"),
             ("holds_rows", "t"),
         ];
-        Row::with(&[&server, values].concat(), "bound slot_name active_pid restart_lsn lost revoked idled_out")
+        Row::with(
+            &[&server, values].concat(),
+            "bound slot_name active_pid restart_lsn lost revoked idled_out names_are_kept",
+        )
     }
 
     #[test]

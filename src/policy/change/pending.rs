@@ -70,6 +70,17 @@ pub fn described(about: About, loaded: &[Loaded], configured: &Settings, shared:
     }
 }
 
+/// The setting that waits for a restart after a minor upgrade.
+pub const UPGRADE: &str = "server_version";
+
+/// Tells whether other programs have been installed since the server was started.
+#[must_use]
+pub fn with_upgrade(mut about: About, is_upgraded: bool) -> About {
+    about.pending.retain(|it| it.name != UPGRADE);
+    about.pending.extend(is_upgraded.then(|| Pending { name: UPGRADE.to_owned(), values: None }));
+    about
+}
+
 #[cfg(test)]
 mod tests {
     use super::Origin::{CommandLine, Elsewhere, SharedOrUnknown};

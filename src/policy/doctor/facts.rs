@@ -136,6 +136,8 @@ pub struct Local {
     pub host: Option<String>,
     /// The role in `primary_conninfo`.
     pub role: Option<String>,
+    /// Whether `primary_conninfo` was read, and has no `dbname`.
+    pub lacks_database: bool,
     /// About the host in `primary_conninfo`.
     pub upstream: Known<Option<String>>,
     /// About `listen_addresses`.

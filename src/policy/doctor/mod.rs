@@ -18,6 +18,7 @@ mod pacemaker;
 mod postgresql;
 mod replication;
 pub mod sheet;
+mod subscribers;
 mod systemd;
 #[cfg(test)]
 mod tests;

@@ -115,41 +115,6 @@ pub(super) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let (primary, answer) = facts.primary("failover_slots")?;
-    let (lasting, others) = (get(answer, "failover_slots"), get(answer, "local_slots"));
-    only_if(!lasting.is_empty() || !others.is_empty())?;
-    if !others.is_empty() {
-        sheet.warn(format!(
-            "a failover loses these logical slots of {primary}: {others}; from PostgreSQL 17 on, create them with \
-             failover = true"
-        ));
-    }
-    if lasting.is_empty() {
-        return Ok(());
-    }
-    for name in ["sync_replication_slots", "hot_standby_feedback"] {
-        if let Some(nodes) = facts.nodes_with(name, "off", sheet) {
-            sheet
-                .warn(format!("{name} is off on {nodes}: failover slots are not copied there"))
-                .cure(facts.set(name, "on"));
-        }
-    }
-    for (_, nodes) in facts.grouped("failover_slots", sheet).iter().filter(|(slots, _)| *slots != lasting) {
-        sheet.warn(format!(
-            "not all failover slots ({lasting}) are ready on {nodes}; a standby needs dbname in primary_conninfo, and \
-             a physical slot"
-        ));
-    }
-    if get(answer, "synchronized_standby_slots").is_empty() {
-        sheet.note(format!(
-            "synchronized_standby_slots is empty on {primary}, so a subscriber may be ahead of the next primary; name \
-             the standbys' slots there"
-        ));
-    }
-    Ok(())
-}
-
 pub(super) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let Ok(Some(wish)) = Wish::of(&facts.parameters) else { return only_if(false) };
     let may_confirm =

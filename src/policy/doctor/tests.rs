@@ -39,7 +39,8 @@ fn healthy() -> Facts {
     overview.status.others.push(("fence".to_owned(), Some(node("srv1"))));
     let settings = SIZES.map(|name| format!("{name}=100 ")).concat()
         + "version=17.2 archive_mode=on unarchived= data_checksums=off wal_log_hints=on full_page_writes=on \
-           max_slot_wal_keep_size=1GB failover_slots= local_slots= hot_standby_feedback=on sync_replication_slots=off \
+           max_slot_wal_keep_size=1GB failover_slots= local_slots= wal_level=logical \
+           hot_standby_feedback=on sync_replication_slots=off \
            synchronous_commit=on restart_after_crash=on wal_retrieve_retry_interval=5s wal_receiver_status_interval=10s \
            checkpoint_bytes=8192 checkpoint_sync_ms=5 slots= primary_slot_name=";
     let answers = |text: &str| NODES.map(|name| (node(name), Ok(pairs(text)))).to_vec();
@@ -79,6 +80,7 @@ fn healthy_instance() -> Local {
     Local {
         complaints: vec![],
         needs_password: false,
+        lacks_database: false,
         role: Some("a\"';$(reboot)".to_owned()),
         host: Some("192.0.2.100".to_owned()),
         programs: None,
@@ -161,6 +163,7 @@ fn advice() -> Result<Option<String>, String> {
 const FAULTS: &[Case] = &[
     ("srv2 is silent", |it| it.servers[1].1 = refused("no answer within 3.0 s")),
     ("srv1 takes no SQL", |it| it.servers[0].1 = Ok(Pairs::new())),
+    ("no dbname", |it| local(it).lacks_database = true),
     ("no primary", |it| it.overview.status.members.clear()),
     ("on the primary", |it| it.overview.here = Some(node("srv1"))),
     ("refused by validate-all", |it| local(it).complaints.extend(advice().unwrap())),

@@ -97,6 +97,8 @@ pub struct Server {
     pub listens_on: Option<String>,
     /// The slots whose WAL it has removed.
     pub lost_slots: Vec<String>,
+    /// The failover slots that a subscriber could use on it.
+    pub failover_slots: Vec<String>,
 }
 
 impl Overview {

@@ -110,5 +110,6 @@ fn answer(role: Role) -> Server {
         senders: Vec::new(),
         listens_on: None,
         lost_slots: Vec::new(),
+        failover_slots: Vec::new(),
     }
 }

@@ -69,9 +69,18 @@ pub fn objection(overview: &Overview, target: &Member) -> Option<String> {
         _ if !overview.streams(target) => "does not stream".to_owned(),
         _ if backlog > REPLAY_TOLERANCE => format!("has {} to replay before it could take writes", size(backlog)),
         _ if !target.score.is_some_and(Score::allows_promotion) => "has no promotion score yet".to_owned(),
-        _ => return None,
+        _ => return lost_subscriber(overview, name),
     };
     Some(format!("{name} {why}; see pgbaton status"))
+}
+
+/// A subscriber whose slot is lost has to start over. A server that has not told its replay position has run no SQL.
+fn lost_subscriber(overview: &Overview, node: &NodeName) -> Option<String> {
+    overview.definition.parameters().failover_slots().ok().filter(|is_on| *is_on)?;
+    let primary = overview.server(&overview.leader()?.name)?;
+    let target = overview.server(node).filter(|server| server.replayed.is_some())?;
+    let slot = primary.failover_slots.iter().find(|slot| !target.failover_slots.contains(slot))?;
+    Some(format!("{node} has no usable copy of the failover slot {slot} yet; see pgbaton doctor"))
 }
 
 fn is_loopback(addresses: &str) -> bool {
@@ -206,6 +215,16 @@ mod tests {
             let overview = changed(&[*change]);
             assert!(objection(&overview, &overview.status.members[1]).unwrap().starts_with(words), "{words}");
             assert_eq!(best(&overview, &node("srv1")).unwrap().name, node("srv3"));
+        }
+    }
+
+    #[test]
+    fn a_standby_without_a_failover_slot_is_refused_where_those_are_to_survive() {
+        for (wish, copy, is_refused) in [("on", "other", true), ("on", "shop", false), ("off", "other", false)] {
+            let mut overview = changed(&[|it| server(it, 0).failover_slots = vec!["shop".to_owned()]]);
+            server(&mut overview, 1).failover_slots = vec![copy.to_owned()];
+            overview.definition.values.insert("failover_slots".to_owned(), wish.to_owned());
+            assert_eq!(objection(&overview, &overview.status.members[1]).is_some(), is_refused, "{wish} {copy}");
         }
     }
 

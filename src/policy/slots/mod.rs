@@ -1,5 +1,6 @@
 //! Replication slots.
 
+pub mod failover;
 pub mod hold;
 pub mod members;
 pub mod plan;

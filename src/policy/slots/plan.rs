@@ -232,7 +232,7 @@ fn is_left_idle(view: &View<'_>, own: &OwnSlot<'_>) -> bool {
 }
 
 /// Whether there is free space for another slot.
-fn has_space(view: &View<'_>) -> bool {
+pub(super) fn has_space(view: &View<'_>) -> bool {
     let roomy = |volume: Volume| volume.free > 2 * volume.limit(view.segment, view.bound);
     view.volume.map_or(view.bound.is_some(), roomy)
 }

@@ -1,6 +1,7 @@
 //! The table of `plan.rs`, row by row.
 
 use super::*;
+use crate::policy::slots::failover::awaited;
 use crate::policy::slots::view::Checkpoint;
 use crate::types::Hold;
 use proptest::prelude::*;
@@ -76,9 +77,12 @@ impl Case {
     }
 
     fn plan(&self) -> Vec<Step> {
-        let own = node("srv1");
-        plan(&View {
-            own: &own,
+        plan(&self.view(&node("srv1")))
+    }
+
+    fn view<'a>(&'a self, own: &'a NodeName) -> View<'a> {
+        View {
+            own,
             role: self.role,
             used: self.used,
             bound: self.bound,
@@ -93,7 +97,7 @@ impl Case {
             left_for: &self.left_for,
             look: self.look.as_ref().map(|(hold, replayed_before)| Look { hold, replayed_before: *replayed_before }),
             gave_up: self.gave_up,
-        })
+        }
     }
 }
 
@@ -444,5 +448,31 @@ proptest! {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn subscribers_wait_for_the_standbys_that_could_take_over() {
+    let (near, far, away) = (|of| active(slot(of, 10 * GB)), |of| active(slot(of, GB)), |of| slot(of, 10 * GB));
+    let list = |nodes: &str| nodes.split_whitespace().map(|it| it.replace("srv", "pgbaton_srv")).collect();
+    for (role, slots, before, after) in [
+        (Role::Primary, vec![away("srv1"), near("srv2"), near("srv3")], "", "srv2 srv3"),
+        (Role::Primary, vec![near("srv2"), away("srv3")], "srv2 srv3 backup", "srv2 backup"),
+        (Role::Primary, vec![near("srv2"), far("srv3")], "srv2", "srv2"),
+        (Role::Primary, vec![near("srv2"), far("srv3")], "srv2 srv3", "srv2 srv3"),
+        (Role::Primary, vec![away("srv1"), away("srv2"), far("srv3")], "srv2", "srv2 srv3"),
+        (Role::Primary, vec![away("srv1")], "srv2", "srv2"),
+        (Role::Standby, vec![near("srv2"), away("srv3")], "srv1", "srv2 srv3"),
+    ] {
+        let case = Case { named: list(before), ..Case::new(role, &slots) };
+        assert_eq!(awaited(&case.view(&node("srv1"))), list(after), "{case:?}");
+    }
+}
+
+#[test]
+fn subscribers_do_not_wait_until_the_disk_is_full() {
+    for (slots, waits) in [(vec![], false), (vec![slot("srv2", GB)], false), (vec![active(slot("srv2", GB))], true)] {
+        let case = Case { named: [name("srv2").to_string()].into(), ..Case::unbounded(Role::Primary, 9 * GB, &slots) };
+        assert_eq!(awaited(&case.view(&node("srv1"))).is_empty(), !waits, "{slots:?}");
     }
 }

@@ -64,7 +64,7 @@ pub fn warning_of_commit(value: &str, place: &str) -> Option<String> {
 pub fn warning_of_slot(slot: &str) -> String {
     format!(
         "synchronized_standby_slots names '{slot}', which no standby uses, so logical replication waits; start that \
-         standby, or remove the name"
+         standby, or remove the name (if the agent keeps the list, by failover_slots=off)"
     )
 }
 

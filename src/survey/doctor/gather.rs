@@ -82,6 +82,7 @@ fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
         hba: known(advice::on_hba(node)),
         host: option("host"),
         role: option("user"),
+        lacks_database: conninfo.is_some() && option("dbname").is_none(),
         upstream: known(advice::on_upstream(node, &names)),
         listening: known(advice::on_listening(node)),
         commits: session.and_then(|session| known(advice::on_commits(node, &session))),

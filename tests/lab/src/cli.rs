@@ -37,8 +37,8 @@ pub(crate) struct WishArgs {
     /// What the cluster is like: plain, debian, careful, two-nodes, second-site, or choices like slots=yes,rejoin=clone
     #[arg(long, default_value = "plain")]
     profile: Profile,
-    /// A tree made by `make install DESTDIR=DIR`, copied into every node
-    #[arg(long, value_name = "DIR")]
+    /// The agent's package, which every node installs
+    #[arg(long, value_name = "DEB")]
     install: Option<PathBuf>,
 }
 
@@ -89,8 +89,8 @@ pub(crate) enum Order {
         /// Without names: leave out those that only repeat at length what others show
         #[arg(long)]
         short: bool,
-        /// An installation tree of the released version, for the scenario that upgrades from it
-        #[arg(long, value_name = "DIR")]
+        /// The package of the released version, for the scenarios that upgrade from it
+        #[arg(long, value_name = "DEB")]
         released: Option<PathBuf>,
         #[command(flatten)]
         wish: WishArgs,
@@ -157,7 +157,7 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
         Order::Scenario { list: true, .. } => scenario::list(),
         Order::Scenario { names, short, released, wish, .. } => {
             let _lock = Lock::take()?;
-            return scenario::run(&names, short, &wish.try_into()?, paths::tree(released.as_deref())?.as_deref());
+            return scenario::run(&names, short, &wish.try_into()?, paths::whole(released.as_deref())?.as_deref());
         }
         Order::Bench(args) => {
             let _lock = Lock::take()?;
@@ -250,7 +250,8 @@ impl TryFrom<WishArgs> for Wish {
             nodes: args.nodes.unwrap_or_else(names),
             example: args.example,
             agent: args.agent,
-            install: paths::tree(args.install.as_deref())?,
+            version: None,
+            install: paths::whole(args.install.as_deref())?,
             checksums: true,
             clocks: false,
             profile: args.profile,

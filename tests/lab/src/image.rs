@@ -10,7 +10,7 @@ use std::time::Duration;
 use nix::fcntl::{Flock, FlockArg};
 
 use crate::error::{Doing, Error, Result, unexpected};
-use crate::{paths, plan, run};
+use crate::{package, paths, plan, run};
 
 const PACKAGES: &[&str] = &[
     "corosync",
@@ -22,6 +22,7 @@ const PACKAGES: &[&str] = &[
     "iproute2",
     "iputils-arping",
     "libxml2-utils",
+    "logrotate",
     "pacemaker",
     "pacemaker-cli-utils",
     "pcs",
@@ -37,6 +38,13 @@ const PACKAGES: &[&str] = &[
 /// The nodes' data directories are made by the lab, not by the package.
 const NO_MAIN_CLUSTER: &str = "mkdir -p \"$1/etc/postgresql-common/createcluster.d\"; \
      echo 'create_main_cluster = false' > \"$1/etc/postgresql-common/createcluster.d/lab.conf\"";
+/// Debian's unstable suite has neither updates nor an archive for security. It gets the next PostgreSQL as well.
+const UNSTABLE: &str = "sid";
+const NEXT_POSTGRESQL: &str =
+    "--chrooted-customize-hook=apt-get install --yes --no-install-recommends -t experimental postgresql-19";
+/// Its package conflicts with that of a full node.
+const REMOTE_DAEMON: &str = "--chrooted-customize-hook=cd /tmp && apt-get download pacemaker-remote && \
+     dpkg-deb --fsys-tarfile pacemaker-remote_*.deb | tar -xC / ./usr/sbin/pacemaker-remoted";
 const STAMP: &str = ".lab-image";
 const QUERY_LIMIT: Duration = Duration::from_secs(30);
 const REMOVE_LIMIT: Duration = Duration::from_secs(120);
@@ -59,17 +67,6 @@ pub(crate) fn ensure(suite: &str) -> Result<()> {
     fs::write(image.join(STAMP), stamp).doing(|| format!("stamp {}", image.display()))
 }
 
-/// The major version of PostgreSQL in the image.
-pub(crate) fn postgres_major(suite: &str) -> Result<u32> {
-    let programs = paths::image(suite).join("usr/lib/postgresql");
-    let versions = fs::read_dir(&programs).doing(|| format!("read {}", programs.display()))?;
-    versions
-        .flatten()
-        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-        .max()
-        .ok_or_else(|| Error::Unexpected(format!("no PostgreSQL in {}", programs.display())))
-}
-
 fn stamp(suite: &str) -> String {
     let mut hasher = DefaultHasher::new();
     (suite, PACKAGES, NO_MAIN_CLUSTER).hash(&mut hasher);
@@ -87,6 +84,9 @@ fn build(suite: &str, image: &Path) -> Result<()> {
         .args(["--mode=root", "--variant=minbase", "--aptopt=Acquire::Languages \"none\""])
         .args(proxy_options()?.iter().map(|option| format!("--aptopt={option}")))
         .args(["man", "doc", "locale"].map(|dir| format!("--dpkgopt=path-exclude=/usr/share/{dir}/*")))
+        .arg(format!("--dpkgopt=path-include=/usr/share/doc/{}*", package::NAME))
+        .arg(REMOTE_DAEMON)
+        .args((suite == UNSTABLE).then_some(NEXT_POSTGRESQL))
         .arg(format!("--include={}", PACKAGES.join(",")))
         .arg(format!("--essential-hook={NO_MAIN_CLUSTER}"))
         .arg(suite)
@@ -121,6 +121,10 @@ fn sources(suite: &str) -> Result<String> {
         .filter_map(|line| {
             let fields: Vec<_> = line.split(' ').collect();
             match fields[..] {
+                // Their release files expire within a week, which a mirror may lag.
+                ["Debian", uri, release, "main"] if suite == UNSTABLE => (release == own).then(|| {
+                    [suite, "experimental"].map(|it| format!("deb [check-valid-until=no] {uri} {it} main")).join("\n")
+                }),
                 ["Debian", uri, release, "main"] => Some(format!("deb {uri} {} main", release.replace(&own, suite))),
                 _ => None,
             }

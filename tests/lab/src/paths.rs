@@ -22,14 +22,9 @@ pub(crate) fn repository() -> PathBuf {
     member.ancestors().nth(2).unwrap_or(member).to_path_buf()
 }
 
-/// The whole path of a tree made by `make install`, if one was named.
-pub(crate) fn tree(named: Option<&Path>) -> Result<Option<PathBuf>> {
+/// The whole path of a file, if one was named.
+pub(crate) fn whole(named: Option<&Path>) -> Result<Option<PathBuf>> {
     named.map(|dir| dir.canonicalize().doing(|| format!("find {}", dir.display()))).transpose()
-}
-
-/// The agent in such a tree.
-pub(crate) fn binary_in(tree: &Path) -> PathBuf {
-    tree.join("usr/sbin/pgbaton")
 }
 
 pub(crate) fn lab() -> PathBuf {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::database::Database;
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::paths;
+use crate::postgresql::Postgresql;
 use crate::profile::{Layout, Profile};
 
 /// The nodes' network, from the block that is reserved for documentation (RFC 5737).
@@ -48,11 +49,11 @@ impl Node {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Plan {
     pub suite: String,
-    pub postgres_major: u32,
+    pub postgresql: Postgresql,
     pub nodes: Vec<Node>,
     pub example: String,
     pub agent: String,
-    /// A tree made by `make install DESTDIR=…`, copied into every node.
+    /// The agent's package, which every node installs.
     pub install: Option<PathBuf>,
     /// Whether the instances are made with data checksums.
     pub checksums: bool,
@@ -62,7 +63,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    pub(crate) fn new(names: &[String], example: &str, agent: &str, postgres_major: u32) -> Result<Self> {
+    pub(crate) fn new(names: &[String], example: &str, agent: &str, postgresql: Postgresql) -> Result<Self> {
         refuse_bad_names(names)?;
         let mut nodes: Vec<Node> = names
             .iter()
@@ -74,7 +75,7 @@ impl Plan {
         }
         Ok(Self {
             suite: suite()?,
-            postgres_major,
+            postgresql,
             nodes,
             example: example.to_owned(),
             agent: agent.to_owned(),
@@ -116,7 +117,7 @@ impl Plan {
 
     /// Where Debian has the configuration.
     pub(crate) fn configuration(&self) -> PathBuf {
-        PathBuf::from(format!("/etc/postgresql/{}/main", self.postgres_major))
+        PathBuf::from(format!("/etc/postgresql/{}/main", self.postgresql.major))
     }
 
     /// What the agent's parameter `pgdata` is.
@@ -129,12 +130,12 @@ impl Plan {
 
     /// The directory that the data directory lies in, as the nodes see it: a volume of its own.
     pub(crate) fn volume(&self) -> PathBuf {
-        PathBuf::from(format!("/var/lib/postgresql/{}", self.postgres_major))
+        PathBuf::from(format!("/var/lib/postgresql/{}", self.postgresql.major))
     }
 
     /// PostgreSQL's programs, as the nodes see them.
     pub(crate) fn bindir(&self) -> PathBuf {
-        PathBuf::from(format!("/usr/lib/postgresql/{}/bin", self.postgres_major))
+        self.postgresql.bindir()
     }
 
     /// The nodes that form the cluster, the witness left out.
@@ -209,7 +210,7 @@ impl Plan {
         self.is_of_the_shell_agent()
     }
 
-    fn is_of_the_shell_agent(&self) -> bool {
+    pub(crate) fn is_of_the_shell_agent(&self) -> bool {
         self.agent.ends_with(":pgsql")
     }
 
@@ -275,7 +276,7 @@ mod tests {
         let profile = Profile::default();
         Plan {
             suite: String::new(),
-            postgres_major: 15,
+            postgresql: Postgresql::default(),
             nodes,
             example,
             agent,

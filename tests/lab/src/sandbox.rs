@@ -1,4 +1,4 @@
-//! One command as root on top of the root image, in namespaces that are thrown away afterwards. The repository is there
+//! One command as root on top of the root in namespaces that are thrown away afterwards. The repository is there
 //! at its own path, read-only. This is what the agent's tests against a real PostgreSQL run in.
 
 use std::os::unix::process::ExitStatusExt;
@@ -16,7 +16,8 @@ use crate::cluster::build::refuse_ordinary_users;
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::node::init::make_run_directories;
 use crate::node::{mounts, syslog};
-use crate::{image, paths, plan, run};
+use crate::postgresql::Postgresql;
+use crate::{paths, plan, run};
 
 /// Where the private layer lies while the sandbox is being built; every Linux has the directory.
 const STAGE: &str = "/run";
@@ -25,7 +26,7 @@ const HOST_NAME: &str = "sandbox";
 /// The outer process: new namespaces, PID 1, and its exit code.
 pub(crate) fn sandbox(command: &[String]) -> Result<ExitCode> {
     refuse_ordinary_users()?;
-    image::ensure(&plan::suite()?)?;
+    Postgresql::ensure(&plan::suite()?, None)?;
     let apart =
         CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWUTS | CloneFlags::CLONE_NEWIPC;
     unshare(apart).doing(|| "make the sandbox's namespaces".to_owned())?;
@@ -43,7 +44,9 @@ pub(crate) fn init(command: &[String]) -> Result<ExitCode> {
     // A test runner that is killed takes its sandbox along.
     set_pdeathsig(Signal::SIGKILL).doing(|| "tie the sandbox to its caller".to_owned())?;
     let directory = std::env::current_dir().doing(|| "find the current directory".to_owned())?;
-    build_root(Path::new(program))?;
+    let suite = plan::suite()?;
+    let postgresql = Postgresql::ensure(&suite, None)?;
+    build_root(&postgresql.layers(&suite), Path::new(program))?;
     sethostname(HOST_NAME).doing(|| format!("set host name '{HOST_NAME}'"))?;
     syslog::listen(Path::new("/var/log/syslog"))?;
     make_run_directories()?;
@@ -54,6 +57,7 @@ pub(crate) fn init(command: &[String]) -> Result<ExitCode> {
         .env("HOME", "/root")
         .env("LANG", "C.UTF-8")
         .env("TMPDIR", "/tmp")
+        .env("PGBATON_TEST_BINDIR", postgresql.bindir())
         .current_dir(if directory.exists() { &directory } else { Path::new("/") })
         .spawn()
         .doing(|| format!("run `{program}` in the sandbox"))?;
@@ -61,12 +65,11 @@ pub(crate) fn init(command: &[String]) -> Result<ExitCode> {
     wait_and_reap(Pid::from_raw(pid))
 }
 
-fn build_root(program: &Path) -> Result<()> {
-    let image = paths::image(&plan::suite()?);
+fn build_root(layers: &[PathBuf], program: &Path) -> Result<()> {
     mounts::make_private()?;
     let stage = Path::new(STAGE);
     mounts::tmpfs(stage, "mode=755")?;
-    mounts::overlay(&image, stage)?;
+    mounts::overlay(layers, stage)?;
     let root = stage.join("root");
     mounts::system(&root)?;
     for dir in visible(program) {

@@ -3,6 +3,7 @@
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
 use crate::cluster::{Cluster, about};
+use crate::policy::change::pending::UPGRADE;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
 use crate::types::{About, Timeline};
@@ -21,10 +22,11 @@ impl<'a> Bulletin<'a> {
         Self { cluster: &context.node.cluster, notes: &context.notes, deadline: context.node.deadline }
     }
 
-    /// Whether this version of the agent has published it, with this timeline.
-    pub(crate) fn is_up_to_date(notes: &Notes, timeline: Option<Timeline>) -> bool {
+    /// Whether this version of the agent has published it, with these facts.
+    pub(crate) fn is_up_to_date(notes: &Notes, timeline: Option<Timeline>, is_upgraded: bool) -> bool {
         let about = about::parse(&notes.about).unwrap_or_default();
-        notes.about_published && about.timeline == timeline && about.agent == AGENT
+        let tells_upgrade = about.pending.iter().any(|it| it.name == UPGRADE);
+        notes.about_published && about.timeline == timeline && about.agent == AGENT && tells_upgrade == is_upgraded
     }
 
     /// What is published, or is about to be.

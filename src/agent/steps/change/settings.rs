@@ -8,7 +8,7 @@ use crate::instance::process::processes;
 use crate::instance::server::{connect, loaded};
 use crate::instance::{Instance, Session};
 use crate::parameters::Parameters;
-use crate::policy::change::pending::described;
+use crate::policy::change::pending::{described, with_upgrade};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
 use crate::types::{About, SharedSettings, Timeline};
@@ -41,7 +41,9 @@ impl<'a> Configuration<'a> {
         let loaded_at = session.map_or("", Session::loaded_at);
         let is_described = notes.settings_loaded_at.as_deref() == Some(loaded_at);
         let timeline = notes.published_timeline.or(notes.followed_timeline).map(Timeline);
-        if is_described && Bulletin::is_up_to_date(&notes, timeline) {
+        let is_upgraded =
+            session.and_then(Session::backend).is_some_and(|pid| processes::is_upgraded(self.instance, pid));
+        if is_described && Bulletin::is_up_to_date(&notes, timeline, is_upgraded) {
             return;
         }
         // A repair may have stopped the server, and handed its directory to a worker.
@@ -55,7 +57,7 @@ impl<'a> Configuration<'a> {
             self.notes
                 .change(|notes| notes.settings_loaded_at = (!deadline.has_passed()).then(|| loaded_at.to_owned()));
         }
-        self.about.note(About { timeline, ..about });
+        self.about.note(About { timeline, ..with_upgrade(about, is_upgraded) });
         self.about.publish();
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::keeper::{Connection, Keeper, Surroundings, warn_once};
-use super::{knowledge, orders};
+use super::{failover, knowledge, orders};
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, SlotNotes, time_since};
 use crate::cluster::Cluster;
@@ -12,6 +12,7 @@ use crate::cluster::hold;
 use crate::instance::server::slots;
 use crate::instance::{Instance, Session, SqlError};
 use crate::ocf::Request;
+use crate::policy::slots::failover::{FIRST_VERSION, awaited, of_the_administrator};
 use crate::policy::slots::hold::{hold, is_away, may_release_rows};
 use crate::policy::slots::plan::{Step, is_used, plan};
 use crate::policy::slots::primary_slot;
@@ -77,7 +78,9 @@ impl<'a> Slots<'a> {
             facts,
             notes: std::mem::take(notes),
         };
-        let result = keep(&mut keeper, role, used);
+        let for_subscribers = self.request.parameters.failover_slots().unwrap_or(keeper.facts.names_are_kept);
+        let result =
+            serve_subscribers(&mut keeper, role, used && for_subscribers).and_then(|()| keep(&mut keeper, role, used));
         *notes = keeper.notes;
         result.map_err(Failure::of)
     }
@@ -101,6 +104,25 @@ impl<'a> Slots<'a> {
             Err(error) => log::warn!("cannot withdraw what this node published about slots: {error}"),
         }
     }
+}
+
+/// Keeps `synchronized_standby_slots` in step with the slots, or gives it back.
+fn serve_subscribers(keeper: &mut Keeper<'_>, role: Role, is_wanted: bool) -> Result<(), SqlError> {
+    if keeper.facts.version < FIRST_VERSION || !(is_wanted || keeper.facts.names_are_kept) {
+        return Ok(());
+    }
+    let volume = knowledge::check_volume(keeper.instance, &mut keeper.notes);
+    let rest = of_the_administrator(&keeper.facts.named);
+    let list = if is_wanted { awaited(&View { volume, ..view(keeper, role) }) } else { rest.clone() };
+    if is_wanted && list == rest && list != keeper.facts.named {
+        log::warn!(
+            "the volume of pg_wal is nearly full, so logical subscribers no longer wait for a standby; free space"
+        );
+    }
+    failover::keep_list(keeper, &list, is_wanted)?;
+    // The agent's own list keeps no slot from being given up.
+    keeper.facts.named.clear();
+    if is_wanted && keeper.facts.streaming { failover::replace_originals(keeper) } else { Ok(()) }
 }
 
 fn keep(keeper: &mut Keeper<'_>, role: Role, used: bool) -> Result<(), SqlError> {

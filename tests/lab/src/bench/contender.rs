@@ -1,23 +1,14 @@
 //! The three agents, an earlier version of this one, and how each is brought into the same cluster.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::ValueEnum;
 use serde::Serialize;
 
 use crate::cluster::build::Wish;
-use crate::error::{Doing, Result, unexpected};
-use crate::node::disk::copy_tree;
 use crate::profile::Profile;
-use crate::{image, paths, plan};
 
 const NODES: [&str; 3] = ["srv1", "srv2", "srv3"];
-const SHELL_FUNCTIONS: &str = "usr/lib/ocf/lib/heartbeat/ocf-shellfuncs";
-/// How Debian 12's functions set a promotion score, and what its crm_attribute understands also for -INFINITY.
-const BROKEN_CALL: &str = "${HA_SBIN_DIR}/crm_attribute -p $@";
-const REPAIRED_CALL: &str = "if [ \"$1\" = -v ]; then ${HA_SBIN_DIR}/crm_attribute \
-     \"--promotion=${OCF_RESOURCE_INSTANCE}\" \"--update=$2\"; else ${HA_SBIN_DIR}/crm_attribute -p $@; fi";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
@@ -132,44 +123,17 @@ impl Contender {
         }
     }
 
-    /// Its cluster, on nodes that also have that tree of pgbaton.
-    pub(crate) fn wish_beside(self, pgbaton: Option<&Path>) -> Result<Wish> {
-        let (wish, both) = (self.wish(None)?, paths::lab().join("both-agents-install"));
-        let _ = fs::remove_dir_all(&both);
-        wish.install.as_deref().into_iter().chain(pgbaton).try_for_each(|tree| copy_tree(tree, &both))?;
-        Ok(Wish { install: Some(both), ..wish })
-    }
-
-    pub(crate) fn wish(self, install: Option<&Path>) -> Result<Wish> {
-        let install = match self {
-            Self::Pgbaton | Self::Synchronous | Self::Earlier => install.map(Path::to_path_buf),
-            Self::Paf => None,
-            Self::Shell => Some(repaired_shell_functions()?),
-        };
-        Ok(Wish {
+    /// Its cluster, on nodes that have that package of pgbaton.
+    pub(crate) fn wish(self, install: Option<&Path>) -> Wish {
+        Wish {
             nodes: NODES.map(str::to_owned).to_vec(),
             example: self.example().to_owned(),
             agent: self.agent().to_owned(),
-            install,
+            install: install.map(Path::to_path_buf),
             checksums: true,
             clocks: false,
             profile: Profile::default(),
-        })
+            version: None,
+        }
     }
-}
-
-/// A tree with the functions repaired, for the nodes of the shell agent.
-fn repaired_shell_functions() -> Result<PathBuf> {
-    let suite = plan::suite()?;
-    image::ensure(&suite)?;
-    let original = paths::image(&suite).join(SHELL_FUNCTIONS);
-    let text = fs::read_to_string(&original).doing(|| format!("read {}", original.display()))?;
-    let tree = paths::lab().join("shell-agent-install");
-    let repaired = tree.join(SHELL_FUNCTIONS);
-    let Some(directory) = repaired.parent() else {
-        return unexpected(format!("{} has no parent", repaired.display()));
-    };
-    fs::create_dir_all(directory).doing(|| format!("make {}", directory.display()))?;
-    fs::write(&repaired, text.replace(BROKEN_CALL, REPAIRED_CALL)).doing(|| format!("write {}", repaired.display()))?;
-    Ok(tree)
 }

@@ -38,11 +38,11 @@ pub(crate) struct BenchArgs {
     /// Which measures, parted by commas
     #[arg(long, value_delimiter = ',', value_enum)]
     only: Vec<Measure>,
-    /// A tree made by `make install DESTDIR=DIR`, copied into every node
-    #[arg(long, value_name = "DIR")]
+    /// The agent's package, which every node installs
+    #[arg(long, value_name = "DEB")]
     install: Option<PathBuf>,
-    /// Such a tree of an earlier version, which is measured as well
-    #[arg(long, value_name = "DIR")]
+    /// The package of an earlier version, which is measured as well
+    #[arg(long, value_name = "DEB")]
     earlier: Option<PathBuf>,
     /// Measure this agent with sync=on as well
     #[arg(long, conflicts_with = "earlier")]
@@ -87,10 +87,10 @@ impl Measure {
 /// Measures, prints the table, writes the JSON file after every step: a run that is broken off is not lost.
 pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
     let measures = or_all(&args.only, &Measure::ALL);
-    let (install, earlier) = (paths::tree(args.install.as_deref())?, paths::tree(args.earlier.as_deref())?);
+    let (install, earlier) = (paths::whole(args.install.as_deref())?, paths::whole(args.earlier.as_deref())?);
     let mut table = Table::new(install.as_deref());
     for contender in or_all(&args.agents, &Contender::ALL) {
-        let mut stage = Stage::new(contender, install.as_deref())?;
+        let mut stage = Stage::new(contender, install.as_deref());
         let mut versions = vec![(contender, install.as_deref())];
         if contender == Contender::Pgbaton && earlier.is_some() {
             versions.push((Contender::Earlier, earlier.as_deref()));
@@ -130,8 +130,8 @@ fn measure_in_turn(
         twice(stage, measure, ", to warm up", &mut Findings::default(), cost::measure);
     }
     for round in 0..rounds {
-        for (version, tree) in versions.iter() {
-            stage.change_to(*version, *tree)?;
+        for (version, deb) in versions.iter() {
+            stage.change_to(*version, *deb)?;
             measure_one(stage, measure, (round, rounds), table.findings(*version));
         }
         versions.reverse();

@@ -15,8 +15,8 @@ use super::outage::Outcome;
 use super::series::Series;
 use crate::cluster::node_shell::check_on;
 use crate::error::{Doing, Result};
-use crate::paths;
 use crate::plan::Plan;
+use crate::{package, paths};
 
 const FILE: &str = "bench.json";
 const PACKAGES: [&str; 5] = ["corosync", "pacemaker", "postgresql", "resource-agents", "resource-agents-paf"];
@@ -85,7 +85,7 @@ const ROWS: &[Row] = &[
 
 impl Table {
     pub(super) fn new(install: Option<&Path>) -> Self {
-        let binary = install.map(paths::binary_in);
+        let binary = install.and_then(|deb| package::binary(deb).ok());
         let binary_bytes = binary.and_then(|path| fs::metadata(path).ok()).map(|file| file.len());
         Self { agents: BTreeMap::new(), versions: Vec::new(), binary_bytes }
     }

@@ -7,10 +7,11 @@ use super::contender::Contender;
 use super::cost;
 use crate::cluster::build::{self, Wish};
 use crate::cluster::claim::{self, Claim};
-use crate::cluster::node_shell::{check_on, replace_on, run_on, sql_on};
+use crate::cluster::node_shell::{check_on, run_on, sql_on};
 use crate::cluster::state::State;
 use crate::error::Result;
 use crate::harness::{Lab, full_strength};
+use crate::package;
 use crate::profile::{Profile, QUICK_RETRY, SyncMode};
 use crate::wait::{self, Seen};
 
@@ -19,7 +20,6 @@ const FIRST_LIMIT: Duration = Duration::from_secs(90);
 /// How long a used cluster may take to recover before it is built anew.
 const PATIENCE: Duration = Duration::from_secs(25);
 const COMMAND_LIMIT: Duration = Duration::from_secs(20);
-const BINARY: &str = "/usr/sbin/pgbaton";
 const LOCK_OF_SHELL_AGENT: &str = "/var/lib/postgresql/agent/PGSQL.lock";
 
 #[derive(Debug)]
@@ -32,8 +32,8 @@ pub(super) struct Stage {
 }
 
 impl Stage {
-    pub(super) fn new(contender: Contender, install: Option<&Path>) -> Result<Self> {
-        Ok(Self { contender, switches_sync: false, wish: contender.wish(install)?, lab: None })
+    pub(super) fn new(contender: Contender, install: Option<&Path>) -> Self {
+        Self { contender, switches_sync: false, wish: contender.wish(install), lab: None }
     }
 
     /// The lab at full strength: the one that is up when it recovers in time, else a new one.
@@ -58,22 +58,15 @@ impl Stage {
     }
 
     /// Goes on with another version of this agent, in the cluster that is up.
-    pub(super) fn change_to(&mut self, version: Contender, tree: Option<&Path>) -> Result<()> {
+    pub(super) fn change_to(&mut self, version: Contender, deb: Option<&Path>) -> Result<()> {
         if self.switches_sync {
             self.contender = version;
             return Ok(());
         }
-        let Some(tree) = tree.filter(|_| version != self.contender) else { return Ok(()) };
+        let Some(deb) = deb.filter(|_| version != self.contender) else { return Ok(()) };
         let lab = self.lab()?;
-        let mut files = [BINARY.to_owned(), version.program()];
-        // A program understands the entry of an earlier version, and not that of a later one.
-        if version == Contender::Earlier {
-            files.reverse();
-        }
-        for node in lab.nodes() {
-            files.iter().try_for_each(|file| replace_on(&node, &tree.join(file.trim_start_matches('/')), file))?;
-        }
-        (self.contender, self.wish.install) = (version, Some(tree.to_owned()));
+        lab.nodes().iter().try_for_each(|node| package::install(node, deb))?;
+        (self.contender, self.wish.install) = (version, Some(deb.to_owned()));
         Ok(())
     }
 

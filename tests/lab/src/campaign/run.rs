@@ -20,7 +20,7 @@ use crate::cluster::build::Wish;
 use crate::error::{Doing, Result, unexpected};
 use crate::harness::{Lab, full_strength};
 use crate::profile::{Commits, Nodes, Profile, SyncMethod, SyncMode, SyncStandbys};
-use crate::{paths, run};
+use crate::{package, paths, run};
 
 const FAULTS: usize = 20;
 /// Rounds in a row that could not be played, or made no fault: then something else is wrong.
@@ -77,8 +77,8 @@ pub(crate) struct CampaignArgs {
     /// What rounds do without, parted by commas
     #[arg(long, value_enum, value_delimiter = ',')]
     without: Vec<Extra>,
-    /// A tree made by `make install DESTDIR=DIR`, copied into every node
-    #[arg(long, value_name = "DIR")]
+    /// The agent's package, which every node installs
+    #[arg(long, value_name = "DEB")]
     install: Option<PathBuf>,
     /// Where the results go (target/lab/campaign/AGENT-SEED unless given)
     #[arg(long, value_name = "DIR")]
@@ -187,7 +187,7 @@ fn empty(args: &CampaignArgs, seed: u64, wish: &Wish) -> Result<Campaign> {
 
 fn this_run(install: Option<&Path>) -> Result<Run> {
     let began = run::check(Command::new("date").args(["--utc", "+%F %R"]), TOOL_LIMIT)?;
-    let sum = |tree| run::check(Command::new("sha256sum").arg(paths::binary_in(tree)), TOOL_LIMIT);
+    let sum = |deb| run::check(Command::new("sha256sum").arg(package::binary(deb)?), TOOL_LIMIT);
     let sum = install.map(sum).transpose()?.unwrap_or_default();
     Ok(Run { began: began.trim().to_owned(), build: sum.chars().take(BUILD_DIGITS).collect() })
 }
@@ -243,8 +243,8 @@ fn draw_seed() -> Result<u64> {
 }
 
 fn wish(args: &CampaignArgs, profile: Profile) -> Result<Wish> {
-    let install = paths::tree(args.install.as_deref())?;
-    let mut wish = args.agent.contender().wish(install.as_deref())?;
+    let install = paths::whole(args.install.as_deref())?;
+    let mut wish = args.agent.contender().wish(install.as_deref());
     wish.nodes = (1..=profile.nodes.count()).map(|number| format!("srv{number}")).collect();
     if profile.nodes == Nodes::Two {
         TWO_NODES.clone_into(&mut wish.example);

@@ -16,9 +16,10 @@ use super::{claim, instances, state::State};
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::node::{clock, disk, mounts};
 use crate::plan::{Plan, VIP};
+use crate::postgresql::Postgresql;
 use crate::profile::Profile;
 use crate::wait::{self, Seen};
-use crate::{cgroup, image, paths, plan, run, switch};
+use crate::{cgroup, package, paths, plan, run, switch};
 
 const SWITCH_LIMIT: Duration = Duration::from_secs(10);
 const ONLINE_LIMIT: Duration = Duration::from_secs(90);
@@ -43,15 +44,21 @@ pub(crate) struct Wish {
     /// Whether each node has a clock of its own that can be set.
     pub clocks: bool,
     pub profile: Profile,
+    /// The version of PostgreSQL, if it has to be a certain one.
+    pub version: Option<&'static str>,
+}
+
+impl Wish {
+    pub(crate) fn postgresql(&self) -> Result<Postgresql> {
+        Postgresql::ensure(&plan::suite()?, self.version)
+    }
 }
 
 /// Builds a lab from nothing, up to the moment when the example has been run. What was there before is removed.
 pub(crate) fn up(wish: &Wish) -> Result<Plan> {
     refuse_ordinary_users()?;
     down()?;
-    let suite = plan::suite()?;
-    image::ensure(&suite)?;
-    let mut plan = Plan::new(&wish.nodes, &wish.example, &wish.agent, image::postgres_major(&suite)?)?;
+    let mut plan = Plan::new(&wish.nodes, &wish.example, &wish.agent, wish.postgresql()?)?;
     plan.install = wish.install.clone();
     plan.checksums = wish.checksums;
     plan.clocks = wish.clocks;
@@ -60,6 +67,9 @@ pub(crate) fn up(wish: &Wish) -> Result<Plan> {
     start_switch()?;
     boot_all(&plan)?;
     instances::make(&plan)?;
+    if let Some(deb) = &plan.install {
+        plan.cluster_nodes().try_for_each(|node| package::install(&node.name, deb))?;
+    }
     wait_until_all_online(&plan)?;
     if let Some(node) = plan.profile.excluded(&wish.nodes) {
         claim::exclude(node)?;
@@ -71,13 +81,11 @@ pub(crate) fn up(wish: &Wish) -> Result<Plan> {
     Ok(plan)
 }
 
-/// Boots nodes that have the packages and the agent, but no database, no cluster and no service that runs.
+/// Boots nodes that have Debian's packages, but no agent, no database, no cluster and no service that runs.
 pub(crate) fn up_bare(wish: &Wish) -> Result<()> {
     refuse_ordinary_users()?;
     down()?;
-    let suite = plan::suite()?;
-    image::ensure(&suite)?;
-    let mut plan = Plan::new(&wish.nodes, BARE, &wish.agent, image::postgres_major(&suite)?)?;
+    let mut plan = Plan::new(&wish.nodes, BARE, &wish.agent, wish.postgresql()?)?;
     plan.install = wish.install.clone();
     prepare_run_directory(&plan)?;
     prepare_archive(&plan)?;

@@ -127,7 +127,7 @@ fn first_statements(plan: &Plan) -> String {
 
 /// initdb makes checksums by itself from version 18 on, and knows the option against them only since then.
 fn checksums_option(plan: &Plan) -> &'static str {
-    match (plan.checksums && plan.profile.guard == Guard::Checksums, plan.postgres_major) {
+    match (plan.checksums && plan.profile.guard == Guard::Checksums, plan.postgresql.major) {
         (true, _) => "--data-checksums",
         (false, 18..) => "--no-data-checksums",
         (false, _) => "",

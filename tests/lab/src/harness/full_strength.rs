@@ -2,7 +2,6 @@
 //! there is one, all others streaming standbys that could be promoted, no failure and no constraint left from before.
 
 use std::fs;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::lab::{Lab, SCENARIOS_FILES, brief, is_reachable};
@@ -14,7 +13,7 @@ use crate::cluster::{claim, instances};
 use crate::error::{Error, Result};
 use crate::profile::Cascade;
 use crate::wait::{self, Seen};
-use crate::{paths, switch};
+use crate::{package, paths, switch};
 
 const FIRST_LIMIT: Duration = Duration::from_secs(90);
 const MEND_LIMIT: Duration = Duration::from_secs(90);
@@ -37,11 +36,12 @@ pub(crate) fn reach(wish: &Wish) -> Result<Lab> {
 
 /// Whether this lab is the wanted one, with the agent as it was built last.
 fn is_as_wished(lab: &Lab, wish: &Wish) -> bool {
-    let binary = |tree: &Path| fs::read(tree.join("usr/sbin/pgbaton")).ok();
-    let wanted = wish.install.as_deref().map(binary);
-    let is_installed = |node: &String| wanted.as_ref().is_none_or(|wanted| *wanted == binary(&paths::upper(node)));
+    let wanted = wish.install.as_deref().map(|deb| fs::read(package::binary(deb).ok()?).ok());
+    let installed = |node: &str| fs::read(paths::upper(node).join(package::BINARY)).ok();
+    let is_installed = |node: &String| wanted.as_ref().is_none_or(|wanted| *wanted == installed(node));
     lab.plan.example == wish.example
         && lab.plan.agent == wish.agent
+        && wish.postgresql().is_ok_and(|wanted| lab.plan.postgresql == wanted)
         && lab.plan.checksums == wish.checksums
         && lab.plan.clocks == wish.clocks
         && lab.plan.profile == wish.profile

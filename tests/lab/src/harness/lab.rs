@@ -34,7 +34,7 @@ pub(crate) const CLONE: &str = "pgsql-clone";
 #[derive(Debug, Clone)]
 pub(crate) struct Lab {
     pub plan: Plan,
-    /// An installation tree of the version under test, where the nodes were set up with an earlier one.
+    /// The package of the version under test, where the nodes were set up with an earlier one.
     pub upgrade: Option<PathBuf>,
     notes: Arc<Mutex<Notes>>,
 }

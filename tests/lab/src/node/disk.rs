@@ -10,6 +10,7 @@ use super::mounts;
 use crate::cluster::database::Database;
 use crate::error::{Doing, Result, unexpected};
 use crate::plan::{Duty, NETWORK_CIDR, Node, Plan, VIP};
+use crate::postgresql::Postgresql;
 use crate::profile::{MONITOR_ROLE, PASSWORD_IN_FILE, Role};
 use crate::{paths, run};
 
@@ -20,6 +21,11 @@ pub(crate) const NODE_CONF: &str = "/etc/postgresql/node.conf";
 pub(crate) const NEIGHBOUR_CONF: &str = "/etc/postgresql/neighbour.conf";
 const HBA: &str = "/etc/postgresql/pg_hba.conf";
 const NEIGHBOUR_HBA: &str = "/etc/postgresql/neighbour_hba.conf";
+const SHELL_FUNCTIONS: &str = "usr/lib/ocf/lib/heartbeat/ocf-shellfuncs";
+/// How Debian 12's functions set a promotion score, and what its crm_attribute understands also for -INFINITY.
+const BROKEN_CALL: &str = "${HA_SBIN_DIR}/crm_attribute -p $@";
+const REPAIRED_CALL: &str = "if [ \"$1\" = -v ]; then ${HA_SBIN_DIR}/crm_attribute \
+     \"--promotion=${OCF_RESOURCE_INSTANCE}\" \"--update=$2\"; else ${HA_SBIN_DIR}/crm_attribute -p $@; fi";
 const CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
 
 /// Fills the upper layer of a node, and makes its empty data directory.
@@ -43,24 +49,20 @@ pub(crate) fn prepare(plan: &Plan, node: &Node, authkey: &[u8]) -> Result<()> {
     }
     name_psql(plan, &upper)?;
     install_fence_agent(&upper)?;
-    if let Some(tree) = &plan.install {
-        copy_tree(tree, &upper)?;
+    if plan.is_of_the_shell_agent() {
+        repair_shell_functions(plan, &upper)?;
     }
     empty_data_directory(plan, node)
 }
 
-/// Only what a fresh machine has: names, an empty volume, the installed agent, the examples, and stand-ins for what a node lacks.
+/// Only what a fresh machine has: names, an empty volume, and stand-ins for what a node lacks.
 pub(crate) fn prepare_bare(plan: &Plan, node: &Node) -> Result<()> {
     let upper = paths::upper(&node.name);
     write_names(plan, node)?;
     install_fence_agent(&upper)?;
-    if let Some(tree) = &plan.install {
-        copy_tree(tree, &upper)?;
-    }
-    for (from, to) in [("pcs-examples", "root/pgbaton/pcs-examples"), ("tests/lab/stand-ins", "root/stand-ins")] {
-        mounts::make_dir(&upper.join(to))?;
-        copy_tree(&paths::repository().join(from), &upper.join(to))?;
-    }
+    name_psql(plan, &upper)?;
+    mounts::make_dir(&upper.join("root/stand-ins"))?;
+    copy_tree(&paths::repository().join("tests/lab/stand-ins"), &upper.join("root/stand-ins"))?;
     // pcs calls systemctl by its path.
     for program in ["apt-get", "systemctl"] {
         let name = upper.join("usr/bin").join(program);
@@ -71,6 +73,12 @@ pub(crate) fn prepare_bare(plan: &Plan, node: &Node) -> Result<()> {
     mounts::make_dir(&volume)?;
     chown(&volume, Some(user_id(&image, "postgres")?), Some(group_id(&image, "postgres")?))
         .doing(|| format!("give {} its owner", volume.display()))
+}
+
+fn repair_shell_functions(plan: &Plan, upper: &Path) -> Result<()> {
+    let original = paths::image(&plan.suite).join(SHELL_FUNCTIONS);
+    let text = fs::read_to_string(&original).doing(|| format!("read {}", original.display()))?;
+    write(&upper.join(SHELL_FUNCTIONS), text.replace(BROKEN_CALL, REPAIRED_CALL))
 }
 
 fn write_names(plan: &Plan, node: &Node) -> Result<()> {
@@ -94,11 +102,13 @@ fn write_password(plan: &Plan, upper: &Path) -> Result<()> {
     give(&home).and_then(|()| give(&file))
 }
 
-/// Debian's own is a script that looks for the right version first, and takes five times as long.
+/// Debian's own is a script that looks for the right version first, and takes five times as long. This is the
+/// image's program: the one in a layer looks for the socket elsewhere.
 fn name_psql(plan: &Plan, upper: &Path) -> Result<()> {
     let name = upper.join("usr/local/bin/psql");
     make_parent(&name)?;
-    symlink(plan.bindir().join("psql"), &name).doing(|| format!("make {}", name.display()))
+    symlink(Postgresql::of_image(&plan.suite)?.bindir().join("psql"), &name)
+        .doing(|| format!("make {}", name.display()))
 }
 
 fn install_fence_agent(upper: &Path) -> Result<()> {
@@ -109,7 +119,7 @@ fn install_fence_agent(upper: &Path) -> Result<()> {
 }
 
 /// The user's files over the node's: directories that exist keep their owner and mode.
-pub(crate) fn copy_tree(from: &Path, to: &Path) -> Result<()> {
+fn copy_tree(from: &Path, to: &Path) -> Result<()> {
     let mut copy = Command::new("cp");
     copy.args(["--recursive", "--no-dereference", "--preserve=mode,links"]).arg(from.join(".")).arg(to);
     run::check(&mut copy, COPY_LIMIT).map(drop)

@@ -66,7 +66,7 @@ fn start(command: &mut Command) -> Result<()> {
 fn build_root(plan: &Plan, node: &Node) -> Result<()> {
     mounts::make_private()?;
     let dir = paths::node(&node.name);
-    mounts::overlay(&paths::image(&plan.suite), &dir)?;
+    mounts::overlay(&plan.postgresql.layers(&plan.suite), &dir)?;
     let root = dir.join("root");
     mounts::system(&root)?;
     mounts::bind(&paths::power_socket(), &root.join(paths::SWITCH_IN_NODE.trim_start_matches('/')))?;

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
@@ -18,20 +18,17 @@ pub(crate) fn make_private() -> Result<()> {
     mount(NONE, "/", NONE, MsFlags::MS_REC | MsFlags::MS_PRIVATE, NONE).doing(|| "make the mounts private".to_owned())
 }
 
-/// Lays `dir/upper` over the image, at `dir/root`.
-pub(crate) fn overlay(image: &Path, dir: &Path) -> Result<()> {
+/// Lays `dir/upper` over these layers, at `dir/root`.
+pub(crate) fn overlay(layers: &[PathBuf], dir: &Path) -> Result<()> {
+    let lower = layers.iter().map(|layer| layer.to_string_lossy()).collect::<Vec<_>>().join(":");
     for part in ["upper", "work", "root"] {
         make_dir(&dir.join(part))?;
     }
-    let options = format!(
-        "lowerdir={},upperdir={},workdir={}",
-        image.display(),
-        dir.join("upper").display(),
-        dir.join("work").display()
-    );
+    let options =
+        format!("lowerdir={lower},upperdir={},workdir={}", dir.join("upper").display(), dir.join("work").display());
     let root = dir.join("root");
     mount(Some("overlay"), &root, Some("overlay"), MsFlags::empty(), Some(options.as_str()))
-        .doing(|| format!("mount an overlay over {} (does this kernel have overlayfs?)", image.display()))
+        .doing(|| format!("mount an overlay over {lower} (does this kernel have overlayfs?)"))
 }
 
 /// The file systems that every Linux has, private to this root.

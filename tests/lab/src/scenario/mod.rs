@@ -1,4 +1,4 @@
-//! The scenarios, a file for each subject, and the runner that gives each of them a cluster at full strength.
+//! The scenarios, a file for each subject, and their list.
 
 mod address_after_a_plan_given_up;
 mod agent_killed;
@@ -25,11 +25,13 @@ mod primarys_node_cut_from_the_network;
 mod primarys_node_frozen;
 mod process_that_hangs;
 mod readme_from_bare_machines;
+mod remote_node;
 mod return_by_rewind;
 mod return_of_a_short_primary;
 mod rewind_impossible;
 mod rewind_interrupted_by_power_loss;
 mod rewind_of_a_large_instance;
+mod runner;
 mod sigkill_of_a_standbys_processes;
 mod sigkill_of_the_attribute_daemon;
 mod sigkill_of_the_controller;
@@ -48,19 +50,16 @@ mod two_nodes_with_a_quorum_device;
 mod two_of_three_nodes_lost;
 mod two_primaries_without_fencing;
 mod upgrade_and_downgrade;
+mod versions;
 mod wal_is_gone;
 mod wal_volume_full;
 mod wrong_application_name;
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
-use std::process::ExitCode;
-use std::time::{Duration, Instant};
-
 use crate::bench::contender::Contender;
-use crate::cluster::build::{self, Wish};
-use crate::error::{Error, Result, unexpected};
-use crate::harness::{Lab, evidence, full_strength};
+use crate::error::Result;
+use crate::harness::Lab;
+
+pub(crate) use runner::{list, run};
 
 /// What a scenario comes to: nothing to say, or what went otherwise than told.
 pub(crate) type Verdict = Result<()>;
@@ -87,8 +86,19 @@ pub(crate) struct Scenario {
     upgrades: bool,
     /// The other agent that its cluster begins with.
     converts: Option<Contender>,
+    /// The version of PostgreSQL that it begins with.
+    version: Version,
+    /// Whether it changes its cluster beyond mending.
+    spoils: bool,
     /// Whether `--short` leaves it out: it repeats at length what a shorter one, or a test of the agent itself, shows.
     long: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Version {
+    Exactly(&'static str),
+    /// The lab's, unless that is older than this major version.
+    AtLeast(&'static str),
 }
 
 const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
@@ -103,12 +113,18 @@ const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
         bare: false,
         upgrades: false,
         converts: None,
+        version: Version::AtLeast("13"),
+        spoils: false,
         long: false,
     }
 }
 
 const fn long_scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
     Scenario { long: true, ..scenario(name, tell) }
+}
+
+const fn spoiling(name: &'static str, tell: fn(&Lab) -> Verdict, version: Version) -> Scenario {
+    Scenario { version, fresh: true, spoils: true, ..long_scenario(name, tell) }
 }
 
 /// All of them, in the order in which they run. Those that need a cluster of their own come last.
@@ -308,6 +324,7 @@ pub(crate) const ALL: &[Scenario] = &[
     long_scenario("sync_cancelled_wait", sync::primary_lost::cancelled_wait),
     long_scenario("sync_switchover_ten_times", sync::operating::switchover_ten_times),
     long_scenario("sync_costs_what_postgresql_costs", sync::cost::costs_what_postgresql_costs),
+    scenario("package_touches_no_server", versions::package::touches_no_server),
     // Backups.
     long_scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
     // Instances of their own.
@@ -386,90 +403,16 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     Scenario { fresh: true, ..long_scenario("doctor_cures_the_cluster", operator::doctor::doctor_cures_the_cluster) },
     Scenario { fresh: true, ..long_scenario("doctor_cures_postgresql", operator::doctor::doctor_cures_postgresql) },
+    spoiling("minor_upgrade", versions::upgrades::minor, Version::Exactly(versions::upgrades::MINOR[0])),
+    Scenario {
+        bare: true,
+        ..spoiling("major_upgrade", versions::upgrades::major, Version::Exactly(versions::upgrades::MAJOR[0]))
+    },
+    spoiling("subscriber_survives", versions::subscriber::survives, Version::AtLeast("17")),
+    spoiling("remote_node", remote_node::remote_node, Version::AtLeast("13")),
     Scenario {
         nodes: Some(readme_from_bare_machines::NODES),
         bare: true,
         ..scenario("readme_from_bare_machines", readme_from_bare_machines::readme_from_bare_machines)
     },
 ];
-
-/// Runs the named scenarios, or all; those that are long only when they are named or `short` is not wanted.
-pub(crate) fn run(names: &[String], short: bool, wish: &Wish, released: Option<&Path>) -> Result<ExitCode> {
-    let chosen = choose(names, short)?;
-    let mut failed = 0;
-    for scenario in &chosen {
-        let start = Instant::now();
-        let result = run_one(scenario, wish, released);
-        let seconds = start.elapsed().as_secs_f64();
-        match result {
-            Ok(told) => println!("ok      {} ({seconds:.1} s{})", scenario.name, told),
-            Err(reason) => {
-                failed += 1;
-                println!("FAILED  {} ({seconds:.1} s): {reason}", scenario.name);
-            }
-        }
-    }
-    println!("{} passed, {failed} failed", chosen.len() - failed);
-    Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-}
-
-pub(crate) fn list() {
-    ALL.iter().for_each(|scenario| println!("{}", scenario.name));
-}
-
-fn choose(names: &[String], short: bool) -> Result<Vec<Scenario>> {
-    if names.is_empty() {
-        return Ok(ALL.iter().copied().filter(|scenario| !(short && scenario.long)).collect());
-    }
-    names
-        .iter()
-        .map(|name| {
-            let found = ALL.iter().find(|scenario| scenario.name == name).copied();
-            found.ok_or_else(|| Error::Unexpected(format!("no scenario '{name}'; `lab scenario --list` shows them")))
-        })
-        .collect()
-}
-
-/// Tells the story on a cluster at full strength; what is left of a failure is kept.
-fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<String> {
-    let mut wish = match scenario.converts {
-        Some(other) => other.wish_beside(wish.install.as_deref())?,
-        None => wish.clone(),
-    };
-    if let Some(nodes) = scenario.nodes {
-        wish.nodes = nodes.iter().map(|&node| node.to_owned()).collect();
-    }
-    if let Some(example) = scenario.example {
-        example.clone_into(&mut wish.example);
-    }
-    wish.checksums = scenario.checksums;
-    wish.clocks = scenario.clocks;
-    let upgrade = match (scenario.upgrades, released) {
-        (true, Some(released)) => wish.install.replace(released.to_owned()),
-        (true, None) => return unexpected("it needs --released DIR, which `make lab-scenarios` builds and passes"),
-        (false, _) => None,
-    };
-    let start = Instant::now();
-    let mut lab = match (scenario.bare, scenario.fresh) {
-        (true, _) => build::up_bare(&wish).and_then(|()| Lab::attach())?,
-        (false, true) => full_strength::build_anew(&wish)?,
-        (false, false) => full_strength::reach(&wish)?,
-    };
-    lab.upgrade = upgrade;
-    let prepared = start.elapsed();
-    let verdict = catch_unwind(AssertUnwindSafe(|| (scenario.tell)(&lab)))
-        .unwrap_or_else(|_| unexpected("the scenario has panicked, see above"));
-    match verdict {
-        Ok(()) => Ok(told(prepared, &lab)),
-        Err(reason) => {
-            let kept = evidence::keep(&lab, scenario.name, &reason.to_string())?;
-            unexpected(format!("{reason}\n        evidence: {}", kept.display()))
-        }
-    }
-}
-
-fn told(prepared: Duration, lab: &Lab) -> String {
-    let outage = lab.worst_outage().map(|outage| format!(", outage {} ms", outage.as_millis())).unwrap_or_default();
-    let remarks: String = lab.remarks().iter().map(|remark| format!("; {remark}")).collect();
-    format!(", of them {:.1} s to full strength{outage}{remarks}", prepared.as_secs_f64())
-}

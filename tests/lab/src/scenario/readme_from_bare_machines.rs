@@ -11,30 +11,35 @@ use super::Verdict;
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::doctor::DOCTOR;
-use crate::paths;
+use crate::{package, paths};
 
 pub(super) const NODES: &[&str] = &["srv1", "srv2", "srv3"];
 const HEADING: &str = "\n## Three nodes in five minutes\n";
 /// The version of PostgreSQL that the README is written for.
 const MAJOR: &str = "15";
 const STEP_LIMIT: Duration = Duration::from_secs(240);
-/// Runs the commands `$1` in the source directory, and types `$2` when they ask. A node that panics would take the machine
+/// Runs the commands `$1` among the package's documents, and types `$2` when they ask. A node that panics would take the machine
 /// with it.
-const SHELL: &str = r#"cd /root/pgbaton && FENCE_REACTION=stop bash -euo pipefail -c "$1" <<<"$2""#;
+const SHELL: &str =
+    r#"cd /usr/share/doc/resource-agents-pgbaton && FENCE_REACTION=stop bash -euo pipefail -c "$1" <<<"$2""#;
 
-pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
-    let readme = readme()?.replace(MAJOR, &lab.plan.postgres_major.to_string());
+/// Types all up to the switchover, and gives back the commands for that.
+pub(super) fn set_up(lab: &Lab) -> Result<String> {
+    let readme = readme()?.replace(MAJOR, &lab.plan.postgresql.major.to_string());
     let [setup, switchover] = blocks(&readme)?;
-    let password = password_of_hacluster(setup)?;
-
-    type_in(lab, setup, password)?;
+    install(lab, &readme)?;
+    type_in(lab, setup, password_of_hacluster(setup)?)?;
     lab.wait_for_full_strength()?;
     lab.assert_primary("srv1")?;
-    let_the_client_in(lab)?;
+    let_the_client_in(lab).map(|()| switchover.to_owned())
+}
+
+pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
+    let switchover = set_up(lab)?;
     let client = lab.writing_client()?;
     client.wait_for_rows(50)?;
 
-    type_in(lab, switchover, password)?;
+    type_in(lab, &switchover, "")?;
     lab.wait_for_primary_on("srv2")?;
     client.wait_for_rows(50)?;
     lab.wait_for_full_strength()?;
@@ -45,6 +50,18 @@ pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
     lab.expect("srv3", "pgbaton status >/tmp/status && ! grep -F ? /tmp/status", &[0])?;
     ask_the_doctor(lab)?;
     lab.assert_no_failures()
+}
+
+/// The two commands for Debian. All that the package depends on is there, so the real `apt` needs no archive.
+fn install(lab: &Lab, readme: &str) -> Result<()> {
+    let (Some(deb), Some(line)) = (&lab.plan.install, readme.lines().find(|line| line.ends_with("# Debian, Ubuntu")))
+    else {
+        return unexpected("it needs --install, and the README's line for Debian");
+    };
+    lab.nodes().iter().try_for_each(|node| {
+        package::bring(node, deb)?;
+        lab.run(node, &["bash", "-c", &format!("cd /root && {line}")]).map(drop)
+    })
 }
 
 fn readme() -> Result<String> {
@@ -77,7 +94,7 @@ fn password_of_hacluster(setup: &str) -> Result<&str> {
 }
 
 /// One step after the other, each on all of its nodes at once.
-fn type_in(lab: &Lab, block: &str, password: &str) -> Result<()> {
+pub(super) fn type_in(lab: &Lab, block: &str, password: &str) -> Result<()> {
     for (nodes, commands) in steps(block)? {
         thread::scope(|scope| {
             let start = |node| scope.spawn(move || type_on(lab, node, commands, password));

@@ -5,12 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::Verdict;
-use crate::cluster::node_shell::replace_on;
 use crate::error::unexpected;
 use crate::harness::{Client, Lab};
+use crate::package;
 
-/// What `make install` installs of the agent.
-const FILES: [&str; 2] = ["/usr/sbin/pgbaton", "/usr/lib/ocf/resource.d/pgbaton/postgresql"];
 /// A standby's monitor interval and a second: each node's agent runs at least once in this time.
 const ALL_MONITORS: Duration = Duration::from_secs(11);
 const NOTICE_LIMIT: Duration = Duration::from_secs(20);
@@ -39,28 +37,27 @@ pub(super) fn upgrade_and_downgrade(lab: &Lab) -> Verdict {
 
 /// The first node to get the version is promoted while the others still have the previous one. The old primary rejoins
 /// before its own turn comes.
-fn change_version(lab: &Lab, client: &Client, tree: &Path) -> Verdict {
+fn change_version(lab: &Lab, client: &Client, deb: &Path) -> Verdict {
     let (old, standbys) = (lab.primary()?, lab.standbys()?);
     let [first, second] = &standbys[..] else {
         return unexpected(format!("two standbys expected, there are {standbys:?}"));
     };
-    install(lab, client, first, tree)?;
+    install(lab, client, first, deb)?;
     fail_over(lab, client, &old, first, second)?;
-    install(lab, client, second, tree)?;
-    install(lab, client, &old, tree)
+    install(lab, client, second, deb)?;
+    install(lab, client, &old, deb)
 }
 
-fn install(lab: &Lab, client: &Client, node: &str, tree: &Path) -> Verdict {
-    let primary = lab.primary()?;
-    replace_agent(node, tree)?;
+fn install(lab: &Lab, client: &Client, node: &str, deb: &Path) -> Verdict {
+    let (primary, server) = (lab.primary()?, lab.server_of(node)?);
+    package::install(node, deb)?;
     lab.watch(&format!("nothing moves or fails after the installation on {node}"), ALL_MONITORS, |state| {
         state.promoted == [primary.as_str()] && state.unpromoted.len() == 2 && state.failures.is_empty()
     })?;
+    if lab.server_of(node)? != server {
+        return unexpected(format!("the installation has restarted the server on {node}"));
+    }
     client.wait_for_rows(50)
-}
-
-pub(super) fn replace_agent(node: &str, tree: &Path) -> Verdict {
-    FILES.iter().try_for_each(|file| replace_on(node, &tree.join(file.trim_start_matches('/')), file))
 }
 
 /// The scores favour the standby that is behind, so only the ballots can lead to the right one.

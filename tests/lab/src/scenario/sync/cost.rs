@@ -7,8 +7,8 @@ use crate::bench::cost::side_by_side;
 use crate::cluster::node_shell::replace_on;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
+use crate::package;
 use crate::scenario::Verdict;
-use crate::scenario::upgrade_and_downgrade::replace_agent;
 
 /// pgbench's clients, and its scale: a branch for each.
 const CLIENTS: u32 = 8;
@@ -39,11 +39,11 @@ pub(crate) fn monitor_costs_what_it_did(lab: &Lab) -> Verdict {
     let (Some(released), Some(current)) = (&lab.plan.install, &lab.upgrade) else {
         return unexpected("two versions are needed: --install and --released");
     };
-    lab.nodes().iter().try_for_each(|node| replace_agent(node, current))?;
+    lab.nodes().iter().try_for_each(|node| package::install(node, current))?;
     lab.use_sync(ANY_ONE, &[ON])?;
     lab.standbys()?.iter().try_for_each(|node| lab.wait_for_words(node, "streaming"))?;
     let primary = lab.primary()?;
-    replace_on(&primary, &released.join("usr/sbin/pgbaton"), PROGRAMS[0])?;
+    replace_on(&primary, &package::binary(released)?, PROGRAMS[0])?;
 
     switch(lab, false)?;
     let [before, now] = side_by_side(lab, &primary, PROGRAMS)?;

@@ -6,8 +6,9 @@ use std::path::Path;
 use super::{ANY_ONE, OFF, ON, bring_back, lose_for_now, record_of_one};
 use crate::error::unexpected;
 use crate::harness::{Client, Lab};
+use crate::package;
 use crate::scenario::Verdict;
-use crate::scenario::upgrade_and_downgrade::{assert_all_was_read, replace_agent};
+use crate::scenario::upgrade_and_downgrade::assert_all_was_read;
 
 pub(crate) fn upgrade(lab: &Lab) -> Verdict {
     let (Some(released), Some(current)) = (&lab.plan.install, &lab.upgrade) else {
@@ -33,9 +34,9 @@ pub(crate) fn upgrade(lab: &Lab) -> Verdict {
 }
 
 /// The standbys first. Elections between the versions are the story of `upgrade_and_downgrade`.
-fn install(lab: &Lab, client: &Client, tree: &Path) -> Verdict {
+fn install(lab: &Lab, client: &Client, deb: &Path) -> Verdict {
     for node in [lab.standbys()?, vec![lab.primary()?]].concat() {
-        replace_agent(&node, tree)?;
+        package::install(&node, deb)?;
         client.wait_for_rows(50)?;
     }
     Ok(())

@@ -1,0 +1,61 @@
+# With --with prebuilt, target/release/pgbaton of the sources is packed as it is.
+%bcond_with prebuilt
+# The binary is stripped already.
+%global debug_package %{nil}
+%global __strip /bin/true
+%global _build_id_links none
+
+Name:           resource-agents-pgbaton
+Version:        0.1.0
+Release:        1%{?dist}
+Summary:        Pacemaker resource agent for PostgreSQL streaming replication
+License:        PostgreSQL
+Source0:        pgbaton-%{version}.tar.gz
+%if %{without prebuilt}
+BuildRequires:  cargo >= 1.85
+BuildRequires:  make
+%endif
+Requires:       (pacemaker >= 2.1.0 or pacemaker-remote >= 2.1.0)
+Requires:       logrotate
+
+%description
+The agent ocf:pgbaton:postgresql compares the WAL positions of the nodes
+before every promotion, and turns a failed primary back into a standby.
+Quorum, fencing and the virtual address stay with Pacemaker and Corosync.
+
+The command pgbaton shows the cluster, checks its setup and switches over.
+
+%prep
+%setup -q -n pgbaton-%{version}
+
+%build
+%if %{without prebuilt}
+make build
+%endif
+
+%install
+make install-packaged DESTDIR=%{buildroot} PREFIX=%{_prefix} ZSH_DIR=%{_datadir}/zsh/site-functions
+install -m 0644 CHANGELOG.md %{buildroot}%{_datadir}/doc/%{name}
+
+%preun
+if [ "$1" = 0 ] && [ -x %{_prefix}/libexec/pgbaton/check-removal ]; then
+    %{_prefix}/libexec/pgbaton/check-removal
+fi
+
+%files
+%license LICENSE
+%doc %{_datadir}/doc/%{name}
+%doc %{_mandir}/man[78]/*
+%config(noreplace) %{_sysconfdir}/logrotate.d/%{name}
+%dir %attr(0750,root,root) %{_localstatedir}/log/pgbaton
+%{_prefix}/sbin/pgbaton
+%{_prefix}/lib/ocf/resource.d/pgbaton
+%{_prefix}/lib/systemd/system/pgbaton-*
+%{_prefix}/libexec/pgbaton
+%{_datadir}/bash-completion/completions/pgbaton
+%{_datadir}/fish/vendor_completions.d/pgbaton.fish
+%{_datadir}/zsh/site-functions/_pgbaton
+
+%changelog
+* Sun Dec 27 2026 The pgbaton contributors <maintainers@pgbaton.example.org> - 0.1.0-1
+- First package. CHANGELOG.md lists the changes of pgbaton itself.

@@ -1,0 +1,80 @@
+//! Which PostgreSQL the nodes run. A version that the root image lacks is conda-forge's build, in a layer over the image.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Doing, Error, Result};
+use crate::{image, paths, run};
+
+/// Where Debian has each major version, below a root.
+const VERSIONS: &str = "usr/lib/postgresql";
+const LIMIT: Duration = Duration::from_secs(300);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Postgresql {
+    pub major: u32,
+    /// A tree with its files, unless the image has them.
+    pub layer: Option<PathBuf>,
+}
+
+impl Postgresql {
+    /// That version (`16` or `16.4`), else the one that LAB_PG names, else the suite's own. Makes what is missing.
+    pub(crate) fn ensure(suite: &str, version: Option<&str>) -> Result<Self> {
+        image::ensure(suite)?;
+        let installed = paths::image(suite).join(VERSIONS);
+        let named = version.map(str::to_owned).or_else(|| std::env::var("LAB_PG").ok()).filter(|it| !it.is_empty());
+        let Some(version) = named else { return Self::of_image(suite) };
+        let major = version.split('.').next().and_then(|major| major.parse().ok());
+        let major =
+            major.ok_or_else(|| Error::Unexpected(format!("LAB_PG={version} is no version like 16 or 16.4")))?;
+        let layer = (!installed.join(&version).exists()).then(|| layer(&version, major)).transpose()?;
+        Ok(Self { major, layer })
+    }
+
+    /// The suite's own.
+    pub(crate) fn of_image(suite: &str) -> Result<Self> {
+        Ok(Self { major: oldest(&paths::image(suite).join(VERSIONS))?, layer: None })
+    }
+
+    /// Its programs, as the nodes see them.
+    pub(crate) fn bindir(&self) -> PathBuf {
+        PathBuf::from(format!("/{VERSIONS}/{}/bin", self.major))
+    }
+
+    /// The lower layers of a root with it, the topmost first.
+    pub(crate) fn layers(&self, suite: &str) -> Vec<PathBuf> {
+        self.layer.iter().cloned().chain([paths::image(suite)]).collect()
+    }
+
+    /// Installs it on a node that runs. Like a package manager, tar replaces files and does not write into them.
+    pub(crate) fn install_on(&self, node: &str) -> Result<()> {
+        let Some(layer) = &self.layer else { return Ok(()) };
+        let pipe = r#"set -o pipefail; tar -cC "$0" "$2" | /proc/$PPID/exe exec "$1" -- tar -xC /"#;
+        run::check(Command::new("bash").args(["-c", pipe]).arg(layer).args([node, VERSIONS]), LIMIT).map(drop)
+    }
+}
+
+fn oldest(installed: &Path) -> Result<u32> {
+    let versions = fs::read_dir(installed).doing(|| format!("read {}", installed.display()))?;
+    let oldest = versions.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).min();
+    oldest.ok_or_else(|| Error::Unexpected(format!("no PostgreSQL in {}", installed.display())))
+}
+
+fn layer(version: &str, major: u32) -> Result<PathBuf> {
+    let [layer, unfinished] = ["", ".new"].map(|end| paths::lab().join(format!("postgresql-{version}{end}")));
+    if layer.exists() {
+        return Ok(layer);
+    }
+    let _ = fs::remove_dir_all(&unfinished);
+    let (place, mut fetch) = (format!("{VERSIONS}/{major}"), Command::new("micromamba"));
+    fetch.args(["create", "--yes", "--quiet", "--always-copy", "--override-channels", "--channel", "conda-forge"]);
+    fetch.arg("--prefix").arg(unfinished.join(&place)).args(["--relocate-prefix", &format!("/{place}")]);
+    run::check(fetch.arg(format!("postgresql={version}")), LIMIT)
+        .map_err(|error| Error::Missing(format!("PostgreSQL {version} needs micromamba and conda-forge: {error}")))?;
+    fs::rename(&unfinished, &layer).doing(|| format!("make {}", layer.display()))?;
+    Ok(layer)
+}

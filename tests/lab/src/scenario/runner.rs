@@ -1,0 +1,99 @@
+//! Gives each scenario a cluster at full strength, and tells how it went.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use super::{ALL, Scenario, Version};
+use crate::cluster::build::{self, Wish};
+use crate::error::{Error, Result, unexpected};
+use crate::harness::{Lab, evidence, full_strength};
+
+/// Runs the named scenarios, or all; those that are long only when they are named or `short` is not wanted.
+pub(crate) fn run(names: &[String], short: bool, wish: &Wish, released: Option<&Path>) -> Result<ExitCode> {
+    let chosen = choose(names, short)?;
+    let mut failed = 0;
+    for scenario in &chosen {
+        let start = Instant::now();
+        let result = run_one(scenario, wish, released);
+        if scenario.spoils {
+            build::down()?;
+        }
+        let seconds = start.elapsed().as_secs_f64();
+        match result {
+            Ok(told) => println!("ok      {} ({seconds:.1} s{})", scenario.name, told),
+            Err(reason) => {
+                failed += 1;
+                println!("FAILED  {} ({seconds:.1} s): {reason}", scenario.name);
+            }
+        }
+    }
+    println!("{} passed, {failed} failed", chosen.len() - failed);
+    Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+pub(crate) fn list() {
+    ALL.iter().for_each(|scenario| println!("{}", scenario.name));
+}
+
+fn choose(names: &[String], short: bool) -> Result<Vec<Scenario>> {
+    if names.is_empty() {
+        return Ok(ALL.iter().copied().filter(|scenario| !(short && scenario.long)).collect());
+    }
+    names
+        .iter()
+        .map(|name| {
+            let found = ALL.iter().find(|scenario| scenario.name == name).copied();
+            found.ok_or_else(|| Error::Unexpected(format!("no scenario '{name}'; `lab scenario --list` shows them")))
+        })
+        .collect()
+}
+
+/// Tells the story on a cluster at full strength; what is left of a failure is kept.
+fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<String> {
+    let mut wish = match scenario.converts {
+        Some(other) => other.wish(wish.install.as_deref()),
+        None => wish.clone(),
+    };
+    if let Some(nodes) = scenario.nodes {
+        wish.nodes = nodes.iter().map(|&node| node.to_owned()).collect();
+    }
+    if let Some(example) = scenario.example {
+        example.clone_into(&mut wish.example);
+    }
+    wish.checksums = scenario.checksums;
+    wish.clocks = scenario.clocks;
+    wish.version = match scenario.version {
+        Version::AtLeast(major) if major.parse().ok() <= Some(wish.postgresql()?.major) => None,
+        Version::AtLeast(version) | Version::Exactly(version) => Some(version),
+    };
+    let upgrade = match (scenario.upgrades, released) {
+        (true, Some(released)) => wish.install.replace(released.to_owned()),
+        (true, None) => return unexpected("it needs --released DEB, which `make lab-scenarios` builds and passes"),
+        (false, _) => None,
+    };
+    let start = Instant::now();
+    let mut lab = match (scenario.bare, scenario.fresh) {
+        (true, _) => build::up_bare(&wish).and_then(|()| Lab::attach())?,
+        (false, true) => full_strength::build_anew(&wish)?,
+        (false, false) => full_strength::reach(&wish)?,
+    };
+    lab.upgrade = upgrade;
+    let prepared = start.elapsed();
+    let verdict = catch_unwind(AssertUnwindSafe(|| (scenario.tell)(&lab)))
+        .unwrap_or_else(|_| unexpected("the scenario has panicked, see above"));
+    match verdict {
+        Ok(()) => Ok(told(prepared, &lab)),
+        Err(reason) => {
+            let kept = evidence::keep(&lab, scenario.name, &reason.to_string())?;
+            unexpected(format!("{reason}\n        evidence: {}", kept.display()))
+        }
+    }
+}
+
+fn told(prepared: Duration, lab: &Lab) -> String {
+    let outage = lab.worst_outage().map(|outage| format!(", outage {} ms", outage.as_millis())).unwrap_or_default();
+    let remarks: String = lab.remarks().iter().map(|remark| format!("; {remark}")).collect();
+    format!(", of them {:.1} s to full strength{outage}{remarks}", prepared.as_secs_f64())
+}

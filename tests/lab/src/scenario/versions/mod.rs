@@ -1,0 +1,5 @@
+//! The package, and what depends on a version of PostgreSQL.
+
+pub(super) mod package;
+pub(super) mod subscriber;
+pub(super) mod upgrades;
