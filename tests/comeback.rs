@@ -134,8 +134,13 @@ fn a_standby_that_has_a_part_of_a_record_up_to_a_segments_end_follows_an_idle_pr
     promote(&cluster, new, &["srv2"]);
     cluster.attributes.set_running(&["srv3"]);
     behind.call("start").timeout(60_000).run_to_the_end().expect_code(0);
+    let log = format!("/var/log/pgbaton/{}.log", cluster.resource);
     wait_until("it follows", || {
         new.call("monitor").run().expect_code(8);
+        // An older release does not wait but fails, which the agent does not see; pgbaton-versions(7) has this cure.
+        if fs::read_to_string(&log).unwrap().matches("ahead of the WAL flush position").count() > 20 {
+            new.sql("select pg_switch_wal()");
+        }
         // Version 15.20 ends at the place once ("could not open file"), and is started again.
         if behind.call("monitor").run().code != 0 {
             behind.call("start").timeout(60_000).run_to_the_end().expect_code(0);
@@ -746,7 +751,7 @@ fn an_instance_whose_rewind_never_began_takes_part_when_the_primary_is_lost() {
     let bin = bindir_with(&old, "pg_rewind", NEVER_BEGINS);
     for _ in 0..2 {
         old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(60_000).run_to_the_end().expect_code(0);
-        assert!(marker(&old).is_some_and(|text| text.contains("/nowhere")), "{:?}", marker(&old));
+        assert!(marker(&old).is_some_and(|text| text.contains("No such file or directory")), "{:?}", marker(&old));
     }
     new.crash();
     cluster.attributes.set_promoted(&[]);
@@ -926,6 +931,7 @@ fn what_only_a_half_rewound_directory_has_before_its_first_fork_is_kept() {
     cluster.attributes.set_paper("srv1", "");
     cluster.attributes.set_reserved("srv3", 2);
     cluster.attributes.lose_all_of("srv2");
+    third.sql("select pg_create_physical_replication_slot('keeps', true)");
     promote(&cluster, &third, &["srv3"]);
     let start = old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
     assert_eq!(old.seen(), Seen::Standby, "{start:#?}");

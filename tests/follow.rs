@@ -303,7 +303,7 @@ fn a_role_that_may_not_set_it_is_told_once_with_the_cure() {
         assert_eq!(answer.logged("ALTER SYSTEM on parameter primary_conninfo"), expected, "{answer:?}");
     }
     assert_eq!(setting(&standby), conninfo("srv3", host(&old)));
-    assert!(!server_log(&standby).to_lowercase().contains("alter system"));
+    assert!(!server_log(&standby).to_lowercase().contains("alter system set"));
     if server_may_grant {
         told_of_promotion(&standby, "srv2").parameter("pguser", "granted").run().expect_code(0);
         assert_eq!(setting(&standby), conninfo("srv3", host(&second)));

@@ -86,7 +86,8 @@ fn a_standby_that_was_paused_while_idle_knows_its_position() {
     primary.crash();
     cluster.take_address_away();
     let paused = "select count(*) from pg_stat_activity where wait_event = 'RecoveryPause'";
-    wait_until("it pauses", || standbys[0].sql(paused) == "1");
+    // Version 13 pauses only at the next record.
+    wait_until("it pauses", || support::node::major_version() < 14 || standbys[0].sql(paused) == "1");
     assert_votes(&standbys[0], "1", &end);
     let promotion = Promotion::new(&standbys[0], &["srv2"]);
     promotion.announce(&[&standbys[0]]);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use support::at_once;
 use support::cluster::Cluster;
-use support::node::{Node, Seen, as_owner_of_files, run};
+use support::node::{Node, Seen, as_owner_of_files, major_version, run};
 use support::rejoin::{Diverged, diverged, expect_following, primary_and_standby};
 use support::transition::Promotion;
 use support::wait_until;
@@ -34,12 +34,26 @@ fn await_paused(standby: &Node) {
     wait_until("its replay is paused", || standby.sql("select pg_is_wal_replay_paused()") == "t");
 }
 
+/// Version 13 does not pause. Pacemaker finds the server gone, and starts it again.
+fn exits() -> bool {
+    major_version() < 14
+}
+
+fn recover(standby: &Node) {
+    standby.call("stop").run().expect_code(0);
+    standby.call("start").run_to_the_end().expect_code(0);
+}
+
 /// A primary that was raised, and its standby, which has received that and replays no more.
 fn paused() -> (Arc<Cluster>, Node, Node) {
     let (cluster, primary, standby) = primary_and_standby();
     raise(&primary);
-    await_received(&primary);
-    await_paused(&standby);
+    if exits() {
+        standby.await_seen(Seen::Down);
+    } else {
+        await_received(&primary);
+        await_paused(&standby);
+    }
     (cluster, primary, standby)
 }
 
@@ -59,6 +73,10 @@ fn promote(standby: &Node) {
 #[test]
 fn a_standby_that_replays_no_more_is_promoted_when_the_primary_is_lost() {
     let (cluster, primary, standby) = paused();
+    if exits() {
+        recover(&standby);
+        await_received(&primary);
+    }
     lose(&cluster, &primary);
     promote(&standby);
     assert_eq!(standby.sql("show max_connections"), "30");
@@ -77,6 +95,12 @@ fn a_standby_that_learns_of_it_in_its_promotion_is_promoted() {
     run(as_owner_of_files("sh").args(["-c", &copy]));
     standby.run_as_standby();
     assert_eq!(standby.sql("select pg_is_wal_replay_paused()"), "f");
+    if exits() {
+        let first = Promotion::new(&standby, &["srv2"]);
+        first.announce(&[&standby]);
+        first.promote().expect_code(1);
+        recover(&standby);
+    }
     promote(&standby);
 }
 
@@ -84,10 +108,10 @@ fn a_standby_that_learns_of_it_in_its_promotion_is_promoted() {
 fn an_instance_that_was_stopped_so_starts_and_follows() {
     at_once(&["stopped", "crashed"], |how| {
         let (_cluster, primary, standby) = paused();
-        if *how == "stopped" {
-            standby.stop_fast()
-        } else {
-            standby.crash()
+        match *how {
+            _ if exits() => {}
+            "stopped" => standby.stop_fast(),
+            _ => standby.crash(),
         }
         let start = standby.call("start").run_to_the_end().expect_code(0);
         assert_eq!(start.logged("max_connections is 20 here and was 30 on the primary"), 1, "{start:#?}");
@@ -106,6 +130,9 @@ fn an_instance_that_was_rewound_to_such_a_primary_follows() {
 /// `pg_wal_replay_resume()` would shut the server down.
 #[test]
 fn the_state_names_the_setting_and_the_cure() {
+    if exits() {
+        return;
+    }
     let (_cluster, _primary, standby) = paused();
     let monitor = standby.call("monitor").variable("OCF_RA_VERSION_MAJOR", "1").variable("OCF_RA_VERSION_MINOR", "1");
     let monitor = monitor.variable("OCF_CHECK_LEVEL", "10");

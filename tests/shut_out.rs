@@ -205,10 +205,18 @@ fn run_all(statements: &[&str], primary: &Node) {
     }
 }
 
+/// Debian's servers have all methods of authentication, and others do not.
+fn is_built_with(node: &Node, library: &str) -> bool {
+    node.sql("select setting from pg_config where name = 'CONFIGURE'").contains(&format!("--with-{library}"))
+}
+
 #[test]
 fn a_server_that_does_not_let_the_agent_in_is_alive() {
     let (_cluster, primary, standby) = pair();
-    for way in &WAYS {
+    // Another test's file would let the agent in.
+    let _file = PasswordFile::of("", 0o600);
+    let lacking = ["pam", "ldap"].into_iter().filter(|it| !is_built_with(&primary, it)).collect::<Vec<_>>();
+    for way in WAYS.iter().filter(|way| !lacking.iter().any(|it| way.method.starts_with(it))) {
         take(way, &primary, &standby);
         for (node, code) in [(&primary, 8), (&standby, 0)] {
             let answer = call(node, "monitor").run();
@@ -592,6 +600,9 @@ fn no_action_waits_to_its_end_for_such_a_server_where_another_node_can_go_on() {
 #[test]
 fn an_authentication_that_hangs_is_no_hung_server() {
     let (_cluster, primary, _standby) = pair();
+    if !is_built_with(&primary, "ldap") {
+        return;
+    }
     let _file = PasswordFile::of("*:*:*:agent:any\n", 0o600);
     // Nobody answers there: a listener that accepts nothing.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

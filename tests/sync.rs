@@ -216,6 +216,10 @@ fn the_documented_grants_suffice_and_less_is_refused() {
     trio.srv1.sql("create role agent login in role pg_monitor");
     trio.parameters.push(("pguser", "agent"));
     trio.call(&trio.srv1, "validate-all").run().expect_code(5).expect_reason("ALTER SYSTEM");
+    // Before version 15 there is no such grant.
+    if support::node::major_version() < 15 {
+        return;
+    }
     trio.srv1.sql("grant execute on function pg_reload_conf() to agent");
     trio.srv1.sql("grant alter system on parameter synchronous_standby_names, pgbaton.own_standby_names to agent");
     trio.call(&trio.srv1, "validate-all").run().expect_code(5).expect_reason("REPLICATION");

@@ -55,7 +55,9 @@ fn a_standby_whose_replay_trails_is_not_named_if_commits_would_wait_for_that() {
     let replayed = "select replay_lsn = pg_current_wal_flush_lsn() from pg_stat_replication";
     wait_until("the replay", || trio.srv1.sql(replayed) == "t");
     trio.srv2.sql("select pg_wal_replay_pause()");
-    wait_until("the pause", || trio.srv2.sql("select pg_get_wal_replay_pause_state()") == "paused");
+    wait_until("the pause", || {
+        support::node::major_version() < 14 || trio.srv2.sql("select pg_get_wal_replay_pause_state()") == "paused"
+    });
     trio.srv1.sql("insert into rows values (1)");
     let begin = Instant::now();
     trio.monitor_until("two intervals", || begin.elapsed() > Duration::from_secs(4));

@@ -31,6 +31,7 @@ wal_retrieve_retry_interval = '100ms'
 wal_receiver_status_interval = '1s'
 max_connections = 20
 shared_buffers = '16MB'
+password_encryption = 'scram-sha-256'
 fsync = off
 autovacuum = off
 ";

@@ -29,7 +29,7 @@ pub fn wait_for(
     let alter = |change: &str| session.query(&format!("alter system {change}"), deadline);
     let names = Vec::from_iter(slots.iter().cloned()).join(", ").replace('\'', "''");
     alter("set pgbaton.failover_slots = on")?;
-    match names.is_empty() {
+    match names.is_empty() && !is_kept {
         true => alter("reset synchronized_standby_slots")?,
         false => alter(&format!("set synchronized_standby_slots = '{names}'"))?,
     };

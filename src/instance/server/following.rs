@@ -7,12 +7,13 @@ use crate::policy::rejoin::archive::Look;
 use crate::sys::Deadline;
 use crate::types::{Lsn, NodeName, Timeline};
 
+/// Statistics are read only where an archiver runs: before version 15, that waits for a file to be written.
 const COLUMNS: &str = "pg_is_wal_replay_paused() as paused, \
      pg_last_wal_receive_lsn() as received, pg_last_wal_replay_lsn() as replayed, \
      (select latest_end_lsn from pg_stat_wal_receiver) as primary_end, \
      (select received_tli from pg_stat_wal_receiver) as timeline, \
      (select last_failed_wal like '%.history' and last_failed_time > coalesce(last_archived_time, '-infinity') \
-     from pg_stat_archiver) as fails_with_history";
+     from pg_stat_archiver where current_setting('archive_mode') = 'always') as fails_with_history";
 
 /// `restore_command` is a setting since version 12.
 const ARCHIVE_QUERY: &str = "select coalesce(current_setting('restore_command', true), '') <> '' as has_command, \

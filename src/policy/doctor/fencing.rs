@@ -11,14 +11,15 @@ use crate::types::{for_shell, is_true, parse_span, span};
 const WATCHDOG: Duration = Duration::from_secs(5);
 
 pub(super) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    const FOUND: &str = "stonith-enabled is false: two primaries can take writes at once";
+    let name = if facts.property("fencing-enabled").is_empty() { "stonith-enabled" } else { "fencing-enabled" };
+    let found = format!("{name} is false: two primaries can take writes at once");
     match facts.overview.status.has_fencing {
         true => {}
         // Pacemaker would wait for ever for a node that it cannot fence.
         false if !facts.passes(devices) || !facts.passes(monitors) => {
-            sheet.error(format!("{FOUND}; make sure that every node can be fenced, then set it to true"));
+            sheet.error(format!("{found}; make sure that every node can be fenced, then set it to true"));
         }
-        false => sheet.error(FOUND).cure("pcs property set stonith-enabled=true"),
+        false => sheet.error(found).cure(format!("pcs property set {name}=true")),
     }
     Ok(())
 }

@@ -8,7 +8,11 @@ pub(super) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (primary, answer) = facts.primary("failover_slots")?;
     let (lasting, others) = (get(answer, "failover_slots"), get(answer, "local_slots"));
     let is_wanted = facts.parameters.failover_slots() == Ok(true);
-    only_if(is_wanted || !lasting.is_empty() || !others.is_empty())?;
+    let invalid = get(answer, "invalid_slots");
+    only_if(is_wanted || [lasting, others, invalid] != [""; 3])?;
+    if !invalid.is_empty() {
+        sheet.warn(format!("{primary} has invalidated these failover slots: {invalid}; drop them, and subscribe anew"));
+    }
     if !others.is_empty() {
         sheet.warn(format!(
             "a failover loses these logical slots of {primary}: {others}; from PostgreSQL 17 on, create them with \

@@ -17,6 +17,7 @@ const PACKAGES: &[&str] = &[
     "corosync-qdevice",
     "corosync-qnetd",
     "crmsh",
+    "e2fsprogs",
     "gawk",
     "haproxy",
     "iproute2",
@@ -43,8 +44,8 @@ const UNSTABLE: &str = "sid";
 const NEXT_POSTGRESQL: &str =
     "--chrooted-customize-hook=apt-get install --yes --no-install-recommends -t experimental postgresql-19";
 /// Its package conflicts with that of a full node.
-const REMOTE_DAEMON: &str = "--chrooted-customize-hook=cd /tmp && apt-get download pacemaker-remote && \
-     dpkg-deb --fsys-tarfile pacemaker-remote_*.deb | tar -xC / ./usr/sbin/pacemaker-remoted";
+const REMOTE_DAEMON: &str = "--customize-hook=cd \"$1/tmp\" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get download pacemaker-remote && \
+     dpkg-deb --fsys-tarfile pacemaker-remote_*.deb | tar -xC .. ./usr/sbin/pacemaker-remoted";
 const STAMP: &str = ".lab-image";
 const QUERY_LIMIT: Duration = Duration::from_secs(30);
 const REMOVE_LIMIT: Duration = Duration::from_secs(120);

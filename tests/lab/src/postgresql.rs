@@ -27,17 +27,12 @@ impl Postgresql {
         image::ensure(suite)?;
         let installed = paths::image(suite).join(VERSIONS);
         let named = version.map(str::to_owned).or_else(|| std::env::var("LAB_PG").ok()).filter(|it| !it.is_empty());
-        let Some(version) = named else { return Self::of_image(suite) };
+        let Some(version) = named else { return Ok(Self { major: oldest(&installed)?, layer: None }) };
         let major = version.split('.').next().and_then(|major| major.parse().ok());
         let major =
             major.ok_or_else(|| Error::Unexpected(format!("LAB_PG={version} is no version like 16 or 16.4")))?;
         let layer = (!installed.join(&version).exists()).then(|| layer(&version, major)).transpose()?;
         Ok(Self { major, layer })
-    }
-
-    /// The suite's own.
-    pub(crate) fn of_image(suite: &str) -> Result<Self> {
-        Ok(Self { major: oldest(&paths::image(suite).join(VERSIONS))?, layer: None })
     }
 
     /// Its programs, as the nodes see them.

@@ -42,7 +42,7 @@ pub(super) fn replace_originals(keeper: &mut Keeper<'_>) -> Result<(), SqlError>
                 log::info!("dropped the failover slot {name}: the primary has it now, and this standby gets a copy");
             }
             Ok(_) => {
-                let why = format!("the primary lacks {name}, which retains WAL here; switch back, or drop it");
+                let why = format!("the primary has no copy of {name}, which retains WAL here; switch back, or drop it");
                 warn_once(&mut keeper.notes, REPLACE, &why);
             }
             Err(why) => warn_once(&mut keeper.notes, REPLACE, &format!("the primary cannot be asked: {why}")),
@@ -51,10 +51,10 @@ pub(super) fn replace_originals(keeper: &mut Keeper<'_>) -> Result<(), SqlError>
     Ok(())
 }
 
-/// The connection may lead to a standby, even to this one.
+/// The connection may lead to a standby, even to this one. A slot that never was a copy has only the name in common.
 fn ready_on_the_primary(keeper: &Keeper<'_>) -> Result<Vec<String>, String> {
     let deadline = keeper.deadline.at_most(2 * QUESTION);
-    let sql = format!("{} and not pg_is_in_recovery()", failover_slots::READY);
+    let sql = format!("{} and synced and not pg_is_in_recovery()", failover_slots::READY);
     let answer = Route::upstream(keeper.instance, deadline)?.ask(keeper.instance, &[SQL], &[sql], deadline)?;
     Ok(answer.all("failover_slot").into_iter().map(str::to_owned).collect())
 }

@@ -123,7 +123,9 @@ impl<'a> Upkeep<'a> {
         let voters = planned.present_at_promotion().into_iter().into_set();
         let known = survey::sync::known(self.node, self.node.deadline.at_most(ONE_LOOK)).known().unwrap_or_default();
         if known.recorded.claim().is_some_and(|claim| !covers(&voters, claim)) && self.is_the_clusters_primary() {
-            let leaving: Vec<_> = known.nodes.into_iter().filter(|node| !voters.contains(node)).collect();
+            // Only the record has the remote ones.
+            let all = known.nodes.iter().chain(known.recorded.claim().into_iter().flat_map(|claim| &claim.nodes));
+            let leaving = Vec::from_iter(all.filter(|node| !voters.contains(*node)).cloned().into_set());
             self.notes.change(|notes| notes.sync.handover = Some(ms_since_boot()));
             let (mut pace, patience) =
                 (Pace::up_to(TIME / 8), self.node.deadline.at_most(self.node.deadline.remaining() / 3));

@@ -258,11 +258,22 @@ fn run_definition(plan: &Plan, name: &str, settings: &[String]) -> Result<()> {
     command.extend(["bash", &script]);
     let output = run_on(&first.name, &command, EXAMPLE_LIMIT)?;
     match output.code {
-        0 => check_on(&first.name, &["crm_verify", "--live-check"]).map(drop),
+        0 => verify(&first.name),
         code => Err(Error::Program {
             command: format!("example {name}"),
             code: code.to_string(),
             said: format!("{}\n{}", output.stdout, output.stderr),
         }),
+    }
+}
+
+/// The examples use names that all versions know, of which Pacemaker 3.0.3 warns.
+fn verify(node: &str) -> Result<()> {
+    let output = run_on(node, &["crm_verify", "--live-check", "--verbose"], EXAMPLE_LIMIT)?;
+    let said = output.stdout + &output.stderr;
+    let is_of_a_name = |line: &str| line.contains("for legacy name") || line == "Configuration may need attention";
+    match output.code == 0 || (said.contains("legacy") && said.lines().all(is_of_a_name)) {
+        true => Ok(()),
+        false => unexpected(format!("crm_verify ended with {}: {said}", output.code)),
     }
 }

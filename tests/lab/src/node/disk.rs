@@ -10,7 +10,6 @@ use super::mounts;
 use crate::cluster::database::Database;
 use crate::error::{Doing, Result, unexpected};
 use crate::plan::{Duty, NETWORK_CIDR, Node, Plan, VIP};
-use crate::postgresql::Postgresql;
 use crate::profile::{MONITOR_ROLE, PASSWORD_IN_FILE, Role};
 use crate::{paths, run};
 
@@ -102,13 +101,16 @@ fn write_password(plan: &Plan, upper: &Path) -> Result<()> {
     give(&home).and_then(|()| give(&file))
 }
 
-/// Debian's own is a script that looks for the right version first, and takes five times as long. This is the
-/// image's program: the one in a layer looks for the socket elsewhere.
+/// Debian's own is a script that looks for the right version first, and takes five times as long.
 fn name_psql(plan: &Plan, upper: &Path) -> Result<()> {
-    let name = upper.join("usr/local/bin/psql");
+    let (name, psql) = (upper.join("usr/local/bin/psql"), plan.bindir().join("psql"));
     make_parent(&name)?;
-    symlink(Postgresql::of_image(&plan.suite)?.bindir().join("psql"), &name)
-        .doing(|| format!("make {}", name.display()))
+    if plan.postgresql.layer.is_none() {
+        return symlink(psql, &name).doing(|| format!("make {}", name.display()));
+    }
+    // That build looks for the socket elsewhere.
+    write(&name, format!("#!/bin/sh\nPGHOST=/var/run/postgresql exec {} \"$@\"\n", psql.display()))?;
+    mounts::set_mode(&name, 0o755)
 }
 
 fn install_fence_agent(upper: &Path) -> Result<()> {

@@ -78,13 +78,15 @@ fn build_root(plan: &Plan, node: &Node) -> Result<()> {
     mounts::enter(&root)
 }
 
-/// What systemd-tmpfiles makes at boot elsewhere.
+/// What systemd makes at boot elsewhere.
 pub(crate) fn make_run_directories() -> Result<()> {
     let directories = [
         ("/run/lock", "root", "root", 0o1777),
         ("/run/crm", "hacluster", "haclient", 0o750),
         ("/run/corosync-qdevice", "root", "root", 0o770),
         ("/run/resource-agents", "root", "root", 0o755),
+        ("/var/lib/corosync", "root", "root", 0o755),
+        ("/var/log/corosync", "root", "root", 0o755),
         ("/run/postgresql", "postgres", "postgres", 0o2775),
     ];
     for (path, user, group, mode) in directories {

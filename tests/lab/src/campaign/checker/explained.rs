@@ -7,6 +7,7 @@
 //! | a process killed, an instance stopped or restarted by hand | a failed monitor |
 //! | a full volume | a failed monitor, start or promote: the instance cannot write; on other nodes a promote that was refused, because the full one has more WAL |
 //! | a wrong configuration | a failed monitor, start or promote: the server cannot be started |
+//! | a ban | on other nodes a promote that was refused, because the banned one is so far ahead that it has removed their WAL |
 //! | a restored backup | a failed start: the agent does not start it unasked |
 //! | an emptied data directory | a failed start: with `rejoin=rewind` a person decides |
 //! | a promotion by hand | a failed monitor: Pacemaker has promoted nobody there |
@@ -34,6 +35,8 @@ const ANY: &[&str] = &["monitor", "notify", "start", "promote", "demote", "stop"
 const WHILE_IT_CANNOT_WRITE: &[&str] = &["monitor", "start", "promote"];
 const START: &[&str] = &["start"];
 const NOTHING: &[&str] = &[];
+/// Bytes of lag that no healthy standby has.
+const MAY_BE_REMOVED: u64 = 256 << 20;
 /// What `promote` says when another node has more WAL.
 const REFUSAL: &str = "is not the best";
 /// What the Perl agent says then. It has no other way to correct an election, and cleans up nothing afterwards.
@@ -107,14 +110,25 @@ pub(super) fn is_explained(case: &Case<'_>, failure: &str) -> bool {
     let has_lost_power = case.round.aftermath.power_lost.iter().any(|lost| lost == node);
     let made = case.round.strikes.iter().filter(|strike| strike.failed.is_none());
     let is_full = made.clone().any(|strike| strike.kind == Kind::WalVolumeFull);
+    let mut banned = made.clone().filter(|strike| strike.kind == Kind::ForgottenBan).flat_map(|strike| &strike.nodes);
     let mut hits = made.filter(|strike| strike.nodes.iter().any(|hit| hit == node));
     let is_refused = |words: &str| operation == "promote" && failure.contains(words);
     REFUSALS_OF_PGSQLMS.into_iter().any(is_refused)
         || (operation == "start" && failure.contains(LOCK_OF_PGSQL))
         || (database == Database::First && operation == "promote" && refused::explains_failed_promote(case, failure))
         || (is_full && is_refused(REFUSAL))
+        || (operation == "promote" && banned.any(|banned| lead(failure, banned, node) >= Some(MAY_BE_REMOVED)))
         || (has_lost_power && WHILE_IT_LOSES_POWER.contains(&operation))
         || hits.any(|strike| explains(strike.kind).contains(&operation))
+}
+
+/// By how many bytes one node is ahead of another, in a refusal that says `srv1 has 1/E00087D0` of both.
+fn lead(failure: &str, ahead: &str, behind: &str) -> Option<u64> {
+    let position = |node: &str| {
+        let (high, low) = failure.split_once(&format!("{node} has "))?.1.split(' ').next()?.split_once('/')?;
+        u64::from_str_radix(&format!("{high}{low:0>8}"), 16).ok()
+    };
+    position(ahead)?.checked_sub(position(behind)?)
 }
 
 /// Whose instance failed, in which operation, and the node; of no other resource.
