@@ -11,7 +11,7 @@ use crate::types::{for_shell, is_true, parse_span, span};
 const WATCHDOG: Duration = Duration::from_secs(5);
 
 pub(super) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let name = if facts.property("fencing-enabled").is_empty() { "stonith-enabled" } else { "fencing-enabled" };
+    let name = name_in_use(facts, "fencing-enabled", "stonith-enabled");
     let found = format!("{name} is false: two primaries can take writes at once");
     match facts.overview.status.has_fencing {
         true => {}
@@ -113,7 +113,12 @@ pub(super) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
 
 /// Pacemaker 3.0.2 has renamed it.
 fn watchdog_property(facts: &Facts) -> &'static str {
-    Some("fencing-watchdog-timeout").filter(|new| !facts.property(new).is_empty()).unwrap_or("stonith-watchdog-timeout")
+    name_in_use(facts, "fencing-watchdog-timeout", "stonith-watchdog-timeout")
+}
+
+/// A renamed property goes by its new name where that is set.
+fn name_in_use(facts: &Facts, new: &'static str, old: &'static str) -> &'static str {
+    if facts.property(new).is_empty() { old } else { new }
 }
 
 /// `None` if it is off.
