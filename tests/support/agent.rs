@@ -139,6 +139,8 @@ impl Flight {
         let (stdout, stderr) = (self.stdout.join().unwrap(), self.stderr.join().unwrap());
         let code = status.code().unwrap_or_else(|| panic!("{} was ended by a signal: {status}", self.call.action));
         let log = log_of(pid, &stderr);
+        // Shown only by a test that fails.
+        log.iter().for_each(|line| println!("{line}"));
         let answer = Answer { action: self.call.action, code, stdout, stderr, log, elapsed };
         answer.assert_reason_when_failed();
         answer

@@ -5,6 +5,7 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use super::paths::{entries, links, resolve};
 use super::readme::{FIRST_LINE, LIST, NO_COMMIT, NUMBER, ON_REQUEST, SPARE, text_of};
@@ -13,10 +14,16 @@ use crate::policy::rejoin::retention;
 use crate::sys::now;
 use crate::types::{Gather, Lsn, Moment, Timeline, sort_by_key};
 
-/// The name of a new kept directory, made of the time, the timeline and the LSN of the fork.
+/// The name of a new kept directory, made of the time, the timeline and the LSN of the fork. If that is taken, by a
+/// rejoin within the same second or under a clock that was set back, it is that of the next free second.
 pub(super) fn new_name(data: &Path, timeline: Timeline, fork: Lsn) -> PathBuf {
     let position = fork.to_string().replace('/', "-");
-    beside(data, &format!(".kept-{}-{timeline}-{position}", Moment::from(now()).compact()))
+    let name = |time| beside(data, &format!(".kept-{}-{timeline}-{position}", Moment::from(time).compact()));
+    let mut time = now();
+    while fs::symlink_metadata(name(time)).is_ok() {
+        time += Duration::from_secs(1);
+    }
+    name(time)
 }
 
 /// Writes the `README.txt` that identifies the directory as the agent's. Its number is higher than all earlier ones,
@@ -219,6 +226,15 @@ mod tests {
         fs::create_dir(&path).unwrap();
         fs::write(path.join(LIST), format!("{FIRST_LINE}\n\nlist\n")).unwrap();
         path
+    }
+
+    #[test]
+    fn a_new_name_is_not_taken() {
+        let (_directory, data) = data_directory();
+        for _ in 0..3 {
+            fs::create_dir(new_name(&data, Timeline(1), Lsn(0))).unwrap();
+            std::os::unix::fs::symlink("nowhere", new_name(&data, Timeline(1), Lsn(0))).unwrap();
+        }
     }
 
     #[test]
