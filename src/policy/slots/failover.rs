@@ -31,12 +31,22 @@ pub fn awaited(view: &View<'_>) -> BTreeSet<String> {
     let confirms = |it: &OwnSlot<'_>| it.slot.user.is_some() && (view.names(&it.name) || has_caught_up(it));
     if view.role == Role::Primary && others.iter().any(confirms) {
         others.retain(confirms);
-    } else if view.role == Role::Primary && view.volume.is_some() && !has_space(view) {
+    } else if is_pressed(view) {
         others.clear();
     } else if others.is_empty() {
         return view.named.clone();
     }
     others.iter().map(|it| it.name.to_string()).chain(of_the_administrator(view.named)).into_set()
+}
+
+/// Whether this list newly lets subscribers go on without a standby, for lack of space.
+#[must_use]
+pub fn releases_subscribers(view: &View<'_>, list: &BTreeSet<String>) -> bool {
+    is_pressed(view) && list != view.named && *list == of_the_administrator(view.named)
+}
+
+fn is_pressed(view: &View<'_>) -> bool {
+    view.role == Role::Primary && view.volume.is_some() && !has_space(view)
 }
 
 /// What is left of the list when the agent gives it back.

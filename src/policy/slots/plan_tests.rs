@@ -1,7 +1,7 @@
 //! The table of `plan.rs`, row by row.
 
 use super::*;
-use crate::policy::slots::failover::awaited;
+use crate::policy::slots::failover::{awaited, releases_subscribers};
 use crate::policy::slots::view::Checkpoint;
 use crate::types::Hold;
 use proptest::prelude::*;
@@ -473,6 +473,8 @@ fn subscribers_wait_for_the_standbys_that_could_take_over() {
 fn subscribers_do_not_wait_until_the_disk_is_full() {
     for (slots, waits) in [(vec![], false), (vec![slot("srv2", GB)], false), (vec![active(slot("srv2", GB))], true)] {
         let case = Case { named: [name("srv2").to_string()].into(), ..Case::unbounded(Role::Primary, 9 * GB, &slots) };
-        assert_eq!(awaited(&case.view(&node("srv1"))).is_empty(), !waits, "{slots:?}");
+        let own = node("srv1");
+        let list = awaited(&case.view(&own));
+        assert_eq!([list.is_empty(), releases_subscribers(&case.view(&own), &list)], [!waits; 2], "{slots:?}");
     }
 }

@@ -13,7 +13,7 @@ use crate::types::{NodeName, Rank, Recorded};
 pub struct Known {
     /// The record.
     pub recorded: Recorded,
-    /// All nodes.
+    /// The cluster nodes. Remote and guest nodes may be many, and are named only once they run an instance.
     pub nodes: Vec<NodeName>,
     /// Their attributes.
     pub ranks: BTreeMap<NodeName, Rank>,

@@ -12,7 +12,7 @@ use crate::cluster::hold;
 use crate::instance::server::slots;
 use crate::instance::{Instance, Session, SqlError};
 use crate::ocf::Request;
-use crate::policy::slots::failover::{FIRST_VERSION, awaited, of_the_administrator};
+use crate::policy::slots::failover::{FIRST_VERSION, awaited, of_the_administrator, releases_subscribers};
 use crate::policy::slots::hold::{hold, is_away, may_release_rows};
 use crate::policy::slots::plan::{Step, is_used, plan};
 use crate::policy::slots::primary_slot;
@@ -112,9 +112,9 @@ fn serve_subscribers(keeper: &mut Keeper<'_>, role: Role, is_wanted: bool) -> Re
         return Ok(());
     }
     let volume = knowledge::check_volume(keeper.instance, &mut keeper.notes);
-    let rest = of_the_administrator(&keeper.facts.named);
-    let list = if is_wanted { awaited(&View { volume, ..view(keeper, role) }) } else { rest.clone() };
-    if is_wanted && list == rest && list != keeper.facts.named {
+    let view = View { volume, ..view(keeper, role) };
+    let list = if is_wanted { awaited(&view) } else { of_the_administrator(view.named) };
+    if is_wanted && releases_subscribers(&view, &list) {
         log::warn!(
             "the volume of pg_wal is nearly full, so logical subscribers no longer wait for a standby; free space"
         );
