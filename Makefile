@@ -123,7 +123,7 @@ test-long: test-agent lab-scenarios lab-faults
 	@for nodes in 2 3 5; do $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=drawn NODES=$$nodes SEED=4$$nodes FAULTS=40 MINUTES= || exit 1; done
 
 .PHONY: test-matrix
-test-matrix: packages
+test-matrix: packages lab-build deb
 	tests/release/matrix $(PORTABLE)/packages/*_amd64.deb $(ROWS)
 
 lint: has-cargo

@@ -107,26 +107,39 @@ pub(super) fn run_monitor(lab: &Lab, contender: Contender, primary: &str) -> Res
     run(lab, contender, primary, true, &["--runs", "0"]).map(drop)
 }
 
-/// The mean CPU, in milliseconds, of two versions that monitor one primary in turns, each with a copy of the notes. Pacemaker's
-/// own monitors must be at rest.
+/// The mean CPU, in milliseconds, of two versions that monitor one primary in turns. Pacemaker's own monitors must be at rest.
+///
+/// One series for each is not enough: that ratio moves by a tenth from run to run. So each has several, spread over the interval.
 pub(crate) fn side_by_side(lab: &Lab, primary: &str, programs: [&str; 2]) -> Result<[f64; 2]> {
-    // Until the primary has asked about its new senders; then two whole minutes, since some things are done once in each.
-    const UNTIL_REST: usize = 25;
-    const AT_REST: usize = 60;
-    let mean = |turn: u8| {
-        let (notes, runs) = (format!("/run/notes-{turn}"), (UNTIL_REST + AT_REST).to_string());
-        check_on(primary, &["cp", "--archive", "/run/resource-agents", &notes])?;
-        thread::sleep(Duration::from_secs(turn.into()));
-        let options = ["--runs", &runs, "--pace-ms", PACE_MS, "--set", &format!("HA_RSCTMP={notes}")];
-        let agent = [programs[usize::from(turn)], "ocf"];
-        let Runs { code, cpu_ms, .. } = run_as(lab, (Contender::Pgbaton, &agent), primary, true, &options)?;
-        let mean = Series::of(cpu_ms[UNTIL_REST..].to_vec()).mean().filter(|_| code == RUNNING_PROMOTED);
-        mean.ok_or_else(|| Error::Unexpected(format!("the monitor of {} ended with {code}", agent[0])))
+    const EACH: u8 = 8;
+    let series = |turn: u8| {
+        thread::sleep(Duration::from_secs(turn.into()) / EACH.into());
+        mean_at_rest(lab, primary, programs[usize::from(turn % 2)], turn)
     };
     thread::scope(|scope| {
-        let second = scope.spawn(|| mean(1));
-        Ok([mean(0)?, second.join().unwrap_or_else(|_| unexpected("a measurement has panicked"))?])
+        let running: Vec<_> = (0..2 * EACH).map(|turn| scope.spawn(move || series(turn))).collect();
+        let mut means = [0.0; 2];
+        for (turn, series) in running.into_iter().enumerate() {
+            let mean = series.join().unwrap_or_else(|_| unexpected("a measurement has panicked"))?;
+            means[turn % 2] += mean / f64::from(EACH);
+        }
+        Ok(means)
     })
+}
+
+/// Of a series of monitors, which has its own copy of the program and of the notes.
+fn mean_at_rest(lab: &Lab, primary: &str, program: &str, turn: u8) -> Result<f64> {
+    // Until the primary has asked about its new senders; then a whole minute, since some things are done once in each.
+    const UNTIL_REST: usize = 25;
+    const AT_REST: usize = 30;
+    let (copy, notes) = (format!("/usr/sbin/pgbaton-{turn}"), format!("/run/notes-{turn}"));
+    check_on(primary, &["cp", program, &copy])?;
+    check_on(primary, &["cp", "--archive", "/run/resource-agents", &notes])?;
+    let runs = (UNTIL_REST + AT_REST).to_string();
+    let options = ["--runs", &runs, "--pace-ms", PACE_MS, "--set", &format!("HA_RSCTMP={notes}")];
+    let Runs { code, cpu_ms, .. } = run_as(lab, (Contender::Pgbaton, &[&copy, "ocf"]), primary, true, &options)?;
+    let mean = Series::of(cpu_ms[UNTIL_REST..].to_vec()).mean().filter(|_| code == RUNNING_PROMOTED);
+    mean.ok_or_else(|| Error::Unexpected(format!("the monitor of {program} ended with {code}")))
 }
 
 fn run(lab: &Lab, contender: Contender, node: &str, promoted: bool, options: &[&str]) -> Result<Runs> {

@@ -121,6 +121,10 @@ impl Lab {
     }
 
     fn write_unawaited(&self, resource: &str, name: &str, value: &str) -> Result<()> {
+        // For Pacemaker 3.0.3 it is an error to delete what is not there.
+        if value.is_empty() && self.parameter(resource, name).is_empty() {
+            return Ok(());
+        }
         let (set, delete) = (["--set-parameter", name, "--parameter-value", value], ["--delete-parameter", name]);
         let change: &[&str] = if value.is_empty() { &delete } else { &set };
         self.run_somewhere(&[&["crm_resource", "--resource", resource], change].concat()).map(drop)
