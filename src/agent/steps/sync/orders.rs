@@ -20,8 +20,11 @@ use crate::types::{Claim, NodeName, Nodes, Recorded, StandbyNames, SystemId};
 /// How long one attempt at a confirmation may take.
 const CONFIRMING: Duration = Duration::from_secs(2);
 
-/// How long a dead connection may take to stand out by its silence, and to end.
+/// How long a dead connection may take to stand out by its silence.
 const TELLING_APART: Duration = Duration::from_millis(1500);
+
+/// How long its sender may then take to exit.
+const EXITING: Duration = Duration::from_secs(1);
 
 /// How long Pacemaker may take to write its configuration to disk.
 const SAVING: Duration = Duration::from_secs(1);
@@ -121,10 +124,13 @@ impl<'a> Orders<'a> {
 
     /// Ends the senders of these nodes' dead connections, and returns a later look. New WAL shows which of two is alive.
     pub(super) fn end_dead_senders(&self, mut look: Look, nodes: &[NodeName], deadline: Deadline) -> Look {
-        let (mut pace, patience) = (Pace::up_to(Duration::from_millis(200)), deadline.at_most(TELLING_APART));
+        let (mut pace, mut patience) = (Pace::up_to(Duration::from_millis(200)), deadline.at_most(TELLING_APART));
         let mut ended = None;
         while look.has_twins(nodes) {
             for Sender { pid, name, .. } in look.superseded(nodes) {
+                if ended.is_none() {
+                    patience = deadline.at_most(patience.remaining().max(EXITING));
+                }
                 if ended.replace(*pid) != Some(*pid) {
                     log::info!("{name} has connected anew; terminating its former WAL sender, process {pid}");
                 }
