@@ -18,6 +18,8 @@ use crate::paths;
 const RESTART_LIMIT: Duration = Duration::from_secs(150);
 /// The same for `pcs`, in seconds: it says more than a killed program.
 const PCS_LIMIT: &str = "120";
+/// How Pacemaker 3.0.3 answers the deletion of a parameter that is not set.
+const NOT_SET: &str = "105";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Change {
@@ -121,13 +123,12 @@ impl Lab {
     }
 
     fn write_unawaited(&self, resource: &str, name: &str, value: &str) -> Result<()> {
-        // For Pacemaker 3.0.3 it is an error to delete what is not there.
-        if value.is_empty() && self.parameter(resource, name).is_empty() {
-            return Ok(());
-        }
         let (set, delete) = (["--set-parameter", name, "--parameter-value", value], ["--delete-parameter", name]);
         let change: &[&str] = if value.is_empty() { &delete } else { &set };
-        self.run_somewhere(&[&["crm_resource", "--resource", resource], change].concat()).map(drop)
+        match self.run_somewhere(&[&["crm_resource", "--resource", resource], change].concat()) {
+            Err(Error::Program { code, .. }) if value.is_empty() && code == NOT_SET => Ok(()),
+            result => result.map(drop),
+        }
     }
 
     /// For pcs an empty value means that the parameter is not set.
