@@ -5,6 +5,7 @@
 #   make deb              a package of that binary, in target/deb (needs debhelper)
 #   make packages         deb and rpm for amd64 and arm64, from glibc 2.28 on, in target/portable/packages (root, Debian)
 #   make test-packages    has lintian, rpmlint and rpm check them, and builds them again: the same bytes
+#   make dist             the sources with all libraries, in target/portable/dist; make test-dist builds deb and rpm of them
 #   make cross            binaries for arm64, ppc64le and s390x, tried under an emulator
 #   make test-matrix      that deb on other versions of Debian, Pacemaker and PostgreSQL (needs micromamba); ROWS picks some
 #   make test             all tests, the cluster's included (root, Debian): within an hour on two cores
@@ -77,13 +78,13 @@ install-packaged: install
 	$(INSTALL) -d -m 0750 $(DESTDIR)/var/log/pgbaton
 	$(INSTALL) -D -m 0644 packaging/logrotate $(DESTDIR)/etc/logrotate.d/$(PACKAGE)
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/libexec/pgbaton packaging/check-removal
-	$(INSTALL) -D -m 0644 -t $(DOC_DIR) README.md $(wildcard $(TARGET)/release/doc/*)
+	$(INSTALL) -D -m 0644 -t $(DOC_DIR) README.md $(or $(wildcard $(TARGET)/release/doc/*),$(wildcard THIRD-PARTY))
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/examples packaging/examples/*
 	$(INSTALL) -D -m 0755 -t $(DOC_DIR)/pcs-examples pcs-examples/*
 
 IN_ROOT = packaging/release/in-root
 PORTABLE = $(TARGET)/portable
-.PHONY: packages test-packages cross release-deps
+.PHONY: packages test-packages dist test-dist cross release-deps
 packages: release-deps
 	$(IN_ROOT) $(PORTABLE) packages
 
@@ -94,8 +95,8 @@ test-packages: packages
 	$(IN_ROOT) $(PORTABLE)-again packages
 	diff $(PORTABLE)/packages/SHA256SUMS $(PORTABLE)-again/packages/SHA256SUMS
 
-cross: release-deps
-	$(IN_ROOT) $(PORTABLE) cross
+dist test-dist cross: release-deps
+	$(IN_ROOT) $(PORTABLE) $@
 
 release-deps: has-cargo lab-deps
 	@python3 -m pip --version >/dev/null 2>&1 || { $(APT_INSTALL) python3-pip; }

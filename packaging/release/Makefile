@@ -19,7 +19,7 @@ GLIBC = $(word 3,$($*))
 BUILT = $(CARGO_TARGET_DIR)/$(TRIPLE)/release
 OPTIONS = --frozen --package pgbaton --target $(TRIPLE).$(GLIBC)
 
-.PHONY: packages no-packages check cross
+.PHONY: packages no-packages check dist test-dist cross
 packages: no-packages $(PACKED:%=packages-%)
 	cd $(OUT) && sha256sum -- * >SHA256SUMS
 
@@ -42,6 +42,19 @@ packages-%: binary-%
 
 check:
 	tests/release/packages $(OUT)
+
+# For a distribution's builders, which have no network.
+NAME = pgbaton-$(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
+dist:
+	rm -rf /build/dist && mkdir -p /build/dist /tmp/$(NAME)/.cargo
+	cp -r *.toml *.md Cargo.lock LICENSE Makefile ocf packaging pcs-examples src tests /build/vendor /tmp/$(NAME)
+	sed 's|/build/||' /build/.cargo/config.toml >/tmp/$(NAME)/.cargo/config.toml
+	packaging/release/notices x86_64-unknown-linux-gnu >/tmp/$(NAME)/THIRD-PARTY
+	tar --create --gzip --file /build/dist/$(NAME).tar.gz --directory /tmp --sort=name --mode=u=rwX,go=rX \
+		--mtime=@$$(dpkg-parsechangelog -l packaging/debian/changelog -S Timestamp) $(NAME)
+
+test-dist: dist
+	tests/release/from-source /build/dist/$(NAME).tar.gz
 
 cross: $(FOREIGN:%=cross-%)
 
