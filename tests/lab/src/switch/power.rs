@@ -135,8 +135,13 @@ impl Board {
         net::cut(&self.plan.node(name)?.port()).map(|()| "cut".to_owned())
     }
 
+    /// A node that was fenced meanwhile has no cable, and boots with a new one.
     pub(super) fn heal(&self, name: &str) -> Result<String> {
-        net::heal(&self.plan.node(name)?.port()).map(|()| "healed".to_owned())
+        let port = self.plan.node(name)?.port();
+        if net::is_cut(&port)? {
+            net::heal(&port)?;
+        }
+        Ok("healed".to_owned())
     }
 
     pub(super) fn leak(&self, name: &str, word: &str) -> Result<String> {
