@@ -103,6 +103,23 @@ fn a_node_that_an_election_excluded_stands_again_at_its_next_monitor() {
     assert_eq!(about_scores.count(), 0, "the second monitor has nothing to do: {calls:?}");
 }
 
+/// Under load Pacemaker notifies one node at a time, and gives up the transition at the first refusal.
+#[test]
+fn a_candidate_that_is_excluded_before_it_is_notified_pauses_too() {
+    let Failover { cluster, behind, .. } = failover();
+    cluster.attributes.set_paper("srv2", "unknown srv2,srv3 - - its disk does not answer");
+    Promotion::new(&behind, &["srv2", "srv3"]).announce(&[&behind]);
+    change_notes(&behind, |notes| {
+        (notes["undecided_since_ms"], notes["undecided_seen_ms"]) = (1.into(), 1.into());
+        notes["looks_without_stream"] = 3.into();
+    });
+    for score in ["1", NEVER] {
+        cluster.attributes.set_score("srv3", NEVER);
+        behind.call("monitor").run().expect_code(0);
+        assert_eq!(cluster.attributes.scores(), format!("srv3={score}"));
+    }
+}
+
 /// Its vote is of an earlier election, in which nobody else was.
 #[test]
 fn a_candidate_that_the_notification_did_not_reach_is_held_to_the_votes_of_all() {

@@ -89,6 +89,8 @@ pub(super) struct Notes {
     pub undecided_since_ms: Option<u64>,
     /// When Pacemaker last scheduled a promotion.
     pub undecided_seen_ms: Option<u64>,
+    /// When a monitor last made this node a candidate.
+    pub stood_ms: Option<u64>,
     /// Since when each node's vote has been expected in that election.
     pub undecided_voters: BTreeMap<String, u64>,
     /// The candidate that Pacemaker last picked, if nobody has been promoted since.

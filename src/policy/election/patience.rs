@@ -77,12 +77,13 @@ const EAGER: Duration = Duration::from_secs(20);
 /// an excluded candidate is monitored at once: a night of waiting for a stopped node would be full of them.
 const PAUSE: Duration = Duration::from_secs(8);
 
-/// Whether a candidate that was excluded may stand again now.
+/// Whether a candidate that was excluded may stand again now. The pause also counts from when it last `stood`: under
+/// load Pacemaker notifies one node at a time, and another may exclude the candidate before it learns that it was picked.
 #[must_use]
-pub fn may_stand_again(noted: Noted, now: u64) -> bool {
+pub fn may_stand_again(noted: Noted, stood: Option<u64>, now: u64) -> bool {
     let ago = |then: Option<u64>| then.and_then(|then| now.checked_sub(then)).map(Duration::from_millis);
     let (Some(age), Some(pause)) = (ago(noted.since), ago(noted.seen)) else { return true };
-    age < EAGER || pause >= PAUSE
+    age < EAGER || pause.min(ago(stood).unwrap_or(pause)) >= PAUSE
 }
 
 /// How often in a row this candidate was picked and not promoted, this time included; `before` was picked so many
@@ -170,11 +171,13 @@ mod tests {
 
     #[test]
     fn an_excluded_candidate_stands_again_at_once_and_after_a_while_less_often() {
-        let may = |since, seen, now| may_stand_again(Noted { since, seen }, now);
+        let may = |since, seen, now| may_stand_again(Noted { since, seen }, None, now);
         assert!(may(None, None, 5) && may(Some(9_000), Some(9_000), 5), "nothing was noted, or before a boot");
         assert!(may(Some(1_000), Some(20_000), 20_400));
         assert!(!may(Some(1_000), Some(30_000), 30_400));
         assert!(may(Some(1_000), Some(30_000), 38_000));
+        let may = |stood, now| may_stand_again(Noted { since: Some(1_000), seen: Some(1_000) }, Some(stood), now);
+        assert!(may(20_000, 20_400) && !may(30_000, 30_400) && may(30_000, 38_000) && may(99_000, 30_400));
     }
 
     #[test]

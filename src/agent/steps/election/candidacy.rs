@@ -190,7 +190,7 @@ impl<'a> Candidacy<'a> {
     fn may_stand_again(&self) -> bool {
         let notes = self.notes.load();
         let noted = Noted { since: notes.undecided_since_ms, seen: notes.undecided_seen_ms };
-        may_stand_again(noted, ms_since_boot())
+        may_stand_again(noted, notes.stood_ms, ms_since_boot())
     }
 
     fn try_to_stand(&self, is_ready: &dyn Fn() -> bool, deadline: Deadline) -> Result<Standing, Failure> {
@@ -220,6 +220,7 @@ impl<'a> Candidacy<'a> {
         }
         log::info!("standing for election again: there is no primary, and {why}");
         scores::write(self.cluster, &[(own, Some(Score::CANDIDATE))], deadline).map_err(Failure::of)?;
+        self.notes.change(|notes| notes.stood_ms = Some(ms_since_boot()));
         Ok(Standing::Stands)
     }
 
