@@ -173,6 +173,22 @@ fn a_worker_that_was_killed_is_followed_by_another_and_its_directory_is_never_st
     assert_eq!(inserts_in(&old.kept_aside()[0]), 1000);
 }
 
+/// That of PostgreSQL 13 has emptied the control file by the first of these moments, and copied the source's by the second.
+#[test]
+fn a_pg_rewind_that_dies_while_it_copies_is_resumed() {
+    for kilobytes in [4, 8192] {
+        let Diverged { old, new, .. } = diverged();
+        let bin = bindir_with(&old, "pg_rewind", &format!("exec prlimit --fsize={} $real \"$@\"", kilobytes << 10));
+        let start = old.call("start").timeout(60_000);
+        let cut_short = start.clone().parameter("bindir", bin.to_str().unwrap()).run_to_the_end().expect_code(0);
+        assert_eq!(cut_short.logged("failed and will be retried"), 1, "{cut_short:#?}");
+        old.call("stop").run().expect_code(0);
+        start.run_to_the_end().expect_code(0);
+        expect_following(&old, &new);
+        assert_eq!(inserts_in(&old.kept_aside()[0]), 1000);
+    }
+}
+
 #[test]
 fn a_worker_outlives_the_action_and_the_monitor_starts_the_server() {
     let Diverged { old, new, .. } = diverged();

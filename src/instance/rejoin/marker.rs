@@ -27,10 +27,15 @@ fn first_version() -> u64 {
 /// Larger than any marker: it holds some reasons, a path, a history and some names.
 const LONGEST: u64 = 1 << 16;
 
-/// The offset of the instance's state in the control file, and one of its values (`ControlFileData` and `DBState` in
+/// The offset of the instance's state in the control file, and two of its values (`ControlFileData` and `DBState` in
 /// `pg_control.h`, the same from 12 to 18).
 const STATE: std::ops::Range<usize> = 16..20;
 const IN_ARCHIVE_RECOVERY: u32 = 5;
+const IN_PRODUCTION: u32 = 6;
+
+/// The offset of the catalog's version, which tells the major version, and that of PostgreSQL 13 (catversion.h).
+const CATALOG: std::ops::Range<usize> = 12..16;
+const CATALOG_OF_13: u32 = 202_007_201;
 
 /// The kind of rejoin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -180,13 +185,18 @@ pub enum Found {
 }
 
 /// Compares the control file with the one that was kept.
-fn compare(now: &Path, kept: Option<PathBuf>) -> Control {
-    let read = |path: &Path| read_bytes(path, LONGEST).ok();
-    let (Some(now), Some(kept)) = (read(now), kept.and_then(|kept| read(&kept))) else { return Control::Unknown };
-    match now.get(STATE) {
-        _ if now == kept => Control::Kept,
-        Some(state) if state == IN_ARCHIVE_RECOVERY.to_ne_bytes() => Control::Recovering,
-        _ => Control::Other,
+fn compare(data: &Path, kept: Option<PathBuf>) -> Control {
+    let read = |path: PathBuf| read_bytes(&path, LONGEST).ok();
+    let (Some(now), Some(kept)) = (read(data.join("global/pg_control")), kept.and_then(read)) else {
+        return Control::Unknown;
+    };
+    let says = |state: u32| now.get(STATE) == Some(&state.to_ne_bytes());
+    let is_unused = now.is_empty() || says(IN_PRODUCTION) && !data.join("postmaster.opts").exists();
+    match now == kept {
+        true => Control::Kept,
+        false if says(IN_ARCHIVE_RECOVERY) => Control::Recovering,
+        false if is_unused && kept.get(CATALOG) == Some(&CATALOG_OF_13.to_ne_bytes()) => Control::Copied,
+        false => Control::Other,
     }
 }
 
@@ -339,7 +349,7 @@ impl Marker {
         traces::origin(&Traces {
             label: label("backup_label"),
             used: label("backup_label.old"),
-            control: compare(&data.join("global/pg_control"), kept.map(|kept| kept.join("pg_control"))),
+            control: compare(data, kept.map(|kept| kept.join("pg_control"))),
             has_replayed: self.replayed.is_some(),
         })
     }
