@@ -173,20 +173,37 @@ fn a_worker_that_was_killed_is_followed_by_another_and_its_directory_is_never_st
     assert_eq!(inserts_in(&old.kept_aside()[0]), 1000);
 }
 
-/// That of PostgreSQL 13 has emptied the control file by the first of these moments, and copied the source's by the second.
+/// `pg_rewind` dies at the first file that is larger. That of PostgreSQL 13 has emptied the control file by then, and
+/// has copied the source's if it is a WAL segment.
+fn cut_rewind_short(old: &Node, kilobytes: u32) {
+    let bin = bindir_with(old, "pg_rewind", &format!("exec prlimit --fsize={} $real \"$@\"", kilobytes << 10));
+    let start = old.call("start").timeout(60_000).parameter("bindir", bin.to_str().unwrap());
+    wait_until("the rewind fails", || start.run().expect_code(0).logged("SIGXFSZ") > 0);
+    old.call("stop").run().expect_code(0);
+}
+
 #[test]
-fn a_pg_rewind_that_dies_while_it_copies_is_resumed() {
+fn a_pg_rewind_that_dies_while_it_copies_is_resumed_even_on_another_disk() {
     for kilobytes in [4, 8192] {
         let Diverged { old, new, .. } = diverged();
-        let bin = bindir_with(&old, "pg_rewind", &format!("exec prlimit --fsize={} $real \"$@\"", kilobytes << 10));
-        let start = old.call("start").timeout(60_000);
-        let cut_short = start.clone().parameter("bindir", bin.to_str().unwrap()).run_to_the_end().expect_code(0);
-        assert_eq!(cut_short.logged("failed and will be retried"), 1, "{cut_short:#?}");
-        old.call("stop").run().expect_code(0);
-        start.run_to_the_end().expect_code(0);
+        cut_rewind_short(&old, kilobytes);
+        let full = old.data.with_file_name("full");
+        fs::rename(&old.data, &full).unwrap();
+        run(Command::new("cp").arg("--archive").args([&full, &old.data]));
+        old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
         expect_following(&old, &new);
         assert_eq!(inserts_in(&old.kept_aside()[0]), 1000);
     }
+}
+
+#[test]
+fn a_snapshot_of_the_source_is_not_taken_for_a_pg_rewind_that_died() {
+    let Diverged { old, new, .. } = diverged();
+    cut_rewind_short(&old, 8192);
+    new.crash();
+    let restore = r#"cp --archive "$0/." . && touch --date=yesterday PG_VERSION && rm -f postmaster.*"#;
+    run(Command::new("sh").args(["-c", restore]).arg(&new.data).current_dir(&old.data));
+    old.call("start").run().expect_code(1).expect_reason("another directory has replaced");
 }
 
 #[test]

@@ -10,9 +10,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::control_file;
 use super::outside::{Move, Places};
 use super::paths::resolve;
-use crate::instance::files::io::{beside, read_bytes, read_up_to, replace, sync_parent};
+use crate::instance::files::io::{beside, read_up_to, replace, sync_parent};
 use crate::instance::files::layout::{identity, marker_path};
 use crate::policy::rejoin::standing::Trouble;
 use crate::policy::rejoin::traces::{self, Control, Label, Origin, Traces};
@@ -26,16 +27,6 @@ fn first_version() -> u64 {
 
 /// Larger than any marker: it holds some reasons, a path, a history and some names.
 const LONGEST: u64 = 1 << 16;
-
-/// The offset of the instance's state in the control file, and two of its values (`ControlFileData` and `DBState` in
-/// `pg_control.h`, the same from 12 to 18).
-const STATE: std::ops::Range<usize> = 16..20;
-const IN_ARCHIVE_RECOVERY: u32 = 5;
-const IN_PRODUCTION: u32 = 6;
-
-/// The offset of the catalog's version, which tells the major version, and that of PostgreSQL 13 (catversion.h).
-const CATALOG: std::ops::Range<usize> = 12..16;
-const CATALOG_OF_13: u32 = 202_007_201;
 
 /// The kind of rejoin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -182,22 +173,6 @@ pub enum Found {
     Nothing,
     /// A directory that somebody has put there since.
     Another,
-}
-
-/// Compares the control file with the one that was kept.
-fn compare(data: &Path, kept: Option<PathBuf>) -> Control {
-    let read = |path: PathBuf| read_bytes(&path, LONGEST).ok();
-    let (Some(now), Some(kept)) = (read(data.join("global/pg_control")), kept.and_then(read)) else {
-        return Control::Unknown;
-    };
-    let says = |state: u32| now.get(STATE) == Some(&state.to_ne_bytes());
-    let is_unused = now.is_empty() || says(IN_PRODUCTION) && !data.join("postmaster.opts").exists();
-    match now == kept {
-        true => Control::Kept,
-        false if says(IN_ARCHIVE_RECOVERY) => Control::Recovering,
-        false if is_unused && kept.get(CATALOG) == Some(&CATALOG_OF_13.to_ne_bytes()) => Control::Copied,
-        false => Control::Other,
-    }
 }
 
 /// The one field that every version of the marker has in common.
@@ -349,7 +324,7 @@ impl Marker {
         traces::origin(&Traces {
             label: label("backup_label"),
             used: label("backup_label.old"),
-            control: compare(data, kept.map(|kept| kept.join("pg_control"))),
+            control: kept.map_or(Control::Unknown, |kept| control_file::compare(data, kept)),
             has_replayed: self.replayed.is_some(),
         })
     }

@@ -6,6 +6,7 @@
 
 pub mod abandon;
 pub mod basebackup;
+mod control_file;
 pub mod hold;
 pub mod inventory;
 pub mod keep_aside;

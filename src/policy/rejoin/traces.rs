@@ -11,7 +11,7 @@
 //! | of a backup | another | was restored |
 //! | none | another, and a server has replayed since the rewind, whose label it used last | is half rewound |
 //! | none | says "in archive recovery" | cannot be determined: after a loss of power the label may be missing |
-//! | none | may be half or fully copied from the source | cannot be determined |
+//! | none | was being copied from the source | is half rewound |
 //! | none | says anything else | was restored, and a server has run there |
 
 /// Whose `backup_label` a file is.
@@ -45,7 +45,8 @@ pub enum Control {
     /// It is another one, and says "in archive recovery".
     Recovering,
     /// It is as `pg_rewind` 13 leaves it on its way, which copies it like any other file (filemap.c): empty at first, then
-    /// "in production" although no server has left a `postmaster.opts` there.
+    /// "in production" although no server has left a `postmaster.opts` there. And `PG_VERSION`, which only a restore would
+    /// replace, still has the time that the rewind gave it.
     Copied,
     /// It is another one, and says anything else.
     Other,
@@ -85,7 +86,8 @@ pub fn origin(traces: &Traces) -> Origin {
         (_, Control::Unknown) => Origin::Unknown,
         (Label::Backup, _) => Origin::Another,
         (Label::None, _) if traces.has_replayed && traces.used == Label::Rewind => Origin::Rewind,
-        (Label::None, Control::Recovering | Control::Copied) => Origin::Unknown,
+        (Label::None, Control::Copied) => Origin::Rewind,
+        (Label::None, Control::Recovering) => Origin::Unknown,
         (Label::None, Control::Other) => Origin::Another,
     }
 }
@@ -117,7 +119,7 @@ mod tests {
             (None, Backup, Control::Other, true, Origin::Another),
             (None, Rewind, Control::Other, false, Origin::Another),
             (None, Backup, Control::Recovering, false, Origin::Unknown),
-            (None, None, Control::Copied, false, Origin::Unknown),
+            (None, None, Control::Copied, false, Origin::Rewind),
             (Backup, None, Control::Copied, false, Origin::Another),
             (None, None, Control::Unknown, false, Origin::Unknown),
         ] {

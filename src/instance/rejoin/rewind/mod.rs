@@ -29,7 +29,7 @@ use super::keep_aside::{clear_way, restore_after_rewind, restore_own_files, rest
 use super::kept::remove_oldest;
 use super::marker::{Marker, Phase};
 use super::tablespaces::refuse_missing_tablespace;
-use super::{own_wal, shape};
+use super::{control_file, own_wal, shape};
 use crate::instance::files::layout::identity;
 use crate::instance::files::{settings, signal_file};
 use crate::instance::server::standbys::WRITE_A_RECORD;
@@ -133,6 +133,7 @@ fn rewind_and_restore(
     }
     note(marker, false)?;
     if let Some(kept) = &marker.kept {
+        control_file::stamp(data, kept).unwrap_or_else(|e| log::warn!("cannot set the time of PG_VERSION: {e}"));
         clear_way(kept, data)?;
         own_wal::clear_unarchived(kept, data)
             .map_err(|e| format!("cannot remove hard-linked WAL before the rewind: {e}"))?;
