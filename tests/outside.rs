@@ -161,7 +161,7 @@ fn expect_untouched(scene: &Scene, reason: &[&str]) {
 #[test]
 fn what_others_have_in_its_directories_is_in_the_way_of_a_rewind() {
     let scene = scene_with("");
-    let (fallback, archive) = (scene.space.join("PG_14_202107181"), scene.wal.join("archive"));
+    let (fallback, archive) = (scene.space.join("PG_12_201909212"), scene.wal.join("archive"));
     for place in [&fallback, &archive] {
         fs::create_dir(place).unwrap();
         own(place);

@@ -70,7 +70,8 @@ pub(super) fn primarys_data_cannot_be_written(lab: &Lab) -> Verdict {
 
     moved?;
     lab.assert_nobody_fenced(&before)?;
-    end(lab, client)
+    end(lab, client)?;
+    lab.wait_until_failures_expire()
 }
 
 /// The flags of ext4: with `i`, writing, making and removing files fail (chattr(1)). Sockets have none.
@@ -86,6 +87,5 @@ fn end(lab: &Lab, client: Client) -> Verdict {
     lab.wait_for_full_strength()?;
     let report = client.stop()?;
     report.assert_nothing_lost()?;
-    report.assert_outage_below(OUTAGE_LIMIT)?;
-    lab.wait_until_failures_expire()
+    report.assert_outage_below(OUTAGE_LIMIT)
 }

@@ -29,7 +29,8 @@ pub(super) fn wal_volume_full(lab: &Lab) -> Verdict {
     })?;
     lab.assert_nobody_fenced(&before)?;
     lab.free_wal_volume(&old)?;
-    recover(lab, client)
+    recover(lab, client)?;
+    lab.wait_until_failures_expire()
 }
 
 /// Nobody has received what the full node wrote last: one that has room fetches it from there, and is promoted.
@@ -64,8 +65,7 @@ fn fill_until_panic(lab: &Lab, node: &str) -> Verdict {
 fn recover(lab: &Lab, client: Client) -> Verdict {
     lab.wait_for_full_strength_with_a_hand()?;
     client.wait_for_rows(50)?;
-    client.stop()?.assert_nothing_lost()?;
-    lab.wait_until_failures_expire()
+    client.stop()?.assert_nothing_lost()
 }
 
 /// How often a promotion began to wait, as far as the log goes back.
