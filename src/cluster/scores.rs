@@ -32,6 +32,17 @@ pub fn write(cluster: &Cluster, scores: &[(NodeName, Option<Score>)], deadline: 
     results.into_iter().collect()
 }
 
+/// Writes the score of a remote node. Only `crm_attribute` tells the attribute daemon that a node is remote, and until
+/// then that of Pacemaker 3.0 puts none of its attributes into the CIB (`update_attr_on_host` in `attrd_corosync.c`).
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn write_remote(cluster: &Cluster, node: &NodeName, score: Score, deadline: Deadline) -> Result<(), ClusterError> {
+    let (name, update) = (score_name(cluster), format!("--update={score}"));
+    let words = ["--lifetime", "reboot", "--node", node.as_str(), "--name", &name, &update];
+    Ok(Program::new("crm_attribute").args(words).run(bounded(deadline)).map(drop)?)
+}
+
 /// Starts writing the score of a node.
 ///
 /// # Errors

@@ -99,8 +99,14 @@ impl<'a> Candidacy<'a> {
         // A node is not back until it has an instance (see `reinstates_itself`) and has checked the record.
         let has_come = has_instance && durable.is_some_and(|durable| objection_to_all(durable).is_none());
         let noted = if has_come { here::publish(self.cluster, deadline).map_err(Failure::of) } else { Ok(()) };
-        let wanted = score_at_start(scores.get(&own).copied(), may_stand).map(|score| (own, Some(score)));
-        scores::write(self.cluster, wanted.as_slice(), deadline).map_err(Failure::of).and(noted)
+        let written = match score_at_start(scores.get(&own).copied(), may_stand) {
+            Some(score) if durable.is_some_and(|durable| durable.remote.contains(&own)) => {
+                scores::write_remote(self.cluster, &own, score, deadline)
+            }
+            Some(score) => scores::write(self.cluster, &[(own, Some(score))], deadline),
+            None => Ok(()),
+        };
+        written.map_err(Failure::of).and(noted)
     }
 
     /// Marks this node as established in the cluster and withdraws its final position. A node that streams, or serves
