@@ -13,7 +13,8 @@ const LIMIT: Duration = Duration::from_secs(120);
 const KEY: &str = "install -D -g haclient -m 640 /etc/corosync/authkey /etc/pacemaker/authkey";
 const LEAVE_OUT: &str = r"sed -zi 's/ *node {[^}]*name: srv3[^}]*}//' /etc/corosync/corosync.conf";
 const START: &str = "setsid --fork pacemaker-remoted </dev/null >/dev/null 2>&1";
-const CONNECT: &str = "pcs resource create srv3 ocf:pacemaker:remote reconnect_interval=60s op monitor interval=5s timeout=5s --force >&2";
+const CONNECT: &str = "pcs resource create srv3 ocf:pacemaker:remote reconnect_interval=60s op monitor interval=5s timeout=5s \
+     op start timeout=10s meta migration-threshold=1 --force >&2";
 
 pub(super) fn remote_node(lab: &Lab) -> Verdict {
     make_remote(lab)?;
