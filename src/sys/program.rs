@@ -1,7 +1,7 @@
 //! Running other programs: never through a shell, always with a bound.
 
 use std::ffi::{OsStr, OsString};
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
@@ -244,13 +244,10 @@ fn forget_request(command: &mut Command) {
 }
 
 /// Reads both pipes to their end, then reaps the child.
-fn collect(mut child: Child) -> io::Result<Output> {
-    let stderr = child.stderr.take();
-    let errors = std::thread::Builder::new().spawn(move || read_all(stderr));
-    let errors = errors.inspect_err(|_| drop(child.kill()))?;
-    let stdout = read_all(child.stdout.take());
-    let stderr = errors.join().unwrap_or_default();
-    Ok(Output { status: child.wait()?, stdout, stderr })
+fn collect(child: Child) -> io::Result<Output> {
+    let std::process::Output { status, stdout, stderr } = child.wait_with_output()?;
+    let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    Ok(Output { status, stdout, stderr })
 }
 
 /// Reads standard error to its end, or kills the child when these words appear, then reaps it.
@@ -273,15 +270,6 @@ fn collect_last_line(mut child: Child) -> io::Result<Output> {
     let lines = child.stdout.take().into_iter().flat_map(|pipe| BufReader::new(pipe).lines().map_while(Result::ok));
     let last = lines.filter(|line| !line.trim().is_empty()).last();
     Ok(Output { status: child.wait()?, stdout: last.unwrap_or_default(), stderr: String::new() })
-}
-
-/// Reads as much as possible, and ignores errors: the output goes to messages, or to parsers that reject nonsense.
-fn read_all(pipe: Option<impl Read>) -> String {
-    let mut bytes = Vec::new();
-    if let Some(mut pipe) = pipe {
-        let _ = pipe.read_to_end(&mut bytes);
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// The child is reaped only after its end was received, so until then its id cannot be another's.

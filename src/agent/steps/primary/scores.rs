@@ -172,7 +172,10 @@ impl<'a> Scoring<'a> {
             }
         }
         let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
-        if !scores.contains_key(own) {
+        if scores.contains_key(own) {
+            // A node's attributes vanish together, which saves asking for its state.
+            notes.state_checked_ms = ms_since_boot();
+        } else {
             notes.publish_all_again();
         }
         notes.scores = Some(memory_of(&scores, senders));
