@@ -27,13 +27,19 @@ pub(super) fn compare(data: &Path, kept: &Path) -> Control {
     let [Ok(now), Ok(before)] = files else { return Control::Unknown };
     let says = |state: u32| now.get(STATE) == Some(&state.to_ne_bytes());
     let is_unused = now.is_empty() || says(IN_PRODUCTION) && !data.join("postmaster.opts").exists();
-    let is_of_13 = before.get(CATALOG) == Some(&CATALOG_OF_13.to_ne_bytes());
+    let is_of_13 = catalog_version(kept) == Some(CATALOG_OF_13);
     match now == before {
         true => Control::Kept,
         false if says(IN_ARCHIVE_RECOVERY) => Control::Recovering,
         false if is_of_13 && is_unused && has_stamp(data, kept) => Control::Copied,
         false => Control::Other,
     }
+}
+
+/// The catalog's version by the control file in this directory.
+pub(super) fn catalog_version(directory: &Path) -> Option<u32> {
+    let control = read_bytes(&directory.join("pg_control"), LONGEST).ok()?;
+    control.get(CATALOG)?.try_into().ok().map(u32::from_ne_bytes)
 }
 
 /// Gives `PG_VERSION` the time of the kept control file. `pg_rewind` never writes to it, and a restore does.

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::User;
 
+use super::control_file;
 use super::paths::{entries, names};
-use crate::instance::files::io::read_bytes;
 
 /// The prefix of the instance's own directory in a tablespace.
 fn version_prefix(data: &Path) -> String {
@@ -56,7 +56,8 @@ pub(super) fn missing(data: &Path, space: &Path) -> String {
 fn hint_to_create(data: &Path, place: &Path) -> Option<String> {
     let found = fs::metadata(data).ok()?;
     let owner = User::from_uid(found.uid().into()).ok()??.name;
-    let directory = place.join(format!("{}{}", version_prefix(data), catalog_version(data)?));
+    let directory =
+        place.join(format!("{}{}", version_prefix(data), control_file::catalog_version(&data.join("global"))?));
     Some(format!(
         "; if it only held temporary files, create its directory: runuser -u {owner} -- mkdir -m {:o} {}",
         found.mode() & 0o777,
@@ -67,10 +68,4 @@ fn hint_to_create(data: &Path, place: &Path) -> Option<String> {
 /// Quotes a path for a shell: the system user controls it, and root is asked to type it.
 pub(super) fn for_shell(path: &Path) -> String {
     format!("'{}'", path.display().to_string().replace('\'', "'\\''"))
-}
-
-/// From the control file (`ControlFileData` in `pg_control.h`, the same from 12 to 18).
-fn catalog_version(data: &Path) -> Option<u32> {
-    let control = read_bytes(&data.join("global/pg_control"), 16).ok()?;
-    control.get(12..16)?.try_into().ok().map(u32::from_ne_bytes)
 }
