@@ -52,6 +52,24 @@ pub(crate) fn keep_in(lab: &Lab, dir: &Path, reason: &str) -> Result<()> {
     Ok(())
 }
 
+/// What the agents logged up to the last failed action, or else last: for a reader who gets the output and no files.
+pub(crate) fn last_words(lab: &Lab, dir: &Path) -> Vec<String> {
+    const LINES: usize = 20;
+    let mut lines = Vec::new();
+    for node in lab.nodes() {
+        let log = fs::read(dir.join(&node).join("syslog")).unwrap_or_default();
+        let log = String::from_utf8_lossy(&log);
+        let told = log.lines().filter_map(|line| line.split_once('>')?.1.split_once(" pgbaton("));
+        lines.extend(told.map(|(time, rest)| (time.to_owned(), format!("{time} {node} pgbaton({rest}"))));
+    }
+    lines.sort_by(|(one, _), (other, _)| one.cmp(other));
+    // Times are whole seconds, so the other nodes' lines of that second may have come first.
+    if let Some((until, _)) = lines.iter().rfind(|(_, line)| line.contains(" failed: ")).cloned() {
+        lines.retain(|(time, _)| *time <= until);
+    }
+    lines.drain(lines.len().saturating_sub(LINES)..).map(|(_, line)| line).collect()
+}
+
 /// What lies beside the data directory, and what the agent has written about it.
 fn list_volume(node: &str, target: &Path) -> Result<()> {
     let mut list = Command::new("ls");

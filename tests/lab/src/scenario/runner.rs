@@ -87,7 +87,8 @@ fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<
         Ok(()) => Ok(told(prepared, &lab)),
         Err(reason) => {
             let kept = evidence::keep(&lab, scenario.name, &reason.to_string())?;
-            unexpected(format!("{reason}\n        evidence: {}", kept.display()))
+            let logged = evidence::last_words(&lab, &kept).join("\n        ");
+            unexpected(format!("{reason}\n        evidence: {}\n        {logged}", kept.display()))
         }
     }
 }
