@@ -209,7 +209,8 @@ lab-check:
 	@grep -qw cgroup2 /proc/mounts || { echo "make: no cgroup2 file system is mounted: mount one with 'mount -t cgroup2 none DIR'" >&2; exit 1; }
 
 # The agent's own tests, most of them against a real PostgreSQL, in the lab's throw-away system.
+# ONLY=PACKAGE leaves out the tests of the workspace's other packages.
 .PHONY: test-agent
 test-agent: lab-deps lab-build
-	$(CARGO) test --locked --package pgbaton-lab
-	$(CARGO) test --locked --no-fail-fast --config 'target."cfg(unix)".runner=["$(CURDIR)/$(LAB)","sandbox","--"]'
+	$(if $(ONLY),,$(CARGO) test --locked --package pgbaton-lab)
+	$(CARGO) test --locked --no-fail-fast $(ONLY:%=--package %) --config 'target."cfg(unix)".runner=["$(CURDIR)/$(LAB)","sandbox","--"]'
