@@ -187,12 +187,36 @@ fn a_silent_voter_delays_the_promotion_and_is_left_out_by_name_in_the_end() {
     let election = Promotion::new(&best, &["srv2", "srv3"]).election_timeout("6");
     election.announce(&[&best]);
     let refused = election.promote().expect_code(1).expect_reason("srv3 (did not answer)");
-    assert!(refused.elapsed < Duration::from_secs(3), "{refused:#?}");
+    assert!(refused.elapsed < Duration::from_secs(4), "{refused:#?}");
     assert_eq!(best.seen(), Seen::Standby);
     election.announce(&[&best]);
     let promoted = election.promote().expect_code(0);
     assert_eq!(promoted.logged("promoting without srv3 (did not answer)"), 1, "{promoted:#?}");
     assert_eq!(cluster.attributes.paper("srv2"), "");
+}
+
+/// The attribute daemon confirms a vote before it passes it on, so the order to promote can overtake it.
+#[test]
+fn a_vote_that_is_still_on_its_way_costs_no_failed_promotion() {
+    let Failover { cluster, best, behind, .. } = failover();
+    let election = Promotion::new(&best, &["srv2", "srv3"]);
+    election.announce(&[&best, &behind]);
+    let vote = cluster.attributes.paper("srv3");
+    cluster.attributes.set_paper("srv3", "");
+    let promotion = election.begin();
+    wait_until("the wait for srv3", || promotion.has_logged("srv3 (did not answer)"));
+    cluster.attributes.set_paper("srv3", &vote);
+    assert_eq!(promotion.finish().expect_code(0).logged("promoting without"), 0);
+}
+
+#[test]
+fn a_vote_that_the_attribute_daemon_refused_is_published_again() {
+    let Failover { cluster, best, behind, .. } = failover();
+    let election = Promotion::new(&best, &["srv2", "srv3"]);
+    election.announce(&[&best]);
+    cluster.attributes.refuse_once();
+    assert_eq!(logged(&election.announce(&[&behind]), "publishing the vote again"), 1);
+    election.promote().expect_code(0);
 }
 
 /// After a failed promotion Pacemaker picks another node. After one that has succeeded the next election is another one.
@@ -239,7 +263,7 @@ fn a_silent_voter_that_came_late_is_waited_for_as_long_as_any_other() {
 fn who_is_named_by_an_old_vote_alone_is_left_out_in_the_end() {
     let Failover { cluster, best, .. } = failover();
     cluster.attributes.set_paper("srv3", "vote srv1,srv2,srv3 1 0/1000028");
-    let election = Promotion::new(&best, &["srv2", "srv3"]).election_timeout("1").timeout(9_000);
+    let election = Promotion::new(&best, &["srv2", "srv3"]).election_timeout("4");
     election.announce(&[&best]);
     election.promote().expect_code(1).expect_reason("srv1 (did not answer)");
     election.announce(&[&best]);

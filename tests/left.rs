@@ -641,9 +641,9 @@ fn the_score_of_a_primary_that_is_none_excludes_nobody() {
 fn an_election_does_not_outlive_a_stop() {
     let (_cluster, primary, standby) = stopped_primary_and_lagging_standby();
     primary.call("start").run().expect_code(0);
-    let election = Promotion::new(&primary, &["srv1", "srv2"]).election_timeout("2");
+    let election = Promotion::new(&primary, &["srv1", "srv2"]).election_timeout("4");
     election.announce(&[&primary]);
-    std::thread::sleep(std::time::Duration::from_millis(2_100));
+    std::thread::sleep(std::time::Duration::from_millis(4_100));
     // A restart is part of it.
     restart_planned(&primary).run().expect_code(0);
     for action in ["stop", "start"] {
@@ -654,7 +654,7 @@ fn an_election_does_not_outlive_a_stop() {
     assert_eq!(restarted.logged("promoting without srv2"), 1, "{restarted:#?}");
     primary.call("demote").run().expect_code(0);
     election.announce(&[&primary]);
-    std::thread::sleep(std::time::Duration::from_millis(2_100));
+    std::thread::sleep(std::time::Duration::from_millis(4_100));
     for action in ["stop", "start"] {
         primary.call(action).run().expect_code(0);
     }

@@ -111,6 +111,10 @@ impl Flight {
         self.child.id()
     }
 
+    pub(crate) fn has_logged(&self, text: &str) -> bool {
+        log_of(self.pid(), "").iter().any(|line| line.contains(text))
+    }
+
     /// What Pacemaker does to an action that is cancelled or too slow.
     pub(crate) fn kill(mut self) {
         self.kill_group();

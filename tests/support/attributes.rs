@@ -231,6 +231,11 @@ impl Attributes {
         fs::write(self.store.join("hanging"), "").unwrap();
     }
 
+    /// The next update fails, and no other.
+    pub(crate) fn refuse_once(&self) {
+        fs::write(self.store.join("busy"), "").unwrap();
+    }
+
     /// The calls since the last look, as `srv1 attrd_updater [-n] [x]`.
     pub(crate) fn take_calls(&self) -> Vec<String> {
         let path = self.store.join("calls");

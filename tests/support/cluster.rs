@@ -38,6 +38,7 @@ while [ $# -gt 0 ]; do
         *) echo "unknown option: $1" >&2; exit 64 ;;
     esac
 done
+if [ $action = update ] && [ -e "$store/busy" ]; then rm "$store/busy"; echo "Could not update $name" >&2; exit 102; fi
 all=$store/attributes/$name
 case $action in
     update) mkdir -p "$all" && printf '%s' "$value" >"$all/.$node.$$" && mv "$all/.$node.$$" "$all/$node" ;;

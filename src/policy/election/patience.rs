@@ -13,7 +13,7 @@
 //! | waits for | what it does |
 //! |---|---|
 //! | a node that voted without a position | fails at once: the next election asks it again |
-//! | one that did not vote, for the first time | the same: its notification may have been killed |
+//! | one that did not vote, for the first time | fails after [`DELIVERY`]: its notification may have been killed |
 //! | the same again, or one that gets no notifications (unmanaged, in maintenance) | waits: failures count towards `migration-threshold` |
 
 use std::collections::BTreeMap;
@@ -63,11 +63,31 @@ pub fn is_over(since: u64, voters: &Voters, votes: &[(NodeName, Vote)], now: u64
     has_waited(since) && silent.all(|(node, _)| has_waited(voters.get(node.as_str()).copied().unwrap_or(now)))
 }
 
-/// Whether a promotion under way waits for these nodes; `picked` is how often in a row its candidate was picked.
+/// How long a vote may be on its way. The attribute daemon confirms it before passing it on, and waits up to a second
+/// when Corosync is busy (`handle_update_request` and `crm_cs_flush` in Pacemaker), so the promotion can overtake it.
+pub const DELIVERY: Duration = Duration::from_secs(1);
+
+/// How long a promotion under way waits for votes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// It fails at once.
+    No,
+    /// For [`DELIVERY`].
+    ForDelivery,
+    /// For the election timeout, as far as the action's time allows.
+    ForTimeout,
+}
+
+/// The wait for these nodes; `picked` is how often in a row the candidate was picked.
 #[must_use]
-pub fn is_waited_for(others: &[(NodeName, Vote)], picked: u32, unmanaged: &[NodeName]) -> bool {
-    let will_not_vote = |node: &NodeName| picked >= 2 || unmanaged.contains(node);
-    !others.is_empty() && others.iter().all(|(node, vote)| *vote == Vote::Silent && will_not_vote(node))
+pub fn wait_for(others: &[(NodeName, Vote)], picked: u32, unmanaged: &[NodeName]) -> Wait {
+    if others.is_empty() || others.iter().any(|(_, vote)| *vote != Vote::Silent) {
+        Wait::No
+    } else if picked >= 2 || others.iter().all(|(node, _)| unmanaged.contains(node)) {
+        Wait::ForTimeout
+    } else {
+        Wait::ForDelivery
+    }
 }
 
 /// For this long an excluded candidate becomes a candidate again at once.
@@ -112,17 +132,17 @@ mod tests {
         let vote = |node: &NodeName, vote: &Vote| (node.clone(), vote.clone());
         let (silent, mixed) = ([vote(&a, &Vote::Silent)], [vote(&a, &Vote::Silent), vote(&b, &unknown)]);
         let in_maintenance = std::slice::from_ref(&a);
-        for (others, picked, unmanaged, waits) in [
-            (&silent[..], 1, &[][..], false),
-            (&silent, 2, &[], true),
-            (&silent, 1, in_maintenance, true),
-            (&silent, 1, std::slice::from_ref(&b), false),
-            (&mixed, 2, in_maintenance, false),
-            (&mixed[1..], 9, &[], false),
+        for (others, picked, unmanaged, wait) in [
+            (&silent[..], 1, &[][..], Wait::ForDelivery),
+            (&silent, 2, &[], Wait::ForTimeout),
+            (&silent, 1, in_maintenance, Wait::ForTimeout),
+            (&silent, 1, std::slice::from_ref(&b), Wait::ForDelivery),
+            (&mixed, 2, in_maintenance, Wait::No),
+            (&mixed[1..], 9, &[], Wait::No),
             // The candidate itself.
-            (&[], 9, in_maintenance, false),
+            (&[], 9, in_maintenance, Wait::No),
         ] {
-            assert_eq!(is_waited_for(others, picked, unmanaged), waits, "{others:?} {picked} {unmanaged:?}");
+            assert_eq!(wait_for(others, picked, unmanaged), wait, "{others:?} {picked} {unmanaged:?}");
         }
     }
 

@@ -19,7 +19,7 @@ use crate::instance::{Instance, Session};
 use crate::policy::election::ballots::{ballot_of, electors, others_among, vote_of};
 use crate::policy::election::count::Round;
 use crate::policy::election::grounds::Grounds;
-use crate::policy::election::patience::is_waited_for;
+use crate::policy::election::patience::{DELIVERY, Wait, wait_for};
 use crate::policy::election::refetch::refuse_stale_votes;
 use crate::policy::election::rules::{Verdict, electorate};
 use crate::policy::election::words::unsent_in_words;
@@ -48,6 +48,14 @@ pub(crate) struct Elected {
     on_record: Option<Timeline>,
     /// Its setting for synchronous commits takes effect only with a restart.
     needs_restart: bool,
+}
+
+/// A wait for votes.
+struct Awaited {
+    /// How many were missing when it began.
+    count: usize,
+    pace: Pace,
+    until: Deadline,
 }
 
 /// The time kept for the promotion itself when waiting for free space or for WAL.
@@ -207,20 +215,29 @@ impl<'a> Confirmation<'a> {
         why.map_or(Ok(()), |why| Err(Failure::generic(format!("a promotion would not reach {until}: {why}"))))
     }
 
-    /// Waits briefly for nodes that have not voted, as long as enough time remains for the promotion.
-    fn wait_for_votes(&self, waiting: &mut Option<Pace>, others: &[(NodeName, Vote)], words: &str) -> bool {
-        if waiting.is_none() {
-            let picked = self.notes.load().picked_times;
-            let unmanaged = members::unmanaged(self.cluster, self.deadline).unwrap_or_default();
-            if !is_waited_for(others, picked, &unmanaged) {
-                return false;
-            }
+    /// Waits briefly for nodes that have not voted. Returns false once they are waited for no longer.
+    fn wait_for_votes(&self, awaited: &mut Option<Awaited>, others: &[(NodeName, Vote)], words: &str) -> bool {
+        // A vote that arrives may leave only nodes that are waited for longer.
+        awaited.take_if(|it| it.count > others.len());
+        let awaited = awaited.get_or_insert_with(|| self.begin_waiting(others, words));
+        awaited.pace.step(awaited.until)
+    }
+
+    fn begin_waiting(&self, others: &[(NodeName, Vote)], words: &str) -> Awaited {
+        let unmanaged = members::unmanaged(self.cluster, self.deadline).unwrap_or_default();
+        let wait = wait_for(others, self.notes.load().picked_times, &unmanaged);
+        let (until, step) = match wait {
+            Wait::No => (self.deadline.at_most(Duration::ZERO), Duration::ZERO),
+            Wait::ForDelivery => (self.before_promotion().at_most(DELIVERY), DELIVERY / 20),
+            Wait::ForTimeout => (self.before_promotion(), Duration::from_secs(1)),
+        };
+        if wait != Wait::No {
             let unmanaged = others.iter().map(|(node, _)| node).filter(|node| unmanaged.contains(node));
             let unmanaged: Vec<_> = unmanaged.map(NodeName::as_str).collect();
             let why = if unmanaged.is_empty() { "" } else { "; unmanaged, or in maintenance: " };
             log::warn!("{words}{why}{}", unmanaged.join(", "));
         }
-        self.wait_if_time_remains(waiting, words)
+        Awaited { count: others.len(), pace: Pace::up_to(step), until }
     }
 
     /// Waits briefly. Returns false once only the time for the promotion is left.

@@ -66,9 +66,7 @@ impl<'a> Voter<'a> {
         own: &NodeName,
         among: &[NodeName],
     ) -> Result<Option<Result<Durable, Failure>>, Failure> {
-        let publish = |vote| {
-            ballots::publish(self.cluster, &Ballot::Vote(among.to_vec(), vote), self.deadline).map_err(Failure::of)
-        };
+        let publish = |vote| self.publish(&Ballot::Vote(among.to_vec(), vote));
         let is_handed_over = self.request.notification.demote.iter().any(|primary| among.contains(primary));
         let (vote, durable) = match is_handed_over.then(|| self.lineage.known_cluster_timeline()).flatten() {
             None => self.ledger.while_reading_durable(|| self.unblock_and_await_vote()),
@@ -85,6 +83,15 @@ impl<'a> Voter<'a> {
             durable.as_ref().map_or(vote.clone(), |durable| self.lineage.limit_to_cluster_history(vote, durable));
         publish(self.with_published_minimum(vote, own, durable.as_ref().ok())?)?;
         Ok(Some(durable))
+    }
+
+    /// Tries twice: Pacemaker ignores a failed notification, and the promotion would fail for the lack of this vote.
+    fn publish(&self, ballot: &Ballot) -> Result<(), Failure> {
+        let attempt = || ballots::publish(self.cluster, ballot, self.deadline).map_err(Failure::of);
+        attempt().or_else(|failure| {
+            log::warn!("election: {failure}; publishing the vote again");
+            attempt()
+        })
     }
 
     /// A vote replaces this node's previous ballot, so an unknown position keeps the published one as a lower bound.
