@@ -101,7 +101,9 @@ impl Drop for AllConnections {
 /// Nobody waits for its end: it ends with its server, or by the server's own limit.
 fn compute(ticket: &Ticket, address: &str, begun: &Sender<String>) -> Result<()> {
     plug_in(ticket.sequence)?;
-    let mut session = connect(address, "client").map_err(sql_error)?;
+    // The switch's new port may drop the first packet, and ARP asks again only when the attempt has timed out.
+    let mut session =
+        wait::until("connection", BEGIN_LIMIT, || connect(address, "client").map(Seen::Yes).map_err(sql_error))?;
     let row = session.query_one("select pg_backend_pid()::text", &[]).map_err(sql_error)?;
     session.batch_execute("set statement_timeout = '2min'; begin").map_err(sql_error)?;
     session.execute("insert into lab.rows(client, n) values ($1, 1)", &[&ticket.number]).map_err(sql_error)?;
@@ -119,7 +121,7 @@ fn grab(ticket: &Ticket, address: &str, stop: &AtomicBool, held: &AtomicUsize, r
                 held.store(sessions.len(), Ordering::Relaxed);
             }
             Err(_) => {
-                refused.store(true, Ordering::Relaxed);
+                refused.store(!sessions.is_empty(), Ordering::Relaxed);
                 thread::sleep(GRAB_PAUSE);
             }
         }
