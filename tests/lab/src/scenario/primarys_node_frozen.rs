@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use super::Verdict;
+use crate::error::Result;
 use crate::harness::Lab;
+use crate::wait;
 
 const DETECTION_LIMIT: Duration = Duration::from_secs(30);
 
@@ -25,20 +27,27 @@ pub(super) fn primarys_node_frozen(lab: &Lab) -> Verdict {
     lab.assert_no_failures()
 }
 
-/// It goes on in the very moment in which the others have found it lost, still sure to be the primary.
+/// It goes on in the very moment in which the others have ordered its fencing, still sure to be the primary.
+/// A DC that is back any earlier may rejoin unfenced, and stay the primary.
 pub(super) fn primarys_node_thawed_too_late(lab: &Lab) -> Verdict {
     lab.use_synchronous_commit()?;
-    let old = lab.primary()?;
+    let (old, witness) = (lab.primary()?, lab.a_standby()?);
+    let before = fencings(lab, &witness, &old)?;
     let client = lab.writing_client()?;
     client.wait_for_rows(50)?;
 
     lab.freeze(&old)?;
-    let lost = format!("{old} found lost");
-    lab.wait_until(&lost, DETECTION_LIMIT, |state| !state.online.contains(&old))?;
+    wait::until_true("the order to fence it", DETECTION_LIMIT, || Ok(fencings(lab, &witness, &old)? > before))?;
     lab.thaw(&old)?;
 
     lab.wait_for_another_primary(&old)?;
     client.wait_for_rows(50)?;
     client.stop()?.assert_nothing_lost()?;
     lab.assert_no_failures()
+}
+
+/// How often the node was fenced, including an order that is pending.
+fn fencings(lab: &Lab, witness: &str, node: &str) -> Result<usize> {
+    let history = lab.run(witness, &["stonith_admin", "--history", node, "--verbose", "--output-as=xml"])?;
+    Ok(history.matches("<fence_event ").count())
 }
