@@ -4,6 +4,7 @@
 //! | agent | what it demands |
 //! |---|---|
 //! | pgbaton | a standby that is too far behind, or cannot be rewound, is made anew, where `rejoin=rewind` leaves that to a person |
+//! | pgbaton | a fresh clone that the load has left behind again, on a primary that retains no WAL, is restarted |
 //! | pgsqlms | a fenced primary is rebuilt before its cluster services are started; an instance that ended in its recovery, for whose end the agent waits, is started and stopped by hand |
 //! | pgsql | a fresh base backup after a crash, made while the node's cluster services are down; `PGSQL.lock` removed before the old primary can start |
 //! | pgsql | the ban that it gives a node with newer data than the new primary's is lifted, after a fresh base backup |
@@ -75,11 +76,24 @@ impl<'a> Hand<'a> {
 
     /// The node that waits for a person's decision, by what the agent says of it and the manual.
     fn awaited(&self, state: &State) -> Option<String> {
-        let is_left = self.lab.plan.profile.rejoin == Rejoin::Rewind;
         // Without a primary nothing can be copied, and the election may need what this node has.
         let is_needed =
             self.lab.plan.profile.has_sync() && !state.promoted.iter().any(|node| state.online.contains(node));
-        full_strength::too_far_behind(state).filter(|_| is_left && !is_needed)
+        match self.lab.plan.profile.rejoin {
+            _ if is_needed => None,
+            Rejoin::Rewind => full_strength::too_far_behind(state),
+            Rejoin::Clone => self.cloned_in_vain(state),
+        }
+    }
+
+    /// Where WAL is retained, without a load, or for a second time, that refusal would be the agent's fault, and remains a finding.
+    fn cloned_in_vain(&self, state: &State) -> Option<String> {
+        if self.lab.plan.profile.retains_wal() || !self.load.has_written() {
+            return None;
+        }
+        let behind = state.words.iter().filter(|(_, words)| *words == "too far behind").map(|(node, _)| node);
+        let mut unhelped = behind.filter(|node| !self.steps.iter().any(|step| step.starts_with(node.as_str())));
+        unhelped.find(|node| self.lab.syslog(node).is_ok_and(|log| asks_for_a_restart(&log))).cloned()
     }
 
     /// Makes one step if the time has come and there is one to be made.
@@ -118,6 +132,10 @@ impl<'a> Hand<'a> {
     /// What is written meanwhile would be gone from the primary before the new standby has it: whoever does this sees to that first.
     fn make_anew(&self, node: &str) -> Result<Vec<String>> {
         self.load.end();
+        if self.lab.plan.profile.rejoin == Rejoin::Clone {
+            self.lab.restart_instance(node)?;
+            return Ok(vec![format!("{node}: too far behind again after a clone, restarted")]);
+        }
         full_strength::rebuild(self.lab, node)?;
         Ok(vec![format!("{node}: the WAL that it needs is gone, rebuilt by pg_basebackup")])
     }
@@ -243,5 +261,27 @@ impl<'a> Hand<'a> {
     fn clean_up(&self) -> Result<Vec<String>> {
         self.lab.clean_up_failures()?;
         Ok(vec![CLEANUP.to_owned()])
+    }
+}
+
+/// Whether the agent's last word on missing WAL is its refusal of a second clone.
+fn asks_for_a_restart(log: &str) -> bool {
+    let last = log.lines().rfind(|line| line.contains("it is too far behind"));
+    last.is_some_and(|line| line.contains("restart the resource on this node to clone it again"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_last_refusal_counts() {
+        let again = "it is too far behind: ..., then restart the resource on this node to clone it again\n";
+        let other = "it is too far behind: ..., and there is no room\n";
+        for (log, asks) in
+            [([other, again], true), ([again, "more\n"], true), ([again, other], false), (["", ""], false)]
+        {
+            assert_eq!(asks_for_a_restart(&log.concat()), asks, "{log:?}");
+        }
     }
 }

@@ -68,6 +68,10 @@ impl Load {
         }
     }
 
+    pub(super) fn has_written(&self) -> bool {
+        self.written.load(Ordering::Relaxed) > 0
+    }
+
     /// Megabytes that were written.
     pub(super) fn stop(mut self) -> u64 {
         self.end();

@@ -105,6 +105,11 @@ impl Profile {
         self.slots != Slots::Off
     }
 
+    /// Whether a primary keeps any WAL for its standbys beyond a checkpoint.
+    pub(crate) fn retains_wal(&self) -> bool {
+        self.uses_slots() || self.wal == Wal::Much
+    }
+
     /// How many standbys may be promoted at all: those that stream from the primary itself.
     pub(crate) fn promotable(&self, standbys: usize) -> usize {
         standbys - usize::from(self.cascade == Cascade::Last).min(standbys)
