@@ -84,10 +84,13 @@ fn assert_fields(object: &Value, paths: &str) -> Verdict {
 
 pub(crate) fn is_quick(lab: &Lab) -> Verdict {
     let here = lab.a_standby()?;
-    let mut times = (0..21).map(|_| Ok(timed(lab, &here, 0)?.1)).collect::<Result<Vec<_>>>()?;
+    // By the node's shell: the lab's way into a node is no part of it.
+    let told =
+        lab.expect(&here, "set -e; TIMEFORMAT=%R; for _ in {0..20}; do time pgbaton status >/dev/null; done", &[0])?;
+    let mut times: Vec<_> = told.lines().flat_map(str::parse).map(Duration::from_secs_f64).collect();
     times.sort();
-    lab.remark(format!("median {} ms, with the way into the node", times[10].as_millis()));
-    if times[10] <= TYPICAL { Ok(()) } else { unexpected(format!("status takes {times:?}")) }
+    lab.remark(format!("median {} ms", times[10].as_millis()));
+    if times[10] <= TYPICAL && times[20] <= BOUND { Ok(()) } else { unexpected(format!("status takes {times:?}")) }
 }
 
 pub(crate) fn answers_whatever_hangs(lab: &Lab) -> Verdict {
