@@ -164,7 +164,7 @@ pub(super) struct Notes {
     pub upstream_trusted_until_ms: u64,
     /// How many monitors in a row found this standby not streaming.
     pub looks_without_stream: u32,
-    /// It was cloned because it was too far behind, and has neither streamed nor been started by an action since.
+    /// It was cloned because it was too far behind, and was neither seen streaming nor started by an action since.
     pub cloned_behind: bool,
     /// The fingerprint of the kept directories that the cluster was last told about.
     pub kept_listed: String,

@@ -54,7 +54,7 @@ pub fn recovery_target(settings: &Settings) -> Option<String> {
     set.next().map(|(name, value)| format!("{name} = '{}'", shown(value)))
 }
 
-/// The oldest server that is supported: it is the first with `standby.signal`.
+/// The oldest server that is not refused: it is the first with `standby.signal`.
 pub const OLDEST_VERSION: u32 = 12;
 
 /// The complaints, each one a line with the value and the cure. A setting that is not in the map was not
@@ -137,9 +137,8 @@ pub(crate) fn complaint_of_version(data: &Path, version: &str) -> Option<String>
     let major = version.split('.').next().and_then(|major| major.parse::<u32>().ok());
     let supported = major.is_some_and(|major| major >= OLDEST_VERSION);
     let version: String = version.chars().take(20).flat_map(char::escape_default).collect();
-    (!supported).then(|| {
-        format!("{} is from PostgreSQL '{version}'; version {OLDEST_VERSION} or newer is needed", data.display())
-    })
+    (!supported)
+        .then(|| format!("{} is from PostgreSQL '{version}'; upgrade it to version 13 or newer", data.display()))
 }
 
 /// What is wrong with the clone's meta attributes, as far as Pacemaker has passed them.

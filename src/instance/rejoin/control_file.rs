@@ -27,7 +27,7 @@ pub(super) fn compare(data: &Path, kept: &Path) -> Control {
     let [Ok(now), Ok(before)] = files else { return Control::Unknown };
     let says = |state: u32| now.get(STATE) == Some(&state.to_ne_bytes());
     let is_unused = now.is_empty() || says(IN_PRODUCTION) && !data.join("postmaster.opts").exists();
-    let is_of_13 = catalog_version(kept) == Some(CATALOG_OF_13);
+    let is_of_13 = catalog_in(&before) == Some(CATALOG_OF_13);
     match now == before {
         true => Control::Kept,
         false if says(IN_ARCHIVE_RECOVERY) => Control::Recovering,
@@ -38,7 +38,10 @@ pub(super) fn compare(data: &Path, kept: &Path) -> Control {
 
 /// The catalog's version by the control file in this directory.
 pub(super) fn catalog_version(directory: &Path) -> Option<u32> {
-    let control = read_bytes(&directory.join("pg_control"), LONGEST).ok()?;
+    catalog_in(&read_bytes(&directory.join("pg_control"), LONGEST).ok()?)
+}
+
+fn catalog_in(control: &[u8]) -> Option<u32> {
     control.get(CATALOG)?.try_into().ok().map(u32::from_ne_bytes)
 }
 

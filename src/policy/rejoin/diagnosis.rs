@@ -41,7 +41,7 @@ pub fn after_attempt(trouble: &Trouble, hopeless: Option<String>) -> Trouble {
     }
 }
 
-/// Whether another clone is useless. `was_cloned`: it was cloned for being too far behind, and has not streamed since.
+/// Whether another clone is useless. `was_cloned`: it was cloned for being too far behind, and not seen streaming since.
 #[must_use]
 pub fn was_cloned_in_vain(trouble: &Trouble, was_cloned: bool) -> bool {
     was_cloned && matches!(trouble, Trouble::TooFarBehind { .. })

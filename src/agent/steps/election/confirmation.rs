@@ -153,8 +153,7 @@ impl<'a> Confirmation<'a> {
             let durable = self.exclusion.disqualify_if_in_minority((&own, &vote), &among, durable)?;
             // However this action ends, the next node to be promoted must have the WAL that was fetched.
             if std::mem::take(&mut has_fetched) {
-                let ballot = Ballot::Vote(voted_among.clone(), vote.clone());
-                ballots::publish(self.cluster, &ballot, self.deadline).map_err(Failure::of)?;
+                self.voter.publish(&Ballot::Vote(voted_among.clone(), vote.clone()))?;
             }
             refuse_stale_votes(&own, &among, hidden.take(), &lost)?;
             let round = Round {

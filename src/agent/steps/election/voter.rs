@@ -86,7 +86,7 @@ impl<'a> Voter<'a> {
     }
 
     /// Tries twice: Pacemaker ignores a failed notification, and the promotion would fail for the lack of this vote.
-    fn publish(&self, ballot: &Ballot) -> Result<(), Failure> {
+    pub(super) fn publish(&self, ballot: &Ballot) -> Result<(), Failure> {
         let attempt = || ballots::publish(self.cluster, ballot, self.deadline).map_err(Failure::of);
         attempt().or_else(|failure| {
             log::warn!("election: {failure}; publishing the vote again");
