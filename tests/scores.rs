@@ -147,6 +147,36 @@ fn a_standby_shows_its_state_again_when_the_cluster_has_lost_it() {
 }
 
 #[test]
+fn a_standby_has_its_score_written_again_when_only_the_configuration_lacks_it() {
+    let (cluster, primary, standbys) = replicating();
+    primary.call("monitor").run().expect_code(8);
+    let resends = || {
+        change_notes(&standbys[0], |notes| notes["state_checked_ms"] = 0.into());
+        standbys[0].call("monitor").run().expect_code(0);
+        cluster.attributes.take_calls().iter().any(|call| call == "srv2 attrd_updater [-R]")
+    };
+    standbys[0].call("monitor").run().expect_code(0);
+    assert_eq!([resends(), resends()], [false, false]);
+    cluster.attributes.erase_from_configuration();
+    assert_eq!([resends(), resends()], [true, false]);
+    cluster.attributes.set_score("srv2", "");
+    assert!(!resends(), "there is nothing to write");
+}
+
+#[test]
+fn without_a_primary_an_erased_score_is_restored_before_the_minute_is_over() {
+    let (cluster, primary, standbys) = replicating();
+    primary.call("monitor").run().expect_code(8);
+    cluster.attributes.erase_from_configuration();
+    primary.crash();
+    wait_until("the stream ends", || {
+        standbys[0].sql("select 1 from pg_stat_wal_receiver where status = 'streaming'").is_empty()
+    });
+    let told: usize = (0..3).map(|_| standbys[0].call("monitor").run().expect_code(0).logged("written again")).sum();
+    assert_eq!(told, 1);
+}
+
+#[test]
 fn a_standby_that_has_connected_anew_gets_its_score_at_once() {
     let (cluster, primary, standbys) = replicating();
     for _ in 0..2 {

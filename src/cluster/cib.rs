@@ -208,8 +208,12 @@ pub(super) fn rule_until(id: &str, until: Moment) -> Element {
 /// Deletes the element at this path from the cluster's CIB. It is no error if there is none.
 pub(super) fn delete(path: &str, deadline: Deadline) -> Result<(), ClusterError> {
     match Program::new("cibadmin").args(["--delete", "--xpath", path]).run(bounded(deadline)) {
-        // The exit status when nothing was there: 6, 105 since 2.0.0.
-        Err(ProgramError::Failed { status, .. }) if matches!(status.code(), Some(6 | 105)) => Ok(()),
+        Err(error) if found_nothing(&error) => Ok(()),
         done => Ok(done.map(drop)?),
     }
+}
+
+/// Whether `cibadmin` failed only because nothing is at its path: exit status 6, 105 since 2.0.0.
+pub(super) fn found_nothing(error: &ProgramError) -> bool {
+    matches!(error, ProgramError::Failed { status, .. } if matches!(status.code(), Some(6 | 105)))
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Cluster, ClusterError, attributes, bounded, complete};
-use crate::sys::{Deadline, Pace, Program, Running};
+use super::{Cluster, ClusterError, attributes, bounded, cib, complete};
+use crate::sys::{Deadline, Pace, Program, ProgramError, Running};
 use crate::types::{Gather, NodeName, Score};
 
 /// The scores of all nodes. A value that is not a number counts as no score.
@@ -66,12 +66,26 @@ fn await_scores(cluster: &Cluster, scores: &[(NodeName, Score)], deadline: Deadl
     }
 }
 
-/// A node name contains no quote, so it cannot break out of the XPath expression.
 fn is_in_configuration(cluster: &Cluster, node: &NodeName, score: Score, deadline: Deadline) -> bool {
+    entry_in_configuration(cluster, node, deadline).is_ok_and(|text| text.contains(&format!("value=\"{score}\"")))
+}
+
+/// Whether the attribute daemon has a score for that node which the cluster configuration lacks.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn is_erased(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<bool, ClusterError> {
+    match entry_in_configuration(cluster, node, deadline) {
+        Err(error) if cib::found_nothing(&error) => Ok(read(cluster, deadline)?.contains_key(node)),
+        answer => Ok(answer.map(|_| false)?),
+    }
+}
+
+/// A node name contains no quote, so it cannot break out of the XPath expression.
+fn entry_in_configuration(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<String, ProgramError> {
     let name = score_name(cluster);
     let path = format!("//node_state[@uname='{node}']/transient_attributes//nvpair[@name='{name}']");
-    let text = Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline));
-    text.is_ok_and(|text| text.contains(&format!("value=\"{score}\"")))
+    Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))
 }
 
 /// `pcmk_promotion_score_name` in Pacemaker's sources.

@@ -42,6 +42,11 @@ impl Attributes {
         }
     }
 
+    /// The configuration loses the scores, and the attribute daemon does not notice.
+    pub(crate) fn erase_from_configuration(&self) {
+        fs::write(self.store.join("erased"), "").unwrap();
+    }
+
     /// What a node has published as the primary, empty when it has nothing.
     pub(crate) fn timeline(&self, node: &str) -> String {
         self.all(&format!("pgbaton-{}-timeline", self.resource)).remove(node).unwrap_or_default()

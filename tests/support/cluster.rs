@@ -43,6 +43,7 @@ all=$store/attributes/$name
 case $action in
     update) mkdir -p "$all" && printf '%s' "$value" >"$all/.$node.$$" && mv "$all/.$node.$$" "$all/$node" ;;
     delete) if [ -e "$all/$node" ]; then : >"$all/.$node.$$" && mv "$all/.$node.$$" "$all/$node"; fi ;;
+    refresh) rm -f "$store/erased" ;;
     query)
         if [ -e "$store/nonsense" ]; then cat "$store/nonsense"; exit 0; fi
         if [ ! -d "$all" ]; then echo "Could not query value of $name: attribute does not exist" >&2; exit 78; fi
@@ -151,7 +152,7 @@ if [ "${3#//primitive}" != "$3" ]; then
 fi
 node=${3#*@uname=\'}
 file=$store/attributes/master-@RESOURCE@/${node%%\'*}
-[ -s "$file" ] || { echo "No such device or address" >&2; exit 105; }
+[ -s "$file" ] && [ ! -e "$store/erased" ] || { echo "No such device or address" >&2; exit 105; }
 printf '<nvpair value="%s"/>\n' "$(cat "$file")"
 "#;
 

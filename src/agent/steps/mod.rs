@@ -9,6 +9,7 @@ pub(crate) mod change;
 pub(crate) mod checks;
 pub(crate) mod election;
 pub(crate) mod elsewhere;
+mod erased;
 pub(crate) mod follow;
 pub(crate) mod primary;
 pub(crate) mod rejoin;

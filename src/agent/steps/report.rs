@@ -15,6 +15,7 @@
 
 use std::time::Duration;
 
+use super::erased;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
 use crate::cluster::{Cluster, here, state};
@@ -132,15 +133,17 @@ impl<'a> Report<'a> {
     }
 
     /// Checks whether the published state has vanished, and if so republishes that this node has been here. If the
-    /// check fails, the state is assumed to be present.
+    /// check fails, the state is assumed to be present. The node's score is checked on the same occasion.
     fn republish_if_lost(&self, notes: &mut Notes) -> bool {
         let now = ms_since_boot();
         if now.saturating_sub(notes.state_checked_ms) < BETWEEN_LOOKS_MS {
             return false;
         }
         notes.state_checked_ms = now;
-        let shown = self.node.name().ok().zip(state::read_all(self.cluster, self.deadline.at_most(CALL)).ok());
-        let is_lost = shown.is_some_and(|(own, shown)| !shown.contains_key(&own));
+        let Ok(own) = self.node.name() else { return false };
+        erased::restore_score(self.cluster, &own, self.deadline.at_most(CALL));
+        let shown = state::read_all(self.cluster, self.deadline.at_most(CALL));
+        let is_lost = shown.is_ok_and(|shown| !shown.contains_key(&own));
         // Everything else this node published vanished with it, including its score.
         if is_lost {
             (notes.upstream_trusted_until_ms, notes.about_published) = (0, false);

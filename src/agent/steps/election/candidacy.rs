@@ -6,6 +6,7 @@ use super::exclusion::{Exclusion, QUESTIONS};
 use super::final_position::FinalPositions;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notebook, Notes};
+use crate::agent::steps::erased;
 use crate::cluster::{Cluster, here, ledger, members, scores};
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
@@ -207,6 +208,7 @@ impl<'a> Candidacy<'a> {
         let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
         let now = scores.get(&own).copied();
         if !stands_again(now, false, false) {
+            erased::restore_score(self.cluster, &own, deadline);
             return Ok(Standing::Stands);
         }
         let promoted = self.primaries.promoted_nodes(deadline).map_err(Failure::of)?;

@@ -32,6 +32,7 @@ mod rewind_impossible;
 mod rewind_interrupted_by_power_loss;
 mod rewind_of_a_large_instance;
 mod runner;
+mod scores_erased;
 mod sigkill_of_a_standbys_processes;
 mod sigkill_of_the_attribute_daemon;
 mod sigkill_of_the_controller;
@@ -199,6 +200,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("wal_volume_full_where_most_wal_is", wal_volume_full::wal_volume_full_where_most_wal_is),
     long_scenario("wrong_application_name", wrong_application_name::wrong_application_name),
     scenario("sigkill_of_the_controller", sigkill_of_the_controller::sigkill_of_the_controller),
+    long_scenario("scores_erased", scores_erased::scores_erased),
     long_scenario("sigkill_of_the_attribute_daemon", sigkill_of_the_attribute_daemon::sigkill_of_the_attribute_daemon),
     long_scenario(
         "crash_while_a_standby_is_in_maintenance",
