@@ -294,7 +294,8 @@ fn a_session_that_waits_for_a_replay_weakens_nobody_elses_commits() {
 #[test]
 fn a_name_in_another_encoding_fails_no_monitor() {
     let trio = Trio::in_sync();
-    trio.srv1.sql("create database raw encoding 'SQL_ASCII' template template0");
+    trio.srv1.sql("create database raw");
+    trio.srv1.sql("update pg_database set encoding = pg_char_to_encoding('SQL_ASCII') where datname = 'raw'");
     let mut raw = trio.srv1.login("postgres").dbname("raw").connect(postgres::NoTls).unwrap();
     let name = "convert_from('\\xe4', 'SQL_ASCII')";
     let statements =

@@ -329,6 +329,9 @@ pub(crate) fn init_template(data: &Path) {
         command
     };
     run(pg_ctl("start").args(["-o", &options]));
+    // A third of the files of every copy.
+    let drop = ["-c", "alter database template0 is_template false", "-c", "drop database template0"];
+    run(as_owner("psql").args(drop).args(["-Xq", "--host"]).arg(data));
     run(&mut pg_ctl("stop"));
 }
 
