@@ -29,7 +29,7 @@ pub(crate) struct WishArgs {
     #[arg(long, value_delimiter = ',')]
     nodes: Option<Vec<String>>,
     /// The cluster definition of pcs-examples/ to run, without .sh
-    #[arg(long, default_value = "three-nodes-vip")]
+    #[arg(long, default_value = build::USUAL_EXAMPLE)]
     example: String,
     /// The resource agent to run
     #[arg(long, default_value = "ocf:pgbaton:postgresql")]

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use nix::mount::{MntFlags, umount2};
 
+use super::configured::Configured;
 use super::database::Database;
 use super::node_shell::{check_on, run_on};
 use super::{claim, instances, state::State};
@@ -27,6 +28,8 @@ const EXAMPLE_LIMIT: Duration = Duration::from_secs(240);
 const REMOVE_LIMIT: Duration = Duration::from_secs(60);
 /// corosync's authkey may have up to 4096 bytes; this is what corosync-keygen makes.
 const AUTHKEY_BYTES: usize = 256;
+/// The example that most labs are built by. All that it does ends up in the CIB.
+pub(crate) const USUAL_EXAMPLE: &str = "three-nodes-vip";
 /// The definition of the second database cluster.
 const NEIGHBOUR: &str = "neighbour";
 /// In the place of an example's name: no other scenario takes such a lab for its own.
@@ -134,7 +137,7 @@ fn prepare_run_directory(plan: &Plan) -> Result<()> {
 }
 
 fn prepare_disks(plan: &Plan) -> Result<()> {
-    let example = with_parameters(plan, &definition(&plan.example)?)?;
+    let example = example(plan)?;
     let neighbour = definition(NEIGHBOUR)?;
     prepare_run_directory(plan)?;
     let mut authkey = vec![0; AUTHKEY_BYTES];
@@ -156,11 +159,12 @@ fn prepare_disks(plan: &Plan) -> Result<()> {
 }
 
 /// The example with the profile's parameters of the agent, as its administrator would have added them.
-fn with_parameters(plan: &Plan, example: &str) -> Result<String> {
+fn example(plan: &Plan) -> Result<String> {
+    let example = definition(&plan.example)?;
     let (data, configuration) = (plan.pgdata().display().to_string(), plan.configuration().display().to_string());
     let parameters = plan.profile.parameters(&data, &configuration);
     if parameters.is_empty() {
-        return Ok(example.to_owned());
+        return Ok(example);
     }
     let place = ["pgdata=\"$PGDATA\"", "pgdata=$PGDATA"].into_iter().find(|place| example.contains(place));
     match place {
@@ -234,7 +238,13 @@ fn run_example(plan: &Plan) -> Result<()> {
         "FENCE_AGENT=fence_lab".to_owned(),
         "FENCE_OPTIONS=plug=%n".to_owned(),
     ];
-    run_definition(plan, &plan.example, &settings)
+    let run = || run_definition(plan, &plan.example, &settings);
+    match names.first() {
+        Some(first) if plan.example == USUAL_EXAMPLE => {
+            Configured::by(plan, &example(plan)?, &settings)?.load_or(first, run)
+        }
+        _ => run(),
+    }
 }
 
 /// The second database cluster, beside the first.
