@@ -15,6 +15,7 @@ use nix::sys::signal::Signal;
 use support::cluster::Cluster;
 use support::node::{Node, as_owner, change_notes, own};
 use support::processes::{await_titled, signal};
+use support::rejoin::{Diverged, diverged_by};
 use support::trace::executed_by;
 use support::wait_until;
 
@@ -274,6 +275,25 @@ fn a_base_backup_has_no_score() {
     wait_until("the backup", || primary.sql(state) == "1");
     primary.call("monitor").run().expect_code(8);
     assert_eq!(cluster.attributes.scores(), "srv1=1001 srv2=-1000000");
+}
+
+#[test]
+fn a_diverged_standby_is_not_reinstated_while_it_is_sent_the_end_of_its_timeline() {
+    let write = |node: &Node| drop(node.sql("insert into rows values (1)"));
+    let Diverged { cluster, old, new } = diverged_by("wal_retrieve_retry_interval = '1ms'", write, write);
+    cluster.attributes.set_permanent("srv1", "lacks", "1 2 0/3000000 20261219T080000Z it was away");
+    change_notes(&new, |notes| notes["roster"] = serde_json::Value::Null);
+    old.run_as_standby();
+    let streams = "select count(*) from pg_stat_replication where state = 'streaming' and flush_lsn > sent_lsn";
+    wait_until("a monitor runs in that moment", || {
+        let receiver = await_titled(&old.data, "postgres: walreceiver");
+        signal(receiver, Signal::SIGSTOP);
+        let is_caught = new.sql(streams) == "1" && new.call("monitor").run().code == 8 && new.sql(streams) == "1";
+        signal(receiver, Signal::SIGCONT);
+        is_caught
+    });
+    assert_ne!(cluster.attributes.permanent("srv1", "lacks"), "");
+    assert_eq!(cluster.attributes.scores(), "srv2=1001");
 }
 
 /// With a slot, as it has by default, it tells what it has flushed.

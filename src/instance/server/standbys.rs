@@ -16,7 +16,7 @@ pub(in crate::instance) const WRITE_A_RECORD: &str =
 /// write lock. The events are spelled `WalWrite` and `WalSync` from version 17 on (wait_event_names.txt); the lock is
 /// `WALWriteLock` in version 12.
 const QUERY: &str = "select pg_current_wal_flush_lsn() as wal_end, application_name, state, flush_lsn, \
-     left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) as timeline, pid, replay_lsn, \
+     left(pg_walfile_name(pg_current_wal_insert_lsn()), 8) as timeline, pid, replay_lsn, sent_lsn, \
      pg_current_wal_insert_lsn() > pg_current_wal_flush_lsn() and exists (select from pg_stat_activity \
      where lower(wait_event) in ('walwrite', 'walsync', 'walwritelock', 'walinitwrite', 'walinitsync')) as is_awaited \
      from (select 1) as one left join pg_stat_replication on true";
@@ -67,7 +67,12 @@ pub fn sending(session: &Session, deadline: Deadline) -> Result<Sending, SqlErro
     let rows = session.query(QUERY, deadline)?;
     // pgbaton's own questions come by replication connections, which receive nothing.
     let is_question = |it: &Receiver| it.name == "pgbaton" && !it.state.may_send_wal();
-    let receivers = rows.iter().filter_map(receiver).filter(|it| !is_question(it)).collect();
+    let receivers = rows
+        .iter()
+        .filter(|row| !is_ahead_of_its_stream(row))
+        .filter_map(receiver)
+        .filter(|it| !is_question(it))
+        .collect();
     let sending = rows.first().and_then(|row| {
         Some(Sending {
             end: row.get("wal_end")?,
@@ -158,6 +163,14 @@ pub fn oldest_wal(session: &Session, deadline: Deadline) -> Result<Option<Lsn>, 
         parse_segment_name(&name, size).map(|(_, number)| Lsn(number.saturating_mul(size)))
     };
     Ok(rows.first().and_then(begin))
+}
+
+/// A stream begins with a segment, while its receiver reports the replay position at once (`WalReceiverMain` in
+/// walreceiver.c). Until the stream gets there, that may be WAL of another timeline: a diverged standby is sent the
+/// same piece up to the fork every few seconds. So it does not count as connected yet.
+fn is_ahead_of_its_stream(row: &Row) -> bool {
+    let positions = row.get::<Lsn>("flush_lsn").zip(row.get::<Lsn>("sent_lsn"));
+    SenderState::of(row.text("state")).may_send_wal() && positions.is_some_and(|(flushed, sent)| flushed > sent)
 }
 
 fn receiver(row: &Row) -> Option<Receiver> {

@@ -24,7 +24,8 @@ const LOOK: &str = "select case when not pg_is_in_recovery() then pg_current_wal
      current_setting('pgbaton.own_standby_names', true) <> '' as is_managed, \
      (select string_agg(concat_ws('/', pid, backend_xid, date_part('epoch', query_start)), ' ') \
      from pg_stat_get_activity(null) where wait_event = 'SyncRep' and wait_event_type = 'IPC') as waiters, \
-     pid, application_name, state, flush_lsn, replay_lsn, sync_priority > 0 as is_named, sync_state = 'sync' as is_needed, \
+     pid, application_name, state, sent_lsn, flush_lsn, replay_lsn, \
+     sync_priority > 0 as is_named, sync_state = 'sync' as is_needed, \
      coalesce(host(client_addr), '') as host, (date_part('epoch', reply_time) * 1000)::bigint as replied \
      from (select 1) as one left join pg_stat_replication on true";
 
@@ -226,6 +227,7 @@ fn sender(row: &Row) -> Option<Sender> {
         pid: row.get("pid")?,
         name: row.get("application_name")?,
         state: SenderState::of(row.text("state")),
+        sent: row.get("sent_lsn"),
         flushed: row.get("flush_lsn"),
         replayed: row.get("replay_lsn"),
         is_named: row.is_true("is_named"),

@@ -228,7 +228,8 @@ impl Overview {
     /// Whether an instance runs of which neither its server nor its agent has told what it does.
     #[must_use]
     pub fn is_obscure(&self, member: &Member) -> bool {
-        let has_told = self.server(&member.name).is_some_and(|it| it.streams.is_some() || it.role == Role::Primary);
+        let has_told =
+            self.server(&member.name).is_some_and(|it| self.says_it_streams(it).is_some() || it.role == Role::Primary);
         self.role(member).is_some() && member.state.is_none() && !has_told
     }
 
@@ -238,17 +239,26 @@ impl Overview {
         let shown = || member.state.as_deref().is_some_and(shows_streaming);
         match self.answer(&member.name) {
             Some(Ok(server)) if server.senders.iter().any(|(name, _)| member.name.is_named(name)) => false,
-            Some(Ok(server)) => server.role == Role::Standby && server.streams.unwrap_or_else(shown),
+            Some(Ok(server)) => server.role == Role::Standby && self.says_it_streams(server).unwrap_or_else(shown),
             Some(Err(Silence::NotAsked(_))) => member.role == Some(Role::Standby) && shown(),
             Some(Err(Silence::NoAnswer(_))) | None => false,
         }
+    }
+
+    /// On another timeline than the primary's, a receiver proves nothing: that of a diverged standby stays connected,
+    /// and only `pg_monitor` sees that it waits.
+    fn says_it_streams(&self, standby: &Server) -> Option<bool> {
+        let primary = self.primary().and_then(|primary| self.server(&primary.name));
+        let has_its_timeline = primary.is_none_or(|primary| primary.position.timeline == standby.position.timeline);
+        standby.streams.filter(|streams| !streams || has_its_timeline)
     }
 
     /// The bytes of the primary's WAL that a standby has not received.
     #[must_use]
     pub fn behind(&self, node: &NodeName) -> Option<u64> {
         let (primary, standby) = (self.server(&self.primary()?.name)?, self.server(node)?);
-        let may_have_diverged = standby.position.timeline != primary.position.timeline && standby.streams != Some(true);
+        let follows = standby.streams == Some(true) && self.streams(self.status.member(node.as_str())?);
+        let may_have_diverged = standby.position.timeline != primary.position.timeline && !follows;
         let is_comparable = standby.role == Role::Standby && !may_have_diverged && standby.system == primary.system;
         is_comparable.then(|| primary.position.end.bytes_beyond(standby.position.end))
     }

@@ -31,6 +31,8 @@ pub struct Sender {
     pub name: String,
     /// Its state.
     pub state: SenderState,
+    /// What it has sent.
+    pub sent: Option<Lsn>,
     /// What the receiver has flushed.
     pub flushed: Option<Lsn>,
     /// What it has replayed.
@@ -56,6 +58,11 @@ impl Sender {
             && (&self.name, &self.host) == (&other.name, &other.host)
             && may_be_standbys(self)
             && may_be_standbys(other)
+    }
+
+    /// Whether it has sent all there is, and its receiver reports more: that standby's timeline ended at a fork.
+    fn is_outrun(&self) -> bool {
+        self.state == SenderState::Streaming && self.sent.is_some() && self.flushed > self.sent
     }
 
     fn sends(&self) -> bool {
@@ -141,11 +148,11 @@ impl Look {
         ends.filter(|end| Some(*end) <= self.end && self.holders(&setting.names, *end).len() >= setting.count).max()
     }
 
-    /// Whether a receiver of this node's name reports WAL beyond this primary's, which can only be of another timeline.
+    /// Whether a receiver of this node's name reports WAL that this primary cannot have sent, which is of another timeline.
     #[must_use]
     pub fn claims_too_much(&self, node: &NodeName) -> bool {
         let is_nodes = |sender: &&Sender| sender.name.eq_ignore_ascii_case(node.as_str());
-        self.end.is_some() && self.senders.iter().filter(is_nodes).any(|sender| sender.flushed > self.end)
+        self.end.is_some() && self.senders.iter().filter(is_nodes).any(|it| it.flushed > self.end || it.is_outrun())
     }
 
     /// The sender of this node's standby.
@@ -227,6 +234,7 @@ pub(super) mod tests {
             pid,
             name: name.to_owned(),
             state: SenderState::Streaming,
+            sent: None,
             flushed: at,
             replayed: at,
             is_named: true,
@@ -274,6 +282,17 @@ pub(super) mod tests {
             assert_eq!(look.has_twins(&cluster), is_twin, "{new:?}");
             assert_eq!(look.superseded(&cluster), Vec::from_iter(supersedes.then_some(&old)), "{new:?}");
             assert!(!look.has_twins(&cluster[1..]));
+        }
+    }
+
+    #[test]
+    fn a_diverged_standby_claims_too_much_even_after_the_primary_has_passed_it() {
+        use SenderState::{Catchup, Streaming};
+        for (state, sent, end, expected) in
+            [(Streaming, 7, 9, false), (Streaming, 5, 9, true), (Catchup, 5, 9, false), (Catchup, 5, 6, true)]
+        {
+            let senders = [Sender { state, sent: Some(Lsn(sent)), ..sender("a", 7) }];
+            assert_eq!(look(&any(1, "a"), end, &senders).claims_too_much(&node("a")), expected, "{senders:?} {end}");
         }
     }
 

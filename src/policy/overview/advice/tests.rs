@@ -3,12 +3,13 @@ use crate::policy::overview::definition::Pause;
 use crate::policy::overview::facts::{Silence, UNPROVEN};
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop, two_of_three};
-use crate::types::{History, Lsn, Record, Role, SystemId};
+use crate::types::{History, Lsn, Record, Role, SystemId, Timeline};
 
 #[test]
 fn causes_come_before_their_effects() {
     let cut_off: Change = |it| server(it, 1).streams = Some(false);
     let too_far: Change = |it| it.status.members[1].state = Some("too far behind".to_owned());
+    let on_old_timeline: Change = |it| server(it, 1).position.timeline = Timeline(7);
     let primary_stopped: Change = |it| stop(it, 0).in_standby_mode = true;
     let full: Change = |it| fail(it, "could not write: No space left on device");
     let misspelt: Change = |it| server(it, 0).standby_names = Some("svr2".to_owned());
@@ -53,6 +54,9 @@ fn causes_come_before_their_effects() {
         (&[cut_off, |it| it.status.members[1].state = Some("no space for WAL".to_owned())], "disk-full"),
         (&[cut_off], "not-streaming"),
         (&[cut_off, too_far], "needs-clone"),
+        (&[on_old_timeline], ""),
+        (&[on_old_timeline, |it| it.status.members[1].state = None], "not-streaming"),
+        (&[on_old_timeline, |it| it.status.members[1].state = Some("diverged at 0/10".to_owned())], "needs-clone"),
         // The words are old, or there is nobody to clone from.
         (&[too_far], ""),
         (&[cut_off, too_far, primary_stopped], "node-standby no-primary"),
