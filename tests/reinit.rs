@@ -86,6 +86,17 @@ fn a_standby_is_cloned_once_whatever_rejoin_says_and_lists_its_old_directory() {
 }
 
 #[test]
+fn a_standby_that_pacemaker_shows_in_its_former_role_is_cloned() {
+    let (primary, standby) = in_service();
+    primary.cluster.attributes.set_promoted(&["srv1", "srv2"]);
+    let monitor = asked(&standby, &order("srv2"));
+    monitor.run().expect_code(0);
+    expect_reply(&standby, " done");
+    wait_until("the directory is aside", || !standby.kept_aside().is_empty());
+    monitor_until_streaming(&standby, &monitor);
+}
+
+#[test]
 fn neither_a_primary_nor_the_last_copy_is_touched() {
     let (primary, standby) = in_service();
     let servers = [primary.postmaster(), standby.postmaster()];

@@ -17,8 +17,23 @@ use crate::types::{Gather, NodeName, Role, Score};
 /// When the tool fails, as it does for a CIB of a newer Pacemaker.
 pub fn monitor(cib: &Cib, deadline: Deadline) -> Result<Element, ClusterError> {
     let tool = Program::new("crm_mon").args(["-1", "-r", "--output-as=xml"]);
-    let file = cib.as_file(&tool)?;
+    let file = cib.edited(&mut forget_former_role).as_file(&tool)?;
     result("crm_mon", &tool.variable("CIB_file", file.path()), deadline)
+}
+
+/// A pending reload replaces the last start in a resource's history, as a pending probe. The result of a monitor from
+/// before that start then counts again, and a former primary is shown as promoted (seen, 3.0.0).
+fn forget_former_role(history: &mut Element) {
+    let is_reload = |it: &Element| it.get("operation_key").ends_with("_monitor_0") && it.get("op-status") == "-1";
+    if history.tag != "lrm_resource" || !history.children.iter().any(is_reload) {
+        return;
+    }
+    let call_with = |code: &str, it: &Element| {
+        let is_meant = it.get("id") == it.get("operation_key") && it.get("rc-code") == code;
+        it.get("call-id").parse::<u64>().ok().filter(|_| is_meant)
+    };
+    let unpromoted = history.children.iter().filter_map(|it| call_with("0", it)).max();
+    history.children.retain(|it| call_with("8", it).is_none_or(|promoted| Some(promoted) > unpromoted));
 }
 
 /// The status of the cluster and of this resource.
@@ -242,5 +257,24 @@ fn failure(failure: &Element) -> FailedAction {
         reason: reason.map_or(words, str::to_owned),
         is_degraded: matches!(failure.get("exitcode"), "190" | "191"),
         call: failure.get("call").to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_overtaken_result_is_forgotten_and_only_during_a_reload() {
+        for (status, call, is_kept) in [(-1, 9, false), (-1, 11, true), (0, 9, true)] {
+            let mut history = Element::parse(&format!(
+                "<lrm_resource><lrm_rsc_op id='pg_last_0' operation_key='pg_monitor_0' op-status='{status}'/>
+                <lrm_rsc_op id='pg_monitor_2000' operation_key='pg_monitor_2000' call-id='{call}' rc-code='8'/>
+                <lrm_rsc_op id='pg_monitor_9000' operation_key='pg_monitor_9000' call-id='10' rc-code='0'/></lrm_resource>"
+            ))
+            .unwrap();
+            forget_former_role(&mut history);
+            assert_eq!(history.children.iter().any(|it| it.get("rc-code") == "8"), is_kept, "{status} {call}");
+        }
     }
 }

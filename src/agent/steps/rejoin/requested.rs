@@ -83,7 +83,7 @@ impl<'a> RequestedClone<'a> {
         let system = control::read(self.instance, look).ok().map(|control| control.system);
         let is_unidentified = system.is_none() && (look.has_passed() || self.holds_something_else());
         let facts = Facts {
-            is_primary: self.may_take_writes() || self.primaries.is_promoted(&own)?,
+            is_primary: self.may_take_writes() || self.is_promoted(&own, primary.as_ref())?,
             primary: primary.as_ref(),
             system,
             is_unidentified,
@@ -100,6 +100,16 @@ impl<'a> RequestedClone<'a> {
         let Some(standby) = standby else { return Ok(marker) };
         let addresses = members::addresses(cluster, self.deadline).map_err(Failure::of)?;
         Ok(Marker { from: Some(address(standby, &addresses.of_nodes).to_owned()), ..marker })
+    }
+
+    /// While a reload is pending, Pacemaker takes the role from the monitors' results. One from before the last stop
+    /// may still say promoted (seen, 3.0.0), so beside another primary this node must also say so itself.
+    fn is_promoted(&self, own: &NodeName, other: Option<&Record>) -> Result<bool, Failure> {
+        if !self.primaries.is_promoted(own)? {
+            return Ok(false);
+        }
+        let published = self.primaries.all_published(self.deadline).map_err(Failure::of)?;
+        Ok(other.is_none() || published.iter().any(|record| record.primary == *own))
     }
 
     fn may_take_writes(&self) -> bool {
