@@ -96,11 +96,16 @@ pub(crate) fn up_bare(wish: &Wish) -> Result<()> {
     start_switch()?;
     for node in &plan.nodes {
         switch::order(&format!("on-without-services {}", node.name))?;
-        wait::until_true("the node's address", SWITCH_LIMIT, || {
-            Ok(check_on(&node.name, &["ip", "address"])?.contains(&node.address))
-        })?;
+        wait_for_address(node)?;
     }
     Ok(())
+}
+
+/// Waits until a node that was switched on has booted.
+pub(crate) fn wait_for_address(node: &plan::Node) -> Result<()> {
+    wait::until_true("the node's address", SWITCH_LIMIT, || {
+        Ok(check_on(&node.name, &["ip", "address"])?.contains(&node.address))
+    })
 }
 
 /// Removes every trace of a lab except the root image.
@@ -241,7 +246,8 @@ fn run_example(plan: &Plan) -> Result<()> {
     let run = || run_definition(plan, &plan.example, &settings);
     match names.first() {
         Some(first) if plan.example == USUAL_EXAMPLE => {
-            Configured::by(plan, &example(plan)?, &settings)?.load_or(first, run)
+            Configured::by(plan, &example(plan)?, &settings)?.load_or(first, run)?;
+            verify(first)
         }
         _ => run(),
     }

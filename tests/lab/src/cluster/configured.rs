@@ -12,7 +12,8 @@ use crate::node::disk;
 use crate::paths;
 use crate::plan::Plan;
 
-/// The place for the outcome of one script with its settings, root and package. When any of them changes, the script runs again.
+/// The place for the outcome of one script with its settings, root, package and lab program. When any of them changes,
+/// the script runs again.
 #[derive(Debug)]
 pub(super) struct Configured(PathBuf);
 
@@ -20,7 +21,8 @@ impl Configured {
     pub(super) fn by(plan: &Plan, script: &str, settings: &[String]) -> Result<Self> {
         let mut hasher = DefaultHasher::new();
         (script, settings, &plan.agent, plan.bindir()).hash(&mut hasher);
-        for file in plan.install.iter().chain([&paths::image(&plan.suite).join("var/lib/dpkg/status")]) {
+        let system = [paths::image(&plan.suite).join("var/lib/dpkg/status"), paths::SELF.into()];
+        for file in plan.install.iter().chain(&system) {
             fs::read(file).doing(|| format!("read {}", file.display()))?.hash(&mut hasher);
         }
         Ok(Self(paths::lab().join(format!("configured/{:016x}.xml", hasher.finish()))))
