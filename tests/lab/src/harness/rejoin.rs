@@ -150,6 +150,23 @@ impl Lab {
         Ok(old)
     }
 
+    /// [`Self::lose_primary`], and the node stays off until the failover is over. It could otherwise be back within two
+    /// seconds, and win the election. Gives back the old primary and the new one.
+    pub(crate) fn replace_primary(&self, client: &Client) -> Result<(String, String)> {
+        let old = self.lose_primary(client, |primary| self.stays_off_after_fencing(primary))?;
+        let new = self.wait_for_another_primary(&old)?;
+        self.wait_until_idle()?;
+        self.boots_after_fencing(&old)?;
+        Ok((old, new))
+    }
+
+    /// Starts the server of a node that has booted without its services, as a standby.
+    pub(crate) fn start_standby_by_hand(&self, node: &str) -> Result<()> {
+        let script =
+            "cd \"$1\" && rm -f postmaster.pid && touch standby.signal && \"$2/pg_ctl\" start -l /dev/null -D \"$1\"";
+        self.in_volume(node, script)
+    }
+
     /// Inserts rows on that node, whether the clients reach it or not; gives back the number that they bear.
     pub(crate) fn insert_rows(&self, node: &str, count: usize) -> Result<i32> {
         let client = Ticket::draw().number;

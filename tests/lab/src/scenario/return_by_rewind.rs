@@ -33,12 +33,12 @@ fn lose_and_get_back(lab: &Lab, node: &str) -> Verdict {
     let before = lab.kept_on(node)?;
     let client = lab.writing_client()?;
 
-    let old = lab.lose_primary(&client, |_| Ok(()))?;
+    let (old, _) = lab.replace_primary(&client)?;
     if old != node {
         return unexpected(format!("{node} should have been the primary, {old} was"));
     }
 
-    lab.wait_for_another_primary(&old)?;
+    lab.power_on(&old)?;
     client.wait_for_rows(50)?;
     lab.wait_for_full_strength()?;
     assert_soon_streaming(lab, &old)?;

@@ -53,8 +53,8 @@ fn fail_over(lab: &Lab) -> Result<Story> {
     }
     let kept_before = lab.kept_on(&lab.primary()?)?;
     let client = lab.writing_client()?;
-    let old = lab.lose_primary(&client, |_| Ok(()))?;
-    let new = lab.wait_for_another_primary(&old)?;
+    let (old, new) = lab.replace_primary(&client)?;
+    lab.power_on(&old)?;
     client.wait_for_rows(50)?;
     let lost = client.stop()?;
     lost.assert_no_two_writers()?;

@@ -1,7 +1,8 @@
-//! Ten broken clusters, and a newcomer who types only what `status` prints.
+//! Broken clusters, and a newcomer who types only what `status` prints.
 
 use std::time::Duration;
 
+use crate::cluster::build;
 use crate::error::{Result, unexpected};
 use crate::harness::operator::assert_says;
 use crate::harness::{KEEP_LITTLE_WAL, Lab};
@@ -34,11 +35,28 @@ pub(crate) fn nobody_may_be_promoted(lab: &Lab) -> Verdict {
 }
 
 pub(crate) fn diverged_and_refused(lab: &Lab) -> Verdict {
+    diverged(lab, |old| lab.power_on(old))
+}
+
+/// As one that was started before the new primary was known. Its WAL receiver stays connected, and gets nothing.
+pub(crate) fn diverged_and_running(lab: &Lab) -> Verdict {
+    diverged(lab, |old| {
+        lab.power_on_without_services(old)?;
+        build::wait_for_address(lab.plan.node(old)?)?;
+        lab.start_standby_by_hand(old)?;
+        lab.start_services(old)?;
+        let is_told = |words: &String| words.starts_with("diverged");
+        lab.wait_until("its monitor's word", LIMIT, |state| state.words.get(old).is_some_and(is_told))?;
+        assert_says(&lab.sql(old, "select count(*) from pg_stat_wal_receiver")?, &["1"])
+    })
+}
+
+fn diverged(lab: &Lab, bring_back: impl Fn(&str) -> Result<()>) -> Verdict {
     lab.set_parameter("rejoin", "none")?;
     lab.wait_for_full_strength()?;
     let client = lab.writing_client()?;
-    let old = lab.lose_primary(&client, |_| Ok(()))?;
-    let new = lab.wait_for_another_primary(&old)?;
+    let (old, new) = lab.replace_primary(&client)?;
+    bring_back(&old)?;
     client.stop()?;
     mend(lab, &new, &[&format!("{old} cannot follow {new}")])
 }

@@ -58,8 +58,8 @@ fn install_alert(lab: &Lab) -> Verdict {
 /// The history leads to what was lost, and the command that is printed there reads it.
 fn lose_commits(lab: &Lab) -> Verdict {
     let client = lab.writing_client()?;
-    let lost = lab.lose_primary(&client, |_| Ok(()))?;
-    let primary = lab.wait_for_another_primary(&lost)?;
+    let (lost, primary) = lab.replace_primary(&client)?;
+    lab.power_on(&lost)?;
     client.stop()?;
     expect_entry(lab, "failover", &format!("{lost} lost"))?;
     lab.wait_for_full_strength()?;

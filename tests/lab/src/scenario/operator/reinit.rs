@@ -31,14 +31,24 @@ pub(crate) fn of_a_healthy_standby(lab: &Lab) -> Verdict {
     lab.wait_until("it is listed no more", LIST_LIMIT, |_| is_listed() == Some(false)).map(drop)
 }
 
+/// Demoted and stopped in one transition, it keeps the last result of its old monitor in the CIB.
+pub(crate) fn of_a_former_primary(lab: &Lab) -> Verdict {
+    let old = lab.primary()?;
+    lab.standby_mode(&old, true)?;
+    lab.wait_for_another_primary(&old)?;
+    lab.standby_mode(&old, false)?;
+    lab.wait_for_full_strength()?;
+    reinit(lab, &old, "").map(drop)
+}
+
 /// No monitor runs there: Pacemaker has given up after the first start.
 pub(crate) fn of_a_refused_instance(lab: &Lab) -> Verdict {
     lab.set_parameter("rejoin", "none")?;
     lab.set_property("start-failure-is-fatal", "true")?;
     lab.wait_for_full_strength()?;
     let client = lab.writing_client()?;
-    let old = lab.lose_primary(&client, |_| Ok(()))?;
-    lab.wait_for_another_primary(&old)?;
+    let (old, _) = lab.replace_primary(&client)?;
+    lab.power_on(&old)?;
     client.wait_for_rows(50)?;
     let lost = client.stop()?;
     lab.wait_for_failure("start", &old)?;
