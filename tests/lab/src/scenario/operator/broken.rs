@@ -44,10 +44,13 @@ pub(crate) fn diverged_and_running(lab: &Lab) -> Verdict {
         lab.power_on_without_services(old)?;
         build::wait_for_address(lab.plan.node(old)?)?;
         lab.start_standby_by_hand(old)?;
+        let new = lab.primary()?;
         lab.start_services(old)?;
-        let is_told = |words: &String| words.starts_with("diverged");
-        lab.wait_until("its monitor's word", LIMIT, |state| state.words.get(old).is_some_and(is_told))?;
-        assert_says(&lab.sql(old, "select count(*) from pg_stat_wal_receiver")?, &["1"])
+        read(lab, &new, &["1 of 2 standbys stream", &format!("{old} cannot follow")])?;
+        assert_says(&lab.sql(old, "select count(*) from pg_stat_wal_receiver")?, &["1"])?;
+        // Pacemaker cannot reload an instance that a probe found running, so `reinit` would ask for this first.
+        lab.restart_instance(old)?;
+        lab.wait_for_failure("start", old).map(drop)
     })
 }
 
