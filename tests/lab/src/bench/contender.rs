@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::ValueEnum;
 use serde::Serialize;
 
-use crate::cluster::build::Wish;
+use crate::cluster::build::{USUAL_EXAMPLE, Wish};
 use crate::profile::Profile;
 
 const NODES: [&str; 3] = ["srv1", "srv2", "srv3"];
@@ -54,7 +54,7 @@ impl Contender {
 
     fn example(self) -> &'static str {
         match self {
-            Self::Pgbaton | Self::Synchronous | Self::Earlier => "three-nodes-vip",
+            Self::Pgbaton | Self::Synchronous | Self::Earlier => USUAL_EXAMPLE,
             Self::Paf => "paf",
             Self::Shell => "shell-agent",
         }
