@@ -19,6 +19,8 @@ const SERVER_LIMIT: Duration = Duration::from_secs(20);
 /// A disk that stalls makes a client wait for a second or two (seen: 1.6 s), with nothing wrong in the cluster.
 const STALL: Duration = Duration::from_secs(4);
 
+const NOWHERE: &str = "host=/nowhere";
+
 impl Lab {
     // --- looking ---------------------------------------------------------------------------------------------------
 
@@ -101,13 +103,18 @@ impl Lab {
         // Of several hosts libpq takes the last.
         let present =
             sql_on(node, "select replace(setting, '''', '''''') from pg_settings where name = 'primary_conninfo'")?;
-        let nowhere = format!("primary_conninfo = '{present} host=/nowhere'");
+        let nowhere = format!("primary_conninfo = '{present} {NOWHERE}'");
         let script = format!("printf '%s\\n' \"$1\" >> {SCENARIO_CONF}");
         check_on(node, &["bash", "-c", &script, "stop_receiving", &nowhere])?;
         self.reload(node)?;
         wait::until_true(&format!("end of the WAL receiver on {node}"), NOTICE_LIMIT, || {
             Ok(sql_on(node, "select count(*) from pg_stat_wal_receiver where status = 'streaming'")? == "0")
         })
+    }
+
+    /// Whether [`Self::stop_receiving`] holds.
+    pub(crate) fn has_stopped_receiving(&self, node: &str) -> Result<bool> {
+        Ok(sql_on(node, "show primary_conninfo")?.contains(NOWHERE))
     }
 
     pub(crate) fn receive_again(&self, node: &str) -> Result<()> {

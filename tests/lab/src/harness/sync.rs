@@ -158,6 +158,13 @@ impl Lab {
         self.wait_for_sync(rule, &self.nodes())
     }
 
+    /// Waits until the record, if there is one, has that standby.
+    pub(crate) fn wait_until_on_any_record(&self, standby: &str) -> Result<()> {
+        wait::until_true(&format!("{standby} on record"), SYNC_LIMIT, || {
+            Ok(self.cib()?.sync_record().is_none_or(|record| record.nodes.contains(standby)))
+        })
+    }
+
     /// Waits until [`Self::left_of_sync`] finds nothing.
     pub(crate) fn wait_until_nothing_is_left_of_sync(&self, own: Option<&str>) -> Result<()> {
         wait::until("end of all that sync has made", REMOVAL_LIMIT, || {

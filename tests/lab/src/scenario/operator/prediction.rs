@@ -44,6 +44,7 @@ pub(crate) fn ten_losses<const SEED: u64>(lab: &Lab) -> Verdict {
             state.push(format!("ForgottenBan {any}"));
         }
         let lost = if dice.below(4) == 0 { any } else { primary };
+        settle(lab)?;
         let outcome = compare(lab, &lost).or_else(|error| unexpected(format!("{state:?}: {error}")))?;
         println!("        {}; {lost} lost: {outcome}", state.join(", "));
         release(lab, &lost)?;
@@ -78,6 +79,16 @@ fn hold(lab: &Lab, fault: &Fault) -> Result<String> {
     lab.wait_until_idle()?;
     lab.insert_rows(&lab.primary()?, 100)?;
     Ok(format!("{:?} {node}", fault.kind))
+}
+
+/// A standby that came on record between the prediction and the loss would make it the loss of another state.
+fn settle(lab: &Lab) -> Verdict {
+    for standby in lab.standbys()? {
+        if !lab.has_stopped_receiving(&standby)? {
+            lab.wait_until_on_any_record(&standby)?;
+        }
+    }
+    Ok(())
 }
 
 fn compare(lab: &Lab, lost: &str) -> Result<String> {
