@@ -112,9 +112,11 @@ impl Cell {
     }
 }
 
-/// Every cell has an instance of its own.
+/// Every cell has an instance of its own. Two at a time: the actions are timed, and the making of more servers starves them.
 fn check(stage: impl Fn(&Arc<Cluster>) -> Stage + Sync, cells: &[Cell]) {
-    at_once(cells, |cell| cell.check(stage(&Cluster::new())));
+    for pair in cells.chunks(2) {
+        at_once(pair, |cell| cell.check(stage(&Cluster::new())));
+    }
 }
 
 fn primary(cluster: &Arc<Cluster>) -> Stage {
