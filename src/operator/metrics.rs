@@ -1,7 +1,7 @@
 //! `pgbaton metrics`: what this node knows, in Prometheus' text format. What is unknown is left out, and never zero.
 
-use std::fs::{self, OpenOptions, Permissions};
-use std::io::{self, Write};
+use std::fs::{self, Permissions};
+use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
@@ -15,6 +15,7 @@ use crate::cluster::kept;
 use crate::instance::{Following, Instance, Receiver, Sending};
 use crate::survey::metrics::{Readings, gather};
 use crate::survey::snapshot::is_root;
+use crate::sys::{replace_atomically, write_new};
 use crate::types::{Lsn, NodeName, Role};
 
 /// Print this node's metrics for Prometheus
@@ -137,8 +138,7 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
         return Err(io::Error::other("it is not a plain file"));
     }
     let temporary = path.with_extension(format!("{}.new", std::process::id()));
-    let _ = fs::remove_file(&temporary);
-    let mut file = OpenOptions::new().write(true).create_new(true).open(&temporary)?;
-    let written = file.set_permissions(Permissions::from_mode(0o644)).and_then(|()| file.write_all(text.as_bytes()));
-    written.and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| drop(fs::remove_file(&temporary)))
+    // The exporter must be able to read it, whatever the umask.
+    let write = |new: &Path| write_new(new, 0o644, text.as_bytes())?.set_permissions(Permissions::from_mode(0o644));
+    replace_atomically(path, &temporary, write).inspect_err(|_| drop(fs::remove_file(&temporary)))
 }

@@ -1,6 +1,7 @@
 //! The operating system: programs, privileges, time, logging. The only place with `unsafe`.
 
 mod apart;
+mod atomic;
 mod cgroup;
 mod concurrently;
 mod deadline;
@@ -24,6 +25,7 @@ mod utc;
 mod volume;
 
 pub use apart::{apart, exit};
+pub(crate) use atomic::{replace_atomically, write_new};
 pub use cgroup::take_out_of_sessions;
 pub use concurrently::concurrently;
 pub use deadline::{Deadline, Pace, ms_since_boot, since_boot};

@@ -2,11 +2,13 @@
 //! files are written as the instance's system user, so that a power loss leaves either the old or the new version.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use nix::libc;
+
+use crate::sys::{replace_atomically, write_new};
 
 /// The longest of these files, `postmaster.pid`, has 8 lines.
 const LIMIT: u64 = 8192;
@@ -51,28 +53,16 @@ pub(in crate::instance) fn sync_parent(path: &Path) -> io::Result<()> {
     sync_directory(path.parent().unwrap_or(Path::new("/")))
 }
 
-/// Writes and syncs a new file, but not its directory entry. A leftover from a killed process is replaced.
-pub(in crate::instance) fn write_temporary(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<File> {
-    let _ = fs::remove_file(path);
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    Ok(file)
-}
-
-/// Replaces a file atomically, through a temporary name.
+/// Replaces a file atomically and durably, through a temporary name.
 pub(in crate::instance) fn replace(path: &Path, temporary: &Path, mode: u32, bytes: &[u8]) -> io::Result<()> {
-    write_temporary(temporary, mode, bytes)?;
-    fs::rename(temporary, path)?;
+    replace_atomically(path, temporary, |new| write_new(new, mode, bytes)?.sync_all())?;
     sync_parent(path)
 }
 
 /// Creates something under a temporary name, then renames it to `to`.
 pub(in crate::instance) fn in_place_of(to: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     let temporary = beside(to, ".pgbaton-new");
-    remove_file(&temporary)?;
-    make(&temporary)?;
-    fs::rename(&temporary, to)?;
+    replace_atomically(to, &temporary, make)?;
     // If both names are links to one file, rename(2) keeps both.
     remove_file(&temporary)
 }

@@ -17,6 +17,7 @@ use crate::instance::files::io::{beside, sync_parent};
 use crate::instance::files::layout;
 use crate::policy::rejoin::aside::{self, Back, Old, Site, Step, next, next_back, refusal};
 use crate::sys::has_mount_point;
+use crate::sys::replace_atomically;
 
 /// A directory outside of the data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -245,9 +246,7 @@ impl Move<'_> {
 pub(super) fn lead(directory: &Path, link: &Path, to: &Path) -> io::Result<()> {
     let link = directory.join(link);
     let temporary = beside(&directory.join(link.file_name().unwrap_or_default()), ".pgbaton-new");
-    let _ = fs::remove_file(&temporary);
-    symlink(to, &temporary)?;
-    fs::rename(&temporary, &link)?;
+    replace_atomically(&link, &temporary, |new| symlink(to, new))?;
     sync_parent(&link)
 }
 

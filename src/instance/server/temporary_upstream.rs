@@ -18,10 +18,10 @@ use serde::{Deserialize, Serialize};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::auto_conf;
-use crate::instance::files::io::{beside, read_up_to, sync_parent, write_temporary};
+use crate::instance::files::io::{beside, read_up_to, sync_parent};
 use crate::instance::process::processes;
 use crate::policy::election::catch_up::{added, lines, without};
-use crate::sys::{Deadline, IdentityError, Pace, Program, ProgramError, read_object};
+use crate::sys::{Deadline, IdentityError, Pace, Program, ProgramError, read_object, replace_atomically, write_new};
 use crate::types::Conninfo;
 
 /// A marker holds `postgresql.auto.conf`, with all quotes escaped.
@@ -177,10 +177,16 @@ fn write_lines(data: &Path, lines: &str) -> io::Result<Option<Flock<File>>> {
     }
     let text = added(&settings, lines);
     let marker = Marker { version: VERSION, before: settings.clone(), text: text.clone() };
-    let file = write_temporary(&temporary, 0o600, &serde_json::to_vec_pretty(&marker)?)?;
-    // Locked before the rename, so that nobody finds it unlocked.
-    let Ok(lock) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else { return Ok(None) };
-    fs::rename(&temporary, &path)?;
+    let locked = replace_atomically(&path, &temporary, |new| {
+        let file = write_new(new, 0o600, &serde_json::to_vec_pretty(&marker)?)?;
+        file.sync_all()?;
+        // Locked before the rename, so that nobody finds it unlocked.
+        Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|_| ErrorKind::WouldBlock.into())
+    });
+    let lock = match locked {
+        Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(None),
+        locked => locked?,
+    };
     sync_parent(&path)?;
     auto_conf::write(data, &format!("{settings}{text}"))?;
     Ok(Some(lock))
