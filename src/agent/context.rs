@@ -3,10 +3,21 @@
 use std::time::Duration;
 
 use super::notes::Notebook;
+use crate::cluster::Cluster;
+use crate::instance::Instance;
+use crate::instance::process::progress;
 use crate::ocf::Request;
+use crate::survey::directory::Directory;
+use crate::survey::election::Count;
+use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
+use crate::survey::peers::Peers;
+use crate::survey::position::Positions;
+use crate::survey::primary::Primaries;
+use crate::survey::rejoin::Comparison;
+use crate::survey::timeline::Timelines;
 use crate::sys::{Deadline, for_terminal};
-use crate::types::{ExitCode, Failure};
+use crate::types::{ExitCode, Failure, NodeName};
 
 /// What every action returns: an exit code that is not a failure, or a failure with its reason.
 pub(crate) type Outcome = Result<ExitCode, Failure>;
@@ -27,7 +38,7 @@ pub(super) fn print(text: &str) -> Outcome {
     written.map(|()| ExitCode::Success).map_err(|e| Failure::generic(format!("cannot write to stdout: {e}")))
 }
 
-/// Everything that an action works with. Each subject takes from it what it needs.
+/// Everything that an action works with. Every step takes it first, as `cx`.
 #[derive(Debug)]
 pub(super) struct Context {
     pub(crate) request: Request,
@@ -42,6 +53,70 @@ impl Context {
         let node = Node::new(&request.resource, &request.parameters, request.meta.node.clone(), deadline);
         node.remarks().iter().for_each(|remarks| remarks.pass_to(|remark| log::warn!("{remark}")));
         Self { node, notes: Notebook::new(&request.run_directory, &request.resource), request }
+    }
+
+    pub(crate) fn instance(&self) -> &Instance {
+        &self.node.instance
+    }
+
+    pub(crate) fn cluster(&self) -> &Cluster {
+        &self.node.cluster
+    }
+
+    pub(crate) fn deadline(&self) -> Deadline {
+        self.node.deadline
+    }
+
+    /// Whether the transition promotes this node.
+    pub(crate) fn is_candidate(&self) -> bool {
+        self.node.name().is_ok_and(|own| self.request.notification.promote.contains(&own))
+    }
+
+    /// Whether Pacemaker knows of no primary but this node. If there are several, the current scores decide which
+    /// stays.
+    pub(crate) fn is_the_only_primary(&self, own: &NodeName) -> bool {
+        matches!(&self.request.notification.promoted[..], [one] if one == own)
+    }
+
+    /// Whether the running postmaster is the one that the agent has promoted, or has found to be the cluster's primary.
+    pub(crate) fn runs_promoted_server(&self) -> bool {
+        let promoted = self.notes.load().promoted_server;
+        promoted.is_some() && promoted == progress::postmaster_identity(self.instance())
+    }
+}
+
+/// The surveys of this node. None reads anything until it is asked.
+impl Context {
+    pub(crate) fn comparison(&self) -> Comparison<'_> {
+        Comparison::new(&self.node)
+    }
+
+    pub(crate) fn count(&self) -> Count<'_> {
+        Count::new(&self.node)
+    }
+
+    pub(crate) fn directory(&self) -> Directory<'_> {
+        Directory::new(&self.node)
+    }
+
+    pub(crate) fn peers(&self) -> Peers<'_> {
+        Peers::new(&self.node)
+    }
+
+    pub(crate) fn positions(&self) -> Positions<'_> {
+        Positions::new(&self.node)
+    }
+
+    pub(crate) fn primaries(&self) -> Primaries<'_> {
+        Primaries::new(&self.node)
+    }
+
+    pub(crate) fn records(&self) -> Ledger<'_> {
+        Ledger::new(&self.node)
+    }
+
+    pub(crate) fn timelines(&self) -> Timelines<'_> {
+        Timelines::new(&self.node)
     }
 }
 

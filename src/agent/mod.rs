@@ -19,17 +19,9 @@ use crate::instance::process::mandate;
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
 use crate::types::{ExitCode, Failure, LogFormat, excerpt};
 use context::{Context, Outcome, print, reserve};
-use demote::Demote;
-use monitor::Monitor;
-use notify::Notify;
-use promote::Promote;
-use reload::Reload;
-use start::Start;
-use steps::change::parameters::notice_change;
-use steps::change::requests::Requests;
-use steps::election::catch_up::CatchUp;
-use stop::Stop;
-use validate::Validate;
+
+use steps::change::requests;
+use steps::election::catch_up;
 
 /// Runs the action that Pacemaker asked for by `word`.
 ///
@@ -45,10 +37,10 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     let request = Request::read(environment);
     let request = request.map_err(|e| Failure::new(ExitCode::Arguments, format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     start_log(&request, word);
-    let context = Context::new(request);
-    let outcome = act(action, &context);
+    let cx = Context::new(request);
+    let outcome = act(action, &cx);
     if matches!(action, Action::Promote | Action::Monitor | Action::ReloadAgent) {
-        publish_mandate(&context);
+        publish_mandate(&cx);
     }
     outcome
 }
@@ -60,34 +52,30 @@ fn publish_mandate(Context { notes, request, .. }: &Context) {
     }
 }
 
-fn act(action: Action, context: &Context) -> Outcome {
+fn act(action: Action, cx: &Context) -> Outcome {
     if matches!(action, Action::Start | Action::Monitor | Action::Promote | Action::Demote) {
-        CatchUp::new(context).restore_interrupted();
+        catch_up::restore_interrupted(cx);
     }
-    let is_recurring = action == Action::Monitor && !context.request.meta.probe;
+    let is_recurring = action == Action::Monitor && !cx.request.meta.probe;
     if is_recurring || action == Action::ReloadAgent {
-        notice_change(context);
+        reload::notice_change(cx);
     } else if matches!(action, Action::Start | Action::Monitor | Action::Promote | Action::Demote) {
-        Requests::new(context).pass_over();
+        requests::pass_over(cx);
     }
     match action {
-        Action::Start => match Start::new(context).run() {
-            Err(_) if context.request.in_cluster() && Requests::new(context).clone_instead_of_failing() => {
-                Ok(ExitCode::Success)
-            }
+        Action::Start => match start::run(cx) {
+            Err(_) if cx.request.in_cluster() && requests::clone_instead_of_failing(cx) => Ok(ExitCode::Success),
             outcome => outcome,
         },
         // Only a standby obeys in a monitor, and that may have taken all its time.
-        Action::Monitor if is_recurring && Requests::are_due(context) && Requests::new(context).obey() => {
-            Ok(ExitCode::Success)
-        }
-        Action::ReloadAgent => Reload::new(context).run(),
-        Action::Stop => Stop::new(context).run(),
-        Action::Monitor => Monitor::new(context).run(),
-        Action::Promote => Promote::new(context).run(),
-        Action::Demote => Demote::new(context).run(),
-        Action::Notify => Notify::new(context).run(),
-        Action::ValidateAll => Validate::new(context).run(),
+        Action::Monitor if is_recurring && requests::obey(cx) => Ok(ExitCode::Success),
+        Action::ReloadAgent => reload::run(cx),
+        Action::Stop => stop::run(cx),
+        Action::Monitor => monitor::run(cx),
+        Action::Promote => promote::run(cx),
+        Action::Demote => demote::run(cx),
+        Action::Notify => notify::run(cx),
+        Action::ValidateAll => validate::run(cx),
         Action::MetaData | Action::Methods => Ok(ExitCode::Success),
     }
 }

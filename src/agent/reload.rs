@@ -1,63 +1,53 @@
 //! `reload-agent`: a reloadable parameter has changed.
 
 use super::context::{Context, Outcome};
-use super::steps::change::requests::Requests;
-use super::steps::change::role::SecondPromotion;
-use super::steps::change::settings::Configuration;
-use super::steps::primary::origin::Provenance;
-use super::steps::sync::upkeep::Upkeep;
+use super::steps::change::{configuration, requests};
+use super::steps::primary::{origin, second_promotion};
+use super::steps::sync;
 use crate::instance::server::observe;
-use crate::ocf::Request;
 use crate::policy::sync::plan::Occasion;
-use crate::survey::node::{Node, ONE_LOOK};
-use crate::types::{ExitCode, Role, State};
+use crate::survey::node::ONE_LOOK;
+use crate::types::{ExitCode, Follow, Role, State};
 
-/// The action `reload-agent`.
-pub(super) struct Reload<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    configuration: Configuration<'a>,
-    promotion: SecondPromotion<'a>,
-    provenance: Provenance<'a>,
-    requests: Requests<'a>,
-    sync: Upkeep<'a>,
+/// Obeys `request` and applies `settings`. The other parameters take effect in the monitor that follows at once.
+///
+/// It never fails: Pacemaker would restart the instance, on all nodes for one mistyped value. Whether the server is
+/// well is for that monitor to say.
+pub(crate) fn run(cx: &Context) -> Outcome {
+    cx.request.parameters.complaints().iter().for_each(|complaint| log::warn!("{complaint}"));
+    if !cx.request.in_cluster() {
+        return Ok(ExitCode::Success);
+    }
+    requests::obey(cx);
+    let found = observe::observe(cx.instance(), cx.deadline().at_most(ONE_LOOK));
+    if matches!(found.state, State::Running(_) | State::Restricted { .. }) {
+        configuration::look_after(cx, found.session.as_ref());
+    }
+    if let (State::Running(Role::Primary), Some(session)) = (&found.state, &found.session) {
+        origin::settle_and_warn(cx, session);
+    }
+    if second_promotion::is_primary(cx) {
+        // The monitor waits for the standbys' votes, and commits may be waiting for one that hangs.
+        sync::upkeep::on_notification(cx, Occasion::Notification);
+        second_promotion::ask(cx);
+    }
+    Ok(ExitCode::Success)
 }
 
-impl<'a> Reload<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            configuration: Configuration::new(context),
-            promotion: SecondPromotion::new(context),
-            provenance: Provenance::new(context),
-            requests: Requests::new(context),
-            sync: Upkeep::new(context),
+/// Makes new parameters take effect at once. Every action reads them anew, but some checks are only made now and then,
+/// so the notes that would put those off are dropped.
+pub(crate) fn notice_change(cx: &Context) {
+    let parameters = &cx.request.parameters;
+    let digest = parameters.digest();
+    cx.notes.change(|notes| {
+        if notes.parameters.replace(digest).is_none_or(|before| before == digest) {
+            return;
         }
-    }
-
-    /// Obeys `request` and applies `settings`. The other parameters take effect in the monitor that follows at once.
-    ///
-    /// It never fails: Pacemaker would restart the instance, on all nodes for one mistyped value. Whether the server is
-    /// well is for that monitor to say.
-    pub(crate) fn run(&self) -> Outcome {
-        self.request.parameters.complaints().iter().for_each(|complaint| log::warn!("{complaint}"));
-        if !self.request.in_cluster() {
-            return Ok(ExitCode::Success);
-        }
-        self.requests.obey();
-        let found = observe::observe(&self.node.instance, self.node.deadline.at_most(ONE_LOOK));
-        if matches!(found.state, State::Running(_) | State::Restricted { .. }) {
-            self.configuration.look_after(found.session.as_ref());
-        }
-        if let (State::Running(Role::Primary), Some(session)) = (&found.state, &found.session) {
-            self.provenance.settle_origin_and_warn(session);
-        }
-        if self.promotion.is_primary() {
-            // The monitor waits for the standbys' votes, and commits may be waiting for one that hangs.
-            self.sync.on_notification(Occasion::Notification);
-            self.promotion.ask();
-        }
-        Ok(ExitCode::Success)
-    }
+        (notes.settings_loaded_at, notes.deep_interval_ms) = (None, None);
+        (notes.asked_for_claim_ms, notes.sync.warning.checked) = (None, None);
+        notes.follows_candidate |= parameters.follow() == Ok(Follow::Promoted);
+        notes.asked_whom_to_follow_ms = None;
+        notes.slots.forget_the_cluster();
+        notes.slots.refused.clear();
+    });
 }

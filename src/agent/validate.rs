@@ -1,96 +1,73 @@
 //! `validate-all`: everything that can be checked before the first start.
 
 use super::context::{Context, Outcome, print};
-use super::steps::checks::{Checks, all_in_one};
+use super::steps::checks::{self, all_in_one};
 use crate::cluster::members;
+use crate::instance::Session;
 use crate::instance::files::{data_directory, settings};
 use crate::instance::process::processes;
 use crate::instance::server::connect;
-use crate::instance::{Instance, Session};
-use crate::ocf::Request;
 use crate::policy::settings::Settings;
 use crate::policy::slots::plan::{self, BOUNDED_FROM};
 use crate::policy::sync::checks::{advice_on_retry, advice_on_status};
 use crate::policy::sync::target::Wish;
-use crate::survey::node::{Node, ONE_LOOK};
+use crate::survey::node::ONE_LOOK;
 use crate::survey::{advice, requirements};
-use crate::sys::Deadline;
 use crate::types::{ExitCode, Follow};
 
-/// The action `validate-all`.
-pub(super) struct Validate<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    instance: &'a Instance,
-    deadline: Deadline,
-    checks: Checks<'a>,
+/// Checks the installation, the parameters and then the server's settings. Each problem is logged, and all of them
+/// are in the exit reason. If there are none, it prints advice on setups that work but are risky.
+pub(crate) fn run(cx: &Context) -> Outcome {
+    let (node, session) = (&cx.node, session_for_sync(cx));
+    let of_instance = requirements::all_complaints(node, session.as_ref());
+    let failures = [checks::check_clone(cx), node.parameters.complaints(), of_instance].concat();
+    for failure in &failures {
+        log::error!("{failure}");
+    }
+    if failures.is_empty() {
+        advise_on_slots(cx);
+        let nodes = || members::nodes(cx.deadline().at_most(ONE_LOOK)).unwrap_or_default();
+        let on_node = [
+            advice::on_login(node),
+            advice::on_parent(node),
+            advice::on_hba(node),
+            Ok(advice::on_programs(node)),
+            advice::on_upstream(node, &nodes),
+            advice::on_listening(node),
+            session.map_or(Ok(None), |session| advice::on_commits(node, &session)),
+        ];
+        let others = [
+            advice_on_interval(cx, "wal_retrieve_retry_interval", advice_on_retry),
+            advice_on_interval(cx, "wal_receiver_status_interval", advice_on_status),
+            checks::check_order(cx),
+        ];
+        on_node.iter().flatten().chain(&others).flatten().for_each(|text| advise(text));
+    }
+    all_in_one(&failures).map(|()| ExitCode::Success)
 }
 
-impl<'a> Validate<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            instance: &context.node.instance,
-            deadline: context.node.deadline,
-            checks: Checks::new(context),
-        }
-    }
+/// A session with the running server, unless `sync` is off.
+fn session_for_sync(cx: &Context) -> Option<Session> {
+    (Wish::is_on(&cx.request.parameters) && processes::is_running(cx.instance())).then_some(())?;
+    connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK)).ok()
+}
 
-    /// Checks the installation, the parameters and then the server's settings. Each problem is logged, and all of them
-    /// are in the exit reason. If there are none, it prints advice on setups that work but are risky.
-    pub(crate) fn run(&self) -> Outcome {
-        let (node, session) = (self.node, self.session_for_sync());
-        let of_instance = requirements::all_complaints(node, session.as_ref());
-        let failures = [self.checks.complaints_of_clone(), node.parameters.complaints(), of_instance].concat();
-        for failure in &failures {
-            log::error!("{failure}");
-        }
-        if failures.is_empty() {
-            self.advise_on_slots();
-            let nodes = || members::nodes(self.deadline.at_most(ONE_LOOK)).unwrap_or_default();
-            let on_node = [
-                advice::on_login(node),
-                advice::on_parent(node),
-                advice::on_hba(node),
-                Ok(advice::on_programs(node)),
-                advice::on_upstream(node, &nodes),
-                advice::on_listening(node),
-                session.map_or(Ok(None), |session| advice::on_commits(node, &session)),
-            ];
-            let others = [
-                self.advice_on_interval("wal_retrieve_retry_interval", advice_on_retry),
-                self.advice_on_interval("wal_receiver_status_interval", advice_on_status),
-                self.checks.advice_on_order(),
-            ];
-            on_node.iter().flatten().chain(&others).flatten().for_each(|text| advise(text));
-        }
-        all_in_one(&failures).map(|()| ExitCode::Success)
-    }
+fn advice_on_interval(cx: &Context, name: &'static str, advice: fn(u64) -> Option<String>) -> Option<String> {
+    let parameters = &cx.request.parameters;
+    (Wish::is_on(parameters) && parameters.follow() == Ok(Follow::Conninfo)).then_some(())?;
+    advice(settings::read_one(cx.instance(), name, cx.deadline())?.parse().ok()?)
+}
 
-    /// A session with the running server, unless `sync` is off.
-    fn session_for_sync(&self) -> Option<Session> {
-        (Wish::is_on(&self.request.parameters) && processes::is_running(self.instance)).then_some(())?;
-        connect::connect(self.instance, self.deadline.at_most(ONE_LOOK)).ok()
-    }
-
-    fn advice_on_interval(&self, name: &'static str, advice: fn(u64) -> Option<String>) -> Option<String> {
-        let parameters = &self.request.parameters;
-        (Wish::is_on(parameters) && parameters.follow() == Ok(Follow::Conninfo)).then_some(())?;
-        advice(settings::read_one(self.instance, name, self.deadline)?.parse().ok()?)
-    }
-
-    fn advise_on_slots(&self) {
-        let (Ok(wish), Ok(version)) = (self.request.parameters.slots(), data_directory::version(self.instance).parse())
-        else {
-            return;
-        };
-        let bound = || settings::read(self.instance, &["max_slot_wal_keep_size"], self.deadline).ok();
-        let unbounded = |settings: Settings| settings.values().any(|size| size == "-1");
-        let bounded = version >= BOUNDED_FROM && bound().is_some_and(|settings| !unbounded(settings));
-        if let Some(text) = plan::advice(wish, version, bounded) {
-            advise(&text);
-        }
+fn advise_on_slots(cx: &Context) {
+    let (Ok(wish), Ok(version)) = (cx.request.parameters.slots(), data_directory::version(cx.instance()).parse())
+    else {
+        return;
+    };
+    let bound = || settings::read(cx.instance(), &["max_slot_wal_keep_size"], cx.deadline()).ok();
+    let unbounded = |settings: Settings| settings.values().any(|size| size == "-1");
+    let bounded = version >= BOUNDED_FROM && bound().is_some_and(|settings| !unbounded(settings));
+    if let Some(text) = plan::advice(wish, version, bounded) {
+        advise(&text);
     }
 }
 

@@ -15,11 +15,8 @@ use syn::{Expr, ExprBinary};
 
 use tree::{Tree, rust_files};
 
-/// Files above 500 lines, and functions above 70 as `file: name`, each with its reason.
-const LONG: &[(&str, &str)] = &[(
-    "policy/election/rules.rs",
-    "more than half of it is the table that proves the rules, so that a rule and its row change in one file",
-)];
+/// Files above 500 lines before their tests, and functions above 70 as `file: name`, each with its reason.
+const LONG: &[(&str, &str)] = &[];
 
 const NOTHING: [&str; 0] = [];
 

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::agent::notes::{Notebook, Notes};
+use crate::agent::notes::Notes;
+use crate::instance::Session;
 use crate::instance::server::archiver;
 use crate::instance::wal::{partial, placeholder};
-use crate::instance::{Instance, Session};
 use crate::policy::election::placeholders::{Facts, Step, in_doubt, next};
-use crate::sys::{Deadline, ms_since_boot};
+use crate::sys::ms_since_boot;
 use crate::types::Role;
 
 /// The time limit for one round.
@@ -19,115 +19,99 @@ const LOOK: Duration = Duration::from_secs(2);
 /// (pgarch.c).
 const REFUSED: Duration = Duration::from_secs(20);
 
-/// Keeps the archiver going.
-pub(crate) struct Archiving<'a> {
-    instance: &'a Instance,
-    notes: &'a Notebook,
-    deadline: Deadline,
+/// Archives the placeholder history files of this primary's promotion, one per monitor.
+pub(crate) fn archive_placeholders(cx: &Context, session: &Session) {
+    let notes = cx.notes.load();
+    if notes.published_timeline.is_some() && notes.placeholders_archived != notes.published_timeline {
+        archive_next(cx, session, Role::Primary);
+    }
 }
 
-impl<'a> Archiving<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self { instance: &context.node.instance, notes: &context.notes, deadline: context.node.deadline }
-    }
+/// Right after a promotion: marks the placeholders that the previous primary may not have archived, for the monitor
+/// to archive too.
+pub(crate) fn doubt_placeholders(cx: &Context) {
+    let deadline = cx.deadline().at_most(LOOK);
+    let files = placeholder::history_files(cx.instance()).unwrap_or_default();
+    let doubted = in_doubt(&files)
+        .into_iter()
+        .try_for_each(|number| placeholder::remove_archived_mark(cx.instance(), number, deadline));
+    doubted.unwrap_or_else(|error| log::warn!("the history files of skipped timelines may not be archived: {error}"));
+}
 
-    /// Archives the placeholder history files of this primary's promotion, one per monitor.
-    pub(crate) fn archive_placeholders(&self, session: &Session) {
-        let notes = self.notes.load();
-        if notes.published_timeline.is_some() && notes.placeholders_archived != notes.published_timeline {
-            self.archive_next(session, Role::Primary);
-        }
+/// Keeps placeholders from blocking this standby's archiver, which runs with `archive_mode=always`.
+pub(crate) fn archive_past_placeholders(cx: &Context, session: &Session, fails_with_history: bool) {
+    if fails_with_history || cx.notes.load().placeholder_since_ms.is_some() {
+        archive_next(cx, session, Role::Standby);
     }
+}
 
-    /// Right after a promotion: marks the placeholders that the previous primary may not have archived, for the monitor
-    /// to archive too.
-    pub(crate) fn doubt_placeholders(&self) {
-        let deadline = self.deadline.at_most(LOOK);
-        let files = placeholder::history_files(self.instance).unwrap_or_default();
-        let doubted = in_doubt(&files)
-            .into_iter()
-            .try_for_each(|number| placeholder::remove_archived_mark(self.instance, number, deadline));
-        doubted
-            .unwrap_or_else(|error| log::warn!("the history files of skipped timelines may not be archived: {error}"));
+/// Keeps a `.partial` segment that the archive refuses from blocking other files.
+pub(crate) fn archive_past_partial(cx: &Context, session: &Session) {
+    let (ready, deadline) = (partial::ready_partials(cx.instance()), cx.deadline().at_most(LOOK));
+    let refused = if ready.is_empty() {
+        None
+    } else {
+        archiver::status(session, deadline).ok().and_then(|archiver| archiver.last_failed_file)
+    };
+    let Some(name) = refused.filter(|name| ready.contains(name)) else { return };
+    match partial::leave_partial_to_archive(cx.instance(), &name, deadline) {
+        Ok(()) => log::warn!(
+            "the archive refuses {name} and may have another file of that name; skipping it: the first segment of \
+             the next timeline contains all of its WAL"
+        ),
+        Err(error) => cx.notes.warn_once(&format!("{name} blocks the archiver: {error}")),
     }
+}
 
-    /// Keeps placeholders from blocking this standby's archiver, which runs with `archive_mode=always`.
-    pub(crate) fn archive_past_placeholders(&self, session: &Session, fails_with_history: bool) {
-        if fails_with_history || self.notes.load().placeholder_since_ms.is_some() {
-            self.archive_next(session, Role::Standby);
+fn archive_next(cx: &Context, session: &Session, role: Role) {
+    let before = cx.notes.load();
+    let mut notes = before.clone();
+    match archive_next_placeholder(cx, session, role, &mut notes) {
+        Ok(Step::Nothing) => {
+            notes.placeholders_archived = before.published_timeline;
+            (notes.placeholder_since_ms, notes.placeholder_retried) = (None, None);
         }
+        Ok(_) => {}
+        Err(why) => cx.notes.warn_once(&format!("the history files of skipped timelines are not archived yet: {why}")),
     }
+    notes.refused = cx.notes.load().refused;
+    cx.notes.save(&notes, &before);
+}
 
-    /// Keeps a `.partial` segment that the archive refuses from blocking other files.
-    pub(crate) fn archive_past_partial(&self, session: &Session) {
-        let (ready, deadline) = (partial::ready_partials(self.instance), self.deadline.at_most(LOOK));
-        let refused = if ready.is_empty() {
-            None
-        } else {
-            archiver::status(session, deadline).ok().and_then(|archiver| archiver.last_failed_file)
-        };
-        let Some(name) = refused.filter(|name| ready.contains(name)) else { return };
-        match partial::leave_partial_to_archive(self.instance, &name, deadline) {
-            Ok(()) => log::warn!(
-                "the archive refuses {name} and may have another file of that name; skipping it: the first segment of \
-                 the next timeline contains all of its WAL"
-            ),
-            Err(error) => self.notes.warn_once(&format!("{name} blocks the archiver: {error}")),
-        }
+fn archive_next_placeholder(cx: &Context, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
+    let files = placeholder::history_files(cx.instance()).map_err(|e| format!("cannot read pg_wal: {e}"))?;
+    if !files.iter().any(|file| file.is_placeholder) {
+        return Ok(Step::Nothing);
     }
-
-    fn archive_next(&self, session: &Session, role: Role) {
-        let before = self.notes.load();
-        let mut notes = before.clone();
-        match self.archive_next_placeholder(session, role, &mut notes) {
-            Ok(Step::Nothing) => {
-                notes.placeholders_archived = before.published_timeline;
-                (notes.placeholder_since_ms, notes.placeholder_retried) = (None, None);
-            }
-            Ok(_) => {}
-            Err(why) => {
-                self.notes.warn_once(&format!("the history files of skipped timelines are not archived yet: {why}"))
-            }
-        }
-        notes.refused = self.notes.load().refused;
-        self.notes.save(&notes, &before);
+    let deadline = cx.deadline().at_most(LOOK);
+    let archiving = archiver::status(session, deadline).map_err(|e| e.to_string())?;
+    if !archiving.is_on {
+        return Ok(Step::Nothing);
     }
-
-    fn archive_next_placeholder(&self, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
-        let files = placeholder::history_files(self.instance).map_err(|e| format!("cannot read pg_wal: {e}"))?;
-        if !files.iter().any(|file| file.is_placeholder) {
-            return Ok(Step::Nothing);
+    let since = *notes.placeholder_since_ms.get_or_insert(ms_since_boot());
+    let for_long = Duration::from_millis(ms_since_boot().saturating_sub(since)) >= REFUSED;
+    let (is_primary, once_more) = (role == Role::Primary, notes.placeholder_retried);
+    let step = next(&Facts { files: &files, is_primary, last: archiving.last, for_long, once_more });
+    match step {
+        Step::Archive(number) | Step::ArchiveOnceMore(number) => {
+            notes.placeholder_since_ms = Some(ms_since_boot());
+            notes.placeholder_retried = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
+            placeholder::archive_history(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
+            log::info!(
+                "timeline {number} was skipped: archiving its history file, so that a restore finds later timelines"
+            );
         }
-        let deadline = self.deadline.at_most(LOOK);
-        let archiving = archiver::status(session, deadline).map_err(|e| e.to_string())?;
-        if !archiving.is_on {
-            return Ok(Step::Nothing);
+        Step::SetAside(number) => {
+            placeholder::set_history_aside(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
         }
-        let since = *notes.placeholder_since_ms.get_or_insert(ms_since_boot());
-        let for_long = Duration::from_millis(ms_since_boot().saturating_sub(since)) >= REFUSED;
-        let (is_primary, once_more) = (role == Role::Primary, notes.placeholder_retried);
-        let step = next(&Facts { files: &files, is_primary, last: archiving.last, for_long, once_more });
-        match step {
-            Step::Archive(number) | Step::ArchiveOnceMore(number) => {
-                notes.placeholder_since_ms = Some(ms_since_boot());
-                notes.placeholder_retried = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
-                placeholder::archive_history(self.instance, number, deadline).map_err(|e| e.to_string())?;
-                log::info!(
-                    "timeline {number} was skipped: archiving its history file, so that a restore finds later timelines"
-                );
-            }
-            Step::SetAside(number) => {
-                placeholder::set_history_aside(self.instance, number, deadline).map_err(|e| e.to_string())?;
-            }
-            Step::GiveUp(number) => {
-                placeholder::leave_history_to_archive(self.instance, number, deadline).map_err(|e| e.to_string())?;
-                log::warn!(
-                    "the archive refuses {number:08X}.history, probably because it has another file of that name from \
-                     a lost primary; skipping it so that it does not block other files"
-                );
-            }
-            Step::Nothing | Step::Wait => {}
+        Step::GiveUp(number) => {
+            placeholder::leave_history_to_archive(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
+            log::warn!(
+                "the archive refuses {number:08X}.history, probably because it has another file of that name from \
+                 a lost primary; skipping it so that it does not block other files"
+            );
         }
-        Ok(step)
+        Step::Nothing | Step::Wait => {}
     }
+    Ok(step)
 }

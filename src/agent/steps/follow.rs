@@ -7,14 +7,13 @@
 use std::time::{Duration, Instant};
 
 use crate::agent::context::Context;
-use crate::agent::notes::{Notebook, Notes};
-use crate::cluster::{Cluster, members};
+use crate::agent::notes::Notes;
+use crate::cluster::members;
 use crate::instance::files::data_directory;
 use crate::instance::server::{observe, upstream};
-use crate::instance::{Instance, Session, Upstream};
-use crate::ocf::{Moment, Operation, Request};
+use crate::instance::{Session, Upstream};
+use crate::ocf::{Moment, Operation};
 use crate::policy::follow::{FIRST_RELOADABLE_VERSION, address, leader, named, wanted};
-use crate::survey::node::Node;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Conninfo, ConninfoError, Follow, NodeName, Role, State};
 
@@ -34,148 +33,122 @@ pub(super) type Problem = String;
 /// The command line overrides every configuration file.
 pub(super) const FIXED: &str = "primary_conninfo is given on the server's command line; remove it from start_opts";
 
-/// Keeps `primary_conninfo` pointed at the promoted node.
-pub(crate) struct Follower<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    instance: &'a Instance,
-    cluster: &'a Cluster,
-    notes: &'a Notebook,
-    deadline: Deadline,
+/// Follows the promoted node named in the notification of a promotion.
+pub(crate) fn after_promotion(cx: &Context) {
+    let promoted = cx.request.notification.promote.as_slice();
+    if follows_promoted(cx) && cx.node.name().is_ok_and(|own| leader(&own, promoted).is_some()) {
+        note_problem(cx, follow_by_itself(cx, Some(promoted)));
+    }
 }
 
-impl<'a> Follower<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            instance: &context.node.instance,
-            cluster: &context.node.cluster,
-            notes: &context.notes,
-            deadline: context.node.deadline,
-        }
-    }
+/// Follows a node that is about to be promoted. Should it not be, a monitor finds the one that is.
+pub(crate) fn follow_candidate(cx: &Context, candidate: &NodeName) {
+    cx.notes.change(|notes| notes.follows_candidate = true);
+    note_problem(cx, follow_by_itself(cx, Some(std::slice::from_ref(candidate))));
+}
 
-    /// Follows the promoted node named in the notification of a promotion.
-    pub(crate) fn follow_after_promotion(&self) {
-        let promoted = self.request.notification.promote.as_slice();
-        if self.follows_promoted() && self.node.name().is_ok_and(|own| leader(&own, promoted).is_some()) {
-            self.note_problem(self.follow_by_itself(Some(promoted)));
-        }
+/// Rechecks the upstream after a start on any node: an old primary that is back as a standby looks like a valid
+/// upstream to a standby that still points at it.
+pub(crate) fn after_start(cx: &Context) {
+    if follows_promoted(cx) {
+        note_problem(cx, follow_by_itself(cx, None));
     }
+}
 
-    /// Follows a node that is about to be promoted. Should it not be, a monitor finds the one that is.
-    pub(crate) fn follow_candidate(&self, candidate: &NodeName) {
-        self.notes.change(|notes| notes.follows_candidate = true);
-        self.note_problem(self.follow_by_itself(Some(std::slice::from_ref(candidate))));
+/// Sets `application_name` to this node's name, by which the primary recognises it. A manual base backup carries
+/// the name of its source node, or none.
+pub(crate) fn correct_own_name(cx: &Context, session: &Session) {
+    if follows_promoted(cx) {
+        note_problem(cx, name_itself(cx, session, cx.deadline().at_most(PATIENCE)));
     }
+}
 
-    /// Rechecks the upstream after a start on any node: an old primary that is back as a standby looks like a valid
-    /// upstream to a standby that still points at it.
-    pub(crate) fn follow_after_start(&self) {
-        if self.follows_promoted() {
-            self.note_problem(self.follow_by_itself(None));
-        }
+fn name_itself(cx: &Context, session: &Session, deadline: Deadline) -> Result<(), Problem> {
+    let own = cx.node.name().map_err(problem)?;
+    let present = || upstream(session, deadline);
+    let upstream = present()?;
+    let Some(named) = named(&parsed(upstream.conninfo)?, &own) else { return Ok(()) };
+    if upstream.fixed {
+        return Err(FIXED.to_owned());
     }
+    write(session, &named, deadline)?;
+    log::info!("application_name in primary_conninfo is now {own}, this node's name");
+    let mut pace = Pace::up_to(Duration::from_millis(50));
+    while present()?.conninfo.as_ref() != Ok(&named) && pace.step(deadline) {}
+    Ok(())
+}
 
-    /// Sets `application_name` to this node's name, by which the primary recognises it. A manual base backup carries
-    /// the name of its source node, or none.
-    pub(crate) fn correct_own_name(&self, session: &Session) {
-        if self.follows_promoted() {
-            self.note_problem(self.name_itself(session, self.deadline.at_most(PATIENCE)));
-        }
+/// Retargets a standby that is not streaming. While it streams, this costs its monitor one query.
+pub(crate) fn unless_streaming(cx: &Context, session: &Session) {
+    if !follows_promoted(cx) {
+        return;
     }
+    let deadline = cx.deadline().at_most(PATIENCE);
+    let streams =
+        cx.node.name().map_err(problem).and_then(|own| upstream::streams(session, &own, deadline).map_err(problem));
+    match streams.map(|streams| streams && !cx.notes.load().follows_candidate) {
+        Ok(true) => note_problem(cx, Ok(())),
+        Ok(false) if may_ask_cluster(cx) => note_problem(cx, follow(cx, session, None, deadline)),
+        Ok(false) => {}
+        Err(problem) => note_problem(cx, Err(problem)),
+    }
+}
 
-    fn name_itself(&self, session: &Session, deadline: Deadline) -> Result<(), Problem> {
-        let own = self.node.name().map_err(problem)?;
-        let present = || upstream(session, deadline);
-        let upstream = present()?;
-        let Some(named) = named(&parsed(upstream.conninfo)?, &own) else { return Ok(()) };
-        if upstream.fixed {
-            return Err(FIXED.to_owned());
-        }
-        write(session, &named, deadline)?;
-        log::info!("application_name in primary_conninfo is now {own}, this node's name");
-        let mut pace = Pace::up_to(Duration::from_millis(50));
-        while present()?.conninfo.as_ref() != Ok(&named) && pace.step(deadline) {}
-        Ok(())
-    }
+/// Whether the agent manages the upstream: in a cluster, with `follow=promoted`.
+pub(crate) fn follows_promoted(cx: &Context) -> bool {
+    cx.request.in_cluster() && cx.request.parameters.follow() == Ok(Follow::Promoted)
+}
 
-    /// Retargets a standby that is not streaming. While it streams, this costs its monitor one query.
-    pub(crate) fn follow_unless_streaming(&self, session: &Session) {
-        if !self.follows_promoted() {
-            return;
-        }
-        let deadline = self.deadline.at_most(PATIENCE);
-        let streams = self
-            .node
-            .name()
-            .map_err(problem)
-            .and_then(|own| upstream::streams(session, &own, deadline).map_err(problem));
-        match streams.map(|streams| streams && !self.notes.load().follows_candidate) {
-            Ok(true) => self.note_problem(Ok(())),
-            Ok(false) if self.claim_question() => self.note_problem(self.follow(session, None, deadline)),
-            Ok(false) => {}
-            Err(problem) => self.note_problem(Err(problem)),
-        }
+fn follow_by_itself(cx: &Context, promoted: Option<&[NodeName]>) -> Result<(), Problem> {
+    let deadline = cx.deadline().at_most(PATIENCE);
+    let found = observe::observe(cx.instance(), deadline.at_most(Duration::from_secs(2)));
+    match (found.state, found.session) {
+        (State::Running(Role::Standby), Some(session)) => follow(cx, &session, promoted, deadline),
+        _ => Ok(()),
     }
+}
 
-    /// Whether the agent manages the upstream: in a cluster, with `follow=promoted`.
-    pub(crate) fn follows_promoted(&self) -> bool {
-        self.request.in_cluster() && self.request.parameters.follow() == Ok(Follow::Promoted)
+/// Makes the standby follow the promoted node, unless it does already. Without `promoted`, the cluster is asked.
+fn follow(cx: &Context, session: &Session, promoted: Option<&[NodeName]>, deadline: Deadline) -> Result<(), Problem> {
+    refuse_old_version(cx)?;
+    let own = cx.node.name().map_err(problem)?;
+    let addresses = members::addresses(cx.cluster(), deadline).map_err(problem)?;
+    let Some(leader) = leader(&own, promoted.unwrap_or(&addresses.promoted)) else { return Ok(()) };
+    let (host, is_promoted) = (address(leader, &addresses.of_nodes), addresses.promoted.contains(leader));
+    let changed = changed(session, host, deadline)?;
+    changed.iter().try_for_each(|conninfo| write(session, conninfo, deadline))?;
+    cx.notes.change(|notes| notes.follows_candidate &= !is_promoted);
+    if changed.is_none() {
+        return Ok(());
     }
+    if promoted.is_some() && cx.request.notification.event != Some((Moment::Post, Operation::Promote)) {
+        // The candidate waits for the WAL, if it has to.
+        log::info!("primary_conninfo names {host} now, the address of the candidate {leader}");
+        return Ok(());
+    }
+    log::info!("primary_conninfo names {host} now, the address of the promoted node {leader}");
+    await_streaming(session, host, deadline)
+}
 
-    fn follow_by_itself(&self, promoted: Option<&[NodeName]>) -> Result<(), Problem> {
-        let deadline = self.deadline.at_most(PATIENCE);
-        let found = observe::observe(self.instance, deadline.at_most(Duration::from_secs(2)));
-        match (found.state, found.session) {
-            (State::Running(Role::Standby), Some(session)) => self.follow(&session, promoted, deadline),
-            _ => Ok(()),
-        }
-    }
+fn refuse_old_version(cx: &Context) -> Result<(), Problem> {
+    let new = data_directory::major_version(cx.instance()).is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
+    let needed = || format!("follow=promoted needs PostgreSQL {FIRST_RELOADABLE_VERSION}; set follow=conninfo");
+    new.then_some(()).ok_or_else(needed)
+}
 
-    /// Makes the standby follow the promoted node, unless it does already. Without `promoted`, the cluster is asked.
-    fn follow(&self, session: &Session, promoted: Option<&[NodeName]>, deadline: Deadline) -> Result<(), Problem> {
-        self.refuse_old_version()?;
-        let own = self.node.name().map_err(problem)?;
-        let addresses = members::addresses(self.cluster, deadline).map_err(problem)?;
-        let Some(leader) = leader(&own, promoted.unwrap_or(&addresses.promoted)) else { return Ok(()) };
-        let (host, is_promoted) = (address(leader, &addresses.of_nodes), addresses.promoted.contains(leader));
-        let changed = changed(session, host, deadline)?;
-        changed.iter().try_for_each(|conninfo| write(session, conninfo, deadline))?;
-        self.notes.change(|notes| notes.follows_candidate &= !is_promoted);
-        if changed.is_none() {
-            return Ok(());
-        }
-        if promoted.is_some() && self.request.notification.event != Some((Moment::Post, Operation::Promote)) {
-            // The candidate waits for the WAL, if it has to.
-            log::info!("primary_conninfo names {host} now, the address of the candidate {leader}");
-            return Ok(());
-        }
-        log::info!("primary_conninfo names {host} now, the address of the promoted node {leader}");
-        await_streaming(session, host, deadline)
-    }
+/// Whether enough time has passed since the last query to the cluster. If so, notes the time of this one.
+fn may_ask_cluster(cx: &Context) -> bool {
+    cx.notes.take_turn(|notes| &mut notes.asked_whom_to_follow_ms, BETWEEN_QUESTIONS)
+}
 
-    fn refuse_old_version(&self) -> Result<(), Problem> {
-        let new = data_directory::major_version(self.instance).is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
-        let needed = || format!("follow=promoted needs PostgreSQL {FIRST_RELOADABLE_VERSION}; set follow=conninfo");
-        new.then_some(()).ok_or_else(needed)
+/// Logs a problem once, until it changes or goes away.
+fn note_problem(cx: &Context, result: Result<(), Problem>) {
+    let before = cx.notes.load();
+    let problem = result.err();
+    if let Some(problem) = problem.as_ref().filter(|problem| before.follow_problem.as_ref() != Some(problem)) {
+        log::warn!("this standby may not be following the promoted node: {problem}");
     }
-
-    /// Whether enough time has passed since the last query to the cluster. If so, notes the time of this one.
-    fn claim_question(&self) -> bool {
-        self.notes.take_turn(|notes| &mut notes.asked_whom_to_follow_ms, BETWEEN_QUESTIONS)
-    }
-
-    /// Logs a problem once, until it changes or goes away.
-    fn note_problem(&self, result: Result<(), Problem>) {
-        let before = self.notes.load();
-        let problem = result.err();
-        if let Some(problem) = problem.as_ref().filter(|problem| before.follow_problem.as_ref() != Some(problem)) {
-            log::warn!("this standby may not be following the promoted node: {problem}");
-        }
-        self.notes.save(&Notes { follow_problem: problem, ..before.clone() }, &before);
-    }
+    cx.notes.save(&Notes { follow_problem: problem, ..before.clone() }, &before);
 }
 
 /// An error as a [`Problem`].

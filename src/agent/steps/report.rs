@@ -15,15 +15,15 @@
 
 use std::time::Duration;
 
-use super::erased;
+use super::election::candidacy;
 use crate::agent::context::Context;
-use crate::agent::notes::{Notebook, Notes};
-use crate::cluster::{Cluster, here, state};
-use crate::ocf::Request;
+use crate::agent::notes::Notes;
+use crate::cluster::{here, kept, state};
+use crate::instance::rejoin::inventory;
 use crate::policy::condition::{Condition, Showing, showing, shows_rejoin, shows_streaming};
 use crate::policy::degraded::{Memory, Step, step};
-use crate::survey::node::Node;
-use crate::sys::{Deadline, ms_since_boot};
+use crate::survey::node::{Node, ONE_LOOK};
+use crate::sys::ms_since_boot;
 use crate::types::{Degraded, ExitCode, Failure, Role};
 
 /// The time limit for one call about the attribute or the listed result.
@@ -36,196 +36,172 @@ const BETWEEN_LOOKS_MS: u64 = 60_000;
 /// A notification covers a new DC that comes with a change of the cluster; this covers the other cases.
 const BETWEEN_REMOVALS_MS: u64 = 60_000;
 
-/// Reports what the instance is doing.
-pub(crate) struct Report<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    cluster: &'a Cluster,
-    notes: &'a Notebook,
-    deadline: Deadline,
+/// Logs a refused login once, until it changes or goes away, and returns the condition to report for it.
+pub(crate) fn note_login_refused(cx: &Context, found: Option<(Role, &str)>) -> Option<Condition> {
+    let refused = found.map(|(_, why)| why.to_owned());
+    let mut is_new = false;
+    cx.notes.change(|notes| {
+        is_new = refused.is_some() && notes.login_refused != refused;
+        notes.login_refused = refused;
+    });
+    let (role, why) = found?;
+    if is_new {
+        log::warn!("the server is alive and refuses the agent: {why}; it is a {role} by its files");
+    }
+    Some(Condition::login_refused(role, why))
 }
 
-impl<'a> Report<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            cluster: &context.node.cluster,
-            notes: &context.notes,
-            deadline: context.node.deadline,
-        }
+/// Notes a deep monitor, and returns whether this is its first run in the current role. That run must return a
+/// plain code, or Pacemaker shows it as pending. It must also be quick: it comes just as the address moves,
+/// alongside the plain monitor, which does all the upkeep.
+pub(crate) fn note_deep_monitor(cx: &Context) -> bool {
+    if !cx.request.meta.deep {
+        return false;
     }
-
-    /// Logs a refused login once, until it changes or goes away, and returns the condition to report for it.
-    pub(crate) fn note_login_refused(&self, found: Option<(Role, &str)>) -> Option<Condition> {
-        let refused = found.map(|(_, why)| why.to_owned());
-        let mut is_new = false;
-        self.notes.change(|notes| {
-            is_new = refused.is_some() && notes.login_refused != refused;
-            notes.login_refused = refused;
-        });
-        let (role, why) = found?;
-        if is_new {
-            log::warn!("the server is alive and refuses the agent: {why}; it is a {role} by its files");
-        }
-        Some(Condition::login_refused(role, why))
+    let interval = Some(cx.request.meta.interval_ms);
+    let before = cx.notes.load();
+    let begins = before.deep_interval_ms != interval;
+    if begins {
+        cx.notes.save(&Notes { deep_interval_ms: interval, degraded_withdrawn: false, ..before.clone() }, &before);
     }
+    begins
+}
 
-    /// Notes a deep monitor, and returns whether this is its first run in the current role. That run must return a
-    /// plain code, or Pacemaker shows it as pending. It must also be quick: it comes just as the address moves,
-    /// alongside the plain monitor, which does all the upkeep.
-    pub(crate) fn note_deep_monitor(&self) -> bool {
-        if !self.request.meta.deep {
-            return false;
-        }
-        let interval = Some(self.request.meta.interval_ms);
-        let before = self.notes.load();
-        let begins = before.deep_interval_ms != interval;
-        if begins {
-            self.notes
-                .save(&Notes { deep_interval_ms: interval, degraded_withdrawn: false, ..before.clone() }, &before);
-        }
-        begins
+/// Publishes what the instance is doing, and returns the monitor's exit code.
+pub(crate) fn publish(cx: &Context, condition: &Condition) -> ExitCode {
+    if note_deep_monitor(cx) {
+        return healthy(condition.role);
     }
+    let before = cx.notes.load();
+    let mut notes = before.clone();
+    show(cx, &condition.words, &mut notes);
+    let reported = report_if_degraded(cx, condition, &mut notes);
+    cx.notes.save(&notes, &before);
+    reported.unwrap_or(healthy(condition.role))
+}
 
-    /// Publishes what the instance is doing, and returns the monitor's exit code.
-    pub(crate) fn publish(&self, condition: &Condition) -> ExitCode {
-        if self.note_deep_monitor() {
-            return healthy(condition.role);
-        }
-        let before = self.notes.load();
-        let mut notes = before.clone();
-        self.show(&condition.words, &mut notes);
-        let reported = self.report_if_degraded(condition, &mut notes);
-        self.notes.save(&notes, &before);
-        reported.unwrap_or(healthy(condition.role))
+/// Publishes a state that the agent has brought about itself, and so needs no second look.
+pub(crate) fn show_at_once(cx: &Context, words: &str) {
+    cx.notes.change(|notes| {
+        notes.state_seen = Some(words.to_owned());
+        show(cx, words, notes);
+    });
+}
+
+/// Publishes a state once two monitors in a row have seen it.
+fn show(cx: &Context, words: &str, notes: &mut Notes) {
+    let [was_seen, was_published] = [&notes.state_seen, &notes.state_shown].map(|old| old.as_deref() == Some(words));
+    // The end of a rejoin is no transient state, and somebody may be waiting for it.
+    let is_back = shows_streaming(words) && notes.state_shown.as_deref().is_some_and(shows_rejoin);
+    match showing(was_seen || is_back, was_published, || republish_if_lost(cx, notes)) {
+        Showing::Remember => notes.state_seen = Some(words.to_owned()),
+        Showing::Keep => {}
+        Showing::Publish => match state::show(cx.cluster(), Some(words), cx.deadline().at_most(CALL)) {
+            Ok(()) => {
+                (notes.state_shown, notes.report_failed) = (Some(words.to_owned()), false);
+                notes.state_checked_ms = ms_since_boot();
+            }
+            Err(error) if !notes.report_failed => {
+                log::warn!("cannot show the state '{words}' as a node attribute: {error}");
+                notes.report_failed = true;
+            }
+            Err(_) => {}
+        },
     }
+}
 
-    /// Publishes a state that the agent has brought about itself, and so needs no second look.
-    pub(crate) fn show_at_once(&self, words: &str) {
-        self.notes.change(|notes| {
-            notes.state_seen = Some(words.to_owned());
-            self.show(words, notes);
-        });
+/// Checks whether the published state has vanished, and if so republishes that this node has been here. If the
+/// check fails, the state is assumed to be present. The node's score is checked on the same occasion.
+fn republish_if_lost(cx: &Context, notes: &mut Notes) -> bool {
+    let now = ms_since_boot();
+    if now.saturating_sub(notes.state_checked_ms) < BETWEEN_LOOKS_MS {
+        return false;
     }
-
-    /// Publishes a state once two monitors in a row have seen it.
-    fn show(&self, words: &str, notes: &mut Notes) {
-        let [was_seen, was_published] =
-            [&notes.state_seen, &notes.state_shown].map(|old| old.as_deref() == Some(words));
-        // The end of a rejoin is no transient state, and somebody may be waiting for it.
-        let is_back = shows_streaming(words) && notes.state_shown.as_deref().is_some_and(shows_rejoin);
-        match showing(was_seen || is_back, was_published, || self.republish_if_lost(notes)) {
-            Showing::Remember => notes.state_seen = Some(words.to_owned()),
-            Showing::Keep => {}
-            Showing::Publish => match state::show(self.cluster, Some(words), self.deadline.at_most(CALL)) {
-                Ok(()) => {
-                    (notes.state_shown, notes.report_failed) = (Some(words.to_owned()), false);
-                    notes.state_checked_ms = ms_since_boot();
-                }
-                Err(error) if !notes.report_failed => {
-                    log::warn!("cannot show the state '{words}' as a node attribute: {error}");
-                    notes.report_failed = true;
-                }
-                Err(_) => {}
-            },
-        }
+    notes.state_checked_ms = now;
+    let Ok(own) = cx.node.name() else { return false };
+    candidacy::restore_score(cx.cluster(), &own, cx.deadline().at_most(CALL));
+    let shown = state::read_all(cx.cluster(), cx.deadline().at_most(CALL));
+    let is_lost = shown.is_ok_and(|shown| !shown.contains_key(&own));
+    // Everything else this node published vanished with it, including its score.
+    if is_lost {
+        (notes.upstream_trusted_until_ms, notes.about_published) = (0, false);
+        let reported = if notes.here { here::publish(cx.cluster(), cx.deadline().at_most(CALL)) } else { Ok(()) };
+        reported.unwrap_or_else(|error| log::warn!("cannot republish that this node has been in the cluster: {error}"));
     }
+    is_lost
+}
 
-    /// Checks whether the published state has vanished, and if so republishes that this node has been here. If the
-    /// check fails, the state is assumed to be present. The node's score is checked on the same occasion.
-    fn republish_if_lost(&self, notes: &mut Notes) -> bool {
-        let now = ms_since_boot();
-        if now.saturating_sub(notes.state_checked_ms) < BETWEEN_LOOKS_MS {
-            return false;
-        }
-        notes.state_checked_ms = now;
-        let Ok(own) = self.node.name() else { return false };
-        erased::restore_score(self.cluster, &own, self.deadline.at_most(CALL));
-        let shown = state::read_all(self.cluster, self.deadline.at_most(CALL));
-        let is_lost = shown.is_ok_and(|shown| !shown.contains_key(&own));
-        // Everything else this node published vanished with it, including its score.
-        if is_lost {
-            (notes.upstream_trusted_until_ms, notes.about_published) = (0, false);
-            let reported = if notes.here { here::publish(self.cluster, self.deadline.at_most(CALL)) } else { Ok(()) };
-            reported
-                .unwrap_or_else(|error| log::warn!("cannot republish that this node has been in the cluster: {error}"));
-        }
-        is_lost
+/// The exit code of a deep monitor for a degraded instance, once two monitors in a row have seen the same reason.
+/// Every monitor withdraws a report that no longer applies.
+fn report_if_degraded(cx: &Context, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
+    let reason = condition.degraded.clone().filter(|_| reports_degraded(cx));
+    let (seen, reported) = (notes.degraded_seen.take(), notes.degraded_reported.take());
+    let before = Memory { seen, reported, withdrawn: notes.degraded_withdrawn };
+    let Step { withdraws, reports, memory } = step(&before, reason, cx.request.meta.deep);
+    (notes.degraded_seen, notes.degraded_reported, notes.degraded_withdrawn) =
+        (memory.seen, memory.reported, memory.withdrawn);
+    if withdraws {
+        unlist_degraded(cx, notes);
     }
+    let reason = reports?;
+    if before.reported.as_ref() != Some(&reason) {
+        log::warn!("degraded: {reason}");
+    }
+    let code = match condition.role {
+        Role::Primary => ExitCode::DegradedPromoted,
+        Role::Standby => ExitCode::Degraded,
+    };
+    crate::ocf::report(&Failure::new(code, reason));
+    notes.degraded_unlisted_ms = Some(0);
+    Some(code)
+}
 
-    /// The exit code of a deep monitor for a degraded instance, once two monitors in a row have seen the same reason.
-    /// Every monitor withdraws a report that no longer applies.
-    fn report_if_degraded(&self, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
-        let reason = condition.degraded.clone().filter(|_| self.reports_degraded());
-        let (seen, reported) = (notes.degraded_seen.take(), notes.degraded_reported.take());
-        let before = Memory { seen, reported, withdrawn: notes.degraded_withdrawn };
-        let Step { withdraws, reports, memory } = step(&before, reason, self.request.meta.deep);
-        (notes.degraded_seen, notes.degraded_reported, notes.degraded_withdrawn) =
-            (memory.seen, memory.reported, memory.withdrawn);
-        if withdraws {
-            self.unlist_degraded(notes);
-        }
-        let reason = reports?;
-        if before.reported.as_ref() != Some(&reason) {
-            log::warn!("degraded: {reason}");
-        }
-        let code = match condition.role {
-            Role::Primary => ExitCode::DegradedPromoted,
-            Role::Standby => ExitCode::Degraded,
-        };
-        crate::ocf::report(&Failure::new(code, reason));
+fn reports_degraded(cx: &Context) -> bool {
+    let wish = cx.request.parameters.degraded().unwrap_or_else(|failure| {
+        log::warn!("{failure}; degraded states are reported");
+        Degraded::Report
+    });
+    wish == Degraded::Report && cx.request.meta.knows_degraded
+}
+
+/// Removes an earlier degraded result from the list of failed actions.
+fn unlist_degraded(cx: &Context, notes: &mut Notes) {
+    let Some(last) = notes.degraded_unlisted_ms.filter(|_| !cx.request.meta.restores_history) else { return };
+    let now = ms_since_boot();
+    if now.saturating_sub(last) < BETWEEN_REMOVALS_MS && last != 0 {
+        return;
+    }
+    let own = cx.node.name().map_err(|e| e.to_string());
+    let removed = own.and_then(|own| {
+        state::unlist_degraded(cx.cluster(), &own, cx.deadline().at_most(CALL)).map_err(|e| e.to_string())
+    });
+    match removed {
+        Ok(()) => notes.degraded_unlisted_ms = Some(now.max(1)),
+        Err(why) => log::warn!("cannot remove a past degraded state from the failed actions: {why}"),
+    }
+}
+
+/// Clears the state of a stopped instance; this never fails the stop. If the same transition restarts the instance,
+/// the attribute stays until a monitor updates it: a change now makes Pacemaker replan while the instance is down,
+/// and 2.1.5 then fills its place with a standby that it stops on another node (seen).
+pub(crate) fn clear(cx: &Context, restarts: bool) {
+    let before = cx.notes.load();
+    if !cx.request.in_cluster() {
+        return;
+    }
+    let shortly = cx.deadline().at_most(Duration::from_secs(1));
+    let hiding = if restarts { None } else { state::begin_showing(cx.cluster(), None).ok() };
+    let mut notes = Notes { state_seen: None, state_shown: None, degraded_seen: None, ..before.clone() };
+    notes.deep_interval_ms = None;
+    if notes.degraded_reported.take().is_some() {
         notes.degraded_unlisted_ms = Some(0);
-        Some(code)
+        unlist_degraded(cx, &mut notes);
     }
-
-    fn reports_degraded(&self) -> bool {
-        let wish = self.request.parameters.degraded().unwrap_or_else(|failure| {
-            log::warn!("{failure}; degraded states are reported");
-            Degraded::Report
-        });
-        wish == Degraded::Report && self.request.meta.knows_degraded
+    if let Some(Err(error)) = hiding.map(|running| running.finish(shortly)) {
+        log::warn!("cannot clear the state attribute of this stopped instance: {error}");
+        notes.state_shown = before.state_shown.clone();
     }
-
-    /// Removes an earlier degraded result from the list of failed actions.
-    fn unlist_degraded(&self, notes: &mut Notes) {
-        let Some(last) = notes.degraded_unlisted_ms.filter(|_| !self.request.meta.restores_history) else { return };
-        let now = ms_since_boot();
-        if now.saturating_sub(last) < BETWEEN_REMOVALS_MS && last != 0 {
-            return;
-        }
-        let own = self.node.name().map_err(|e| e.to_string());
-        let removed = own.and_then(|own| {
-            state::unlist_degraded(self.cluster, &own, self.deadline.at_most(CALL)).map_err(|e| e.to_string())
-        });
-        match removed {
-            Ok(()) => notes.degraded_unlisted_ms = Some(now.max(1)),
-            Err(why) => log::warn!("cannot remove a past degraded state from the failed actions: {why}"),
-        }
-    }
-
-    /// Clears the state of a stopped instance; this never fails the stop. If the same transition restarts the instance,
-    /// the attribute stays until a monitor updates it: a change now makes Pacemaker replan while the instance is down,
-    /// and 2.1.5 then fills its place with a standby that it stops on another node (seen).
-    pub(crate) fn clear(&self, restarts: bool) {
-        let before = self.notes.load();
-        if !self.request.in_cluster() {
-            return;
-        }
-        let shortly = self.deadline.at_most(Duration::from_secs(1));
-        let hiding = if restarts { None } else { state::begin_showing(self.cluster, None).ok() };
-        let mut notes = Notes { state_seen: None, state_shown: None, degraded_seen: None, ..before.clone() };
-        notes.deep_interval_ms = None;
-        if notes.degraded_reported.take().is_some() {
-            notes.degraded_unlisted_ms = Some(0);
-            self.unlist_degraded(&mut notes);
-        }
-        if let Some(Err(error)) = hiding.map(|running| running.finish(shortly)) {
-            log::warn!("cannot clear the state attribute of this stopped instance: {error}");
-            notes.state_shown = before.state_shown.clone();
-        }
-        self.notes.save(&notes, &before);
-    }
+    cx.notes.save(&notes, &before);
 }
 
 /// The exit code of a monitor with nothing to report.
@@ -234,4 +210,25 @@ pub(crate) fn healthy(role: Role) -> ExitCode {
         Role::Primary => ExitCode::RunningPromoted,
         Role::Standby => ExitCode::Success,
     }
+}
+
+/// Publishes the list of kept directories if one has come or gone, by whoever's hand. That starts a transition, so it is
+/// for a primary or a standby that streams, and not for a node in an election.
+pub(crate) fn list_kept(cx: &Context) {
+    let found = inventory::fingerprint(cx.instance());
+    let notes = cx.notes.load();
+    if found == notes.kept_listed && !notes.kept_in_doubt {
+        return;
+    }
+    match publish_kept(cx) {
+        Ok(()) => cx.notes.change(|notes| (notes.kept_listed, notes.kept_in_doubt) = (found, false)),
+        Err(failure) => cx.notes.warn_once(&format!("cannot tell the cluster what is kept aside: {failure}")),
+    }
+}
+
+fn publish_kept(cx: &Context) -> Result<(), Failure> {
+    let Node { instance, cluster, deadline, .. } = &cx.node;
+    let items = inventory::list(instance, deadline.at_most(ONE_LOOK)).map_err(Failure::of)?;
+    let list: Vec<_> = items.into_iter().map(|item| item.summary).collect();
+    kept::publish(cluster, &cx.node.name()?, &list, deadline.at_most(ONE_LOOK)).map_err(Failure::of)
 }

@@ -1,142 +1,90 @@
 //! What a monitor does for a standby that answers.
 
-use super::archiving::Archiving;
-use super::election::candidacy::Candidacy;
-use super::election::exclusion::Exclusion;
-use super::election::final_position::FinalPositions;
-use super::election::lineage::Lineage;
-use super::rejoin::repair::Repair;
-use super::report::CALL;
-use super::server::overrides::Overrides;
-use super::server::unarchived::Unarchived;
-use super::sync::candidate::Candidate;
+use super::election::{candidacy, exclusion, final_position, lineage};
+use super::report::{self, CALL};
+use super::server::{overrides, unarchived};
+use super::{archiving, rejoin, sync};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::{Notebook, Notes};
-use crate::agent::steps::rejoin::listing::Listing;
+use crate::agent::notes::Notes;
 use crate::instance::files::volume;
 use crate::instance::process::progress;
-use crate::instance::{Following, Instance, Session};
+use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
-use crate::survey::node::Node;
-use crate::survey::primary::Primaries;
 use crate::survey::server;
 use crate::sys::Deadline;
 use crate::types::Role;
 
-/// Looks after a running standby.
-pub(crate) struct Standby<'a> {
-    node: &'a Node,
-    instance: &'a Instance,
-    primaries: Primaries<'a>,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    archiving: Archiving<'a>,
-    candidacy: Candidacy<'a>,
-    exclusion: Exclusion<'a>,
-    final_position: FinalPositions<'a>,
-    lineage: Lineage<'a>,
-    listing: Listing<'a>,
-    repair: Repair<'a>,
-    overrides: Overrides<'a>,
-    sync: Candidate<'a>,
-    unarchived: Unarchived<'a>,
+/// Checks what a standby is doing, and repairs it if needed. `None` if its state cannot be read.
+pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
+    let deadline = cx.deadline().at_most(CALL);
+    let following = server::following_of(&cx.node, session, deadline).known()?;
+    archiving::archive_past_placeholders(cx, session, following.fails_with_history);
+    let streams = following.streams && !following.from_itself;
+    unarchived::look_after(cx, session, Role::Standby, streams);
+    let condition = condition_of(cx, &following, session, deadline);
+    if streams {
+        exclusion::track_stream_or_disqualify(cx, Some(true));
+        candidacy::note_here(cx, Role::Standby, following.timeline);
+        lineage::promise_what_is_followed(cx, following.timeline);
+        forget_what_is_past(cx);
+        sync::candidate::prepare_ahead(cx, session);
+        report::list_kept(cx);
+    } else {
+        exclusion::track_stream_or_disqualify(
+            cx,
+            if following.from_itself { Some(false) } else { progress::streams_by_title(cx.instance()) },
+        );
+    }
+    if !candidacy::note_stream(cx, streams && candidacy::check_and_note_primary(cx)) {
+        return Some(condition);
+    }
+    match rejoin::repair::repair_running(cx, session) {
+        Ok(None) => Some(stand_or_report_why_not(cx, condition)),
+        Ok(repair) => repair,
+        Err(failure) => {
+            log::warn!("this standby does not stream: {failure}");
+            Some(condition)
+        }
+    }
 }
 
-impl<'a> Standby<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            node: &context.node,
-            instance: &context.node.instance,
-            primaries: Primaries::new(&context.node),
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            archiving: Archiving::new(context),
-            candidacy: Candidacy::new(context),
-            exclusion: Exclusion::new(context),
-            final_position: FinalPositions::new(context),
-            lineage: Lineage::new(context),
-            listing: Listing::new(context),
-            repair: Repair::new(context),
-            overrides: Overrides::new(context),
-            sync: Candidate::new(context),
-            unarchived: Unarchived::new(context),
-        }
+/// The part of that which needs no login.
+pub(crate) fn look_after_restricted(cx: &Context) {
+    if progress::streams_by_title(cx.instance()) == Some(true) {
+        forget_what_is_past(cx);
     }
+}
 
-    /// Checks what a standby is doing, and repairs it if needed. `None` if its state cannot be read.
-    pub(crate) fn look_after(&self, session: &Session) -> Option<Condition> {
-        let deadline = self.deadline.at_most(CALL);
-        let following = server::following_of(self.node, session, deadline).known()?;
-        self.archiving.archive_past_placeholders(session, following.fails_with_history);
-        let streams = following.streams && !following.from_itself;
-        self.unarchived.look_after(session, Role::Standby, streams);
-        let condition = self.condition_of(&following, session, deadline);
-        if streams {
-            self.exclusion.track_stream_or_disqualify(Some(true));
-            self.candidacy.note_here(Role::Standby, following.timeline);
-            self.lineage.promise_what_is_followed(following.timeline);
-            self.forget_what_is_past();
-            self.sync.prepare_ahead(session);
-            self.listing.update();
-        } else {
-            self.exclusion.track_stream_or_disqualify(if following.from_itself {
-                Some(false)
-            } else {
-                progress::streams_by_title(self.instance)
-            });
-        }
-        if !self.candidacy.note_stream(streams && self.candidacy.check_and_note_primary()) {
-            return Some(condition);
-        }
-        match self.repair.repair_running(session) {
-            Ok(None) => Some(self.stand_or_report_why_not(condition)),
-            Ok(repair) => repair,
-            Err(failure) => {
-                log::warn!("this standby does not stream: {failure}");
-                Some(condition)
-            }
-        }
-    }
+/// For a standby that streams: its upstream now knows what is confirmed.
+fn forget_what_is_past(cx: &Context) {
+    cx.notes.change(|notes| notes.sync.confirmed = None);
+    forget_decided_election(cx);
+}
 
-    /// The part of that which needs no login.
-    pub(crate) fn look_after_restricted(&self) {
-        if progress::streams_by_title(self.instance) == Some(true) {
-            self.forget_what_is_past();
-        }
-    }
+/// The condition to report.
+fn condition_of(cx: &Context, following: &Following, session: &Session, deadline: Deadline) -> Condition {
+    let condition = match !following.streams && volume::lack_of_space_to_promote(cx.instance(), deadline).is_some() {
+        true => Condition::no_space(),
+        false => server::replay_condition(cx.instance(), following, session, deadline),
+    };
+    if overrides::runs_without_archive(cx) { condition.without_archive() } else { condition }
+}
 
-    /// For a standby that streams: its upstream now knows what is confirmed.
-    fn forget_what_is_past(&self) {
-        self.notes.change(|notes| notes.sync.confirmed = None);
-        self.forget_decided_election();
+/// Forgets an election once there is a primary: the next one is a new election, however soon it comes. Streaming is
+/// no proof, since a receiver notices a lost primary late. A vote remains if the election was refused and the
+/// primary carried on.
+fn forget_decided_election(cx: &Context) {
+    let is_noted = cx.notes.load().undecided_since_ms.is_some();
+    let promoted = || cx.primaries().promoted_nodes(cx.deadline().at_most(CALL)).unwrap_or_default();
+    if is_noted && !promoted().is_empty() {
+        cx.node.name().iter().for_each(|own| final_position::withdraw_vote(cx, own));
+        cx.notes.change(Notes::forget_election);
     }
+}
 
-    /// The condition to report.
-    fn condition_of(&self, following: &Following, session: &Session, deadline: Deadline) -> Condition {
-        let condition = match !following.streams && volume::lack_of_space_to_promote(self.instance, deadline).is_some()
-        {
-            true => Condition::no_space(),
-            false => server::replay_condition(self.instance, following, session, deadline),
-        };
-        if self.overrides.runs_without_archive() { condition.without_archive() } else { condition }
-    }
-
-    /// Forgets an election once there is a primary: the next one is a new election, however soon it comes. Streaming is
-    /// no proof, since a receiver notices a lost primary late. A vote remains if the election was refused and the
-    /// primary carried on.
-    fn forget_decided_election(&self) {
-        let is_noted = self.notes.load().undecided_since_ms.is_some();
-        let promoted = || self.primaries.promoted_nodes(self.deadline.at_most(CALL)).unwrap_or_default();
-        if is_noted && !promoted().is_empty() {
-            self.node.name().iter().for_each(|own| self.final_position.withdraw_vote(own));
-            self.notes.change(Notes::forget_election);
-        }
-    }
-
-    /// Stands for election or reports why not, when there is no primary or nothing keeps this standby from following
-    /// it.
-    fn stand_or_report_why_not(&self, condition: Condition) -> Condition {
-        self.candidacy.stand_if_possible().map_or(condition, Condition::not_to_be_promoted)
-    }
+/// Stands for election or reports why not, when there is no primary or nothing keeps this standby from following
+/// it.
+fn stand_or_report_why_not(cx: &Context, condition: Condition) -> Condition {
+    candidacy::stand_if_possible(cx).map_or(condition, Condition::not_to_be_promoted)
 }

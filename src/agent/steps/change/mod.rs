@@ -1,8 +1,6 @@
 //! What a change of a reloadable parameter asks for. `reload-agent` is only a hint, so `monitor` does all of it too.
 
 pub(crate) mod about;
-pub(crate) mod parameters;
+pub(crate) mod configuration;
 pub(crate) mod requests;
 pub(crate) mod restart;
-pub(crate) mod role;
-pub(crate) mod settings;

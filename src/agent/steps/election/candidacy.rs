@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
-use super::exclusion::{Exclusion, QUESTIONS};
-use super::final_position::FinalPositions;
+use super::exclusion::{self, QUESTIONS};
+use super::final_position;
 use crate::agent::context::Context;
-use crate::agent::notes::{Notebook, Notes};
-use crate::agent::steps::erased;
-use crate::cluster::{Cluster, here, ledger, members, scores};
-use crate::instance::Instance;
+use crate::agent::notes::Notes;
+use crate::cluster::{Cluster, ClusterError, attributes, here, ledger, members, scores};
 use crate::instance::files::data_directory;
 use crate::instance::position::by_files;
 use crate::instance::process::progress;
@@ -21,11 +19,9 @@ use crate::policy::election::unreadable::objection_to_all;
 use crate::policy::election::words::objection_in_words;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::policy::stream;
-use crate::survey::node::Node;
-use crate::survey::primary::Primaries;
 use crate::survey::sync;
 use crate::sys::{Deadline, ms_since_boot};
-use crate::types::{Failure, Gather, NodeName, Recorded, Role, Score, Timeline};
+use crate::types::{Failure, NodeName, Recorded, Role, Score, Timeline};
 
 /// The time limit for finding the replay position of a server that accepts no connections.
 const REPLAY: Duration = Duration::from_secs(2);
@@ -44,228 +40,221 @@ enum Standing {
     NotNow,
 }
 
-/// Gives this node a promotion score while there is no primary.
-pub(crate) struct Candidacy<'a> {
-    node: &'a Node,
-    instance: &'a Instance,
-    cluster: &'a Cluster,
-    primaries: Primaries<'a>,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    exclusion: Exclusion<'a>,
-    final_position: FinalPositions<'a>,
+/// Sets this node's promotion score during `start`. A failure is only a warning, since the instance runs.
+pub(crate) fn stand_if_nobody_is_promoted(cx: &Context, has_instance: bool, durable: Option<&Durable>) {
+    if let Err(error) = update_own_score(cx, has_instance, durable, cx.deadline().at_most(QUESTIONS)) {
+        log::warn!("cannot set this node's promotion score: {error}; a primary's monitor will set it");
+    }
 }
 
-impl<'a> Candidacy<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            node: &context.node,
-            instance: &context.node.instance,
-            cluster: &context.node.cluster,
-            primaries: Primaries::new(&context.node),
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            exclusion: Exclusion::new(context),
-            final_position: FinalPositions::new(context),
+fn update_own_score(
+    cx: &Context,
+    has_instance: bool,
+    durable: Option<&Durable>,
+    deadline: Deadline,
+) -> Result<(), Failure> {
+    let own = cx.node.name()?;
+    // With a score it would look like a standby that is merely absent.
+    if data_directory::missing_program(cx.instance()).is_some() {
+        return scores::write(cx.cluster(), &[(own, None)], deadline).map_err(Failure::of);
+    }
+    let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let facts = Facts { own: &own, scores: &scores, has_instance, knows_record: durable.is_some() };
+    let mut may_stand = is_eligible(facts, || cx.primaries().promoted_nodes(deadline).ok());
+    if let Some(durable) = durable.filter(|_| may_stand) {
+        if let Some(found) = exclusion::settle_objection(cx, &own, durable, deadline)? {
+            log::warn!("{}", objection_in_words(&found, &own, cx.cluster()));
+            may_stand = false;
         }
     }
+    // A node is not back until it has an instance (see `reinstates_itself`) and has checked the record.
+    let has_come = has_instance && durable.is_some_and(|durable| objection_to_all(durable).is_none());
+    let noted = if has_come { here::publish(cx.cluster(), deadline).map_err(Failure::of) } else { Ok(()) };
+    let written = match score_at_start(scores.get(&own).copied(), may_stand) {
+        Some(score) if durable.is_some_and(|durable| durable.remote.contains(&own)) => {
+            scores::write_remote(cx.cluster(), &own, score, deadline)
+        }
+        Some(score) => scores::write(cx.cluster(), &[(own, Some(score))], deadline),
+        None => Ok(()),
+    };
+    written.map_err(Failure::of).and(noted)
+}
 
-    /// Sets this node's promotion score during `start`. A failure is only a warning, since the instance runs.
-    pub(crate) fn stand_if_nobody_is_promoted(&self, has_instance: bool, durable: Option<&Durable>) {
-        if let Err(error) = self.update_own_score(has_instance, durable, self.deadline.at_most(QUESTIONS)) {
-            log::warn!("cannot set this node's promotion score: {error}; a primary's monitor will set it");
-        }
+/// Marks this node as established in the cluster and withdraws its final position. A node that streams, or serves
+/// as the cluster's primary, has not just come back, whoever started its instance: this agent, an earlier version,
+/// or Pacemaker before a restart. The mark is published once, and again when it may have been lost.
+pub(crate) fn note_here(cx: &Context, role: Role, timeline: Option<Timeline>) {
+    if cx.notes.load().here {
+        return;
     }
+    if let Err(error) = here::publish(cx.cluster(), cx.deadline().at_most(QUESTIONS / 4)) {
+        return log::warn!("cannot mark this node as established in the cluster: {error}");
+    }
+    match final_position::withdraw(cx, role, timeline) {
+        Ok(true) => cx.notes.change(|notes| (notes.here, notes.cut_off_ms) = (true, None)),
+        Ok(false) => {}
+        Err(error) => log::warn!("cannot withdraw this node's final position: {error}"),
+    }
+}
 
-    fn update_own_score(
-        &self,
-        has_instance: bool,
-        durable: Option<&Durable>,
-        deadline: Deadline,
-    ) -> Result<(), Failure> {
-        let own = self.node.name()?;
-        // With a score it would look like a standby that is merely absent.
-        if data_directory::missing_program(self.instance).is_some() {
-            return scores::write(self.cluster, &[(own, None)], deadline).map_err(Failure::of);
-        }
-        let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
-        let facts = Facts { own: &own, scores: &scores, has_instance, knows_record: durable.is_some() };
-        let mut may_stand = is_eligible(facts, || self.primaries.promoted_nodes(deadline).ok());
-        if let Some(durable) = durable.filter(|_| may_stand) {
-            if let Some(found) = self.exclusion.settle_objection(&own, durable, deadline)? {
-                log::warn!("{}", objection_in_words(&found, &own, self.cluster));
-                may_stand = false;
-            }
-        }
-        // A node is not back until it has an instance (see `reinstates_itself`) and has checked the record.
-        let has_come = has_instance && durable.is_some_and(|durable| objection_to_all(durable).is_none());
-        let noted = if has_come { here::publish(self.cluster, deadline).map_err(Failure::of) } else { Ok(()) };
-        let written = match score_at_start(scores.get(&own).copied(), may_stand) {
-            Some(score) if durable.is_some_and(|durable| durable.remote.contains(&own)) => {
-                scores::write_remote(self.cluster, &own, score, deadline)
-            }
-            Some(score) => scores::write(self.cluster, &[(own, Some(score))], deadline),
-            None => Ok(()),
-        };
-        written.map_err(Failure::of).and(noted)
+/// Lets a candidate that an election excluded stand again at its next monitor. The objection may be gone; if not,
+/// the next election raises it again.
+pub(crate) fn stand_again(cx: &Context) {
+    if cx.notes.load().candidate {
+        stand_if_possible(cx);
     }
+}
 
-    /// Marks this node as established in the cluster and withdraws its final position. A node that streams, or serves
-    /// as the cluster's primary, has not just come back, whoever started its instance: this agent, an earlier version,
-    /// or Pacemaker before a restart. The mark is published once, and again when it may have been lost.
-    pub(crate) fn note_here(&self, role: Role, timeline: Option<Timeline>) {
-        if self.notes.load().here {
-            return;
-        }
-        if let Err(error) = here::publish(self.cluster, self.deadline.at_most(QUESTIONS / 4)) {
-            return log::warn!("cannot mark this node as established in the cluster: {error}");
-        }
-        match self.final_position.withdraw(role, timeline) {
-            Ok(true) => self.notes.change(|notes| (notes.here, notes.cut_off_ms) = (true, None)),
-            Ok(false) => {}
-            Err(error) => log::warn!("cannot withdraw this node's final position: {error}"),
-        }
+/// Whether this standby streams from a primary that the cluster still has; the answer is cached in the notes. A WAL
+/// receiver trusts a primary whose node has lost power for `wal_receiver_timeout`, or forever. A standby with a
+/// promotion score need not check, since it can be promoted as it is. In doubt, a primary is assumed to exist.
+pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
+    let now = ms_since_boot();
+    if now < cx.notes.load().upstream_trusted_until_ms {
+        return true;
     }
+    let (own, deadline) = (cx.node.name(), cx.deadline().at_most(QUESTIONS / 4));
+    let (Ok(own), Ok(scores)) = (own, scores::read(cx.cluster(), deadline)) else { return true };
+    let would_stand = |promoted: &[NodeName]| {
+        stands_again(scores.get(&own).copied(), promoted.iter().any(|node| *node != own), false)
+    };
+    let until = if would_stand(&[]) {
+        let Ok(promoted) = cx.primaries().promoted_nodes(deadline) else { return true };
+        if would_stand(&promoted) {
+            return false;
+        }
+        now + BELIEVED_MS
+    } else {
+        u64::MAX
+    };
+    cx.notes.change(|notes| notes.upstream_trusted_until_ms = until);
+    true
+}
 
-    /// Lets a candidate that an election excluded stand again at its next monitor. The objection may be gone; if not,
-    /// the next election raises it again.
-    pub(crate) fn stand_again(&self) {
-        if self.notes.load().candidate {
-            self.stand_if_possible();
-        }
+/// Stands for election although the server accepts no connections yet: it may be waiting for the end of a lost
+/// primary's transaction. It stands like any other standby once little is left to replay. Returns the objection, if
+/// any.
+pub(crate) fn stand_while_recovering(cx: &Context) -> Option<String> {
+    let is_streaming = progress::streams_by_title(cx.instance()) == Some(true) && check_and_note_primary(cx);
+    let is_away = note_stream(cx, is_streaming);
+    if !is_away && !cx.notes.load().candidate {
+        return None;
     }
+    stand_if(cx, &|| has_replayed(&by_files::vote(cx.instance(), cx.deadline().at_most(REPLAY))))
+}
 
-    /// Whether this standby streams from a primary that the cluster still has; the answer is cached in the notes. A WAL
-    /// receiver trusts a primary whose node has lost power for `wal_receiver_timeout`, or forever. A standby with a
-    /// promotion score need not check, since it can be promoted as it is. In doubt, a primary is assumed to exist.
-    pub(crate) fn check_and_note_primary(&self) -> bool {
-        let now = ms_since_boot();
-        if now < self.notes.load().upstream_trusted_until_ms {
-            return true;
-        }
-        let (own, deadline) = (self.node.name(), self.deadline.at_most(QUESTIONS / 4));
-        let (Ok(own), Ok(scores)) = (own, scores::read(self.cluster, deadline)) else { return true };
-        let would_stand = |promoted: &[NodeName]| {
-            stands_again(scores.get(&own).copied(), promoted.iter().any(|node| *node != own), false)
-        };
-        let until = if would_stand(&[]) {
-            let Ok(promoted) = self.primaries.promoted_nodes(deadline) else { return true };
-            if would_stand(&promoted) {
-                return false;
-            }
-            now + BELIEVED_MS
-        } else {
-            u64::MAX
-        };
-        self.notes.change(|notes| notes.upstream_trusted_until_ms = until);
-        true
-    }
+/// For a standby that is not streaming: stands for election if no node is promoted and there is no objection to
+/// this one. Returns the objection, if any.
+pub(crate) fn stand_if_possible(cx: &Context) -> Option<String> {
+    stand_if(cx, &|| true)
+}
 
-    /// Stands for election although the server accepts no connections yet: it may be waiting for the end of a lost
-    /// primary's transaction. It stands like any other standby once little is left to replay. Returns the objection, if
-    /// any.
-    pub(crate) fn stand_while_recovering(&self) -> Option<String> {
-        let is_streaming = progress::streams_by_title(self.instance) == Some(true) && self.check_and_note_primary();
-        let is_away = self.note_stream(is_streaming);
-        if !is_away && !self.notes.load().candidate {
-            return None;
-        }
-        self.stand_if(&|| has_replayed(&by_files::vote(self.instance, self.deadline.at_most(REPLAY))))
+/// Like [`stand_if_possible`], but only if `is_ready` returns true.
+pub(crate) fn stand_if(cx: &Context, is_ready: &dyn Fn() -> bool) -> Option<String> {
+    let standing = try_to_stand(cx, is_ready, cx.deadline().at_most(QUESTIONS / 2));
+    let standing = standing.unwrap_or_else(|failure| {
+        log::warn!("this node cannot stand for election again: {failure}");
+        Standing::NotNow
+    });
+    if standing != Standing::NotNow {
+        cx.notes.change(|notes| notes.candidate = false);
     }
+    let Standing::Refused(why) = standing else { return None };
+    cx.notes.warn_once(&why);
+    Some(why)
+}
 
-    /// For a standby that is not streaming: stands for election if no node is promoted and there is no objection to
-    /// this one. Returns the objection, if any.
-    pub(crate) fn stand_if_possible(&self) -> Option<String> {
-        self.stand_if(&|| true)
-    }
+fn is_time_to_stand(cx: &Context) -> bool {
+    let notes = cx.notes.load();
+    let noted = Noted { since: notes.undecided_since_ms, seen: notes.undecided_seen_ms };
+    may_stand_again(noted, notes.stood_ms, ms_since_boot())
+}
 
-    /// Like [`Self::stand_if_possible`], but only if `is_ready` returns true.
-    pub(crate) fn stand_if(&self, is_ready: &dyn Fn() -> bool) -> Option<String> {
-        let standing = self.try_to_stand(is_ready, self.deadline.at_most(QUESTIONS / 2));
-        let standing = standing.unwrap_or_else(|failure| {
-            log::warn!("this node cannot stand for election again: {failure}");
-            Standing::NotNow
-        });
-        if standing != Standing::NotNow {
-            self.notes.change(|notes| notes.candidate = false);
-        }
-        let Standing::Refused(why) = standing else { return None };
-        self.notes.warn_once(&why);
-        Some(why)
+fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -> Result<Standing, Failure> {
+    if !is_time_to_stand(cx) {
+        return Ok(Standing::NotNow);
     }
+    let own = cx.node.name()?;
+    let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let now = scores.get(&own).copied();
+    if !stands_again(now, false, false) {
+        restore_score(cx.cluster(), &own, deadline);
+        return Ok(Standing::Stands);
+    }
+    let promoted = cx.primaries().promoted_nodes(deadline).map_err(Failure::of)?;
+    if !stands_again(now, promoted.iter().any(|node| *node != own), false) || !is_ready() {
+        return Ok(Standing::NotNow);
+    }
+    let durable = ledger::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let why = match exclusion::settle_objection(cx, &own, &durable, deadline)? {
+        None => "no objection to this node is on record",
+        Some(found) if exclusion::can_fetch_missing_wal(cx, &own, &found, &durable, deadline)? => {
+            "this node can fetch the missing WAL from another standby"
+        }
+        Some(found) => return Ok(Standing::Refused(objection_in_words(&found, &own, cx.cluster()))),
+    };
+    if let Some(found) = too_few_for_claim(cx, &own, &durable, deadline)? {
+        return Ok(Standing::Refused(objection_in_words(&found, &own, cx.cluster())));
+    }
+    log::info!("standing for election again: there is no primary, and {why}");
+    scores::write(cx.cluster(), &[(own, Some(Score::CANDIDATE))], deadline).map_err(Failure::of)?;
+    cx.notes.change(|notes| notes.stood_ms = Some(ms_since_boot()));
+    Ok(Standing::Stands)
+}
 
-    fn may_stand_again(&self) -> bool {
-        let notes = self.notes.load();
-        let noted = Noted { since: notes.undecided_since_ms, seen: notes.undecided_seen_ms };
-        may_stand_again(noted, notes.stood_ms, ms_since_boot())
+/// The objection that the next election would raise even if every running standby reported its position.
+fn too_few_for_claim(
+    cx: &Context,
+    own: &NodeName,
+    durable: &Durable,
+    deadline: Deadline,
+) -> Result<Option<Objection>, Failure> {
+    let recorded = durable.claim.for_system(|| sync::system(&cx.node, deadline).ok());
+    if recorded == Recorded::Absent {
+        return Ok(None);
     }
+    let standbys = members::standbys(cx.cluster(), deadline).map_err(Failure::of)?;
+    Ok(uncovered(&recorded, &standbys.into_iter().chain([own.clone()]).collect()))
+}
 
-    fn try_to_stand(&self, is_ready: &dyn Fn() -> bool, deadline: Deadline) -> Result<Standing, Failure> {
-        if !self.may_stand_again() {
-            return Ok(Standing::NotNow);
-        }
-        let own = self.node.name()?;
-        let scores = scores::read(self.cluster, deadline).map_err(Failure::of)?;
-        let now = scores.get(&own).copied();
-        if !stands_again(now, false, false) {
-            erased::restore_score(self.cluster, &own, deadline);
-            return Ok(Standing::Stands);
-        }
-        let promoted = self.primaries.promoted_nodes(deadline).map_err(Failure::of)?;
-        if !stands_again(now, promoted.iter().any(|node| *node != own), false) || !is_ready() {
-            return Ok(Standing::NotNow);
-        }
-        let durable = ledger::read(self.cluster, deadline).map_err(Failure::of)?;
-        let why = match self.exclusion.settle_objection(&own, &durable, deadline)? {
-            None => "no objection to this node is on record",
-            Some(found) if self.exclusion.may_fetch(&own, &found, &durable, deadline)? => {
-                "this node can fetch the missing WAL from another standby"
-            }
-            Some(found) => return Ok(Standing::Refused(objection_in_words(&found, &own, self.cluster))),
-        };
-        if let Some(found) = self.too_few_for_claim(&own, &durable, deadline)? {
-            return Ok(Standing::Refused(objection_in_words(&found, &own, self.cluster)));
-        }
-        log::info!("standing for election again: there is no primary, and {why}");
-        scores::write(self.cluster, &[(own, Some(Score::CANDIDATE))], deadline).map_err(Failure::of)?;
-        self.notes.change(|notes| notes.stood_ms = Some(ms_since_boot()));
-        Ok(Standing::Stands)
-    }
+/// Counts consecutive monitors that found the standby not streaming, and returns whether its stream is lost.
+pub(crate) fn note_stream(cx: &Context, streams: bool) -> bool {
+    let before = cx.notes.load();
+    let looks = stream::monitors_without(before.looks_without_stream, streams);
+    let refused = before.refused.clone().filter(|_| !streams);
+    let cloned_behind = before.cloned_behind && !streams;
+    let relaunch = before.relaunch.clone().filter(|_| !streams);
+    let upstream_trusted_until_ms = if streams { before.upstream_trusted_until_ms } else { 0 };
+    cx.notes.save(
+        &Notes {
+            looks_without_stream: looks,
+            refused,
+            cloned_behind,
+            relaunch,
+            upstream_trusted_until_ms,
+            ..before.clone()
+        },
+        &before,
+    );
+    stream::is_lost(looks)
+}
 
-    /// The objection that the next election would raise even if every running standby reported its position.
-    fn too_few_for_claim(
-        &self,
-        own: &NodeName,
-        durable: &Durable,
-        deadline: Deadline,
-    ) -> Result<Option<Objection>, Failure> {
-        let recorded = durable.claim.for_system(|| sync::system(self.node, deadline).ok());
-        if recorded == Recorded::Absent {
-            return Ok(None);
-        }
-        let standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
-        Ok(uncovered(&recorded, &standbys.into_iter().chain([own.clone()]).into_set()))
+/// Restores a promotion score that the attribute daemon has, but the scheduler cannot see. A failure is only logged.
+///
+/// A controller erases the attributes of a node that it has lost from the cluster configuration. If the node is back at
+/// once, that may come after the daemon has written them again (seen with 3.0.0; `peer_update_callback` in
+/// `controld_callbacks.c`). The daemon does not notice, and no standby could take over.
+pub(crate) fn restore_score(cluster: &Cluster, own: &NodeName, deadline: Deadline) {
+    if let Err(error) = resend_if_erased(cluster, own, deadline) {
+        log::warn!("this node's promotion score may be missing in the cluster configuration: {error}");
     }
+}
 
-    /// Counts consecutive monitors that found the standby not streaming, and returns whether its stream is lost.
-    pub(crate) fn note_stream(&self, streams: bool) -> bool {
-        let before = self.notes.load();
-        let looks = stream::monitors_without(before.looks_without_stream, streams);
-        let refused = before.refused.clone().filter(|_| !streams);
-        let cloned_behind = before.cloned_behind && !streams;
-        let relaunch = before.relaunch.clone().filter(|_| !streams);
-        let upstream_trusted_until_ms = if streams { before.upstream_trusted_until_ms } else { 0 };
-        self.notes.save(
-            &Notes {
-                looks_without_stream: looks,
-                refused,
-                cloned_behind,
-                relaunch,
-                upstream_trusted_until_ms,
-                ..before.clone()
-            },
-            &before,
-        );
-        stream::is_lost(looks)
+/// Never without need: it writes the attributes of other resources too, whatever their delay.
+fn resend_if_erased(cluster: &Cluster, own: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
+    if scores::is_erased(cluster, own, deadline)? {
+        log::warn!("this node's promotion score is missing in the cluster configuration; having it written again");
+        attributes::resend(deadline)?;
     }
+    Ok(())
 }

@@ -7,15 +7,14 @@
 use std::time::{Duration, Instant};
 
 use crate::agent::context::Context;
-use crate::agent::steps::follow;
-use crate::agent::steps::follow::{FIXED, Problem, parsed, problem};
-use crate::agent::steps::server::recovery::CrashRecovery;
-use crate::cluster::{Cluster, ballots, members};
+use crate::agent::steps::follow::{self, FIXED, Problem, parsed, problem};
+use crate::agent::steps::server::recovery;
+use crate::cluster::{ballots, members};
 use crate::instance::position::by_server;
 use crate::instance::process::progress;
 use crate::instance::server::{following, replay, temporary_upstream, upstream};
 use crate::instance::wal::reach;
-use crate::instance::{Instance, Session, TemporaryUpstream, peer};
+use crate::instance::{Session, TemporaryUpstream, peer};
 use crate::policy::follow::address;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Ballot, Conninfo, Lsn, NodeName, Position, Vote};
@@ -31,171 +30,149 @@ const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
 /// The time limit for restoring the settings.
 const ENDING: Duration = Duration::from_secs(5);
 
-/// Fetches WAL from another standby.
-pub(crate) struct CatchUp<'a> {
-    instance: &'a Instance,
-    cluster: &'a Cluster,
+/// Streams from another standby until this one has reached its position. Returns false if the other node leaves the
+/// cluster meanwhile; the caller must then repeat the election. Without a session, progress is read from the
+/// server's files.
+pub(crate) fn fetch(
+    cx: &Context,
+    from: &NodeName,
+    theirs: Position,
+    session: Option<&Session>,
     deadline: Deadline,
-    recovery: CrashRecovery<'a>,
+) -> Result<bool, Problem> {
+    let begin = Instant::now();
+    let addresses = members::addresses(cx.cluster(), deadline).map_err(problem)?;
+    let host = address(from, &addresses.of_nodes);
+    let conninfo = conninfo_to(cx, session, host, deadline)?;
+    session.map_or(Ok(()), |session| end_pause(session, deadline))?;
+    let temporary = temporary_upstream::begin(cx.instance(), &conninfo, deadline).map_err(problem)?;
+    let fetched = unblock_until_fetched(cx, from, theirs, host, session, deadline);
+    end_catching_up(cx, temporary)?;
+    let fetched = fetched?;
+    if fetched {
+        log::info!("caught up with {from} after {} ms", begin.elapsed().as_millis());
+    }
+    Ok(fetched)
 }
 
-impl<'a> CatchUp<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            instance: &context.node.instance,
-            cluster: &context.node.cluster,
-            deadline: context.node.deadline,
-            recovery: CrashRecovery::new(context),
+fn end_catching_up(cx: &Context, temporary: TemporaryUpstream) -> Result<(), Problem> {
+    let ended = temporary_upstream::end(cx.instance(), temporary, Deadline::after(ENDING));
+    ended.map_err(|e| format!("cannot restore the settings changed for fetching WAL: {e}; the next action retries"))
+}
+
+/// Polls until the position is reached, terminating clients that block the replay. Returns false if the other node
+/// has left.
+fn unblock_until_fetched(
+    cx: &Context,
+    from: &NodeName,
+    theirs: Position,
+    host: &str,
+    session: Option<&Session>,
+    deadline: Deadline,
+) -> Result<bool, Problem> {
+    let mut pace = Pace::up_to(Duration::from_millis(50));
+    let (mut looked, mut reported, mut held_up) = (Instant::now(), Instant::now(), Instant::now());
+    let (mut end, mut replayed, mut moved) = (Lsn(0), Lsn(0), Instant::now());
+    let mut watch = progress::watch_startup(cx.instance());
+    loop {
+        // Reading the files may be slow, and the result reflects the moment when it began.
+        let asked = Instant::now();
+        let (now, replays) = fetched_so_far(cx, session, deadline)?;
+        if now >= theirs.end && reaches(cx, theirs, session, deadline)? {
+            return Ok(true);
         }
-    }
-
-    /// Streams from another standby until this one has reached its position. Returns false if the other node leaves the
-    /// cluster meanwhile; the caller must then repeat the election. Without a session, progress is read from the
-    /// server's files.
-    pub(crate) fn fetch(
-        &self,
-        from: &NodeName,
-        theirs: Position,
-        session: Option<&Session>,
-        deadline: Deadline,
-    ) -> Result<bool, Problem> {
-        let begin = Instant::now();
-        let addresses = members::addresses(self.cluster, deadline).map_err(problem)?;
-        let host = address(from, &addresses.of_nodes);
-        let conninfo = self.conninfo_to(session, host, deadline)?;
-        session.map_or(Ok(()), |session| end_pause(session, deadline))?;
-        let temporary = temporary_upstream::begin(self.instance, &conninfo, deadline).map_err(problem)?;
-        let fetched = self.unblock_until_fetched(from, theirs, host, session, deadline);
-        self.end_catching_up(temporary)?;
-        let fetched = fetched?;
-        if fetched {
-            log::info!("caught up with {from} after {} ms", begin.elapsed().as_millis());
+        // The server connects to the other node only after it has replayed its local WAL.
+        if now > end || replays > replayed {
+            (end, replayed, moved) = (now.max(end), replays, Instant::now());
         }
-        Ok(fetched)
-    }
-
-    fn end_catching_up(&self, temporary: TemporaryUpstream) -> Result<(), Problem> {
-        let ended = temporary_upstream::end(self.instance, temporary, Deadline::after(ENDING));
-        ended.map_err(|e| format!("cannot restore the settings changed for fetching WAL: {e}; the next action retries"))
-    }
-
-    /// Polls until the position is reached, terminating clients that block the replay. Returns false if the other node
-    /// has left.
-    fn unblock_until_fetched(
-        &self,
-        from: &NodeName,
-        theirs: Position,
-        host: &str,
-        session: Option<&Session>,
-        deadline: Deadline,
-    ) -> Result<bool, Problem> {
-        let mut pace = Pace::up_to(Duration::from_millis(50));
-        let (mut looked, mut reported, mut held_up) = (Instant::now(), Instant::now(), Instant::now());
-        let (mut end, mut replayed, mut moved) = (Lsn(0), Lsn(0), Instant::now());
-        let mut watch = progress::watch_startup(self.instance);
-        loop {
-            // Reading the files may be slow, and the result reflects the moment when it began.
-            let asked = Instant::now();
-            let (now, replays) = self.fetched_so_far(session, deadline)?;
-            if now >= theirs.end && self.reaches(theirs, session, deadline)? {
-                return Ok(true);
-            }
-            // The server connects to the other node only after it has replayed its local WAL.
-            if now > end || replays > replayed {
-                (end, replayed, moved) = (now.max(end), replays, Instant::now());
-            }
-            if looked.elapsed() >= BETWEEN_LOOKS {
-                looked = Instant::now();
-                if !self.is_still_there(from, deadline) {
-                    log::warn!("{from} left the election while its WAL was being fetched, at {end}");
-                    return Ok(false);
-                }
-            }
-            if reported.elapsed() >= BETWEEN_REPORTS {
-                reported = Instant::now();
-                log::info!("fetching from {from}: at {end} of {}", theirs.end);
-            }
-            // A startup process that waits for a query does not pick up the new upstream.
-            self.recovery.terminate_blocking_clients(session, watch.idle_for(), &mut held_up);
-            if asked.duration_since(moved) >= STALLED || !pace.step(deadline) {
-                return Err(self.why_nothing_comes(from, host, end, session, deadline));
+        if looked.elapsed() >= BETWEEN_LOOKS {
+            looked = Instant::now();
+            if !is_still_there(cx, from, deadline) {
+                log::warn!("{from} left the election while its WAL was being fetched, at {end}");
+                return Ok(false);
             }
         }
-    }
-
-    /// Where the WAL ends, and how far it is replayed.
-    fn fetched_so_far(&self, session: Option<&Session>, deadline: Deadline) -> Result<(Lsn, Lsn), Problem> {
-        // A read may fail while the files are being written.
-        let Some(session) = session else {
-            return Ok(reach::recovery_by_files(self.instance, deadline).unwrap_or((Lsn(0), Lsn(0))));
-        };
-        let following = following::status(session, None, deadline).map_err(problem)?;
-        let replayed = following.replayed.unwrap_or(Lsn(0));
-        Ok((following.received.map_or(replayed, |received| received.max(replayed)), replayed))
-    }
-
-    fn reaches(&self, theirs: Position, session: Option<&Session>, deadline: Deadline) -> Result<bool, Problem> {
-        let vote = by_server::vote_with_fallback(self.instance, session, deadline).map_err(problem)?;
-        Ok(matches!(vote, Vote::At(reach) if reach.position >= theirs))
-    }
-
-    /// Whether the node's vote is still published: a ballot disappears with its node.
-    fn is_still_there(&self, node: &NodeName, deadline: Deadline) -> bool {
-        let ballots = ballots::read_all(self.cluster, deadline.at_most(BETWEEN_LOOKS));
-        ballots.map_or(true, |ballots| {
-            ballots.iter().any(|(from, ballot)| from == node && matches!(ballot, Ballot::Vote(..)))
-        })
-    }
-
-    fn why_nothing_comes(
-        &self,
-        from: &NodeName,
-        host: &str,
-        end: Lsn,
-        session: Option<&Session>,
-        deadline: Deadline,
-    ) -> Problem {
-        let streams = match session {
-            Some(session) => {
-                following::status(session, None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams)
-            }
-            None => progress::streams_by_title(self.instance) == Some(true),
-        };
-        match streams {
-            true => {
-                format!("{from} ({host}) sends no WAL beyond {end}: it may have to replay that WAL first")
-            }
-            false => format!(
-                "it does not stream from {from} ({host}) and is at {end}; see the server log; if {from} has removed \
-                 that WAL, let {from} be promoted (lift the ban or rule, or free up space there); otherwise check that \
-                 pg_hba.conf of {from} accepts the replication role as the primary's does, that the node attribute {} \
-                 or the node name gives its address, and that its timeline begins at or after the end of this node's \
-                 WAL",
-                members::address_name(self.cluster)
-            ),
+        if reported.elapsed() >= BETWEEN_REPORTS {
+            reported = Instant::now();
+            log::info!("fetching from {from}: at {end} of {}", theirs.end);
+        }
+        // A startup process that waits for a query does not pick up the new upstream.
+        recovery::terminate_blocking_clients(cx, session, watch.idle_for(), &mut held_up);
+        if asked.duration_since(moved) >= STALLED || !pace.step(deadline) {
+            return Err(why_nothing_comes(cx, from, host, end, session, deadline));
         }
     }
+}
 
-    /// The current connection string, redirected to `host`.
-    fn conninfo_to(&self, session: Option<&Session>, host: &str, deadline: Deadline) -> Result<Conninfo, Problem> {
-        let upstream = match session {
-            Some(session) => follow::upstream(session, deadline)?,
-            None => upstream::read_from_files(self.instance, deadline).map_err(problem)?,
-        };
-        if upstream.fixed {
-            return Err(FIXED.to_owned());
+/// Where the WAL ends, and how far it is replayed.
+fn fetched_so_far(cx: &Context, session: Option<&Session>, deadline: Deadline) -> Result<(Lsn, Lsn), Problem> {
+    // A read may fail while the files are being written.
+    let Some(session) = session else {
+        return Ok(reach::recovery_by_files(cx.instance(), deadline).unwrap_or((Lsn(0), Lsn(0))));
+    };
+    let following = following::status(session, None, deadline).map_err(problem)?;
+    let replayed = following.replayed.unwrap_or(Lsn(0));
+    Ok((following.received.map_or(replayed, |received| received.max(replayed)), replayed))
+}
+
+fn reaches(cx: &Context, theirs: Position, session: Option<&Session>, deadline: Deadline) -> Result<bool, Problem> {
+    let vote = by_server::vote_with_fallback(cx.instance(), session, deadline).map_err(problem)?;
+    Ok(matches!(vote, Vote::At(reach) if reach.position >= theirs))
+}
+
+/// Whether the node's vote is still published: a ballot disappears with its node.
+fn is_still_there(cx: &Context, node: &NodeName, deadline: Deadline) -> bool {
+    let ballots = ballots::read_all(cx.cluster(), deadline.at_most(BETWEEN_LOOKS));
+    ballots
+        .map_or(true, |ballots| ballots.iter().any(|(from, ballot)| from == node && matches!(ballot, Ballot::Vote(..))))
+}
+
+fn why_nothing_comes(
+    cx: &Context,
+    from: &NodeName,
+    host: &str,
+    end: Lsn,
+    session: Option<&Session>,
+    deadline: Deadline,
+) -> Problem {
+    let streams = match session {
+        Some(session) => following::status(session, None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams),
+        None => progress::streams_by_title(cx.instance()) == Some(true),
+    };
+    match streams {
+        true => {
+            format!("{from} ({host}) sends no WAL beyond {end}: it may have to replay that WAL first")
         }
-        Ok(peer::conninfo_to(self.instance, &parsed(upstream.conninfo)?, host, deadline))
+        false => format!(
+            "it does not stream from {from} ({host}) and is at {end}; see the server log; if {from} has removed \
+             that WAL, let {from} be promoted (lift the ban or rule, or free up space there); otherwise check that \
+             pg_hba.conf of {from} accepts the replication role as the primary's does, that the node attribute {} \
+             or the node name gives its address, and that its timeline begins at or after the end of this node's \
+             WAL",
+            members::address_name(cx.cluster())
+        ),
     }
+}
 
-    /// Restores the settings that a killed action left changed. Never fails the action.
-    pub(crate) fn restore_interrupted(&self) {
-        match temporary_upstream::end_leftover(self.instance, self.deadline.at_most(ENDING)) {
-            Ok(false) => {}
-            Ok(true) => log::info!("restored the settings that an interrupted promotion had changed for fetching WAL"),
-            Err(error) => {
-                log::warn!("cannot restore the settings that a promotion had changed for fetching WAL: {error}")
-            }
+/// The current connection string, redirected to `host`.
+fn conninfo_to(cx: &Context, session: Option<&Session>, host: &str, deadline: Deadline) -> Result<Conninfo, Problem> {
+    let upstream = match session {
+        Some(session) => follow::upstream(session, deadline)?,
+        None => upstream::read_from_files(cx.instance(), deadline).map_err(problem)?,
+    };
+    if upstream.fixed {
+        return Err(FIXED.to_owned());
+    }
+    Ok(peer::conninfo_to(cx.instance(), &parsed(upstream.conninfo)?, host, deadline))
+}
+
+/// Restores the settings that a killed action left changed. Never fails the action.
+pub(crate) fn restore_interrupted(cx: &Context) {
+    match temporary_upstream::end_leftover(cx.instance(), cx.deadline().at_most(ENDING)) {
+        Ok(false) => {}
+        Ok(true) => log::info!("restored the settings that an interrupted promotion had changed for fetching WAL"),
+        Err(error) => {
+            log::warn!("cannot restore the settings that a promotion had changed for fetching WAL: {error}")
         }
     }
 }

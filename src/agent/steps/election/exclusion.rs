@@ -2,16 +2,13 @@
 
 use std::time::Duration;
 
-use super::lineage::Lineage;
+use super::lineage;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::{NotStreamingNote, Notebook, time_since};
-use crate::cluster::{Cluster, blind, finish, here, ledger, members, not_streaming, scores};
-use crate::instance::Instance;
-use crate::instance::files::data_directory;
-use crate::instance::files::promise;
+use crate::agent::notes::{NotStreamingNote, time_since};
+use crate::cluster::{blind, finish, here, ledger, members, not_streaming, scores};
+use crate::instance::files::{data_directory, promise};
 use crate::instance::position::by_files;
-use crate::ocf::Request;
 use crate::policy::election::absence::came_back;
 use crate::policy::election::candidacy::{Disqualification, Objection, OnRecord, may_fetch, objection};
 use crate::policy::election::confirmed::{lapsed_at, lapses_at};
@@ -22,10 +19,6 @@ use crate::policy::election::scores::GRACE;
 use crate::policy::election::unreadable::objection_to_all;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::policy::sync::target::Wish;
-use crate::survey::ledger::Ledger;
-use crate::survey::node::Node;
-use crate::survey::rejoin::Comparison;
-use crate::survey::timeline::Timelines;
 use crate::sys::{Deadline, ms_since_boot, now};
 use crate::types::{Failure, Moment, NodeName, Position, Score, Timeline, Vote};
 
@@ -35,221 +28,187 @@ pub(super) const QUESTIONS: Duration = Duration::from_secs(8);
 /// The time limit for each cluster operation on behalf of a standby that is not streaming.
 pub(crate) const TIME: Duration = Duration::from_secs(3);
 
-/// Disqualifies this node from promotion, and reinstates it.
-pub(crate) struct Exclusion<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    instance: &'a Instance,
-    cluster: &'a Cluster,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    comparison: Comparison<'a>,
-    ledger: Ledger<'a>,
-    lineage: Lineage<'a>,
-    timelines: Timelines<'a>,
+/// Tracks how long this standby has not been streaming, and disqualifies it if a primary that cannot see its
+/// standbys has carried on meanwhile. `streams` is `None` if unknown.
+pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
+    let before = cx.notes.load().not_streaming;
+    let now = ms_since_boot();
+    // A time in the future was noted before a reboot.
+    let noted = before.clone().filter(|note| note.since_ms <= now);
+    let note = noted.unwrap_or_else(|| NotStreamingNote { since_ms: now, ..NotStreamingNote::default() });
+    let away = Duration::from_millis(now - note.since_ms);
+    let asks = streams == Some(false) && away >= GRACE;
+    if asks && Wish::is_on(&cx.request.parameters) {
+        // The primary may take something else for this standby. The next monitor tries again.
+        let _ = not_streaming::publish(cx.cluster(), cx.deadline().at_most(TIME / 3));
+    }
+    let said = if asks { blind::heartbeats(cx.cluster(), cx.deadline().at_most(TIME)).ok() } else { None };
+    let said = said.unwrap_or_else(|| note.words.clone());
+    let after = match step(streams, away, &note.words, &said) {
+        Step::Reset => None,
+        Step::Wait if streams.is_none() => before.clone(),
+        Step::Wait => Some(note),
+        Step::Remember => Some(NotStreamingNote { words: said, ..note }),
+        Step::Disqualify(primary) => {
+            let s = GRACE.as_secs();
+            let why = format!(
+                "it had not streamed for {s} s, while {primary} continued as the primary and could not see that"
+            );
+            if let Err(failure) = disqualify_self(cx, why, cx.deadline().at_most(TIME)) {
+                log::warn!("cannot record yet that this standby may lack WAL: {failure}");
+            }
+            Some(note)
+        }
+    };
+    if after != before {
+        cx.notes.change(|notes| notes.not_streaming = after);
+    }
 }
 
-impl<'a> Exclusion<'a> {
-    #[inline(never)]
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            instance: &context.node.instance,
-            cluster: &context.node.cluster,
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            comparison: Comparison::new(&context.node),
-            ledger: Ledger::new(&context.node),
-            lineage: Lineage::new(context),
-            timelines: Timelines::new(&context.node),
-        }
+/// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
+pub(crate) fn disqualify_self(cx: &Context, why: String, deadline: Deadline) -> Result<(), Failure> {
+    let own = cx.node.name()?;
+    let durable = ledger::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    if durable.lacks.contains_key(&own) && lapses_at(&own, &durable).is_none() {
+        return Ok(());
     }
+    let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
+    log::warn!("{own} is not to be promoted: {lacks}");
+    finish(ledger::begin_writing_disqualification(cx.cluster(), &own, Some(&lacks)), deadline).map_err(Failure::of)?;
+    scores::write(cx.cluster(), &[(own, Some(Score::NEVER))], deadline).map_err(Failure::of)
+}
 
-    /// Tracks how long this standby has not been streaming, and disqualifies it if a primary that cannot see its
-    /// standbys has carried on meanwhile. `streams` is `None` if unknown.
-    pub(crate) fn track_stream_or_disqualify(&self, streams: Option<bool>) {
-        let before = self.notes.load().not_streaming;
-        let now = ms_since_boot();
-        // A time in the future was noted before a reboot.
-        let noted = before.clone().filter(|note| note.since_ms <= now);
-        let note = noted.unwrap_or_else(|| NotStreamingNote { since_ms: now, ..NotStreamingNote::default() });
-        let away = Duration::from_millis(now - note.since_ms);
-        let asks = streams == Some(false) && away >= GRACE;
-        if asks && Wish::is_on(&self.request.parameters) {
-            // The primary may take something else for this standby. The next monitor tries again.
-            let _ = not_streaming::publish(self.cluster, self.deadline.at_most(TIME / 3));
-        }
-        let said = if asks { blind::heartbeats(self.cluster, self.deadline.at_most(TIME)).ok() } else { None };
-        let said = said.unwrap_or_else(|| note.words.clone());
-        let after = match step(streams, away, &note.words, &said) {
-            Step::Reset => None,
-            Step::Wait if streams.is_none() => before.clone(),
-            Step::Wait => Some(note),
-            Step::Remember => Some(NotStreamingNote { words: said, ..note }),
-            Step::Disqualify(primary) => {
-                let s = GRACE.as_secs();
-                let why = format!(
-                    "it had not streamed for {s} s, while {primary} continued as the primary and could not see that"
-                );
-                if let Err(failure) = self.disqualify_self(why, self.deadline.at_most(TIME)) {
-                    log::warn!("cannot record yet that this standby may lack WAL: {failure}");
-                }
-                Some(note)
-            }
-        };
-        if after != before {
-            self.notes.change(|notes| notes.not_streaming = after);
-        }
+/// The objection to promoting this node, if any. A node that has just come back and may have been passed over first
+/// disqualifies itself; a last primary that did so reinstates itself once all nodes are back, and so does a
+/// node that commits have waited for.
+pub(crate) fn settle_objection(
+    cx: &Context,
+    own: &NodeName,
+    durable: &Durable,
+    deadline: Deadline,
+) -> Result<Option<Objection>, Failure> {
+    // Nothing is settled, so that the node is still judged once it can read the entry.
+    if let found @ Some(_) = objection_to_all(durable) {
+        return Ok(found);
     }
+    let timeline = cx.timelines().own_timeline(deadline).known();
+    let mut on_record = cx.records().on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
+    let is_judged = !on_record.lacks.contains_key(own) || lapses_at(own, durable).is_some();
+    if is_judged && may_have_been_passed_over(cx, own, durable, &on_record, deadline)? {
+        let lacks = record_doubt(cx, own, came_back(own, &on_record), &on_record, deadline)?;
+        // Only once, so that an administrator can reinstate the node.
+        here::publish(cx.cluster(), deadline).map_err(Failure::of)?;
+        on_record.lacks.insert(own.clone(), lacks);
+    } else if cx.records().may_reinstate_itself(own, durable, &on_record, deadline)? {
+        reinstate(cx, own, &mut on_record, deadline)?;
+        log::info!(
+            "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
+        );
+    } else if let Some(confirmed) = lapsed_at(own, durable, || reached(cx, durable, deadline)) {
+        reinstate(cx, own, &mut on_record, deadline)?;
+        log::info!(
+            "{own} is no longer disqualified: the record of synchronous commits still names it, and it has the WAL \
+             up to {confirmed}, which the standbys had confirmed"
+        );
+    }
+    if is_judged {
+        cx.notes.change(|notes| notes.cut_off_ms = None);
+    }
+    let made_by_hand = || {
+        let until = timeline.and_then(|timeline| lineage::fork_of(cx, timeline, durable))?;
+        Some(Objection::MadeByHand { until })
+    };
+    let found = objection(own, timeline, &on_record).or_else(made_by_hand);
+    if let Some(Objection::LacksTimeline { theirs, .. }) = found {
+        remember_lost_timeline(cx, theirs);
+    }
+    Ok(found)
+}
 
-    /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
-    pub(crate) fn disqualify_self(&self, why: String, deadline: Deadline) -> Result<(), Failure> {
-        let own = self.node.name()?;
-        let durable = ledger::read(self.cluster, deadline).map_err(Failure::of)?;
-        if durable.lacks.contains_key(&own) && lapses_at(&own, &durable).is_none() {
-            return Ok(());
-        }
-        let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
-        log::warn!("{own} is not to be promoted: {lacks}");
-        finish(ledger::begin_writing_disqualification(self.cluster, &own, Some(&lacks)), deadline)
-            .map_err(Failure::of)?;
-        scores::write(self.cluster, &[(own, Some(Score::NEVER))], deadline).map_err(Failure::of)
-    }
+fn reinstate(cx: &Context, own: &NodeName, on_record: &mut OnRecord, deadline: Deadline) -> Result<(), Failure> {
+    on_record.lacks.remove(own);
+    finish(ledger::begin_writing_disqualification(cx.cluster(), own, None), deadline).map_err(Failure::of)
+}
 
-    /// The objection to promoting this node, if any. A node that has just come back and may have been passed over first
-    /// disqualifies itself; a last primary that did so reinstates itself once all nodes are back, and so does a
-    /// node that commits have waited for.
-    pub(crate) fn settle_objection(
-        &self,
-        own: &NodeName,
-        durable: &Durable,
-        deadline: Deadline,
-    ) -> Result<Option<Objection>, Failure> {
-        // Nothing is settled, so that the node is still judged once it can read the entry.
-        if let found @ Some(_) = objection_to_all(durable) {
-            return Ok(found);
-        }
-        let timeline = self.timelines.own_timeline(deadline).known();
-        let mut on_record = self.ledger.on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
-        let is_judged = !on_record.lacks.contains_key(own) || lapses_at(own, durable).is_some();
-        if is_judged && self.may_have_been_passed_over(own, durable, &on_record, deadline)? {
-            let lacks = self.record_doubt(own, came_back(own, &on_record), &on_record, deadline)?;
-            // Only once, so that an administrator can reinstate the node.
-            here::publish(self.cluster, deadline).map_err(Failure::of)?;
-            on_record.lacks.insert(own.clone(), lacks);
-        } else if self.ledger.may_reinstate_itself(own, durable, &on_record, deadline)? {
-            self.reinstate(own, &mut on_record, deadline)?;
-            log::info!(
-                "{own}, the last primary, came back alone; now all nodes are back, and it stands for election again"
-            );
-        } else if let Some(confirmed) = lapsed_at(own, durable, || self.reached(durable, deadline)) {
-            self.reinstate(own, &mut on_record, deadline)?;
-            log::info!(
-                "{own} is no longer disqualified: the record of synchronous commits still names it, and it has the WAL \
-                 up to {confirmed}, which the standbys had confirmed"
-            );
-        }
-        if is_judged {
-            self.notes.change(|notes| notes.cut_off_ms = None);
-        }
-        let made_by_hand = || {
-            let until = timeline.and_then(|timeline| self.lineage.fork_of(timeline, durable))?;
-            Some(Objection::MadeByHand { until })
-        };
-        let found = objection(own, timeline, &on_record).or_else(made_by_hand);
-        if let Some(Objection::LacksTimeline { theirs, .. }) = found {
-            self.remember_lost_timeline(theirs);
-        }
-        Ok(found)
-    }
+/// WAL of a manually created timeline does not count.
+fn reached(cx: &Context, durable: &Durable, deadline: Deadline) -> Option<Position> {
+    let found = by_files::vote(cx.instance(), deadline.at_most(TIME / 2));
+    Some(lineage::limit_to_cluster_history(cx, found, durable).reach()?.position)
+}
 
-    fn reinstate(&self, own: &NodeName, on_record: &mut OnRecord, deadline: Deadline) -> Result<(), Failure> {
-        on_record.lacks.remove(own);
-        finish(ledger::begin_writing_disqualification(self.cluster, own, None), deadline).map_err(Failure::of)
+/// Keeps the last primary's timeline number from being reused. An administrator who gives up that primary removes
+/// the record, and with it the only trace of the number.
+fn remember_lost_timeline(cx: &Context, timeline: Timeline) {
+    if promise::promised_timeline(cx.instance()) < Some(timeline) {
+        lineage::promise(cx, timeline, QUESTIONS);
     }
+}
 
-    /// WAL of a manually created timeline does not count.
-    fn reached(&self, durable: &Durable, deadline: Deadline) -> Option<Position> {
-        let found = by_files::vote(self.instance, deadline.at_most(TIME / 2));
-        Some(self.lineage.limit_to_cluster_history(found, durable).reach()?.position)
-    }
+fn may_have_been_passed_over(
+    cx: &Context,
+    own: &NodeName,
+    durable: &Durable,
+    on_record: &OnRecord,
+    deadline: Deadline,
+) -> Result<bool, Failure> {
+    let notes = cx.notes.load();
+    // The attribute is also lost when its daemon restarts; the note is cleared by the probe or start with which a
+    // node comes back.
+    let is_established = || Ok(notes.here || here::nodes(cx.cluster(), deadline)?.contains(own));
+    let facts = Facts { own, nodes: &durable.nodes, on_record };
+    doubts_on_return(facts, notes.cut_off_ms.map(time_since), is_established, || members::present(deadline))
+        .map_err(Failure::of)
+}
 
-    /// Keeps the last primary's timeline number from being reused. An administrator who gives up that primary removes
-    /// the record, and with it the only trace of the number.
-    fn remember_lost_timeline(&self, timeline: Timeline) {
-        if promise::promised_timeline(self.instance) < Some(timeline) {
-            self.lineage.promise(timeline, QUESTIONS);
-        }
+/// Disqualifies this node if too few nodes vote with it: see [`doubts_in_minority`]. Returns `durable`, updated.
+pub(crate) fn disqualify_if_in_minority(
+    cx: &Context,
+    (own, vote): (&NodeName, &Vote),
+    among: &[NodeName],
+    mut durable: Durable,
+) -> Result<Durable, Failure> {
+    let mut on_record = durable.on_record();
+    // A disqualification that may lapse does not stand in for the doubt.
+    on_record.lacks.retain(|node, _| lapses_at(node, &durable).is_none());
+    let doubted = || cx.notes.load().doubted_timeline.map(Timeline);
+    let covers_them = || cx.records().last_primary_covers_absent((own, vote.at_least()), among, &durable);
+    let present = || members::present(cx.deadline()).map_err(Failure::of);
+    let facts = Facts { own, nodes: &durable.nodes, on_record: &on_record };
+    if doubts_in_minority(facts, among, doubted, covers_them, present)? {
+        let why = format!("{own} is among fewer than half of the nodes, and an absent standby may have more WAL");
+        durable.lacks.insert(own.clone(), record_doubt(cx, own, why, &on_record, cx.deadline())?);
     }
+    Ok(durable)
+}
 
-    fn may_have_been_passed_over(
-        &self,
-        own: &NodeName,
-        durable: &Durable,
-        on_record: &OnRecord,
-        deadline: Deadline,
-    ) -> Result<bool, Failure> {
-        let notes = self.notes.load();
-        // The attribute is also lost when its daemon restarts; the note is cleared by the probe or start with which a
-        // node comes back.
-        let is_established = || Ok(notes.here || here::nodes(self.cluster, deadline)?.contains(own));
-        let facts = Facts { own, nodes: &durable.nodes, on_record };
-        doubts_on_return(facts, notes.cut_off_ms.map(time_since), is_established, || members::present(deadline))
-            .map_err(Failure::of)
-    }
+fn record_doubt(
+    cx: &Context,
+    own: &NodeName,
+    why: String,
+    on_record: &OnRecord,
+    deadline: Deadline,
+) -> Result<Disqualification, Failure> {
+    let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
+    finish(ledger::begin_writing_disqualification(cx.cluster(), own, Some(&lacks)), deadline).map_err(Failure::of)?;
+    cx.notes.change(|notes| notes.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
+    Ok(lacks)
+}
 
-    /// Disqualifies this node if too few nodes vote with it: see [`doubts_in_minority`]. Returns `durable`, updated.
-    pub(crate) fn disqualify_if_in_minority(
-        &self,
-        (own, vote): (&NodeName, &Vote),
-        among: &[NodeName],
-        mut durable: Durable,
-    ) -> Result<Durable, Failure> {
-        let mut on_record = durable.on_record();
-        // A disqualification that may lapse does not stand in for the doubt.
-        on_record.lacks.retain(|node, _| lapses_at(node, &durable).is_none());
-        let doubted = || self.notes.load().doubted_timeline.map(Timeline);
-        let covers_them = || self.ledger.last_primary_covers_absent((own, vote.at_least()), among, &durable);
-        let present = || members::present(self.deadline).map_err(Failure::of);
-        let facts = Facts { own, nodes: &durable.nodes, on_record: &on_record };
-        if doubts_in_minority(facts, among, doubted, covers_them, present)? {
-            let why = format!("{own} is among fewer than half of the nodes, and an absent standby may have more WAL");
-            durable.lacks.insert(own.clone(), self.record_doubt(own, why, &on_record, self.deadline)?);
-        }
-        Ok(durable)
+/// Whether this node can fetch its missing WAL from another standby: see [`may_fetch`].
+pub(crate) fn can_fetch_missing_wal(
+    cx: &Context,
+    own: &NodeName,
+    found: &Objection,
+    durable: &Durable,
+    deadline: Deadline,
+) -> Result<bool, Failure> {
+    if data_directory::major_version(cx.instance()).is_none_or(|major| major < FIRST_RELOADABLE_VERSION) {
+        return Ok(false);
     }
-
-    fn record_doubt(
-        &self,
-        own: &NodeName,
-        why: String,
-        on_record: &OnRecord,
-        deadline: Deadline,
-    ) -> Result<Disqualification, Failure> {
-        let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
-        finish(ledger::begin_writing_disqualification(self.cluster, own, Some(&lacks)), deadline)
-            .map_err(Failure::of)?;
-        self.notes.change(|notes| notes.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
-        Ok(lacks)
-    }
-
-    /// Whether this node can fetch its missing WAL from another standby: see [`may_fetch`].
-    pub(crate) fn may_fetch(
-        &self,
-        own: &NodeName,
-        found: &Objection,
-        durable: &Durable,
-        deadline: Deadline,
-    ) -> Result<bool, Failure> {
-        if data_directory::major_version(self.instance).is_none_or(|major| major < FIRST_RELOADABLE_VERSION) {
-            return Ok(false);
-        }
-        let standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
-        let has_diverged =
-            || durable.record.as_ref().is_none_or(|last| self.comparison.of_stopped(last).or_warn(None).is_some());
-        let older = if let Objection::LacksTimeline { ours, .. } = found { Some(*ours) } else { None };
-        let on_record = self.ledger.on_record_for(durable, older.into_iter()).map_err(Failure::of)?;
-        Ok(may_fetch(own, found, &on_record, &standbys) && !has_diverged())
-    }
+    let standbys = members::standbys(cx.cluster(), deadline).map_err(Failure::of)?;
+    let has_diverged =
+        || durable.record.as_ref().is_none_or(|last| cx.comparison().of_stopped(last).or_warn(None).is_some());
+    let older = if let Objection::LacksTimeline { ours, .. } = found { Some(*ours) } else { None };
+    let on_record = cx.records().on_record_for(durable, older.into_iter()).map_err(Failure::of)?;
+    Ok(may_fetch(own, found, &on_record, &standbys) && !has_diverged())
 }

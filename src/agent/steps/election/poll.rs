@@ -7,207 +7,164 @@
 //! No node waits for another here: under load Pacemaker runs the notifications of a transition one after the other
 //! (tested with 2.1.5), so waiting for the next one would never end.
 
-use super::unmonitored::Unmonitored;
-use super::voter::Voter;
+use super::{unmonitored, voter};
 use crate::agent::context::Context;
-use crate::agent::notes::{Notebook, Notes};
-use crate::cluster::{Cluster, scores, state};
-use crate::ocf::Request;
+use crate::agent::notes::Notes;
+use crate::cluster::{scores, state};
 use crate::parameters::Parameters;
-use crate::policy::election::ballots::is_complete;
-use crate::policy::election::ballots::vote_of;
+use crate::policy::election::ballots::{is_complete, vote_of};
 use crate::policy::election::candidacy::Objection;
-use crate::policy::election::correction::correct;
-use crate::policy::election::correction::{Scores, are_corrected};
+use crate::policy::election::correction::{Scores, are_corrected, correct};
 use crate::policy::election::count::Round;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::insistence::pacemaker_insists;
-use crate::policy::election::patience::times_picked;
-use crate::policy::election::patience::{Noted, begin, is_over, voters};
+use crate::policy::election::patience::{Noted, begin, is_over, times_picked, voters};
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::unreadable::objection_before_votes;
 use crate::policy::election::words::verdict_in_words;
-use crate::survey::election::Count;
-use crate::survey::ledger::Ledger;
-use crate::survey::node::Node;
-use crate::survey::primary::Primaries;
-use crate::sys::{Deadline, ms_since_boot};
+use crate::sys::ms_since_boot;
 use crate::types::{Failure, NodeName, Score, Vote};
 
-/// Holds the election before a promotion.
-pub(crate) struct Election<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    cluster: &'a Cluster,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    count: Count<'a>,
-    ledger: Ledger<'a>,
-    unmonitored: Unmonitored<'a>,
-    voter: Voter<'a>,
+/// Casts this node's vote in `pre-promote`, and decides the election if all votes are in.
+pub(crate) fn hold(cx: &Context) {
+    let result = match cx.request.notification.promote.as_slice() {
+        [candidate] => vote_and_decide(cx, candidate),
+        others => Err(Failure::generic(format!("{} nodes are to be promoted; set promoted-max=1", others.len()))),
+    };
+    if let Err(failure) = result {
+        log::warn!("election: {failure}");
+    }
 }
 
-impl<'a> Election<'a> {
-    #[inline(never)]
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            cluster: &context.node.cluster,
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            count: Count::new(&context.node),
-            ledger: Ledger::new(&context.node),
-            unmonitored: Unmonitored::new(context),
-            voter: Voter::new(context),
+fn vote_and_decide(cx: &Context, candidate: &NodeName) -> Result<(), Failure> {
+    let own = cx.node.name()?;
+    let among = cx.request.notification.present_at_promotion();
+    // An instance that this transition stops does not vote: its final position counts instead.
+    if !among.contains(&own) {
+        return Ok(());
+    }
+    unmonitored::disqualify_if_unmonitored(cx);
+    let picked = note_election(cx, candidate, own == *candidate, &among);
+    let scores = if picked > 1 { scores_before(cx) } else { Scores::new() };
+    let durable = voter::cast_vote(cx, &own, &among)?;
+    let ballots = cx.records().ballots()?;
+    if !is_complete(&own, candidate, &among, &ballots) {
+        // The last node to vote would not raise this objection.
+        let durable = durable.and_then(Result::ok).unwrap_or_default();
+        if let Some(primary) = forgotten_primary(cx, &durable).filter(|_| own == *candidate) {
+            return have_probed(cx, primary, candidate);
+        }
+        let found = objection_before_votes(&among, &ballots, &durable).filter(|_| own == *candidate);
+        return found.map_or(Ok(()), |objection| carry_out(cx, &Verdict::Barred { objection }, candidate, &scores));
+    }
+    let (vote, nothing) = (vote_of(candidate, &ballots), Durable::default());
+    // A primary that is promoted again may still have its vote of an election that it made fail.
+    if vote == Vote::Primary && own != *candidate {
+        return Ok(());
+    }
+    let round = Round { candidate, vote: &vote, among: &among, ballots: &ballots, durable: &nothing, insists: false };
+    // No position on record is ahead of the primary that hands over; `promote` checks anyway.
+    if durable.is_none() {
+        if let verdict @ Verdict::Promote(_) = judge_and_note_voters(cx, round)? {
+            return carry_out(cx, &verdict, candidate, &scores);
         }
     }
-
-    /// Casts this node's vote in `pre-promote`, and decides the election if all votes are in.
-    pub(crate) fn hold(&self) {
-        let result = match self.request.notification.promote.as_slice() {
-            [candidate] => self.vote_and_decide(candidate),
-            others => Err(Failure::generic(format!("{} nodes are to be promoted; set promoted-max=1", others.len()))),
-        };
-        if let Err(failure) = result {
-            log::warn!("election: {failure}");
-        }
+    let durable = durable.unwrap_or_else(|| cx.records().required_durable())?;
+    let round = Round { durable: &durable, ..round };
+    let mut verdict = judge_and_note_voters(cx, round)?;
+    // The candidate's agent may be able to read it.
+    if own != *candidate && matches!(verdict, Verdict::Barred { objection: Objection::Unreadable { .. } }) {
+        return Ok(());
     }
-
-    fn vote_and_decide(&self, candidate: &NodeName) -> Result<(), Failure> {
-        let own = self.node.name()?;
-        let among = self.request.notification.present_at_promotion();
-        // An instance that this transition stops does not vote: its final position counts instead.
-        if !among.contains(&own) {
-            return Ok(());
-        }
-        self.unmonitored.disqualify_if_unmonitored();
-        let picked = self.note_election(candidate, own == *candidate, &among);
-        let scores = if picked > 1 { self.scores_before() } else { Scores::new() };
-        let durable = self.voter.cast_vote(&own, &among)?;
-        let ballots = self.ledger.ballots()?;
-        if !is_complete(&own, candidate, &among, &ballots) {
-            // The last node to vote would not raise this objection.
-            let durable = durable.and_then(Result::ok).unwrap_or_default();
-            if let Some(primary) = self.forgotten_primary(&durable).filter(|_| own == *candidate) {
-                return self.have_probed(primary, candidate);
-            }
-            let found = objection_before_votes(&among, &ballots, &durable).filter(|_| own == *candidate);
-            return found
-                .map_or(Ok(()), |objection| self.carry_out(&Verdict::Barred { objection }, candidate, &scores));
-        }
-        let (vote, nothing) = (vote_of(candidate, &ballots), Durable::default());
-        // A primary that is promoted again may still have its vote of an election that it made fail.
-        if vote == Vote::Primary && own != *candidate {
-            return Ok(());
-        }
-        let round =
-            Round { candidate, vote: &vote, among: &among, ballots: &ballots, durable: &nothing, insists: false };
-        // No position on record is ahead of the primary that hands over; `promote` checks anyway.
-        if durable.is_none() {
-            if let verdict @ Verdict::Promote(_) = self.judge_and_note_voters(round)? {
-                return self.carry_out(&verdict, candidate, &scores);
-            }
-        }
-        let durable = durable.unwrap_or_else(|| self.ledger.required_durable())?;
-        let round = Round { durable: &durable, ..round };
-        let mut verdict = self.judge_and_note_voters(round)?;
-        // The candidate's agent may be able to read it.
-        if own != *candidate && matches!(verdict, Verdict::Barred { objection: Objection::Unreadable { .. } }) {
-            return Ok(());
-        }
-        if pacemaker_insists(&verdict, candidate, picked, &scores) {
-            verdict = self.judge_and_note_voters(Round { insists: true, ..round })?;
-        }
-        self.carry_out(&verdict, candidate, &scores)
+    if pacemaker_insists(&verdict, candidate, picked, &scores) {
+        verdict = judge_and_note_voters(cx, Round { insists: true, ..round })?;
     }
+    carry_out(cx, &verdict, candidate, &scores)
+}
 
-    /// A primary whose node went into maintenance between its reload and its second promotion.
-    fn forgotten_primary<'b>(&self, durable: &'b Durable) -> Option<&'b NodeName> {
-        let last = &durable.record.as_ref()?.primary;
-        (durable.in_maintenance.contains(last) && Primaries::new(self.node).is_reloaded(last.as_str())).then_some(last)
-    }
+/// A primary whose node went into maintenance between its reload and its second promotion.
+fn forgotten_primary<'a>(cx: &Context, durable: &'a Durable) -> Option<&'a NodeName> {
+    let last = &durable.record.as_ref()?.primary;
+    (durable.in_maintenance.contains(last) && cx.primaries().is_reloaded(last.as_str())).then_some(last)
+}
 
-    /// Only a probe runs on that node. Without one, Pacemaker would try to promote the standbys until it gives them up.
-    fn have_probed(&self, primary: &NodeName, candidate: &NodeName) -> Result<(), Failure> {
-        log::warn!("Pacemaker has forgotten that {primary}, which is in maintenance, is the primary; having it probed");
-        self.write_scores(&[(candidate.clone(), Score::NEVER)])?;
-        state::refresh(self.cluster, primary, self.deadline).map_err(Failure::of)
-    }
+/// Only a probe runs on that node. Without one, Pacemaker would try to promote the standbys until it gives them up.
+fn have_probed(cx: &Context, primary: &NodeName, candidate: &NodeName) -> Result<(), Failure> {
+    log::warn!("Pacemaker has forgotten that {primary}, which is in maintenance, is the primary; having it probed");
+    write_scores(cx, &[(candidate.clone(), Score::NEVER)])?;
+    state::refresh(cx.cluster(), primary, cx.deadline()).map_err(Failure::of)
+}
 
-    /// The scores by which Pacemaker picked the candidate. They are corrected only after this node has voted.
-    fn scores_before(&self) -> Scores {
-        self.ledger.scores().unwrap_or_else(|error| {
-            log::warn!("election: cannot read the promotion scores: {error}");
-            Scores::new()
-        })
-    }
+/// The scores by which Pacemaker picked the candidate. They are corrected only after this node has voted.
+fn scores_before(cx: &Context) -> Scores {
+    cx.records().scores().unwrap_or_else(|error| {
+        log::warn!("election: cannot read the promotion scores: {error}");
+        Scores::new()
+    })
+}
 
-    /// Notes when the undecided election began, which node is the candidate, and whether it is this one. Returns how
-    /// many times in a row, including this one, that node was picked without being promoted.
-    fn note_election(&self, candidate: &NodeName, is_own: bool, among: &[NodeName]) -> u32 {
-        let before = self.notes.load();
-        let (since, seen, now) = (before.undecided_since_ms, before.undecided_seen_ms, ms_since_boot());
-        let began = Some(begin(Noted { since, seen }, now));
-        let times = times_picked(candidate, before.picked.as_deref(), before.picked_times);
-        let notes = Notes {
-            undecided_since_ms: began,
-            undecided_seen_ms: Some(now),
-            undecided_voters: voters(&before.undecided_voters, among, began == since, now),
-            candidate: before.candidate || is_own,
-            picked: Some(candidate.to_string()),
-            picked_times: times,
-            ..before.clone()
-        };
-        self.notes.save(&notes, &before);
-        times
-    }
+/// Notes when the undecided election began, which node is the candidate, and whether it is this one. Returns how
+/// many times in a row, including this one, that node was picked without being promoted.
+fn note_election(cx: &Context, candidate: &NodeName, is_own: bool, among: &[NodeName]) -> u32 {
+    let before = cx.notes.load();
+    let (since, seen, now) = (before.undecided_since_ms, before.undecided_seen_ms, ms_since_boot());
+    let began = Some(begin(Noted { since, seen }, now));
+    let times = times_picked(candidate, before.picked.as_deref(), before.picked_times);
+    let notes = Notes {
+        undecided_since_ms: began,
+        undecided_seen_ms: Some(now),
+        undecided_voters: voters(&before.undecided_voters, among, began == since, now),
+        candidate: before.candidate || is_own,
+        picked: Some(candidate.to_string()),
+        picked_times: times,
+        ..before.clone()
+    };
+    cx.notes.save(&notes, &before);
+    times
+}
 
-    /// The verdict of a round, with `election_timeout` counted over all attempts.
-    pub(crate) fn judge_and_note_voters(&self, round: Round<'_>) -> Result<Verdict, Failure> {
-        self.count.verdict(round, &|votes| self.track_timeout(votes))
-    }
+/// The verdict of a round, with `election_timeout` counted over all attempts.
+pub(crate) fn judge_and_note_voters(cx: &Context, round: Round<'_>) -> Result<Verdict, Failure> {
+    cx.count().verdict(round, &|votes| track_timeout(cx, votes))
+}
 
-    /// Whether the undecided election has lasted for `election_timeout`, also for each node that has not reported its
-    /// position. Notes when each voter was first seen.
-    fn track_timeout(&self, votes: &[(NodeName, Vote)]) -> bool {
-        let timeout = self.request.parameters.election_timeout().unwrap_or_else(|failure| {
-            let default = Parameters::read(|_| None).election_timeout().unwrap_or_default();
-            log::warn!("{failure}; using {} seconds", default.as_secs());
-            default
-        });
-        let among: Vec<_> = votes.iter().map(|(node, _)| node.clone()).collect();
-        let (now, mut over) = (ms_since_boot(), false);
-        self.notes.change(|notes| {
-            // Some voters may be known only from another node's vote.
-            notes.undecided_voters = voters(&notes.undecided_voters, &among, true, now);
-            over = is_over(notes.undecided_since_ms.unwrap_or(now), &notes.undecided_voters, votes, now, timeout);
-        });
-        over
-    }
+/// Whether the undecided election has lasted for `election_timeout`, also for each node that has not reported its
+/// position. Notes when each voter was first seen.
+fn track_timeout(cx: &Context, votes: &[(NodeName, Vote)]) -> bool {
+    let timeout = cx.request.parameters.election_timeout().unwrap_or_else(|failure| {
+        let default = Parameters::read(|_| None).election_timeout().unwrap_or_default();
+        log::warn!("{failure}; using {} seconds", default.as_secs());
+        default
+    });
+    let among: Vec<_> = votes.iter().map(|(node, _)| node.clone()).collect();
+    let (now, mut over) = (ms_since_boot(), false);
+    cx.notes.change(|notes| {
+        // Some voters may be known only from another node's vote.
+        notes.undecided_voters = voters(&notes.undecided_voters, &among, true, now);
+        over = is_over(notes.undecided_since_ms.unwrap_or(now), &notes.undecided_voters, votes, now, timeout);
+    });
+    over
+}
 
-    /// Logs the verdict, and makes Pacemaker plan again when the candidate must not be promoted.
-    fn carry_out(&self, verdict: &Verdict, candidate: &NodeName, before: &Scores) -> Result<(), Failure> {
-        log::info!("election of {candidate}: {}", verdict_in_words(verdict, candidate, self.cluster));
-        let changes = correct(verdict, candidate, are_corrected(before, candidate, verdict));
-        if !changes.is_empty() && !self.write_scores(&changes)? {
-            log::warn!(
-                "election: the corrected scores are not in the configuration yet; promote will refuse if necessary"
-            );
-        }
-        Ok(())
+/// Logs the verdict, and makes Pacemaker plan again when the candidate must not be promoted.
+fn carry_out(cx: &Context, verdict: &Verdict, candidate: &NodeName, before: &Scores) -> Result<(), Failure> {
+    log::info!("election of {candidate}: {}", verdict_in_words(verdict, candidate, cx.cluster()));
+    let changes = correct(verdict, candidate, are_corrected(before, candidate, verdict));
+    if !changes.is_empty() && !write_scores(cx, &changes)? {
+        log::warn!("election: the corrected scores are not in the configuration yet; promote will refuse if necessary");
     }
+    Ok(())
+}
 
-    /// Writes the scores, and returns whether Pacemaker has seen them.
-    fn write_scores(&self, changes: &[(NodeName, Score)]) -> Result<bool, Failure> {
-        let wanted: Vec<_> = changes.iter().map(|(node, score)| (node.clone(), Some(*score))).collect();
-        scores::write(self.cluster, &wanted, self.deadline).map_err(Failure::of)?;
-        Ok(scores::let_pacemaker_notice(self.cluster, changes, self.deadline))
-    }
+/// Writes the scores, and returns whether Pacemaker has seen them.
+fn write_scores(cx: &Context, changes: &[(NodeName, Score)]) -> Result<bool, Failure> {
+    let wanted: Vec<_> = changes.iter().map(|(node, score)| (node.clone(), Some(*score))).collect();
+    scores::write(cx.cluster(), &wanted, cx.deadline()).map_err(Failure::of)?;
+    Ok(scores::let_pacemaker_notice(cx.cluster(), changes, cx.deadline()))
+}
 
-    /// Sets the scores so that `other` is promoted instead of this node, which is stuck. Pacemaker computes a new
-    /// transition after the failed promotion.
-    pub(crate) fn yield_to(&self, other: &NodeName) -> Result<(), Failure> {
-        self.write_scores(&[(other.clone(), Score::ELECTED), (self.node.name()?, Score::CANDIDATE)]).map(drop)
-    }
+/// Sets the scores so that `other` is promoted instead of this node, which is stuck. Pacemaker computes a new
+/// transition after the failed promotion.
+pub(crate) fn yield_to(cx: &Context, other: &NodeName) -> Result<(), Failure> {
+    write_scores(cx, &[(other.clone(), Score::ELECTED), (cx.node.name()?, Score::CANDIDATE)]).map(drop)
 }

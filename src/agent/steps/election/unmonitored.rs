@@ -3,17 +3,13 @@
 
 use std::time::Duration;
 
-use super::exclusion::Exclusion;
-use super::final_position::FinalPositions;
+use super::{exclusion, final_position};
 use crate::agent::context::Context;
-use crate::agent::notes::{Notebook, now};
-use crate::cluster::{Cluster, members, record};
-use crate::instance::Instance;
+use crate::agent::notes::now;
+use crate::cluster::{members, record};
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
-use crate::ocf::Request;
 use crate::policy::election::not_streaming::{may_have_gone_on, went_unmonitored};
-use crate::survey::node::Node;
 use crate::sys::Deadline;
 use crate::types::{Failure, Record};
 
@@ -26,96 +22,69 @@ const LONG_AGO_MS: i64 = -3_600_000;
 /// The time limit for the cluster's tools.
 const TIME: Duration = Duration::from_secs(3);
 
-/// Detects a period without monitors.
-pub(crate) struct Unmonitored<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    instance: &'a Instance,
-    cluster: &'a Cluster,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    exclusion: Exclusion<'a>,
-    final_position: FinalPositions<'a>,
+/// Notes that a recurring monitor has found the instance running.
+pub(crate) fn note_monitored(cx: &Context) {
+    let now = now();
+    let is_fresh = |watched| (0..BETWEEN_NOTES_MS).contains(&(now - watched));
+    if !cx.notes.load().watched_ms.is_some_and(is_fresh) {
+        note_watched(cx, Some(now));
+    }
 }
 
-impl<'a> Unmonitored<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            instance: &context.node.instance,
-            cluster: &context.node.cluster,
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            exclusion: Exclusion::new(context),
-            final_position: FinalPositions::new(context),
+/// While no monitor ran, somebody may have let a primary's commits go on alone.
+fn note_watched(cx: &Context, watched: Option<i64>) {
+    cx.notes.change(|notes| {
+        notes.sync.confirmed.take_if(|_| went_unmonitored(notes.watched_ms, now()));
+        notes.watched_ms = watched;
+    });
+}
+
+/// Disqualifies this standby if its server is down after a period without monitors. Called by every action that may
+/// precede the next recurring monitor and that starts the server, has it started, or votes.
+pub(crate) fn disqualify_if_unmonitored(cx: &Context) {
+    let watched = cx.notes.load().watched_ms;
+    if went_unmonitored(watched, now()) && !processes::is_running(cx.instance()) {
+        if let Err(failure) = disqualify_unmonitored(cx) {
+            note_watched(cx, watched);
+            return log::warn!("cannot record yet that this standby may lack WAL: {failure}");
         }
     }
+    note_watched(cx, None);
+}
 
-    /// Notes that a recurring monitor has found the instance running.
-    pub(crate) fn note_monitored(&self) {
-        let now = now();
-        let is_fresh = |watched| (0..BETWEEN_NOTES_MS).contains(&(now - watched));
-        if !self.notes.load().watched_ms.is_some_and(is_fresh) {
-            self.note_watched(Some(now));
-        }
+/// For a probe that found the server down: disqualifies a standby in maintenance mode, or records the last
+/// primary's final position. In maintenance mode nothing starts the server after a reboot, and no monitor of the
+/// primary notices.
+pub(crate) fn record_down_in_maintenance(cx: &Context) {
+    let deadline = cx.deadline().at_most(TIME);
+    let own = if cx.request.in_cluster() && data_directory::missing(cx.instance()).is_none() {
+        cx.node.name().ok()
+    } else {
+        None
+    };
+    if own.is_some_and(|own| members::is_in_maintenance(cx.cluster(), &own, deadline).unwrap_or(false)) {
+        // If it cannot be put on record now, a later action does it.
+        cx.notes.change(|notes| notes.watched_ms = Some(LONG_AGO_MS));
+        disqualify_if_unmonitored(cx);
+        record_in_maintenance(cx, deadline);
     }
+}
 
-    /// While no monitor ran, somebody may have let a primary's commits go on alone.
-    fn note_watched(&self, watched: Option<i64>) {
-        self.notes.change(|notes| {
-            notes.sync.confirmed.take_if(|_| went_unmonitored(notes.watched_ms, now()));
-            notes.watched_ms = watched;
-        });
+/// Records the last primary's final position. Pacemaker promotes another node as soon as it learns that this server
+/// is down, and runs no action here until the maintenance ends. A newer record may name this node.
+fn record_in_maintenance(cx: &Context, deadline: Deadline) {
+    let record = record::read(cx.cluster(), deadline).ok().flatten();
+    let is_own = |record: Record| cx.node.name().is_ok_and(|own| own == record.primary);
+    if record.is_some_and(|record| record.ok().is_none_or(is_own)) {
+        final_position::record_unstopped(cx);
     }
+}
 
-    /// Disqualifies this standby if its server is down after a period without monitors. Called by every action that may
-    /// precede the next recurring monitor and that starts the server, has it started, or votes.
-    pub(crate) fn disqualify_if_unmonitored(&self) {
-        let watched = self.notes.load().watched_ms;
-        if went_unmonitored(watched, now()) && !processes::is_running(self.instance) {
-            if let Err(failure) = self.disqualify_unmonitored() {
-                self.note_watched(watched);
-                return log::warn!("cannot record yet that this standby may lack WAL: {failure}");
-            }
-        }
-        self.note_watched(None);
-    }
-
-    /// For a probe that found the server down: disqualifies a standby in maintenance mode, or records the last
-    /// primary's final position. In maintenance mode nothing starts the server after a reboot, and no monitor of the
-    /// primary notices.
-    pub(crate) fn record_down_in_maintenance(&self) {
-        let deadline = self.deadline.at_most(TIME);
-        let own = if self.request.in_cluster() && data_directory::missing(self.instance).is_none() {
-            self.node.name().ok()
-        } else {
-            None
-        };
-        if own.is_some_and(|own| members::is_in_maintenance(self.cluster, &own, deadline).unwrap_or(false)) {
-            // If it cannot be put on record now, a later action does it.
-            self.notes.change(|notes| notes.watched_ms = Some(LONG_AGO_MS));
-            self.disqualify_if_unmonitored();
-            self.record_in_maintenance(deadline);
-        }
-    }
-
-    /// Records the last primary's final position. Pacemaker promotes another node as soon as it learns that this server
-    /// is down, and runs no action here until the maintenance ends. A newer record may name this node.
-    fn record_in_maintenance(&self, deadline: Deadline) {
-        let record = record::read(self.cluster, deadline).ok().flatten();
-        let is_own = |record: Record| self.node.name().is_ok_and(|own| own == record.primary);
-        if record.is_some_and(|record| record.ok().is_none_or(is_own)) {
-            self.final_position.record_unstopped();
-        }
-    }
-
-    fn disqualify_unmonitored(&self) -> Result<(), Failure> {
-        let (own, deadline) = (self.node.name()?, self.deadline.at_most(TIME));
-        let record = record::read(self.cluster, deadline).map_err(Failure::of)?;
-        let Some(last) = may_have_gone_on(&own, record.as_ref()) else { return Ok(()) };
-        let why =
-            format!("its server was found down after a period without monitors, and {last} may have written more WAL");
-        self.exclusion.disqualify_self(why, deadline)
-    }
+fn disqualify_unmonitored(cx: &Context) -> Result<(), Failure> {
+    let (own, deadline) = (cx.node.name()?, cx.deadline().at_most(TIME));
+    let record = record::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let Some(last) = may_have_gone_on(&own, record.as_ref()) else { return Ok(()) };
+    let why =
+        format!("its server was found down after a period without monitors, and {last} may have written more WAL");
+    exclusion::disqualify_self(cx, why, deadline)
 }

@@ -2,25 +2,21 @@
 
 use std::time::{Duration, Instant};
 
-use super::exclusion::Exclusion;
-use super::lineage::Lineage;
+use super::{exclusion, lineage};
 use crate::agent::context::Context;
-use crate::agent::steps::rejoin::plan::Planner;
-use crate::agent::steps::transition::Transition;
-use crate::cluster::{Cluster, ballots};
+use crate::agent::steps::rejoin;
+use crate::cluster::ballots;
+use crate::instance::Session;
 use crate::instance::files::volume;
 use crate::instance::position::by_server;
 use crate::instance::process::progress;
 use crate::instance::server::{conflict, replay};
-use crate::instance::{Instance, Session};
-use crate::ocf::Request;
 use crate::policy::election::ballots::published_minimum;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::lifecycle::progress::{LONG_START, takes_long};
-use crate::survey::ledger::Ledger;
-use crate::survey::position::{ONE_ATTEMPT, Positions};
-use crate::sys::{Deadline, Pace};
+use crate::survey::position::ONE_ATTEMPT;
+use crate::sys::Pace;
 use crate::types::{Ballot, Failure, NodeName, Reach, Vote};
 
 /// How long the replay speed of a server is measured.
@@ -29,178 +25,150 @@ const REPLAY: Duration = Duration::from_secs(2);
 /// How long a voter's volumes may take to respond. A snapshot usually freezes them for less.
 const FROZEN: Duration = Duration::from_secs(2);
 
-/// Casts this node's vote.
-pub(super) struct Voter<'a> {
-    request: &'a Request,
-    instance: &'a Instance,
-    cluster: &'a Cluster,
-    deadline: Deadline,
-    exclusion: Exclusion<'a>,
-    ledger: Ledger<'a>,
-    lineage: Lineage<'a>,
-    planner: Planner<'a>,
-    positions: Positions<'a>,
-    transition: Transition<'a>,
+/// Publishes this node's vote. Returns what is on record, unless the vote did not need it: each query adds a few
+/// percent to the outage of a switchover.
+pub(crate) fn cast_vote(
+    cx: &Context,
+    own: &NodeName,
+    among: &[NodeName],
+) -> Result<Option<Result<Durable, Failure>>, Failure> {
+    let publish = |vote| publish(cx, &Ballot::Vote(among.to_vec(), vote));
+    let is_handed_over = cx.request.notification.demote.iter().any(|primary| among.contains(primary));
+    let (vote, durable) = match is_handed_over.then(|| lineage::known_cluster_timeline(cx)).flatten() {
+        None => cx.records().while_reading_durable(|| unblock_and_await_vote(cx)),
+        Some(timeline) => match unblock_and_await_vote(cx) {
+            Vote::At(reach) if reach.position.timeline == timeline => {
+                return publish(Vote::At(reach)).map(|()| None);
+            }
+            vote => cx.records().while_reading_durable(|| vote),
+        },
+    };
+    let durable = durable.and_then(|durable| exclusion::disqualify_if_in_minority(cx, (own, &vote), among, durable));
+    let vote = durable.as_ref().map_or(vote.clone(), |durable| lineage::limit_to_cluster_history(cx, vote, durable));
+    publish(with_published_minimum(cx, vote, own, durable.as_ref().ok())?)?;
+    Ok(Some(durable))
 }
 
-impl<'a> Voter<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            instance: &context.node.instance,
-            cluster: &context.node.cluster,
-            deadline: context.node.deadline,
-            exclusion: Exclusion::new(context),
-            ledger: Ledger::new(&context.node),
-            lineage: Lineage::new(context),
-            planner: Planner::new(context),
-            positions: Positions::new(&context.node),
-            transition: Transition::new(context),
+/// Tries twice: Pacemaker ignores a failed notification, and the promotion would fail for the lack of this vote.
+pub(super) fn publish(cx: &Context, ballot: &Ballot) -> Result<(), Failure> {
+    let attempt = || ballots::publish(cx.cluster(), ballot, cx.deadline()).map_err(Failure::of);
+    attempt().or_else(|failure| {
+        log::warn!("election: {failure}; publishing the vote again");
+        attempt()
+    })
+}
+
+/// A vote replaces this node's previous ballot, so an unknown position keeps the published one as a lower bound.
+fn with_published_minimum(
+    cx: &Context,
+    vote: Vote,
+    own: &NodeName,
+    durable: Option<&Durable>,
+) -> Result<Vote, Failure> {
+    let Vote::Unknown { why, at_least } = vote else { return Ok(vote) };
+    let ballots = cx.records().ballots()?;
+    Ok(Vote::Unknown { why, at_least: at_least.max(published_minimum(own, &ballots, durable)) })
+}
+
+/// This node's vote. Waits a while for an instance whose position will become known by itself. Terminates a
+/// rejoin worker that has not changed any data yet, and clients that block the replay.
+fn unblock_and_await_vote(cx: &Context) -> Vote {
+    // The other half of the time is for publishing the vote.
+    let deadline = cx.deadline().at_most(ONE_ATTEMPT.min(cx.deadline().remaining() / 2));
+    // There is no primary now that a worker could rewind or clone from.
+    rejoin::plan::end_untouched_work(cx);
+    let mut pace = Pace::up_to(Duration::from_millis(100));
+    let mut session = None;
+    loop {
+        let (vote, may_change) = cx.positions().own_vote(&mut session);
+        if !may_change || !pace.step(deadline) {
+            let look_again = || cx.positions().own_vote(&mut None).0;
+            let vote = if session.is_none() { with_slow_start(cx, vote) } else { vote };
+            return probe_volumes(cx, unblock_and_time_replay(cx, vote, session.as_ref(), look_again));
         }
     }
+}
 
-    /// Publishes this node's vote. Returns what is on record, unless the vote did not need it: each query adds a few
-    /// percent to the outage of a switchover.
-    pub(crate) fn cast_vote(
-        &self,
-        own: &NodeName,
-        among: &[NodeName],
-    ) -> Result<Option<Result<Durable, Failure>>, Failure> {
-        let publish = |vote| self.publish(&Ballot::Vote(among.to_vec(), vote));
-        let is_handed_over = self.request.notification.demote.iter().any(|primary| among.contains(primary));
-        let (vote, durable) = match is_handed_over.then(|| self.lineage.known_cluster_timeline()).flatten() {
-            None => self.ledger.while_reading_durable(|| self.unblock_and_await_vote()),
-            Some(timeline) => match self.unblock_and_await_vote() {
-                Vote::At(reach) if reach.position.timeline == timeline => {
-                    return publish(Vote::At(reach)).map(|()| None);
-                }
-                vote => self.ledger.while_reading_durable(|| vote),
-            },
-        };
-        let durable =
-            durable.and_then(|durable| self.exclusion.disqualify_if_in_minority((own, &vote), among, durable));
-        let vote =
-            durable.as_ref().map_or(vote.clone(), |durable| self.lineage.limit_to_cluster_history(vote, durable));
-        publish(self.with_published_minimum(vote, own, durable.as_ref().ok())?)?;
-        Ok(Some(durable))
-    }
-
-    /// Tries twice: Pacemaker ignores a failed notification, and the promotion would fail for the lack of this vote.
-    pub(super) fn publish(&self, ballot: &Ballot) -> Result<(), Failure> {
-        let attempt = || ballots::publish(self.cluster, ballot, self.deadline).map_err(Failure::of);
-        attempt().or_else(|failure| {
-            log::warn!("election: {failure}; publishing the vote again");
-            attempt()
-        })
-    }
-
-    /// A vote replaces this node's previous ballot, so an unknown position keeps the published one as a lower bound.
-    fn with_published_minimum(&self, vote: Vote, own: &NodeName, durable: Option<&Durable>) -> Result<Vote, Failure> {
-        let Vote::Unknown { why, at_least } = vote else { return Ok(vote) };
-        let ballots = self.ledger.ballots()?;
-        Ok(Vote::Unknown { why, at_least: at_least.max(published_minimum(own, &ballots, durable)) })
-    }
-
-    /// This node's vote. Waits a while for an instance whose position will become known by itself. Terminates a
-    /// rejoin worker that has not changed any data yet, and clients that block the replay.
-    fn unblock_and_await_vote(&self) -> Vote {
-        // The other half of the time is for publishing the vote.
-        let deadline = self.deadline.at_most(ONE_ATTEMPT.min(self.deadline.remaining() / 2));
-        // There is no primary now that a worker could rewind or clone from.
-        self.planner.end_untouched_work();
-        let mut pace = Pace::up_to(Duration::from_millis(100));
-        let mut session = None;
-        loop {
-            let (vote, may_change) = self.positions.own_vote(&mut session);
-            if !may_change || !pace.step(deadline) {
-                let look_again = || self.positions.own_vote(&mut None).0;
-                let vote = if session.is_none() { self.with_slow_start(vote) } else { vote };
-                return self.probe_volumes(self.unblock_and_time_replay(vote, session.as_ref(), look_again));
-            }
+/// Marks the vote as unfit if the node lacks the free space for a promotion, or a volume accepts no writes.
+fn probe_volumes(cx: &Context, vote: Vote) -> Vote {
+    match vote {
+        Vote::At(reach) if reach.unfit.is_none() => {
+            let unfit = volume::lack_of_space_to_promote(cx.instance(), cx.deadline().at_most(ONE_ATTEMPT));
+            let unfit = unfit.or_else(|| volume::stuck_volume(cx.instance(), cx.deadline().at_most(FROZEN)));
+            Vote::At(Reach { unfit, ..reach })
         }
+        vote => vote,
     }
+}
 
-    /// Marks the vote as unfit if the node lacks the free space for a promotion, or a volume accepts no writes.
-    fn probe_volumes(&self, vote: Vote) -> Vote {
-        match vote {
-            Vote::At(reach) if reach.unfit.is_none() => {
-                let unfit = volume::lack_of_space_to_promote(self.instance, self.deadline.at_most(ONE_ATTEMPT));
-                let unfit = unfit.or_else(|| volume::stuck_volume(self.instance, self.deadline.at_most(FROZEN)));
-                Vote::At(Reach { unfit, ..reach })
-            }
-            vote => vote,
-        }
+/// Marks the vote as still replaying if little WAL is left but recovery has been running for a long time.
+fn with_slow_start(cx: &Context, vote: Vote) -> Vote {
+    let Some(reach) = vote.reach().filter(|reach| reach.to_replay <= REPLAY_TOLERANCE).cloned() else {
+        return vote;
+    };
+    if cx.is_candidate() {
+        await_short_start(cx);
     }
+    let is_long = progress::starts_for(cx.instance()).is_some_and(|time| time >= LONG_START)
+        && !cx.positions().is_replayed_but_closed();
+    let replaying = is_long && replay::is_replaying(cx.instance(), None, cx.deadline().at_most(REPLAY));
+    Vote::At(Reach { replaying, ..reach })
+}
 
-    /// Marks the vote as still replaying if little WAL is left but recovery has been running for a long time.
-    fn with_slow_start(&self, vote: Vote) -> Vote {
-        let Some(reach) = vote.reach().filter(|reach| reach.to_replay <= REPLAY_TOLERANCE).cloned() else {
-            return vote;
-        };
-        if self.transition.is_candidate() {
-            self.await_short_start();
-        }
-        let is_long = progress::starts_for(self.instance).is_some_and(|time| time >= LONG_START)
-            && !self.positions.is_replayed_but_closed();
-        let replaying = is_long && replay::is_replaying(self.instance, None, self.deadline.at_most(REPLAY));
-        Vote::At(Reach { replaying, ..reach })
+/// Waits until the startup ends, has become long, or makes no progress. The promotion would wait for it too.
+fn await_short_start(cx: &Context) {
+    let is_short = || progress::starts_for(cx.instance()).is_some_and(|time| time < LONG_START);
+    if !is_short() {
+        return;
     }
+    let patience = cx.deadline().at_most(cx.deadline().remaining() / 2);
+    let (mut pace, mut watch) = (Pace::up_to(Duration::from_millis(25)), progress::watch_startup(cx.instance()));
+    while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
+}
 
-    /// Waits until the startup ends, has become long, or makes no progress. The promotion would wait for it too.
-    fn await_short_start(&self) {
-        let is_short = || progress::starts_for(self.instance).is_some_and(|time| time < LONG_START);
-        if !is_short() {
-            return;
-        }
-        let patience = self.deadline.at_most(self.deadline.remaining() / 2);
-        let (mut pace, mut watch) = (Pace::up_to(Duration::from_millis(25)), progress::watch_startup(self.instance));
-        while pace.step(patience) && is_short() && watch.idle_for() < REPLAY {}
+/// If much WAL is left: terminates clients that hold up replay on the candidate, watches replay for a while, and
+/// marks the vote as still replaying if the rest will take long.
+fn unblock_and_time_replay(
+    cx: &Context,
+    vote: Vote,
+    session: Option<&Session>,
+    look_again: impl FnOnce() -> Vote,
+) -> Vote {
+    let Some(before) = vote.reach().map(|reach| reach.to_replay).filter(|bytes| *bytes > REPLAY_TOLERANCE) else {
+        return vote;
+    };
+    // A promotion would terminate them too, and only then find out how much there is to replay.
+    if cx.is_candidate()
+        && conflict::terminate_blocking_clients(cx.instance(), session, cx.deadline().at_most(REPLAY))
+            .is_ok_and(|ended| ended > 0)
+    {
+        log::warn!("terminated client connections whose queries hold up replay on this candidate");
     }
-
-    /// If much WAL is left: terminates clients that hold up replay on the candidate, watches replay for a while, and
-    /// marks the vote as still replaying if the rest will take long.
-    fn unblock_and_time_replay(
-        &self,
-        vote: Vote,
-        session: Option<&Session>,
-        look_again: impl FnOnce() -> Vote,
-    ) -> Vote {
-        let Some(before) = vote.reach().map(|reach| reach.to_replay).filter(|bytes| *bytes > REPLAY_TOLERANCE) else {
-            return vote;
-        };
-        // A promotion would terminate them too, and only then find out how much there is to replay.
-        if self.transition.is_candidate()
-            && conflict::terminate_blocking_clients(self.instance, session, self.deadline.at_most(REPLAY))
-                .is_ok_and(|ended| ended > 0)
-        {
-            log::warn!("terminated client connections whose queries hold up replay on this candidate");
-        }
-        let (begin, deadline) = (Instant::now(), self.deadline.at_most(REPLAY));
-        if !replay::is_replaying(self.instance, session, deadline) {
-            return vote;
-        }
-        // Replay continues meanwhile, so this does not delay the promotion.
-        std::thread::sleep(deadline.remaining());
-        match look_again() {
-            Vote::At(reach) => {
-                let replayed = before.saturating_sub(reach.to_replay);
-                let replaying = takes_long(reach.to_replay, replayed, begin.elapsed());
-                Vote::At(Reach { replaying, ..reach })
-            }
-            _ => vote,
-        }
+    let (begin, deadline) = (Instant::now(), cx.deadline().at_most(REPLAY));
+    if !replay::is_replaying(cx.instance(), session, deadline) {
+        return vote;
     }
+    // Replay continues meanwhile, so this does not delay the promotion.
+    std::thread::sleep(deadline.remaining());
+    match look_again() {
+        Vote::At(reach) => {
+            let replayed = before.saturating_sub(reach.to_replay);
+            let replaying = takes_long(reach.to_replay, replayed, begin.elapsed());
+            Vote::At(Reach { replaying, ..reach })
+        }
+        _ => vote,
+    }
+}
 
-    /// This node's position for `promote`, once it has settled or the time is up. Terminates clients that block the
-    /// replay.
-    pub(crate) fn unblock_and_await_position(&self, session: Option<&Session>) -> Result<Vote, Failure> {
-        let mut pace = Pace::up_to(Duration::from_millis(50));
-        let look = || by_server::vote_with_fallback(self.instance, session, self.deadline);
-        loop {
-            let vote = look().map_err(Failure::of)?;
-            if !vote.may_change() || !pace.step(self.deadline) {
-                return Ok(self.unblock_and_time_replay(vote, session, || look().unwrap_or(Vote::Silent)));
-            }
+/// This node's position for `promote`, once it has settled or the time is up. Terminates clients that block the
+/// replay.
+pub(crate) fn unblock_and_await_position(cx: &Context, session: Option<&Session>) -> Result<Vote, Failure> {
+    let mut pace = Pace::up_to(Duration::from_millis(50));
+    let look = || by_server::vote_with_fallback(cx.instance(), session, cx.deadline());
+    loop {
+        let vote = look().map_err(Failure::of)?;
+        if !vote.may_change() || !pace.step(cx.deadline()) {
+            return Ok(unblock_and_time_replay(cx, vote, session, || look().unwrap_or(Vote::Silent)));
         }
     }
 }

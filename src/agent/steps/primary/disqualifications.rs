@@ -5,19 +5,18 @@ use std::time::Duration;
 
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::{Notebook, Notes, Roster};
-use crate::cluster::{Cluster, finish, ledger, members, record};
+use crate::agent::notes::{Notes, Roster};
+use crate::cluster::{finish, ledger, members, record};
+use crate::instance::Session;
 use crate::instance::server::standbys;
 use crate::instance::wal::timelines;
-use crate::instance::{Instance, Session};
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::disqualification::{Plan, View, plan};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::is_record_stale;
 use crate::policy::election::scores::Connected;
-use crate::survey::primary::Primaries;
 use crate::sys::{Deadline, ms_since_boot, now};
-use crate::types::{Gather, Lsn, Moment, NodeName, Position, Score, Stored, Timeline};
+use crate::types::{Lsn, Moment, NodeName, Position, Score, Stored, Timeline};
 
 /// How long one write may take.
 const WRITE: Duration = Duration::from_secs(2);
@@ -33,202 +32,175 @@ pub(crate) struct Look<'a> {
     pub(crate) away_for: &'a BTreeMap<NodeName, Duration>,
 }
 
-/// Disqualifies nodes that do not follow the primary, and reinstates them.
-pub(crate) struct Disqualifications<'a> {
-    instance: &'a Instance,
-    cluster: &'a Cluster,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    primaries: Primaries<'a>,
+/// Which nodes to disqualify and to reinstate, and the resulting set of disqualified nodes.
+pub(crate) fn plan_changes(cx: &Context, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
+    let roster = notes.roster.clone().unwrap_or_default();
+    let mut disqualified: BTreeSet<NodeName> = parsed(&roster.disqualified);
+    let nodes: BTreeSet<_> = parsed(&roster.nodes).into_iter().chain(look.scores.keys().cloned()).collect();
+    let Look { own, connected, maxlag, away_for, .. } = *look;
+    let end = look.at.map_or(Lsn(0), |at| at.end);
+    let may_return = connected.iter().any(|standby| disqualified.contains(&standby.name));
+    let begin = look.at.filter(|_| may_return).map_or(Lsn(0), |at| begin_of(cx, at.timeline));
+    let plan = plan(&View { own, end, begin, connected, maxlag, nodes: &nodes, disqualified: &disqualified, away_for });
+    disqualified.extend(plan.disqualify.iter().map(|(node, _)| node.clone()));
+    disqualified.retain(|node| !plan.reinstate.contains(node));
+    (plan, disqualified)
 }
 
-impl<'a> Disqualifications<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            instance: &context.node.instance,
-            cluster: &context.node.cluster,
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            primaries: Primaries::new(&context.node),
+fn begin_of(cx: &Context, timeline: Timeline) -> Lsn {
+    let lineage = timelines::lineage_of(cx.instance(), timeline);
+    lineage.map_or(Lsn(0), |history| history.last().begin)
+}
+
+/// Puts the plan on record, and notes which nodes are absent. A failure is a warning, and the next monitor retries.
+pub(crate) fn write(cx: &Context, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
+    let now = ms_since_boot();
+    let since = |node: &NodeName| notes.missing.get(node.as_str()).copied().unwrap_or(now);
+    notes.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).collect();
+    let Some(roster) = notes.roster.as_mut() else { return };
+    let mut disqualified = parsed(&roster.disqualified);
+    for (node, is_disqualified) in write_changes(cx, look, plan.disqualify, &plan.reinstate, deadline) {
+        if is_disqualified {
+            // Makes the next monitor read the record and find the disqualification unconfirmed.
+            roster.expire();
+            disqualified.insert(node)
+        } else {
+            disqualified.remove(&node)
+        };
+    }
+    roster.disqualified = names(&disqualified);
+}
+
+/// Reads the nodes and their disqualifications again unless the notes are fresh, since an administrator may
+/// reinstate a node. The same query detects manual changes to the record, such as a restored old configuration,
+/// which [`super::publication::publish_timeline`] then undoes. Returns what was
+/// read, if anything.
+pub(crate) fn refresh_roster(
+    cx: &Context,
+    own: &NodeName,
+    timeline: Option<Timeline>,
+    notes: &mut Notes,
+    deadline: Deadline,
+) -> Option<Durable> {
+    if notes.roster.as_ref().is_some_and(Roster::is_fresh) {
+        return None;
+    }
+    let durable = ledger::read(cx.cluster(), deadline);
+    let durable = durable.map_err(|error| log::warn!("cannot see which nodes are disqualified: {error}")).ok()?;
+    let is_old = |timeline| is_out_of_date(cx, &durable, own, timeline, deadline);
+    if notes.published_timeline.is_some() && timeline.is_some_and(is_old) {
+        log::warn!("the record in the cluster configuration is out of date; rewriting it");
+        notes.published_timeline = None;
+    }
+    forget_announced(cx, &durable, deadline);
+    confirm_disqualifications(cx, &durable, deadline);
+    let disqualified = durable.lacks.keys().map(ToString::to_string).collect();
+    let nodes = durable.nodes.iter().chain(&durable.remote).map(ToString::to_string).collect();
+    notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified });
+    notes.sync.refresh(&durable);
+    Some(durable)
+}
+
+/// Confirms disqualifications. Quorum must be checked after they were read: see [`Disqualification::confirmed`].
+fn confirm_disqualifications(cx: &Context, durable: &Durable, deadline: Deadline) {
+    let disqualifications = durable.lacks.iter().filter_map(|(node, lacks)| Some((node, lacks.confirmed()?)));
+    let mut disqualifications = disqualifications.peekable();
+    if disqualifications.peek().is_none() || !members::has_quorum(deadline.at_most(WRITE)).unwrap_or(false) {
+        return;
+    }
+    for (node, lacks) in disqualifications {
+        if let Err(error) =
+            finish(ledger::begin_writing_disqualification(cx.cluster(), node, Some(&lacks)), deadline.at_most(WRITE))
+        {
+            return log::warn!("cannot confirm the disqualification of {node} yet: {error}");
         }
     }
+}
 
-    /// Which nodes to disqualify and to reinstate, and the resulting set of disqualified nodes.
-    pub(crate) fn plan_disqualifications(&self, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
-        let roster = notes.roster.clone().unwrap_or_default();
-        let mut disqualified: BTreeSet<NodeName> = parsed(&roster.disqualified);
-        let nodes: BTreeSet<_> = parsed(&roster.nodes).into_iter().chain(look.scores.keys().cloned()).into_set();
-        let Look { own, connected, maxlag, away_for, .. } = *look;
-        let end = look.at.map_or(Lsn(0), |at| at.end);
-        let may_return = connected.iter().any(|standby| disqualified.contains(&standby.name));
-        let begin = look.at.filter(|_| may_return).map_or(Lsn(0), |at| self.begin_of(at.timeline));
-        let plan =
-            plan(&View { own, end, begin, connected, maxlag, nodes: &nodes, disqualified: &disqualified, away_for });
-        disqualified.extend(plan.disqualify.iter().map(|(node, _)| node.clone()));
-        disqualified.retain(|node| !plan.reinstate.contains(node));
-        (plan, disqualified)
+fn forget_announced(cx: &Context, durable: &Durable, deadline: Deadline) {
+    let Some(timeline) = durable.announced.filter(|_| durable.announced_is_on_record()) else { return };
+    match finish(record::begin_removing_announced(cx.cluster(), timeline), deadline.at_most(WRITE)) {
+        Ok(()) => log::info!("timeline {timeline}, which a promotion had announced, is on record"),
+        Err(error) => log::warn!("cannot remove the announcement of timeline {timeline}: {error}"),
     }
+}
 
-    fn begin_of(&self, timeline: Timeline) -> Lsn {
-        let lineage = timelines::lineage_of(self.instance, timeline);
-        lineage.map_or(Lsn(0), |history| history.last().begin)
+fn is_out_of_date(cx: &Context, durable: &Durable, own: &NodeName, timeline: Timeline, deadline: Deadline) -> bool {
+    if durable.why_unreadable(&Stored::Record).is_some() {
+        return false;
     }
+    let record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
+    is_record_stale((own, timeline), record, || cx.primaries().published(deadline).map(|it| it.is_some()).or_warn(true))
+}
 
-    /// Puts the plan on record, and notes which nodes are absent. A failure is a warning, and the next monitor retries.
-    pub(crate) fn write_disqualifications(&self, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
-        let now = ms_since_boot();
-        let since = |node: &NodeName| notes.missing.get(node.as_str()).copied().unwrap_or(now);
-        notes.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).into_map();
-        let Some(roster) = notes.roster.as_mut() else { return };
-        let mut disqualified = parsed(&roster.disqualified);
-        for (node, is_disqualified) in self.write_changes(look, plan.disqualify, &plan.reinstate, deadline) {
-            if is_disqualified {
-                // Makes the next monitor read the record and find the disqualification unconfirmed.
-                roster.expire();
-                disqualified.insert(node)
-            } else {
-                disqualified.remove(&node)
-            };
-        }
-        roster.disqualified = names(&disqualified);
+/// The disqualified nodes that are streaming now. This primary's monitor would reinstate them shortly.
+pub(crate) fn disqualified_but_streaming(cx: &Context, session: &Session) -> Vec<String> {
+    let disqualified = cx.notes.load().roster.unwrap_or_default().disqualified;
+    if disqualified.is_empty() {
+        return disqualified;
     }
+    let sending = standbys::sending(session, cx.deadline().at_most(WRITE));
+    let receivers = sending.map(|sending| sending.receivers).unwrap_or_default();
+    let is_connected = |node: &NodeName| receivers.iter().any(|receiver| receiver.is_streaming_to(node));
+    names(&parsed(&disqualified).into_iter().filter(is_connected).collect())
+}
 
-    /// Reads the nodes and their disqualifications again unless the notes are fresh, since an administrator may
-    /// reinstate a node. The same query detects manual changes to the record, such as a restored old configuration,
-    /// which [`Publisher::publish_timeline`](super::record::Publisher::publish_timeline) then undoes. Returns what was
-    /// read, if anything.
-    pub(crate) fn refresh_roster_and_update_ledger(
-        &self,
-        own: &NodeName,
-        timeline: Option<Timeline>,
-        notes: &mut Notes,
-        deadline: Deadline,
-    ) -> Option<Durable> {
-        if notes.roster.as_ref().is_some_and(Roster::is_fresh) {
-            return None;
-        }
-        let durable = ledger::read(self.cluster, deadline);
-        let durable = durable.map_err(|error| log::warn!("cannot see which nodes are disqualified: {error}")).ok()?;
-        let is_old = |timeline| self.is_out_of_date(&durable, own, timeline, deadline);
-        if notes.published_timeline.is_some() && timeline.is_some_and(is_old) {
-            log::warn!("the record in the cluster configuration is out of date; rewriting it");
-            notes.published_timeline = None;
-        }
-        self.forget_announced(&durable, deadline);
-        self.confirm_disqualifications(&durable, deadline);
-        let disqualified = durable.lacks.keys().map(ToString::to_string).collect();
-        let nodes = durable.nodes.iter().chain(&durable.remote).map(ToString::to_string).collect();
-        notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified });
-        notes.sync.refresh(&durable);
-        Some(durable)
-    }
-
-    /// Confirms disqualifications. Quorum must be checked after they were read: see [`Disqualification::confirmed`].
-    fn confirm_disqualifications(&self, durable: &Durable, deadline: Deadline) {
-        let disqualifications = durable.lacks.iter().filter_map(|(node, lacks)| Some((node, lacks.confirmed()?)));
-        let mut disqualifications = disqualifications.peekable();
-        if disqualifications.peek().is_none() || !members::has_quorum(deadline.at_most(WRITE)).unwrap_or(false) {
-            return;
-        }
-        for (node, lacks) in disqualifications {
-            if let Err(error) = finish(
-                ledger::begin_writing_disqualification(self.cluster, node, Some(&lacks)),
-                deadline.at_most(WRITE),
-            ) {
-                return log::warn!("cannot confirm the disqualification of {node} yet: {error}");
+/// Reinstates the nodes that received all remaining WAL at this node's demotion, once its final position is on
+/// record. The cluster continues with them, and this node must know that if it comes back alone.
+pub(crate) fn reinstate_after_handover(cx: &Context, deadline: Deadline) {
+    for node in parsed(&cx.notes.load().handed_to) {
+        match finish(ledger::begin_writing_disqualification(cx.cluster(), &node, None), deadline.at_most(WRITE)) {
+            Ok(()) => log::info!("{node} received all of this primary's WAL: it may be promoted again"),
+            Err(error) => {
+                log::warn!("{node} stays disqualified although it received all of this primary's WAL: {error}")
             }
         }
     }
+}
 
-    fn forget_announced(&self, durable: &Durable, deadline: Deadline) {
-        let Some(timeline) = durable.announced.filter(|_| durable.announced_is_on_record()) else { return };
-        match finish(record::begin_removing_announced(self.cluster, timeline), deadline.at_most(WRITE)) {
-            Ok(()) => log::info!("timeline {timeline}, which a promotion had announced, is on record"),
-            Err(error) => log::warn!("cannot remove the announcement of timeline {timeline}: {error}"),
-        }
-    }
-
-    fn is_out_of_date(&self, durable: &Durable, own: &NodeName, timeline: Timeline, deadline: Deadline) -> bool {
-        if durable.why_unreadable(&Stored::Record).is_some() {
-            return false;
-        }
-        let record = durable.record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
-        is_record_stale((own, timeline), record, || {
-            self.primaries.published(deadline).map(|it| it.is_some()).or_warn(true)
+/// Writes all changes concurrently. Returns those that succeeded, each with whether the node is now disqualified.
+fn write_changes(
+    cx: &Context,
+    look: &Look<'_>,
+    disqualify: Vec<(NodeName, String)>,
+    reinstate: &[NodeName],
+    deadline: Deadline,
+) -> Vec<(NodeName, bool)> {
+    // Under `sync`, a node that has as much may lack no acknowledged commit.
+    let from = || look.at.map(|at| cx.notes.load().sync.confirmed.unwrap_or(at));
+    let lacks = disqualify
+        .into_iter()
+        .map(|(node, why)| (node, Some(Disqualification::unconfirmed(from(), Moment::from(now()).compact(), &why))));
+    let changes = lacks.chain(reinstate.iter().map(|node| (node.clone(), None)));
+    let begun: Vec<_> = changes
+        .map(|(node, lacks)| {
+            match &lacks {
+                Some(lacks) => log::warn!("{node} is not to be promoted: {lacks}"),
+                None => log::info!("{node} has caught up with this primary: it may be promoted again"),
+            }
+            let writing = ledger::begin_writing_disqualification(cx.cluster(), &node, lacks.as_ref());
+            (node, lacks.is_some(), writing)
         })
-    }
-
-    /// The disqualified nodes that are streaming now. This primary's monitor would reinstate them shortly.
-    pub(crate) fn disqualified_but_streaming(&self, session: &Session) -> Vec<String> {
-        let disqualified = self.notes.load().roster.unwrap_or_default().disqualified;
-        if disqualified.is_empty() {
-            return disqualified;
-        }
-        let sending = standbys::sending(session, self.deadline.at_most(WRITE));
-        let receivers = sending.map(|sending| sending.receivers).unwrap_or_default();
-        let is_connected = |node: &NodeName| receivers.iter().any(|receiver| receiver.is_streaming_to(node));
-        names(&parsed(&disqualified).into_iter().filter(is_connected).into_set())
-    }
-
-    /// Reinstates the nodes that received all remaining WAL at this node's demotion, once its final position is on
-    /// record. The cluster continues with them, and this node must know that if it comes back alone.
-    pub(crate) fn reinstate_after_handover(&self, deadline: Deadline) {
-        for node in parsed(&self.notes.load().handed_to) {
-            match finish(ledger::begin_writing_disqualification(self.cluster, &node, None), deadline.at_most(WRITE)) {
-                Ok(()) => log::info!("{node} received all of this primary's WAL: it may be promoted again"),
-                Err(error) => {
-                    log::warn!("{node} stays disqualified although it received all of this primary's WAL: {error}")
-                }
-            }
-        }
-    }
-
-    /// Writes all changes concurrently. Returns those that succeeded, each with whether the node is now disqualified.
-    fn write_changes(
-        &self,
-        look: &Look<'_>,
-        disqualify: Vec<(NodeName, String)>,
-        reinstate: &[NodeName],
-        deadline: Deadline,
-    ) -> Vec<(NodeName, bool)> {
-        // Under `sync`, a node that has as much may lack no acknowledged commit.
-        let from = || look.at.map(|at| self.notes.load().sync.confirmed.unwrap_or(at));
-        let lacks = disqualify.into_iter().map(|(node, why)| {
-            (node, Some(Disqualification::unconfirmed(from(), Moment::from(now()).compact(), &why)))
-        });
-        let changes = lacks.chain(reinstate.iter().map(|node| (node.clone(), None)));
-        let begun: Vec<_> = changes
-            .map(|(node, lacks)| {
-                match &lacks {
-                    Some(lacks) => log::warn!("{node} is not to be promoted: {lacks}"),
-                    None => log::info!("{node} has caught up with this primary: it may be promoted again"),
-                }
-                let writing = ledger::begin_writing_disqualification(self.cluster, &node, lacks.as_ref());
-                (node, lacks.is_some(), writing)
-            })
-            .collect();
-        let ended = begun.into_iter().filter_map(|(node, is_disqualified, writing)| {
-            let written = finish(writing, deadline.at_most(WRITE));
-            written
-                .map_err(|error| {
-                    log::warn!("cannot record the disqualification or reinstatement of {node} yet: {error}")
-                })
-                .ok()?;
-            Some((node, is_disqualified))
-        });
-        ended.collect()
-    }
+        .collect();
+    let ended = begun.into_iter().filter_map(|(node, is_disqualified, writing)| {
+        let written = finish(writing, deadline.at_most(WRITE));
+        written
+            .map_err(|error| log::warn!("cannot record the disqualification or reinstatement of {node} yet: {error}"))
+            .ok()?;
+        Some((node, is_disqualified))
+    });
+    ended.collect()
 }
 
 /// How long each node has been absent, according to this primary's monitors.
 pub(crate) fn away_for(notes: &Notes) -> BTreeMap<NodeName, Duration> {
     let now = ms_since_boot();
     let away = |since: &u64| Duration::from_millis(now.saturating_sub(*since));
-    notes.missing.iter().filter_map(|(name, since)| Some((name.parse().ok()?, away(since)))).into_map()
+    notes.missing.iter().filter_map(|(name, since)| Some((name.parse().ok()?, away(since)))).collect()
 }
 
 fn parsed(names: &[String]) -> BTreeSet<NodeName> {
-    names.iter().filter_map(|name| name.parse().ok()).into_set()
+    names.iter().filter_map(|name| name.parse().ok()).collect()
 }
 
 fn names(nodes: &BTreeSet<NodeName>) -> Vec<String> {

@@ -2,24 +2,19 @@
 
 use std::time::{Duration, Instant};
 
-use super::origin::Provenance;
-use super::scores::Scoring;
+use super::{origin, scoring};
 use crate::agent::context::Context;
-use crate::agent::notes::Notebook;
-use crate::agent::steps::transition::Transition;
 use crate::cluster::members;
 use crate::instance::process::progress;
 use crate::instance::server::{connect, observe, standbys};
-use crate::instance::{Instance, Session, SqlError};
-use crate::ocf::Request;
+use crate::instance::{Session, SqlError};
 use crate::policy::election::origin::Origin;
 use crate::policy::lifecycle::handover::{
     Checkpoint, Demoted, Facts, REST, checkpoint, defends_score, repeats_checkpoint,
 };
 use crate::policy::lifecycle::progress::STALLED;
-use crate::survey::node::Node;
 use crate::survey::timeline::QUESTIONS;
-use crate::sys::{Deadline, Pace};
+use crate::sys::Pace;
 use crate::types::{NodeName, Role, State};
 
 /// The time limit for the quorum query.
@@ -32,131 +27,104 @@ const RECOVERY: Duration = Duration::from_secs(3);
 /// s, after which a disconnected standby retries.
 const RECONNECTION: Duration = Duration::from_secs(7);
 
-/// Prepares the demotion of this primary.
-pub(crate) struct Handover<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    instance: &'a Instance,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    provenance: Provenance<'a>,
-    scores: Scoring<'a>,
-    transition: Transition<'a>,
+/// Runs a checkpoint and waits for the successor to connect, while the primary still serves clients. The checkpoint
+/// shortens the shutdown, and a clean shutdown sends its WAL only to standbys that are connected then.
+///
+/// If this is a healthy primary that hands over, returns its successor, or this node if none is planned.
+pub(crate) fn prepare_demotion(cx: &Context) -> Option<NodeName> {
+    let own = cx.node.name().ok()?;
+    if !cx.request.notification.demote.contains(&own) {
+        return None;
+    }
+    let stop_planned = cx.request.notification.stop.contains(&own);
+    cx.notes.change(|notes| notes.stop_planned = Some(stop_planned));
+    let in_service = has_been_in_service(cx);
+    let serving = await_serving(cx);
+    // A server that refuses the agent's login still serves clients.
+    let serves = serving.is_some() || matches!(cx.node.state(), State::Restricted { role: Role::Primary, .. });
+    let demoted = Demoted { serves, in_service, stop_planned };
+    if defends_score(demoted, || cx.is_the_only_primary(&own)) && scoring::defend_own_score(cx, &own) {
+        return None;
+    }
+    let successor = cx.request.notification.promote.iter().find(|node| **node != own);
+    let next = (serves && in_service).then(|| successor.unwrap_or(&own).clone());
+    let Some(session) = serving else { return next };
+    let origin = origin::settle(cx, &session, cx.deadline().at_most(QUESTIONS));
+    let facts = Facts {
+        by_hand: matches!(origin, Ok(Origin::ByHand)),
+        wal_hangs: scoring::hanging_wal(cx).is_some(),
+        has_successor: successor.is_some(),
+    };
+    match checkpoint(facts, || members::has_quorum(cx.deadline().at_most(LOOK)).unwrap_or(true)) {
+        Checkpoint::Run => run_checkpoints(cx),
+        Checkpoint::Skip => return None,
+        Checkpoint::NoQuorum => {
+            log::warn!("the cluster has no quorum: stopping the primary without a prior checkpoint");
+            return None;
+        }
+    }
+    if let Some(successor) = successor.filter(|_| in_service) {
+        await_connection_of(cx, successor, &session);
+    }
+    next
 }
 
-impl<'a> Handover<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            instance: &context.node.instance,
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            provenance: Provenance::new(context),
-            scores: Scoring::new(context),
-            transition: Transition::new(context),
+/// Runs a checkpoint, and a second one after a long one. A failure is a warning.
+fn run_checkpoints(cx: &Context) {
+    let begin = Instant::now();
+    match checkpoint_before_demotion(cx) {
+        Ok(()) if repeats_checkpoint(begin.elapsed(), cx.deadline().remaining()) => {
+            let _ = checkpoint_before_demotion(cx);
+        }
+        Ok(()) => {}
+        Err(error) => log::warn!(
+            "no checkpoint before the demotion: {error}; the shutdown may take longer; raise the timeout of the \
+             notify action if checkpoints take this long"
+        ),
+    }
+}
+
+/// Runs a checkpoint for as long as the notification allows: clients are served during this one, but not during the
+/// shutdown checkpoint.
+fn checkpoint_before_demotion(cx: &Context) -> Result<(), SqlError> {
+    let deadline = cx.deadline().at_most(cx.deadline().remaining().saturating_sub(REST));
+    let mut watch = progress::watch_checkpointer(cx.instance());
+    connect::connect(cx.instance(), deadline)?.checkpoint_while(|| watch.idle_for() < STALLED, deadline)
+}
+
+/// Whether a monitor has seen this primary since its promotion. After a failed promotion Pacemaker demotes an
+/// instance that the service address never moved to, so no client can connect to it.
+fn has_been_in_service(cx: &Context) -> bool {
+    // A probe clears the first note, and a start the second.
+    let notes = cx.notes.load();
+    notes.published_timeline.is_some() || notes.flushed.is_some()
+}
+
+/// A session with the primary. Waits briefly for one that is recovering from the crash of one of its processes.
+fn await_serving(cx: &Context) -> Option<Session> {
+    let deadline = cx.deadline().at_most(RECOVERY);
+    let mut pace = Pace::up_to(Duration::from_millis(50));
+    loop {
+        let found = observe::observe(cx.instance(), deadline);
+        match (found.state, found.session) {
+            (State::Running(Role::Primary), Some(session)) => return Some(session),
+            (State::Starting, _) if pace.step(deadline) => {}
+            _ => return None,
         }
     }
+}
 
-    /// Runs a checkpoint and waits for the successor to connect, while the primary still serves clients. The checkpoint
-    /// shortens the shutdown, and a clean shutdown sends its WAL only to standbys that are connected then.
-    ///
-    /// If this is a healthy primary that hands over, returns its successor, or this node if none is planned.
-    pub(crate) fn prepare_demotion(&self) -> Option<NodeName> {
-        let own = self.node.name().ok()?;
-        if !self.request.notification.demote.contains(&own) {
-            return None;
-        }
-        let stop_planned = self.request.notification.stop.contains(&own);
-        self.notes.change(|notes| notes.stop_planned = Some(stop_planned));
-        let in_service = self.has_been_in_service();
-        let serving = self.await_serving();
-        // A server that refuses the agent's login still serves clients.
-        let serves = serving.is_some() || matches!(self.node.state(), State::Restricted { role: Role::Primary, .. });
-        let demoted = Demoted { serves, in_service, stop_planned };
-        if defends_score(demoted, || self.transition.is_the_only_primary(&own)) && self.scores.defend_own_score(&own) {
-            return None;
-        }
-        let successor = self.request.notification.promote.iter().find(|node| **node != own);
-        let next = (serves && in_service).then(|| successor.unwrap_or(&own).clone());
-        let Some(session) = serving else { return next };
-        let origin = self.provenance.settle_origin(&session, self.deadline.at_most(QUESTIONS));
-        let facts = Facts {
-            by_hand: matches!(origin, Ok(Origin::ByHand)),
-            wal_hangs: self.scores.hanging_wal().is_some(),
-            has_successor: successor.is_some(),
+/// Waits until the node to be promoted is streaming.
+fn await_connection_of(cx: &Context, successor: &NodeName, session: &Session) {
+    let deadline = cx.deadline().at_most(RECONNECTION);
+    let mut pace = Pace::up_to(Duration::from_millis(100));
+    loop {
+        let problem = match standbys::sending(session, deadline) {
+            Ok(sending) if sending.receivers.iter().any(|receiver| receiver.is_streaming_to(successor)) => return,
+            Ok(_) if pace.step(deadline) => continue,
+            Ok(_) => "it does not stream".to_owned(),
+            Err(error) => error.to_string(),
         };
-        match checkpoint(facts, || members::has_quorum(self.deadline.at_most(LOOK)).unwrap_or(true)) {
-            Checkpoint::Run => self.run_checkpoints(),
-            Checkpoint::Skip => return None,
-            Checkpoint::NoQuorum => {
-                log::warn!("the cluster has no quorum: stopping the primary without a prior checkpoint");
-                return None;
-            }
-        }
-        if let Some(successor) = successor.filter(|_| in_service) {
-            self.await_connection_of(successor, &session);
-        }
-        next
-    }
-
-    /// Runs a checkpoint, and a second one after a long one. A failure is a warning.
-    fn run_checkpoints(&self) {
-        let begin = Instant::now();
-        match self.checkpoint_before_demotion() {
-            Ok(()) if repeats_checkpoint(begin.elapsed(), self.deadline.remaining()) => {
-                let _ = self.checkpoint_before_demotion();
-            }
-            Ok(()) => {}
-            Err(error) => log::warn!(
-                "no checkpoint before the demotion: {error}; the shutdown may take longer; raise the timeout of the \
-                 notify action if checkpoints take this long"
-            ),
-        }
-    }
-
-    /// Runs a checkpoint for as long as the notification allows: clients are served during this one, but not during the
-    /// shutdown checkpoint.
-    fn checkpoint_before_demotion(&self) -> Result<(), SqlError> {
-        let deadline = self.deadline.at_most(self.deadline.remaining().saturating_sub(REST));
-        let mut watch = progress::watch_checkpointer(self.instance);
-        connect::connect(self.instance, deadline)?.checkpoint_while(|| watch.idle_for() < STALLED, deadline)
-    }
-
-    /// Whether a monitor has seen this primary since its promotion. After a failed promotion Pacemaker demotes an
-    /// instance that the service address never moved to, so no client can connect to it.
-    fn has_been_in_service(&self) -> bool {
-        // A probe clears the first note, and a start the second.
-        let notes = self.notes.load();
-        notes.published_timeline.is_some() || notes.flushed.is_some()
-    }
-
-    /// A session with the primary. Waits briefly for one that is recovering from the crash of one of its processes.
-    fn await_serving(&self) -> Option<Session> {
-        let deadline = self.deadline.at_most(RECOVERY);
-        let mut pace = Pace::up_to(Duration::from_millis(50));
-        loop {
-            let found = observe::observe(self.instance, deadline);
-            match (found.state, found.session) {
-                (State::Running(Role::Primary), Some(session)) => return Some(session),
-                (State::Starting, _) if pace.step(deadline) => {}
-                _ => return None,
-            }
-        }
-    }
-
-    /// Waits until the node to be promoted is streaming.
-    fn await_connection_of(&self, successor: &NodeName, session: &Session) {
-        let deadline = self.deadline.at_most(RECONNECTION);
-        let mut pace = Pace::up_to(Duration::from_millis(100));
-        loop {
-            let problem = match standbys::sending(session, deadline) {
-                Ok(sending) if sending.receivers.iter().any(|receiver| receiver.is_streaming_to(successor)) => return,
-                Ok(_) if pace.step(deadline) => continue,
-                Ok(_) => "it does not stream".to_owned(),
-                Err(error) => error.to_string(),
-            };
-            return log::warn!("WAL that {successor} has not received may stay on this node: {problem}");
-        }
+        return log::warn!("WAL that {successor} has not received may stay on this node: {problem}");
     }
 }

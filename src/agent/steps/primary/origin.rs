@@ -7,160 +7,129 @@
 
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::Notebook;
-use crate::agent::steps::election::lineage::Lineage;
-use crate::cluster::{Cluster, ClusterError, record};
+use crate::agent::steps::election::lineage;
+use crate::cluster::{ClusterError, record};
+use crate::instance::Session;
 use crate::instance::files::promise;
 use crate::instance::process::progress;
 use crate::instance::server::standbys;
-use crate::instance::{Instance, Session};
 use crate::policy::condition::Condition;
 use crate::policy::election::origin::{Facts, Origin, made_by_hand, origin, writes_beside};
-use crate::survey::node::Node;
-use crate::survey::primary::Primaries;
-use crate::survey::timeline::{QUESTIONS, Timelines};
+use crate::survey::timeline::QUESTIONS;
 use crate::sys::Deadline;
 use crate::types::{Failure, History, NodeName, Position, Record, Stored, Timeline};
 
-/// Finds out who promoted this server.
-pub(crate) struct Provenance<'a> {
-    node: &'a Node,
-    instance: &'a Instance,
-    cluster: &'a Cluster,
-    primaries: Primaries<'a>,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    lineage: Lineage<'a>,
-    timelines: Timelines<'a>,
+/// Determines who promoted this server, and notes the result. Once the cluster is known to have done it, no further
+/// queries are made.
+pub(crate) fn settle(cx: &Context, session: &Session, deadline: Deadline) -> Result<Origin, Failure> {
+    if cx.runs_promoted_server() {
+        return Ok(Origin::Ours);
+    }
+    let server = progress::postmaster_identity(cx.instance());
+    let own = cx.node.name()?;
+    let timeline = standbys::sending(session, deadline).map_err(Failure::of)?.timeline;
+    let record = record::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let primaries = match cx.primaries().all_published_unless_newer_of(&own, deadline) {
+        Err(ClusterError::Unreadable(_)) => None,
+        primaries => Some(primaries.map_err(Failure::of)?),
+    };
+    let primary_elsewhere = primaries.as_ref().is_none_or(|all| all.iter().any(|record| record.primary != own));
+    let by_hand = promise::timeline_by_hand(cx.instance()).is_some_and(|noted| noted.timeline == timeline);
+    let was_ordered = !by_hand && promise::own_timeline(cx.instance()) == Some(timeline);
+    let record = match record.transpose() {
+        Ok(record) => record,
+        Err(_) if was_ordered && !primary_elsewhere => None,
+        // Only what the promoted node publishes can stand in for the record. Without it there is no proof of a manual
+        // promotion either, after which this instance's WAL would not count.
+        Err(why) => {
+            let published = primaries.as_deref().filter(|_| !was_ordered).unwrap_or_default();
+            let other = confirmed_other(cx, &own, published, deadline);
+            Some(other.ok_or_else(|| Failure::generic(format!("{} {why}", Stored::Record)))?)
+        }
+    };
+    let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
+    let facts = Facts { own: &own, timeline, record: last, was_ordered, by_hand, primary_elsewhere };
+    let found = origin(&facts, || cx.timelines().continues_from_stop(timeline, deadline));
+    cx.notes.change(|notes| match found {
+        Origin::Ours => (notes.promoted_server, notes.by_hand) = (server, false),
+        Origin::ByHand => notes.by_hand = true,
+    });
+    // An administrator has declared this instance the one to keep.
+    if found == Origin::Ours && by_hand {
+        lineage::forget_timeline_by_hand(cx);
+    }
+    match (found, record.as_ref().or(primaries.as_ref().and_then(|all| all.first()))) {
+        (Origin::ByHand, Some(theirs)) => note_timeline_by_hand(cx, session, timeline, &theirs.history, deadline),
+        (Origin::ByHand, None) => {}
+        (Origin::Ours, _) => note_wrote_on(cx, None, deadline),
+    }
+    Ok(found)
 }
 
-impl<'a> Provenance<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            node: &context.node,
-            instance: &context.node.instance,
-            cluster: &context.node.cluster,
-            primaries: Primaries::new(&context.node),
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            lineage: Lineage::new(context),
-            timelines: Timelines::new(&context.node),
-        }
+/// What another node has published as primary, if Pacemaker confirms it and this node has published nothing.
+fn confirmed_other(cx: &Context, own: &NodeName, published: &[Record], deadline: Deadline) -> Option<Record> {
+    if published.iter().any(|record| record.primary == *own) {
+        return None;
     }
+    let promoted = cx.primaries().promoted_nodes(deadline).ok()?;
+    published.iter().find(|record| promoted.contains(&record.primary)).cloned()
+}
 
-    /// Determines who promoted this server, and notes the result. Once the cluster is known to have done it, no further
-    /// queries are made.
-    pub(crate) fn settle_origin(&self, session: &Session, deadline: Deadline) -> Result<Origin, Failure> {
-        let server = progress::postmaster_identity(self.instance);
-        let ordered = server.is_some() && self.notes.load().promoted_server == server;
-        if ordered {
-            return Ok(Origin::Ours);
-        }
-        let own = self.node.name()?;
-        let timeline = standbys::sending(session, deadline).map_err(Failure::of)?.timeline;
-        let record = record::read(self.cluster, deadline).map_err(Failure::of)?;
-        let primaries = match self.primaries.all_published_unless_newer_of(&own, deadline) {
-            Err(ClusterError::Unreadable(_)) => None,
-            primaries => Some(primaries.map_err(Failure::of)?),
-        };
-        let primary_elsewhere = primaries.as_ref().is_none_or(|all| all.iter().any(|record| record.primary != own));
-        let by_hand = promise::timeline_by_hand(self.instance).is_some_and(|noted| noted.timeline == timeline);
-        let was_ordered = !by_hand && promise::own_timeline(self.instance) == Some(timeline);
-        let record = match record.transpose() {
-            Ok(record) => record,
-            Err(_) if was_ordered && !primary_elsewhere => None,
-            // Only what the promoted node publishes can stand in for the record. Without it there is no proof of a manual
-            // promotion either, after which this instance's WAL would not count.
-            Err(why) => {
-                let published = primaries.as_deref().filter(|_| !was_ordered).unwrap_or_default();
-                let other = self.confirmed_other(&own, published, deadline);
-                Some(other.ok_or_else(|| Failure::generic(format!("{} {why}", Stored::Record)))?)
-            }
-        };
-        let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
-        let facts = Facts { own: &own, timeline, record: last, was_ordered, by_hand, primary_elsewhere };
-        let found = origin(&facts, || self.timelines.continues_from_stop(timeline, deadline));
-        self.notes.change(|notes| match found {
-            Origin::Ours => (notes.promoted_server, notes.by_hand) = (server, false),
-            Origin::ByHand => notes.by_hand = true,
-        });
-        // An administrator has declared this instance the one to keep.
-        if found == Origin::Ours && by_hand {
-            self.lineage.forget_timeline_by_hand();
-        }
-        match (found, record.as_ref().or(primaries.as_ref().and_then(|all| all.first()))) {
-            (Origin::ByHand, Some(theirs)) => self.note_timeline_by_hand(session, timeline, &theirs.history, deadline),
-            (Origin::ByHand, None) => {}
-            (Origin::Ours, _) => self.note_wrote_on(None, deadline),
-        }
-        Ok(found)
+/// Notes a manually created timeline on disk. As a standby, this instance will be judged by its timeline number,
+/// which the cluster may have used too.
+fn note_timeline_by_hand(cx: &Context, session: &Session, timeline: Timeline, record: &History, deadline: Deadline) {
+    let noted = promise::timeline_by_hand(cx.instance());
+    let Some(history) = cx.timelines().identified(timeline, deadline).known() else { return };
+    if writes_beside(&history, record) {
+        let first = promise::wrote_on(cx.instance()).filter(|from| from.timeline == timeline);
+        let end = || standbys::began_to_write(session, deadline).unwrap_or(history.last().begin);
+        return note_wrote_on(cx, first.or_else(|| Some(Position { timeline, end: end() })), deadline);
     }
+    let made = made_by_hand(&history, record);
+    if made.is_none() || made == noted {
+        return;
+    }
+    if let Err(error) = promise::note_timeline_by_hand(cx.instance(), made, deadline) {
+        cx.notes.warn_once(&format!(
+            "cannot note beside the data directory that timeline {timeline} was created manually: {error}"
+        ));
+    }
+}
 
-    /// What another node has published as primary, if Pacemaker confirms it and this node has published nothing.
-    fn confirmed_other(&self, own: &NodeName, published: &[Record], deadline: Deadline) -> Option<Record> {
-        if published.iter().any(|record| record.primary == *own) {
-            return None;
-        }
-        let promoted = self.primaries.promoted_nodes(deadline).ok()?;
-        published.iter().find(|record| promoted.contains(&record.primary)).cloned()
+/// Notes where this instance began to write on its own, which its WAL will not show later.
+fn note_wrote_on(cx: &Context, from: Option<Position>, deadline: Deadline) {
+    if promise::wrote_on(cx.instance()) == from {
+        return;
     }
+    if let Err(error) = promise::note_wrote_on(cx.instance(), from, deadline) {
+        cx.notes.warn_once(&format!(
+            "cannot note beside the data directory where this instance began to write on its own: {error}"
+        ));
+    }
+}
 
-    /// Notes a manually created timeline on disk. As a standby, this instance will be judged by its timeline number,
-    /// which the cluster may have used too.
-    fn note_timeline_by_hand(&self, session: &Session, timeline: Timeline, record: &History, deadline: Deadline) {
-        let noted = promise::timeline_by_hand(self.instance);
-        let Some(history) = self.timelines.identified(timeline, deadline).known() else { return };
-        if writes_beside(&history, record) {
-            let first = promise::wrote_on(self.instance).filter(|from| from.timeline == timeline);
-            let end = || standbys::began_to_write(session, deadline).unwrap_or(history.last().begin);
-            return self.note_wrote_on(first.or_else(|| Some(Position { timeline, end: end() })), deadline);
+/// For a primary's monitor: the condition to report if the cluster did not promote this instance, or if that is
+/// unknown. The monitor then publishes nothing else about this node or others.
+pub(crate) fn settle_and_warn(cx: &Context, session: &Session) -> Option<Condition> {
+    let (words, why) = match settle(cx, session, cx.deadline().at_most(QUESTIONS)) {
+        Ok(Origin::Ours) => return None,
+        Ok(Origin::ByHand) => ("promoted by hand", by_hand_in_words(cx)),
+        Err(failure) => {
+            let why = format!("cannot see whether the cluster has promoted this instance: {failure}");
+            log::warn!("the promotion scores were not updated: {why}");
+            return Some(Condition::primary("primary", why));
         }
-        let made = made_by_hand(&history, record);
-        if made.is_none() || made == noted {
-            return;
-        }
-        if let Err(error) = promise::note_timeline_by_hand(self.instance, made, deadline) {
-            self.notes.warn_once(&format!(
-                "cannot note beside the data directory that timeline {timeline} was created manually: {error}"
-            ));
-        }
-    }
+    };
+    cx.notes.warn_once(&why);
+    Some(Condition::primary(words, why))
+}
 
-    /// Notes where this instance began to write on its own, which its WAL will not show later.
-    fn note_wrote_on(&self, from: Option<Position>, deadline: Deadline) {
-        if promise::wrote_on(self.instance) == from {
-            return;
-        }
-        if let Err(error) = promise::note_wrote_on(self.instance, from, deadline) {
-            self.notes.warn_once(&format!(
-                "cannot note beside the data directory where this instance began to write on its own: {error}"
-            ));
-        }
-    }
-
-    /// For a primary's monitor: the condition to report if the cluster did not promote this instance, or if that is
-    /// unknown. The monitor then publishes nothing else about this node or others.
-    pub(crate) fn settle_origin_and_warn(&self, session: &Session) -> Option<Condition> {
-        let (words, why) = match self.settle_origin(session, self.deadline.at_most(QUESTIONS)) {
-            Ok(Origin::Ours) => return None,
-            Ok(Origin::ByHand) => ("promoted by hand", self.by_hand_in_words()),
-            Err(failure) => {
-                let why = format!("cannot see whether the cluster has promoted this instance: {failure}");
-                log::warn!("the promotion scores were not updated: {why}");
-                return Some(Condition::primary("primary", why));
-            }
-        };
-        self.notes.warn_once(&why);
-        Some(Condition::primary(words, why))
-    }
-
-    /// The message for an instance that was promoted or started manually, with the cure.
-    pub(crate) fn by_hand_in_words(&self) -> String {
-        format!(
-            "this instance accepts writes but Pacemaker has not promoted it: it was promoted or started manually; it \
-             sets no promotion scores and is to be demoted, and what it wrote is kept aside when it is rewound; to \
-             keep it instead, if no other node is the primary, remove the record of the last primary: {}",
-            record::remove_command(self.cluster)
-        )
-    }
+/// The message for an instance that was promoted or started manually, with the cure.
+pub(crate) fn by_hand_in_words(cx: &Context) -> String {
+    format!(
+        "this instance accepts writes but Pacemaker has not promoted it: it was promoted or started manually; it \
+         sets no promotion scores and is to be demoted, and what it wrote is kept aside when it is rewound; to \
+         keep it instead, if no other node is the primary, remove the record of the last primary: {}",
+        record::remove_command(cx.cluster())
+    )
 }

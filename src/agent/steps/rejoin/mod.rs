@@ -1,11 +1,8 @@
 //! Rejoining an instance that cannot follow the primary.
 
-pub(crate) mod archive;
 pub(crate) mod entry;
-pub(crate) mod listing;
 pub(crate) mod monitor;
 pub(crate) mod plan;
 pub(crate) mod repair;
 pub(crate) mod requested;
-pub(crate) mod waiting;
 pub(crate) mod words;

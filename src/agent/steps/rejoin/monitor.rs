@@ -1,173 +1,136 @@
 //! `monitor` while an instance is being rewound or cloned, or waits for that. Every retry begins with the current state
 //! of the cluster.
+//!
+//! While an empty data directory waits for a primary, no worker runs: the marker records the wait, and every monitor
+//! looks for a primary. `start` returns 0, as it does during a clone, so that nothing needs a cleanup when the primary
+//! appears. `stop` ends the wait by removing the marker, and the next `start` begins again.
 
-use super::plan::Planner;
-use super::repair::Repair;
-use super::waiting::Waiting;
+use super::words::condition_of;
+use super::{plan, repair};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::Notebook;
-use crate::agent::steps::report::Report;
-use crate::agent::steps::server::give_way::Check;
-use crate::agent::steps::server::launch::Launch;
-use crate::instance::Instance;
+use crate::agent::steps::report;
+use crate::agent::steps::server::startup;
+use crate::agent::steps::server::takeover::Check;
+use crate::instance::files::data_directory;
 use crate::instance::process::processes;
-use crate::instance::rejoin::supervisor;
-use crate::instance::rejoin::{Found, Marker, Task};
-use crate::ocf::Request;
+use crate::instance::rejoin::{Found, Marker, Task, supervisor};
 use crate::policy::condition::Condition;
 use crate::policy::rejoin::attempt::{self, Attempt};
 use crate::policy::rejoin::next::{AtMonitor, at_monitor, is_due, started_by_hand};
-use crate::survey::node::Node;
-use crate::survey::primary::Primaries;
-use crate::survey::rejoin::Comparison;
+use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
 use crate::survey::stage::{change_of, stage_of};
-use crate::sys::Deadline;
 use crate::types::{ExitCode, Failure, State};
 
 /// The state attribute and its reason while a half rewound or cloned instance has no primary to continue from.
 const NO_SOURCE: &str = "waiting for a primary to go on with";
 const NO_SOURCE_REASON: &str = "the instance is half rewound or cloned, and no other node is promoted to continue from";
 
-/// Answers a monitor during a rejoin.
-pub(crate) struct RejoinMonitor<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    instance: &'a Instance,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    comparison: Comparison<'a>,
-    launch: Launch<'a>,
-    repair: Repair<'a>,
-    planner: Planner<'a>,
-    primaries: Primaries<'a>,
-    report: Report<'a>,
-    waiting: Waiting<'a>,
+const NOBODY: &str = "empty, and no other node may become the primary";
+const FILLED: &str = "not started: the data directory was filled";
+
+/// Begins another attempt when one is due.
+fn monitor_interrupted(cx: &Context, marker: &Marker) -> Result<ExitCode, Failure> {
+    let primary = cx.primaries().promoted().or_warn(None);
+    if !is_due(supervisor::rejoin_is_due(cx.instance(), marker), marker.is_untouched(), primary.is_some()) {
+        return Ok(report_progress(cx, marker));
+    }
+    let next = match attempt::next(&cx.comparison().attempt_facts(marker, primary.as_ref())?) {
+        Attempt::Wait => {
+            return Ok(report::publish(cx, &Condition::standby(NO_SOURCE, Some(NO_SOURCE_REASON.to_owned()))));
+        }
+        Attempt::Refuse(why) => Err(Failure::generic(why)),
+        going @ (Attempt::Resume | Attempt::Clone) => plan::next_marker(cx, &going, marker, primary.as_ref()),
+        Attempt::Replan => {
+            plan::call_off_request(cx, marker);
+            match primary
+                .and_then(|primary| Some((cx.comparison().after_attempt(marker, &primary).or_warn(None)?, primary)))
+            {
+                None => return rejoin_done(cx),
+                Some((trouble, primary)) => plan::plan_repair(cx, &trouble, &primary, Some(marker)),
+            }
+        }
+    };
+    match next {
+        Ok(marker) => plan::start_worker(cx, &marker).map(|()| report_progress(cx, &marker)),
+        Err(refused) => note_refusal(cx, marker, &refused.to_string()),
+    }
 }
 
-impl<'a> RejoinMonitor<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            instance: &context.node.instance,
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            comparison: Comparison::new(&context.node),
-            launch: Launch::new(context),
-            repair: Repair::new(context),
-            planner: Planner::new(context),
-            primaries: Primaries::new(&context.node),
-            report: Report::new(context),
-            waiting: Waiting::new(context),
+/// Notes a refusal in the marker. It is retried later, with a delay that grows with every refusal.
+fn note_refusal(cx: &Context, marker: &Marker, why: &str) -> Result<ExitCode, Failure> {
+    cx.notes.warn_once(why);
+    let (failures, last_failure) = (marker.failures.saturating_add(1), Some(why.to_owned()));
+    let marker = Marker { failures, last_failure, ..marker.clone() };
+    supervisor::plan_rejoin(cx.instance(), marker.clone(), cx.deadline())?;
+    Ok(report_progress(cx, &marker))
+}
+
+/// Advances a rejoin and returns the monitor's result, or `None` if the instance itself is to be monitored. A
+/// rejoining instance counts as running, because the node takes part in the cluster and needs no recovery.
+pub(crate) fn advance(cx: &Context) -> Option<Result<ExitCode, Failure>> {
+    let (probe, runs) = (cx.request.meta.probe, || processes::is_running(cx.instance()));
+    let rejoining = match supervisor::rejoining(cx.instance()) {
+        Ok(rejoining) => rejoining,
+        // A damaged marker fails neither a running server nor a probe.
+        Err(failure) => return (!runs() && !probe).then_some(Err(failure)),
+    };
+    Some(match at_monitor(stage_of(&rejoining), probe, runs, |marker| change_of(cx.instance(), marker)) {
+        AtMonitor::Server => return None,
+        AtMonitor::ReportProgress(marker) => Ok(report_progress(cx, marker)),
+        AtMonitor::WatchWorker(marker) => match plan::end_work_for_lost(cx, marker) {
+            Some(ended) => monitor_interrupted(cx, &ended),
+            None => Ok(report_progress(cx, marker)),
+        },
+        AtMonitor::WatchRecovery(marker) => Ok(monitor_recovery(cx, marker)?),
+        // The action that took the request was killed before it could stop the server.
+        AtMonitor::StartedByHand(marker) if marker.requested && marker.is_untouched() => {
+            plan::remove_marker(cx).err().iter().for_each(|failure| log::warn!("{failure}"));
+            return None;
         }
-    }
+        AtMonitor::StartedByHand(marker) => Err(refuse_started_by_hand(cx, marker)?),
+        AtMonitor::CloneOrWait(marker) => clone_or_keep_waiting(cx, marker),
+        AtMonitor::ReportChange => Ok(report_filled(cx)),
+        AtMonitor::Retry(marker) => plan::renew_marker(cx, marker).and_then(|marker| monitor_interrupted(cx, &marker)),
+        AtMonitor::Launch(marker) => match plan::replan_if_futile(cx, marker) {
+            Ok(Some(again)) => monitor_interrupted(cx, &again),
+            Ok(None) => rejoin_done(cx),
+            Err(failure) => Err(failure),
+        },
+    })
+}
 
-    /// Begins another attempt when one is due.
-    fn monitor_interrupted(&self, marker: &Marker) -> Result<ExitCode, Failure> {
-        let primary = self.primaries.promoted().or_warn(None);
-        if !is_due(supervisor::rejoin_is_due(self.instance, marker), marker.is_untouched(), primary.is_some()) {
-            return Ok(self.waiting.report_progress(marker));
-        }
-        let next = match attempt::next(&self.comparison.attempt_facts(marker, primary.as_ref())?) {
-            Attempt::Wait => {
-                return Ok(self.report.publish(&Condition::standby(NO_SOURCE, Some(NO_SOURCE_REASON.to_owned()))));
-            }
-            Attempt::Refuse(why) => Err(Failure::generic(why)),
-            going @ (Attempt::Resume | Attempt::Clone) => self.planner.next_marker(&going, marker, primary.as_ref()),
-            Attempt::Replan => {
-                self.planner.call_off_request(marker);
-                match primary
-                    .and_then(|primary| Some((self.comparison.after_attempt(marker, &primary).or_warn(None)?, primary)))
-                {
-                    None => return self.rejoin_done(),
-                    Some((trouble, primary)) => self.planner.plan_repair(&trouble, &primary, Some(marker)),
-                }
-            }
-        };
-        match next {
-            Ok(marker) => self.planner.start_worker(&marker).map(|()| self.waiting.report_progress(&marker)),
-            Err(refused) => self.note_refusal(marker, &refused.to_string()),
-        }
-    }
+/// The failure for a server started manually during a rejoin. The start that follows deals with its directory, or
+/// says what to do.
+fn refuse_started_by_hand(cx: &Context, marker: &Marker) -> Option<Failure> {
+    let found = marker.find(cx.instance().data_directory());
+    let why = started_by_hand(marker.is_untouched(), (marker.task, found) == (Task::Rewind, Found::Same))?;
+    Some(Failure::generic(format!(
+        "{} {why}, and its server was started manually; it must be stopped",
+        cx.instance().data_directory().display()
+    )))
+}
 
-    /// Notes a refusal in the marker. It is retried later, with a delay that grows with every refusal.
-    fn note_refusal(&self, marker: &Marker, why: &str) -> Result<ExitCode, Failure> {
-        self.notes.warn_once(why);
-        let (failures, last_failure) = (marker.failures.saturating_add(1), Some(why.to_owned()));
-        let marker = Marker { failures, last_failure, ..marker.clone() };
-        supervisor::plan_rejoin(self.instance, marker.clone(), self.deadline)?;
-        Ok(self.waiting.report_progress(&marker))
-    }
+fn rejoin_done(cx: &Context) -> Result<ExitCode, Failure> {
+    startup::become_standby(cx, Check::Nothing).map(|()| ExitCode::Success)
+}
 
-    /// Advances a rejoin and returns the monitor's result, or `None` if the instance itself is to be monitored. A
-    /// rejoining instance counts as running, because the node takes part in the cluster and needs no recovery.
-    pub(crate) fn advance(&self) -> Option<Result<ExitCode, Failure>> {
-        let (probe, runs) = (self.request.meta.probe, || processes::is_running(self.instance));
-        let rejoining = match supervisor::rejoining(self.instance) {
-            Ok(rejoining) => rejoining,
-            // A damaged marker fails neither a running server nor a probe.
-            Err(failure) => return (!runs() && !probe).then_some(Err(failure)),
-        };
-        Some(match at_monitor(stage_of(&rejoining), probe, runs, |marker| change_of(self.instance, marker)) {
-            AtMonitor::Server => return None,
-            AtMonitor::ReportProgress(marker) => Ok(self.waiting.report_progress(marker)),
-            AtMonitor::WatchWorker(marker) => match self.planner.end_work_for_lost(marker) {
-                Some(ended) => self.monitor_interrupted(&ended),
-                None => Ok(self.waiting.report_progress(marker)),
-            },
-            AtMonitor::WatchRecovery(marker) => Ok(self.monitor_recovery(marker)?),
-            // The action that took the request was killed before it could stop the server.
-            AtMonitor::StartedByHand(marker) if marker.requested && marker.is_untouched() => {
-                self.planner.remove_marker().err().iter().for_each(|failure| log::warn!("{failure}"));
-                return None;
-            }
-            AtMonitor::StartedByHand(marker) => Err(self.refuse_started_by_hand(marker)?),
-            AtMonitor::CloneOrWait(marker) => self.waiting.clone_or_keep_waiting(marker),
-            AtMonitor::ReportChange => Ok(self.waiting.report_filled()),
-            AtMonitor::Retry(marker) => {
-                self.planner.renew_marker(marker).and_then(|marker| self.monitor_interrupted(&marker))
-            }
-            AtMonitor::Launch(marker) => match self.planner.replan_if_futile(marker) {
-                Ok(Some(again)) => self.monitor_interrupted(&again),
-                Ok(None) => self.rejoin_done(),
-                Err(failure) => Err(failure),
-            },
-        })
-    }
-
-    /// The failure for a server started manually during a rejoin. The start that follows deals with its directory, or
-    /// says what to do.
-    fn refuse_started_by_hand(&self, marker: &Marker) -> Option<Failure> {
-        let found = marker.find(self.instance.data_directory());
-        let why = started_by_hand(marker.is_untouched(), (marker.task, found) == (Task::Rewind, Found::Same))?;
-        Some(Failure::generic(format!(
-            "{} {why}, and its server was started manually; it must be stopped",
-            self.instance.data_directory().display()
-        )))
-    }
-
-    fn rejoin_done(&self) -> Result<ExitCode, Failure> {
-        self.launch.become_standby(Check::Nothing).map(|()| ExitCode::Success)
-    }
-
-    /// Monitors the recovery after a rewind or clone. `None` if the server is to be monitored like any other.
-    fn monitor_recovery(&self, marker: &Marker) -> Option<ExitCode> {
-        match self.node.state() {
-            State::Starting if self.request.meta.probe => Some(ExitCode::Success),
-            State::Starting => {
-                let repair = self.repair.repair_recovering(marker).unwrap_or_else(|failure| {
-                    log::warn!("cannot check or repair this recovering instance: {failure}");
-                    None
-                });
-                Some(self.report.publish(&repair.unwrap_or_else(recovering)))
-            }
-            State::Running(_) | State::Restricted { .. } => {
-                self.planner.forget_rejoin();
+/// Monitors the recovery after a rewind or clone. `None` if the server is to be monitored like any other.
+fn monitor_recovery(cx: &Context, marker: &Marker) -> Option<ExitCode> {
+    match cx.node.state() {
+        State::Starting if cx.request.meta.probe => Some(ExitCode::Success),
+        State::Starting => {
+            let repair = repair::repair_recovering(cx, marker).unwrap_or_else(|failure| {
+                log::warn!("cannot check or repair this recovering instance: {failure}");
                 None
-            }
-            State::Absent(_) | State::Stopped | State::Orphaned { .. } | State::Stopping | State::Silent { .. } => None,
+            });
+            Some(report::publish(cx, &repair.unwrap_or_else(recovering)))
         }
+        State::Running(_) | State::Restricted { .. } => {
+            plan::forget_rejoin(cx);
+            None
+        }
+        State::Absent(_) | State::Stopped | State::Orphaned { .. } | State::Stopping | State::Silent { .. } => None,
     }
 }
 
@@ -175,4 +138,55 @@ impl<'a> RejoinMonitor<'a> {
 fn recovering() -> Condition {
     let reason = "the instance is recovering after a rewind or clone, and will stream afterwards";
     Condition::standby("recovering", Some(reason.to_owned()))
+}
+
+/// Publishes the state of the rejoin, and returns the monitor's exit code.
+pub(crate) fn report_progress(cx: &Context, marker: &Marker) -> ExitCode {
+    report::publish(cx, &condition_of(marker))
+}
+
+/// Begins the clone once there is a primary. The monitor reports "running" in any case: a recovery would change
+/// nothing.
+pub(crate) fn clone_or_keep_waiting(cx: &Context, marker: &Marker) -> Result<ExitCode, Failure> {
+    let is_empty = data_directory::is_empty(cx.instance());
+    let primary = if is_empty { cx.primaries().promoted().or_warn(None) } else { None };
+    let found = prospect(is_empty, primary.is_some(), cx.peers().other_candidates().or_warn(1));
+    let (words, why) = match (found, primary) {
+        (Prospect::Clone, Some(primary)) => {
+            let planned = plan::plan_repair(cx, &Trouble::Empty, &primary, None)?;
+            plan::start_worker(cx, &planned)?;
+            return Ok(report_progress(cx, &planned));
+        }
+        (Prospect::Clone | Prospect::Wait, _) => {
+            cx.notes.change(|notes| notes.refused = None);
+            return Ok(report_progress(cx, marker));
+        }
+        (Prospect::Nobody, _) => (NOBODY, nobody_in_words(cx)),
+        (Prospect::Filled, _) => return Ok(report_filled(cx)),
+    };
+    cx.notes.warn_once(&why);
+    Ok(report::publish(cx, &Condition::standby(words, Some(why))))
+}
+
+/// Reports that somebody has put an instance where the clone was to go.
+pub(crate) fn report_filled(cx: &Context) -> ExitCode {
+    let why = filled_in_words(cx);
+    cx.notes.warn_once(&why);
+    report::publish(cx, &Condition::standby(FILLED, Some(why)))
+}
+
+fn nobody_in_words(cx: &Context) -> String {
+    format!(
+        "{} is empty, there is no primary, and no other node has a promotion score above 0, so there is nothing to \
+         clone: start a node that has the database, or stop the resource and put a copy of it on one node",
+        cx.instance().data_directory().display()
+    )
+}
+
+fn filled_in_words(cx: &Context) -> String {
+    format!(
+        "{} was filled or replaced, so it is left alone; when it is complete, restart the resource on this node \
+         to start it",
+        cx.instance().data_directory().display()
+    )
 }

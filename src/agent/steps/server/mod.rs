@@ -1,10 +1,9 @@
 //! Starting and stopping the local server.
 
-pub(crate) mod give_way;
-pub(crate) mod launch;
 pub(crate) mod overrides;
 pub(crate) mod recovery;
 pub(crate) mod relaunch;
-pub(crate) mod shutdown;
-pub(crate) mod target_timeline;
+pub(crate) mod startup;
+pub(crate) mod stopping;
+pub(crate) mod takeover;
 pub(crate) mod unarchived;

@@ -3,75 +3,65 @@
 use std::time::{Duration, Instant};
 
 use crate::agent::context::Context;
-use crate::agent::notes::{Notebook, RecoveryNote};
+use crate::agent::notes::RecoveryNote;
 use crate::instance::process::progress;
 use crate::instance::server::conflict;
-use crate::instance::{Instance, Session, Watch};
+use crate::instance::{Session, Watch};
 use crate::survey::node::ONE_LOOK;
 use crate::survey::server::recovery_makes_progress;
-use crate::sys::{Deadline, ms_since_boot};
+use crate::sys::ms_since_boot;
 
 /// How long replay must be blocked by queries, and how often that is checked. Short lock waits happen all the time.
 pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
 
-/// Tracks a recovery from one action to the next.
-pub(crate) struct CrashRecovery<'a> {
-    instance: &'a Instance,
-    notes: &'a Notebook,
-    deadline: Deadline,
+/// How long the recovery has made no progress, as far as the monitors have seen. Notes any progress.
+pub(crate) fn track_idle_time(cx: &Context, watch: &mut Watch) -> Duration {
+    let noted = cx.notes.load().recovery;
+    let now = progress::postmaster_identity(cx.instance());
+    match noted.filter(|note| Some(note.postmaster) == now) {
+        Some(note) if !recovery_makes_progress(cx.instance(), watch) => {
+            Duration::from_millis(ms_since_boot().saturating_sub(note.worked_ms))
+        }
+        _ => {
+            note_recovery(cx);
+            Duration::ZERO
+        }
+    }
 }
 
-impl<'a> CrashRecovery<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self { instance: &context.node.instance, notes: &context.notes, deadline: context.node.deadline }
+/// Notes that the server is in recovery and has made progress.
+pub(crate) fn note_recovery(cx: &Context) {
+    let postmaster = progress::postmaster_identity(cx.instance());
+    let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked_ms: ms_since_boot() });
+    if cx.notes.load().recovery.is_none() {
+        log::warn!("the server is in recovery and accepts no connections yet; waiting as long as it makes progress");
     }
+    cx.notes.change(|notes| notes.recovery = note);
+}
 
-    /// How long the recovery has made no progress, as far as the monitors have seen. Notes any progress.
-    pub(crate) fn track_idle_time(&self, watch: &mut Watch) -> Duration {
-        let noted = self.notes.load().recovery;
-        let now = progress::postmaster_identity(self.instance);
-        match noted.filter(|note| Some(note.postmaster) == now) {
-            Some(note) if !recovery_makes_progress(self.instance, watch) => {
-                Duration::from_millis(ms_since_boot().saturating_sub(note.worked_ms))
-            }
-            _ => {
-                self.note_recovery();
-                Duration::ZERO
-            }
-        }
+/// Notes that the server has answered after a recovery that a start did not wait for.
+pub(crate) fn recovered(cx: &Context) {
+    if cx.notes.load().recovery.is_none() {
+        return;
     }
+    cx.notes.change(|notes| (notes.recovery, notes.flushed) = (None, None));
+    log::info!("recovery is complete; the server accepts connections");
+}
 
-    /// Notes that the server is in recovery and has made progress.
-    pub(crate) fn note_recovery(&self) {
-        let postmaster = progress::postmaster_identity(self.instance);
-        let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked_ms: ms_since_boot() });
-        if self.notes.load().recovery.is_none() {
-            log::warn!(
-                "the server is in recovery and accepts no connections yet; waiting as long as it makes progress"
-            );
-        }
-        self.notes.change(|notes| notes.recovery = note);
+/// Terminates clients whose queries block replay. Queries survive a promotion, but it must not wait for them.
+pub(crate) fn terminate_blocking_clients(
+    cx: &Context,
+    session: Option<&Session>,
+    idle: Duration,
+    looked: &mut Instant,
+) {
+    if idle < HELD_UP || looked.elapsed() < HELD_UP {
+        return;
     }
-
-    /// Notes that the server has answered after a recovery that a start did not wait for.
-    pub(crate) fn recovered(&self) {
-        if self.notes.load().recovery.is_none() {
-            return;
-        }
-        self.notes.change(|notes| (notes.recovery, notes.flushed) = (None, None));
-        log::info!("recovery is complete; the server accepts connections");
-    }
-
-    /// Terminates clients whose queries block replay. Queries survive a promotion, but it must not wait for them.
-    pub(crate) fn terminate_blocking_clients(&self, session: Option<&Session>, idle: Duration, looked: &mut Instant) {
-        if idle < HELD_UP || looked.elapsed() < HELD_UP {
-            return;
-        }
-        *looked = Instant::now();
-        progress::terminate_slot_sync(self.instance);
-        let ended = conflict::terminate_blocking_clients(self.instance, session, self.deadline.at_most(ONE_LOOK));
-        if let Ok(clients @ 1..) = ended {
-            log::warn!("a query blocks replay on this standby; terminated the connections of its {clients} clients");
-        }
+    *looked = Instant::now();
+    progress::terminate_slot_sync(cx.instance());
+    let ended = conflict::terminate_blocking_clients(cx.instance(), session, cx.deadline().at_most(ONE_LOOK));
+    if let Ok(clients @ 1..) = ended {
+        log::warn!("a query blocks replay on this standby; terminated the connections of its {clients} clients");
     }
 }

@@ -1,22 +1,29 @@
-//! Restarting the server with different options.
+//! Restarting the server with different options: when its archive or WAL receiver hangs, its settings are too low, or it
+//! targets an abandoned timeline, such as that of a primary that was lost at once, or of a manual promotion.
+//!
+//! PostgreSQL picks the latest timeline for which it finds a history file, in the archive too, and leaves it only for a
+//! descendant (`rescanLatestTimeLine` in xlogrecovery.c).
 
-use super::overrides::Overrides;
-use super::shutdown::Shutdown;
-use super::target_timeline::TargetTimeline;
+use std::time::Duration;
+
+use super::{overrides, stopping};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::{Notebook, RelaunchNote};
-use crate::instance::process::shutdown;
-use crate::instance::{Instance, Launched};
-use crate::ocf::Request;
+use crate::agent::notes::RelaunchNote;
+use crate::instance::files::control;
+use crate::instance::process::{options, progress, shutdown};
+use crate::instance::wal::{misleading, timelines};
+use crate::instance::{Launched, Session};
 use crate::policy::lifecycle::overrides::{Override, without_upstream};
 use crate::policy::lifecycle::raised::{self, Lower, in_words};
 use crate::policy::lifecycle::stop::budget;
+use crate::policy::lifecycle::target_timeline::{ahead, hides_checkpoint};
 use crate::survey::node::ONE_LOOK;
-use crate::survey::primary::Primaries;
-use crate::survey::timeline::Timelines;
-use crate::sys::Deadline;
-use crate::types::{Failure, Timeline};
+use crate::sys::Pace;
+use crate::types::{Failure, Lsn, Position, Timeline};
+
+/// A server that finds its checkpoint has usually begun its recovery, or exited, at this age.
+const TO_BEGIN: Duration = Duration::from_secs(2);
 
 /// The server that this action has launched, and how.
 #[derive(Debug, Default)]
@@ -69,109 +76,121 @@ impl Launching {
     }
 }
 
-/// Stops the server so that it can be started with different options.
-pub(crate) struct Relaunch<'a> {
-    request: &'a Request,
-    instance: &'a Instance,
-    primaries: Primaries<'a>,
-    notes: &'a Notebook,
-    deadline: Deadline,
-    overrides: Overrides<'a>,
-    shutdown: Shutdown<'a>,
-    target_timeline: TargetTimeline<'a>,
-    timelines: Timelines<'a>,
+/// Chooses the overrides for a start within a promotion, which has no primary to compare with.
+pub(crate) fn begin_without_primary(cx: &Context, launching: &mut Launching) {
+    if launching.server.is_none() && cx.request.in_cluster() {
+        launching.overrides = launching.overrides.or_else(|| overrides::prepare_start_without_primary(cx, true));
+    }
 }
 
-impl<'a> Relaunch<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            instance: &context.node.instance,
-            primaries: Primaries::new(&context.node),
-            notes: &context.notes,
-            deadline: context.node.deadline,
-            overrides: Overrides::new(context),
-            shutdown: Shutdown::new(context),
-            target_timeline: TargetTimeline::new(context),
-            timelines: Timelines::new(&context.node),
+/// Stops a server that targets an abandoned timeline, to be restarted with `timeline` as its target.
+pub(crate) fn keep_to(cx: &Context, launching: &mut Launching, timeline: Timeline) -> Result<(), Failure> {
+    launching.overrides = Some(Override::OnTimeline(timeline));
+    stop_for_relaunch(cx, launching)
+}
+
+/// Does so for a starting server that cannot find its checkpoint. Returns whether it did.
+pub(crate) fn leave_foreign_timeline(cx: &Context, launching: &mut Launching) -> Result<bool, Failure> {
+    let Some(own) = misses_checkpoint(cx) else { return Ok(false) };
+    keep_to(cx, launching, own).map(|()| true)
+}
+
+/// The options with which a failed promotion had to start the server, as long as no node is promoted. Replay may
+/// have outlasted that promotion, and would otherwise have to start over.
+pub(crate) fn as_noted(cx: &Context) -> Launching {
+    let nobody_is_promoted = |_: &RelaunchNote| {
+        cx.primaries().promoted_nodes(cx.deadline().at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
+    };
+    let note = cx.notes.load().relaunch.filter(nobody_is_promoted).unwrap_or_default();
+    // The promotion may have happened after all.
+    let is_there =
+        |timeline: &Timeline| cx.timelines().own_timeline(cx.deadline().at_most(ONE_LOOK)).known() == Some(*timeline);
+    Launching {
+        overrides: note.timeline.map(Timeline).filter(is_there).map(Override::OnTimeline),
+        without_archive: note.without_archive,
+        without_upstream: note.without_upstream,
+        ..Launching::default()
+    }
+}
+
+/// Notes the options for the next action, in case this promotion does not complete.
+pub(crate) fn note_relaunch(cx: &Context, launching: &Launching) {
+    let timeline = match launching.overrides {
+        Some(Override::OnTimeline(timeline)) => Some(timeline.0),
+        _ => None,
+    };
+    let (without_archive, without_upstream) = (launching.without_archive, launching.without_upstream);
+    cx.notes.change(|notes| {
+        notes.relaunch = Some(RelaunchNote { without_archive, without_upstream, timeline });
+    });
+}
+
+/// Stops a server whose archive hangs, to be restarted without the archive.
+pub(crate) fn leave_archive(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
+    launching.without_archive = true;
+    stop_for_relaunch(cx, launching)
+}
+
+/// Forces down a server whose WAL receiver hangs, to be restarted without an upstream. A fast shutdown would wait
+/// for the receiver.
+pub(crate) fn leave_upstream(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
+    let ended = shutdown::stop_by_force(cx.instance(), budget(cx.deadline().remaining() / 2));
+    ended.map_err(Failure::of)?;
+    (launching.without_upstream, launching.server) = (true, None);
+    Ok(())
+}
+
+/// Stops the server, so that the caller's next step launches it again.
+pub(crate) fn stop_for_relaunch(cx: &Context, launching: &mut Launching) -> Result<(), Failure> {
+    stopping::stop_for_restart(cx)?;
+    launching.server = None;
+    Ok(())
+}
+
+/// Stops a server whose settings are too low to continue replay, to be restarted with the primary's values.
+pub(crate) fn raise(cx: &Context, launching: &mut Launching, lower: Vec<Lower>) -> Result<(), Failure> {
+    launching.note_raised(lower);
+    stop_for_relaunch(cx, launching)
+}
+
+/// The current timeline of a server that is about to be promoted, if it targets an abandoned one. It would record
+/// the target as the new timeline's parent (`writeTimeLineHistory` gets the target), and other nodes would not find
+/// their fork point. WAL from the archive is replayed first.
+pub(crate) fn targets_abandoned(cx: &Context, session: &Session) -> Option<Timeline> {
+    let own = cx.positions().current_position(session)?;
+    let younger = misleading::younger_timelines(cx.instance(), own.timeline);
+    let elsewhere = ahead(own, &younger)?;
+    if options::keeps_to(cx.instance(), own.timeline) {
+        return None;
+    }
+    // It may be reading from its archive right now.
+    let (mut pace, shortly) = (Pace::up_to(Duration::from_millis(50)), cx.deadline().at_most(ONE_LOOK));
+    while !cx.positions().has_no_wal_left(session) {
+        if !pace.step(shortly) {
+            return None;
         }
     }
+    log::warn!(
+        "the server, at {own}, may target the abandoned timeline {elsewhere}; restarting it to promote it on its \
+         current timeline"
+    );
+    Some(own.timeline)
+}
 
-    /// Chooses the overrides for a start within a promotion, which has no primary to compare with.
-    pub(crate) fn begin_without_primary(&self, launching: &mut Launching) {
-        if launching.server.is_none() && self.request.in_cluster() {
-            launching.overrides = launching.overrides.or_else(|| self.overrides.prepare_start_without_primary(true));
-        }
-    }
-
-    /// Stops a server that targets an abandoned timeline, to be restarted with `timeline` as its target.
-    pub(crate) fn keep_to(&self, launching: &mut Launching, timeline: Timeline) -> Result<(), Failure> {
-        launching.overrides = Some(Override::OnTimeline(timeline));
-        self.stop_for_relaunch(launching)
-    }
-
-    /// Does so for a starting server that cannot find its checkpoint. Returns whether it did.
-    pub(crate) fn leave_foreign_timeline(&self, launching: &mut Launching) -> Result<bool, Failure> {
-        let Some(own) = self.target_timeline.misses_checkpoint() else { return Ok(false) };
-        self.keep_to(launching, own).map(|()| true)
-    }
-
-    /// The options with which a failed promotion had to start the server, as long as no node is promoted. Replay may
-    /// have outlasted that promotion, and would otherwise have to start over.
-    pub(crate) fn as_noted(&self) -> Launching {
-        let nobody_is_promoted = |_: &RelaunchNote| {
-            self.primaries.promoted_nodes(self.deadline.at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
-        };
-        let note = self.notes.load().relaunch.filter(nobody_is_promoted).unwrap_or_default();
-        // The promotion may have happened after all.
-        let is_there = |timeline: &Timeline| {
-            self.timelines.own_timeline(self.deadline.at_most(ONE_LOOK)).known() == Some(*timeline)
-        };
-        Launching {
-            overrides: note.timeline.map(Timeline).filter(is_there).map(Override::OnTimeline),
-            without_archive: note.without_archive,
-            without_upstream: note.without_upstream,
-            ..Launching::default()
-        }
-    }
-
-    /// Notes the options for the next action, in case this promotion does not complete.
-    pub(crate) fn note_relaunch(&self, launching: &Launching) {
-        let timeline = match launching.overrides {
-            Some(Override::OnTimeline(timeline)) => Some(timeline.0),
-            _ => None,
-        };
-        let (without_archive, without_upstream) = (launching.without_archive, launching.without_upstream);
-        self.notes.change(|notes| {
-            notes.relaunch = Some(RelaunchNote { without_archive, without_upstream, timeline });
-        });
-    }
-
-    /// Stops a server whose archive hangs, to be restarted without the archive.
-    pub(crate) fn leave_archive(&self, launching: &mut Launching) -> Result<(), Failure> {
-        launching.without_archive = true;
-        self.stop_for_relaunch(launching)
-    }
-
-    /// Forces down a server whose WAL receiver hangs, to be restarted without an upstream. A fast shutdown would wait
-    /// for the receiver.
-    pub(crate) fn leave_upstream(&self, launching: &mut Launching) -> Result<(), Failure> {
-        let ended = shutdown::stop_by_force(self.instance, budget(self.deadline.remaining() / 2));
-        ended.map_err(Failure::of)?;
-        (launching.without_upstream, launching.server) = (true, None);
-        Ok(())
-    }
-
-    /// Stops the server, so that the caller's next step launches it again.
-    pub(crate) fn stop_for_relaunch(&self, launching: &mut Launching) -> Result<(), Failure> {
-        self.shutdown.stop_for_restart()?;
-        launching.server = None;
-        Ok(())
-    }
-
-    /// Stops a server whose settings are too low to continue replay, to be restarted with the primary's values.
-    pub(crate) fn raise(&self, launching: &mut Launching, lower: Vec<Lower>) -> Result<(), Failure> {
-        launching.note_raised(lower);
-        self.stop_for_relaunch(launching)
-    }
+/// The own timeline of a starting server, if it waits for its checkpoint on an abandoned one.
+pub(crate) fn misses_checkpoint(cx: &Context) -> Option<Timeline> {
+    let age = progress::age(cx.instance()).filter(|age| *age >= TO_BEGIN)?;
+    let target = misleading::target_before_recovery(cx.instance(), age)?;
+    let control = control::read(cx.instance(), cx.deadline().at_most(ONE_LOOK)).ok()?;
+    let checkpoint = Position { timeline: control.timeline, end: Lsn(control.checkpoint.0 + 1) };
+    let foreign = hides_checkpoint(checkpoint, &target).then(|| target.last().timeline)?;
+    let own = timelines::youngest_timeline(cx.instance(), &control);
+    (!options::keeps_to(cx.instance(), own)).then(|| {
+        log::warn!(
+            "the server waits for its checkpoint; restarting it on timeline {own} only: restore_command finds \
+             {:08X}.history, of a timeline foreign to this instance",
+            foreign.0
+        );
+        own
+    })
 }

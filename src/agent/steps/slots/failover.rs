@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::keeper::{Keeper, QUESTION, warn_once};
-use super::knowledge::failed_lately;
+use super::keeper::{Keeper, QUESTION, failed_lately, warn_once};
 use crate::instance::SqlError;
 use crate::instance::peer::{Route, SQL};
 use crate::instance::server::failover_slots;

@@ -1,14 +1,31 @@
-//! The state of one round of slot upkeep, and how it remembers failures.
+//! What one round of slot upkeep knows. Facts that do not come from the server are taken from the notes while they are
+//! fresh, otherwise from the cluster, which costs a program run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::agent::notes::SlotNotes;
-use crate::cluster::{Cluster, ClusterError};
-use crate::instance::{Instance, Session, SlotFacts};
+use crate::agent::notes::{SlotNotes, now, time_since};
+use crate::cluster::{Cluster, ClusterError, hold, ledger, members, scores};
+use crate::instance::files::volume;
+use crate::instance::server::standbys;
+use crate::instance::{Instance, Receiver, Session, SlotFacts, SqlError};
+use crate::policy::slots::members::{Known, asks_again};
+use crate::policy::slots::plan::{left_behind, needs_look};
+use crate::policy::slots::primary_slot::{View, needs_published_hold};
 use crate::policy::slots::view::Volume;
 use crate::sys::{Deadline, ms_since_boot};
-use crate::types::{Members, NodeName, SlotName};
+use crate::types::{Hold, Lsn, Members, NodeName, Role, SlotName};
+
+/// The time limit for one query to the cluster: the answer can wait for another monitor.
+pub(super) const QUESTION: Duration = Duration::from_secs(1);
+
+/// How long to wait before retrying what failed.
+pub(super) const RETRY: Duration = Duration::from_secs(120);
+
+/// How often a standby asks for the primary's published hold while it lacks what it needs.
+const BETWEEN_HOLD_READS: Duration = Duration::from_secs(60);
+const READ_NODES: &str = "read the cluster's nodes";
+const READ_HOLD: &str = "read what the primary published about slots";
 
 /// One round of slot upkeep, with the notes for the next.
 pub(super) struct Keeper<'a> {
@@ -20,12 +37,6 @@ pub(super) struct Keeper<'a> {
     pub(super) facts: SlotFacts,
     pub(super) notes: SlotNotes,
 }
-
-/// The time limit for one query to the cluster: the answer can wait for another monitor.
-pub(super) const QUESTION: Duration = Duration::from_secs(1);
-
-/// How long to wait before retrying what failed.
-pub(super) const RETRY: Duration = Duration::from_secs(120);
 
 /// The facts that do not come from the server.
 pub(super) struct Surroundings {
@@ -52,4 +63,134 @@ pub(super) fn warn_once(notes: &mut SlotNotes, what: &str, why: &str) {
 /// Like [`warn_once`], for an error of the cluster's tools.
 pub(super) fn warn_of_cluster(notes: &mut SlotNotes, what: &str, why: &ClusterError) {
     warn_once(notes, what, &why.to_string());
+}
+
+/// Whether this failed too recently to be retried.
+pub(super) fn failed_lately(keeper: &Keeper<'_>, what: &str) -> bool {
+    keeper.notes.refused.get(what).is_some_and(|since| time_since(*since) < RETRY)
+}
+
+/// The flush positions of the connected standbys. Without the cluster's node list, their names are taken as node names.
+pub(super) fn flushed(keeper: &Keeper<'_>, members: Option<&Members>) -> Result<BTreeMap<NodeName, Lsn>, SqlError> {
+    let receivers = standbys::sending(keeper.session, keeper.deadline)?.receivers;
+    let node = |name: &str| match members {
+        Some(members) => NodeName::of_application(name, &members.nodes).cloned(),
+        None => name.parse().ok(),
+    };
+    let follows = |receiver: &Receiver| receiver.state.may_send_wal();
+    let standbys = receivers.into_iter().filter(follows);
+    Ok(standbys.filter_map(|receiver| Some((node(&receiver.name)?, receiver.flushed?))).collect())
+}
+
+/// Gathers the facts that do not come from the server.
+pub(super) fn refresh_surroundings(keeper: &mut Keeper<'_>, role: Role, somebody_is_away: bool) -> Surroundings {
+    let members = refresh_members(keeper, somebody_is_away);
+    let left_for = track_departures(keeper, role, members.as_ref());
+    Surroundings { members, left_for, volume: check_volume(keeper.instance, &mut keeper.notes) }
+}
+
+/// The nodes of the cluster, or `None` if unknown. Asks the cluster when that is due, and notes its answer.
+fn refresh_members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Members> {
+    let known = Known {
+        age: keeper.notes.nodes_asked_ms.map(time_since),
+        misses_node: somebody_is_away || !keeper.notes.left.is_empty(),
+        misses_instance: keeper.notes.instances.len() < keeper.notes.nodes.len(),
+    };
+    if asks_again(known) && !failed_lately(keeper, READ_NODES) {
+        match ask_for_members(keeper) {
+            Ok(members) => note(keeper, &members),
+            Err(error) => warn_of_cluster(&mut keeper.notes, READ_NODES, &error),
+        }
+    }
+    let nodes = |names: &[String]| names.iter().filter_map(|name| name.parse().ok()).collect();
+    let members = Members { nodes: nodes(&keeper.notes.nodes), instances: nodes(&keeper.notes.instances) };
+    (!members.nodes.is_empty()).then_some(members)
+}
+
+/// Every instance that was started has a promotion score, if only minus infinity.
+fn ask_for_members(keeper: &Keeper<'_>) -> Result<Members, ClusterError> {
+    let cluster = keeper.cluster;
+    let mut nodes: BTreeSet<_> = members::nodes(keeper.deadline.at_most(QUESTION))?.into_iter().collect();
+    nodes.extend(ledger::read(cluster, keeper.deadline.at_most(QUESTION))?.remote);
+    if !nodes.contains(&keeper.own) {
+        return Err(ClusterError::Output("crm_node -l"));
+    }
+    Ok(Members { nodes, instances: scores::read(cluster, keeper.deadline.at_most(QUESTION))?.into_keys().collect() })
+}
+
+fn note(keeper: &mut Keeper<'_>, members: &Members) {
+    let names = |nodes: &BTreeSet<NodeName>| nodes.iter().map(ToString::to_string).collect();
+    keeper.notes.nodes = names(&members.nodes);
+    keeper.notes.instances = names(&members.instances);
+    keeper.notes.nodes_asked_ms = Some(now());
+    keeper.notes.refused.remove(READ_NODES);
+}
+
+/// For each slot whose node has left the cluster, how long ago that was. Updates the notes.
+fn track_departures(keeper: &mut Keeper<'_>, role: Role, members: Option<&Members>) -> BTreeMap<SlotName, Duration> {
+    let Some(members) = members else { return BTreeMap::new() };
+    let left = left_behind(&keeper.facts.slots, members, &keeper.own, role);
+    let since = |name: &SlotName| keeper.notes.left.get(name.as_str()).copied().unwrap_or_else(now);
+    let left: BTreeMap<_, _> = left.into_iter().map(|name| (since(&name), name)).map(|(s, n)| (n, s)).collect();
+    keeper.notes.left = left.iter().map(|(name, since)| (name.to_string(), *since)).collect();
+    left.into_iter().map(|(name, since)| (name, time_since(since))).collect()
+}
+
+/// The volume that holds the WAL. A failure is logged once, and noted for that.
+pub(super) fn check_volume(instance: &Instance, notes: &mut SlotNotes) -> Option<Volume> {
+    let found = volume::wal_volume(instance);
+    found.map_err(|cause| warn_once(notes, "check the volume of pg_wal", &cause.to_string())).ok()
+}
+
+/// How long no WAL receiver has been streaming. Updates the notes.
+pub(super) fn track_stream(keeper: &mut Keeper<'_>) -> Duration {
+    if keeper.facts.streaming {
+        keeper.notes.not_streaming_since_ms = None;
+        return Duration::ZERO;
+    }
+    time_since(*keeper.notes.not_streaming_since_ms.get_or_insert_with(now))
+}
+
+/// The replay position at the previous check, if the slots are due for a check against the primary's published hold.
+/// Notes the present position if there is no earlier one.
+pub(super) fn schedule_check(keeper: &mut Keeper<'_>) -> Option<Lsn> {
+    let end = keeper.facts.end;
+    let before = keeper.notes.looked_at.as_deref().and_then(|text| text.parse().ok()).filter(|at| *at <= end);
+    let Some(before) = before else {
+        keeper.notes.looked_at = Some(end.to_string());
+        return None;
+    };
+    let failed_lately = keeper.notes.look_failed_ms.is_some_and(|since| time_since(since) < BETWEEN_HOLD_READS);
+    (!failed_lately && needs_look(&keeper.facts.slots, end, before, keeper.facts.segment)).then_some(before)
+}
+
+/// The primary's published hold, if there is reason to read it. The outer `None` means that it was not read or the
+/// cluster did not answer, the inner one that there is none. Notes when it was read.
+pub(super) fn refresh_hold(
+    keeper: &mut Keeper<'_>,
+    not_streaming_for: Duration,
+    for_slots: bool,
+) -> Option<Option<Hold>> {
+    let for_name = wants_hold_for_name(keeper, not_streaming_for);
+    if !(for_slots || for_name) || failed_lately(keeper, READ_HOLD) {
+        return None;
+    }
+    let word = hold::of_primary(keeper.cluster, keeper.deadline.at_most(QUESTION));
+    let word = word.map_err(|error| warn_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
+    keeper.notes.refused.remove(READ_HOLD);
+    if for_name {
+        keeper.notes.name_asked_ms = Some(ms_since_boot());
+    }
+    if for_slots && word.is_some() {
+        keeper.notes.looked_at = Some(keeper.facts.end.to_string());
+    }
+    keeper.notes.look_failed_ms = word.is_none().then(ms_since_boot);
+    Some(word)
+}
+
+fn wants_hold_for_name(keeper: &Keeper<'_>, not_streaming_for: Duration) -> bool {
+    let own = SlotName::of(&keeper.own);
+    let view = View { value: &keeper.facts.primary_slot_name, own: &own, used: true, not_streaming_for };
+    let asked_lately = keeper.notes.name_asked_ms.is_some_and(|asked| time_since(asked) < BETWEEN_HOLD_READS);
+    needs_published_hold(&view) && keeper.notes.written_name.is_none() && !asked_lately
 }

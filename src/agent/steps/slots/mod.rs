@@ -4,7 +4,8 @@
 //! server's fills up.
 
 mod failover;
-pub(crate) mod keeper;
-pub(crate) mod knowledge;
-pub(crate) mod orders;
-pub(crate) mod upkeep;
+mod keeper;
+mod orders;
+mod upkeep;
+
+pub(crate) use upkeep::{begin_withdrawing_hold, finish_withdrawing_hold, maintain};

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use super::keeper::{Connection, Keeper, QUESTION, warn_of_cluster, warn_once};
-use super::knowledge;
+use super::keeper::{self, Connection, Keeper, QUESTION, warn_of_cluster, warn_once};
 use crate::cluster::hold;
 use crate::instance::process::processes;
 use crate::instance::server::{connect, slots, standbys};
@@ -35,7 +34,7 @@ pub(super) fn take(keeper: &mut Keeper<'_>, steps: Vec<Step>) -> Result<Connecti
         let is_last = matches!(step, Step::GiveUp { .. });
         if is_last {
             connection = Connection::Spent;
-        } else if knowledge::failed_lately(keeper, &what) {
+        } else if keeper::failed_lately(keeper, &what) {
             continue;
         }
         match order(keeper, &step) {
@@ -113,7 +112,7 @@ pub(super) fn serve_rejoins(keeper: &mut Keeper<'_>) -> Connection {
 /// agent's role may lack the privilege.
 fn give_up_rejoins(keeper: &mut Keeper<'_>) -> Connection {
     let facts = &keeper.facts;
-    let volume = || knowledge::check_volume(keeper.instance, &mut keeper.notes);
+    let volume = || keeper::check_volume(keeper.instance, &mut keeper.notes);
     let Some((held, free)) = to_give_up(&facts.slots, facts.end, facts.segment, facts.bound, volume) else {
         return Connection::Usable;
     };
@@ -144,7 +143,7 @@ pub(super) fn write_name(keeper: &mut Keeper<'_>, name: Option<&SlotName>) -> Re
         None => format!("reset primary_slot_name '{}'", keeper.facts.primary_slot_name),
     };
     if keeper.notes.written_name.as_ref().is_some_and(|(name, _)| *name == value)
-        || knowledge::failed_lately(keeper, &what)
+        || keeper::failed_lately(keeper, &what)
     {
         return Ok(());
     }
@@ -167,7 +166,7 @@ pub(super) fn write_name(keeper: &mut Keeper<'_>, name: Option<&SlotName>) -> Re
 
 /// Publishes or withdraws this primary's hold, if it has changed.
 pub(super) fn publish(keeper: &mut Keeper<'_>, word: Option<String>) {
-    if keeper.notes.published == word || knowledge::failed_lately(keeper, PUBLISH) {
+    if keeper.notes.published == word || keeper::failed_lately(keeper, PUBLISH) {
         return;
     }
     let deadline = keeper.deadline.at_most(QUESTION);

@@ -3,22 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::keeper::{Connection, Keeper, Surroundings, warn_once};
-use super::{failover, knowledge, orders};
+use super::keeper::{self, Connection, Keeper, Surroundings, warn_once};
+use super::{failover, orders};
 use crate::agent::context::Context;
-use crate::agent::notes::{Notebook, SlotNotes, time_since};
-use crate::cluster::Cluster;
+use crate::agent::notes::{SlotNotes, time_since};
 use crate::cluster::hold;
 use crate::instance::server::slots;
-use crate::instance::{Instance, Session, SqlError};
-use crate::ocf::Request;
+use crate::instance::{Session, SqlError};
 use crate::policy::slots::failover::{FIRST_VERSION, awaited, of_the_administrator, releases_subscribers};
 use crate::policy::slots::hold::{hold, is_away, may_release_rows};
 use crate::policy::slots::plan::{Step, is_used, plan};
 use crate::policy::slots::primary_slot;
 use crate::policy::slots::view::{Look, View, own_slots};
-use crate::survey::node::Node;
-use crate::sys::{Deadline, Running};
+use crate::sys::Running;
 use crate::types::{Failure, Hold, Lsn, NodeName, Role, SlotName};
 
 /// The time that slots may take in a monitor.
@@ -31,78 +28,55 @@ static NOBODY: BTreeMap<NodeName, Lsn> = BTreeMap::new();
 
 static NOTHING: BTreeMap<SlotName, Duration> = BTreeMap::new();
 
-/// Looks after the replication slots.
-pub(crate) struct Slots<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    instance: &'a Instance,
-    cluster: &'a Cluster,
-    notes: &'a Notebook,
-    deadline: Deadline,
+/// Creates, advances and drops the agent's slots; on a standby it also maintains `primary_slot_name`.
+pub(crate) fn maintain(cx: &Context, role: Role, session: &Session) {
+    let before = cx.notes.load();
+    let mut notes = before.clone();
+    if let Err(failure) = look_after_slots(cx, role, session, &mut notes.slots) {
+        warn_once(&mut notes.slots, "maintain the replication slots", &failure.to_string());
+    }
+    cx.notes.save(&notes, &before);
 }
 
-impl<'a> Slots<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self {
-            request: &context.request,
-            node: &context.node,
-            instance: &context.node.instance,
-            cluster: &context.node.cluster,
-            notes: &context.notes,
-            deadline: context.node.deadline,
-        }
-    }
+fn look_after_slots(cx: &Context, role: Role, session: &Session, notes: &mut SlotNotes) -> Result<(), Failure> {
+    let (wish, own) = (cx.request.parameters.slots()?, cx.node.name()?);
+    let deadline = cx.deadline().at_most(TIME);
+    let Some(facts) = slots::read(session, deadline).map_err(Failure::of)? else { return Ok(()) };
+    notes.refused.retain(|_, since| time_since(*since) < REMEMBERED);
+    let used = is_used(wish, facts.version, facts.bound.is_some());
+    let mut keeper = Keeper {
+        instance: cx.instance(),
+        cluster: cx.cluster(),
+        session,
+        deadline,
+        own,
+        facts,
+        notes: std::mem::take(notes),
+    };
+    let for_subscribers = cx.request.parameters.failover_slots().unwrap_or(keeper.facts.names_are_kept);
+    let result =
+        serve_subscribers(&mut keeper, role, used && for_subscribers).and_then(|()| keep(&mut keeper, role, used));
+    *notes = keeper.notes;
+    result.map_err(Failure::of)
+}
 
-    /// Creates, advances and drops the agent's slots; on a standby it also maintains `primary_slot_name`.
-    pub(crate) fn maintain(&self, role: Role, session: &Session) {
-        let before = self.notes.load();
-        let mut notes = before.clone();
-        if let Err(failure) = self.look_after_slots(role, session, &mut notes.slots) {
-            warn_once(&mut notes.slots, "maintain the replication slots", &failure.to_string());
-        }
-        self.notes.save(&notes, &before);
-    }
+fn forget_published_hold(cx: &Context) {
+    cx.notes.change(|notes| notes.slots.published = None);
+}
 
-    fn look_after_slots(&self, role: Role, session: &Session, notes: &mut SlotNotes) -> Result<(), Failure> {
-        let (wish, own) = (self.request.parameters.slots()?, self.node.name()?);
-        let deadline = self.deadline.at_most(TIME);
-        let Some(facts) = slots::read(session, deadline).map_err(Failure::of)? else { return Ok(()) };
-        notes.refused.retain(|_, since| time_since(*since) < REMEMBERED);
-        let used = is_used(wish, facts.version, facts.bound.is_some());
-        let mut keeper = Keeper {
-            instance: self.instance,
-            cluster: self.cluster,
-            session,
-            deadline,
-            own,
-            facts,
-            notes: std::mem::take(notes),
-        };
-        let for_subscribers = self.request.parameters.failover_slots().unwrap_or(keeper.facts.names_are_kept);
-        let result =
-            serve_subscribers(&mut keeper, role, used && for_subscribers).and_then(|()| keep(&mut keeper, role, used));
-        *notes = keeper.notes;
-        result.map_err(Failure::of)
-    }
+/// Starts withdrawing the hold that this node published as the primary.
+pub(crate) fn begin_withdrawing_hold(cx: &Context) -> Option<Running> {
+    cx.notes.load().slots.published?;
+    let begun = hold::begin_publishing(cx.cluster(), None);
+    begun.map_err(|e| log::warn!("cannot withdraw what this node published about slots: {e}")).ok()
+}
 
-    fn forget_published_hold(&self) {
-        self.notes.change(|notes| notes.slots.published = None);
-    }
-
-    /// Starts withdrawing the hold that this node published as the primary.
-    pub(crate) fn begin_withdrawing_hold(&self) -> Option<Running> {
-        self.notes.load().slots.published?;
-        let begun = hold::begin_publishing(self.cluster, None);
-        begun.map_err(|e| log::warn!("cannot withdraw what this node published about slots: {e}")).ok()
-    }
-
-    /// Waits briefly for the hold to be withdrawn. If that fails, a monitor does it later.
-    pub(crate) fn finish_withdrawing_hold(&self, withdrawing: Option<Running>) {
-        let Some(running) = withdrawing else { return };
-        match running.finish(self.deadline.at_most(Duration::from_secs(1))) {
-            Ok(_) => self.forget_published_hold(),
-            Err(error) => log::warn!("cannot withdraw what this node published about slots: {error}"),
-        }
+/// Waits briefly for the hold to be withdrawn. If that fails, a monitor does it later.
+pub(crate) fn finish_withdrawing_hold(cx: &Context, withdrawing: Option<Running>) {
+    let Some(running) = withdrawing else { return };
+    match running.finish(cx.deadline().at_most(Duration::from_secs(1))) {
+        Ok(_) => forget_published_hold(cx),
+        Err(error) => log::warn!("cannot withdraw what this node published about slots: {error}"),
     }
 }
 
@@ -111,7 +85,7 @@ fn serve_subscribers(keeper: &mut Keeper<'_>, role: Role, is_wanted: bool) -> Re
     if keeper.facts.version < FIRST_VERSION || !(is_wanted || keeper.facts.names_are_kept) {
         return Ok(());
     }
-    let volume = knowledge::check_volume(keeper.instance, &mut keeper.notes);
+    let volume = keeper::check_volume(keeper.instance, &mut keeper.notes);
     let view = View { volume, ..view(keeper, role) };
     let list = if is_wanted { awaited(&view) } else { of_the_administrator(view.named) };
     if is_wanted && releases_subscribers(&view, &list) {
@@ -143,9 +117,9 @@ fn keep(keeper: &mut Keeper<'_>, role: Role, used: bool) -> Result<(), SqlError>
 
 fn keep_on_primary(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     let somebody_is_away = somebody_is_away(keeper);
-    let around = knowledge::refresh_surroundings(keeper, Role::Primary, somebody_is_away);
+    let around = keeper::refresh_surroundings(keeper, Role::Primary, somebody_is_away);
     let members = around.members.as_ref();
-    let mut flushed = if somebody_is_away { knowledge::flushed(keeper, members)? } else { BTreeMap::new() };
+    let mut flushed = if somebody_is_away { keeper::flushed(keeper, members)? } else { BTreeMap::new() };
     let steps = plan(&View { flushed: &flushed, ..view_in(keeper, &around, Role::Primary) });
     let makes_some = steps.iter().any(|step| matches!(step, Step::Create(_)));
     if orders::take(keeper, steps)? == Connection::Spent {
@@ -154,7 +128,7 @@ fn keep_on_primary(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     let made = if makes_some { slots::read(keeper.session, keeper.deadline)? } else { None };
     if let Some(facts) = made {
         keeper.facts = facts;
-        flushed = knowledge::flushed(keeper, members)?;
+        flushed = keeper::flushed(keeper, members)?;
     }
     publish_hold(keeper, &around, &flushed);
     Ok(())
@@ -177,9 +151,9 @@ fn publish_hold(keeper: &mut Keeper<'_>, around: &Surroundings, flushed: &BTreeM
 }
 
 fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
-    let not_streaming_for = knowledge::track_stream(keeper);
-    let replayed_before = knowledge::schedule_check(keeper);
-    let word = knowledge::refresh_hold(keeper, not_streaming_for, replayed_before.is_some());
+    let not_streaming_for = keeper::track_stream(keeper);
+    let replayed_before = keeper::schedule_check(keeper);
+    let word = keeper::refresh_hold(keeper, not_streaming_for, replayed_before.is_some());
     let provided = word.as_ref().map(|word| word.as_ref().is_some_and(|word| word.lists(&keeper.own)));
     keep_name(keeper, true, not_streaming_for, provided)?;
     let word = word.flatten();
@@ -188,7 +162,7 @@ fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     for slot in &mut keeper.facts.slots {
         slot.holds_rows &= may_release_rows(&slot.name, word.as_ref());
     }
-    let around = knowledge::refresh_surroundings(keeper, Role::Standby, somebody_is_away);
+    let around = keeper::refresh_surroundings(keeper, Role::Standby, somebody_is_away);
     let look = word.as_ref().zip(replayed_before);
     let look = look.map(|(hold, replayed_before)| Look { hold, replayed_before });
     let steps = plan(&View { look, ..view_in(keeper, &around, Role::Standby) });

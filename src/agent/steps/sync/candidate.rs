@@ -2,126 +2,110 @@
 
 use std::time::Duration;
 
-use super::orders::{Orders, with_cure};
+use super::orders::{self, with_cure};
 use crate::agent::context::Context;
-use crate::agent::notes::Notebook;
 use crate::agent::steps::follow::{Problem, problem};
 use crate::instance::Session;
 use crate::instance::files::{settings, standby_names};
 use crate::instance::server::sync::{self, SetError};
-use crate::ocf::Request;
 use crate::policy::sync::known::Known;
 use crate::policy::sync::target::{Wish, at_promotion};
 use crate::survey;
-use crate::survey::node::{Node, ONE_LOOK};
+use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
-use crate::types::{Failure, Gather, Nodes, StandbyNames};
+use crate::types::{Failure, Nodes, StandbyNames};
 
 /// How often a standby with an empty setting reads the record.
 const BETWEEN_LOOKS: Duration = Duration::from_secs(30);
 
-/// Prepares a standby's setting for its promotion.
-pub(crate) struct Candidate<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    notes: &'a Notebook,
-    orders: Orders<'a>,
+/// For the monitor of a streaming standby: gives it a setting that is not empty. Its checkpointer may take minutes
+/// to read the first such value, which a failover must not have to wait for. Under `sync=off`, takes that back.
+pub(crate) fn prepare_ahead(cx: &Context, session: &Session) {
+    let deadline = cx.deadline().at_most(ONE_LOOK);
+    let prepared = match Wish::of(&cx.request.parameters) {
+        Ok(Some(wish)) => fill_setting(cx, &wish, session, deadline),
+        Ok(None) => take_back(cx, Some(session), deadline),
+        Err(_) => Ok(()),
+    };
+    cx.notes.change(|notes| {
+        let problem = prepared.err();
+        let new = problem.iter().filter(|_| notes.sync.logged != problem);
+        new.for_each(|problem| log::warn!("this standby is not ready for synchronous commits: {problem}"));
+        notes.sync.logged = problem;
+    });
 }
 
-impl<'a> Candidate<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self { request: &context.request, node: &context.node, notes: &context.notes, orders: Orders::new(context) }
-    }
-
-    /// For the monitor of a streaming standby: gives it a setting that is not empty. Its checkpointer may take minutes
-    /// to read the first such value, which a failover must not have to wait for. Under `sync=off`, takes that back.
-    pub(crate) fn prepare_ahead(&self, session: &Session) {
-        let deadline = self.node.deadline.at_most(ONE_LOOK);
-        let prepared = match Wish::of(&self.request.parameters) {
-            Ok(Some(wish)) => self.fill_setting(&wish, session, deadline),
-            Ok(None) => self.take_back(Some(session), deadline),
-            Err(_) => Ok(()),
-        };
-        self.notes.change(|notes| {
-            let problem = prepared.err();
-            let new = problem.iter().filter(|_| notes.sync.logged != problem);
-            new.for_each(|problem| log::warn!("this standby is not ready for synchronous commits: {problem}"));
-            notes.sync.logged = problem;
-        });
-    }
-
-    fn fill_setting(&self, wish: &Wish, session: &Session, deadline: Deadline) -> Result<(), Problem> {
-        if !self.orders.look(Some(session), deadline).map_err(problem)?.makes_commits_wait() {
-            if !self.notes.take_turn(|notes| &mut notes.asked_for_claim_ms, BETWEEN_LOOKS) {
-                return Ok(());
-            }
-            let known = survey::sync::known(self.node, deadline).map_err(problem)?;
-            let all = known.nodes.iter().cloned().into_set();
-            let names = at_promotion(&self.node.name().map_err(problem)?, &known, Some(wish), &all);
-            let Some(names) = names.filter(|names| names.count > 0) else { return Ok(()) };
-            self.orders.set(&names, deadline).map_err(with_cure)?;
+fn fill_setting(cx: &Context, wish: &Wish, session: &Session, deadline: Deadline) -> Result<(), Problem> {
+    if !orders::look(cx, Some(session), deadline).map_err(problem)?.makes_commits_wait() {
+        if !cx.notes.take_turn(|notes| &mut notes.asked_for_claim_ms, BETWEEN_LOOKS) {
+            return Ok(());
         }
-        // The next monitor tries again.
-        let _ = self.orders.require_waiting_commits(deadline.at_most(ONE_LOOK / 10));
-        Ok(())
+        let known = survey::sync::known(&cx.node, deadline).map_err(problem)?;
+        let all = known.nodes.iter().cloned().collect();
+        let names = at_promotion(&cx.node.name().map_err(problem)?, &known, Some(wish), &all);
+        let Some(names) = names.filter(|names| names.count > 0) else { return Ok(()) };
+        orders::set(cx, &names, deadline).map_err(with_cure)?;
     }
+    // The next monitor tries again.
+    let _ = orders::require_waiting_commits(cx, deadline.at_most(ONE_LOOK / 10));
+    Ok(())
+}
 
-    fn take_back(&self, session: Option<&Session>, deadline: Deadline) -> Result<(), Problem> {
-        let is_managed = session.is_some_and(|session| sync::is_managed(session, deadline).unwrap_or(false));
-        if is_managed { self.orders.restore(deadline) } else { Ok(()) }
-    }
+fn take_back(cx: &Context, session: Option<&Session>, deadline: Deadline) -> Result<(), Problem> {
+    let is_managed = session.is_some_and(|session| sync::is_managed(session, deadline).unwrap_or(false));
+    if is_managed { orders::restore(cx, deadline) } else { Ok(()) }
+}
 
-    /// Puts the setting into effect under which this elected standby may be promoted. Returns false if that needs a
-    /// restart of the server. What is in its files is never trusted: they may be a copy of another node's.
-    ///
-    /// # Errors
-    /// When commits have to wait, and might not.
-    pub(crate) fn prepare(
-        &self,
-        (known, trusted): (&Known, &Nodes),
-        session: Option<&Session>,
-        deadline: Deadline,
-    ) -> Result<bool, Failure> {
-        let wish = Wish::of(&self.request.parameters);
-        let names = at_promotion(&self.node.name()?, known, wish.as_ref().ok().and_then(Option::as_ref), trusted);
-        let prepared = match names {
-            Some(names) if names.count > 0 => {
-                let refusal = |why| Failure::generic(format!("not promoted, commits must wait for {names}: {why}"));
-                return self.put_into_effect(&names, session, deadline).map_err(refusal);
-            }
-            Some(names) => self.orders.set(&names, deadline.at_most(ONE_LOOK)).map_err(with_cure),
-            None if wish.is_ok() => self.take_back(session, deadline.at_most(ONE_LOOK)),
-            None => Ok(()),
-        };
-        prepared.unwrap_or_else(|problem| log::warn!("{problem}; promoting with the setting as it is"));
-        Ok(true)
-    }
-
-    fn put_into_effect(
-        &self,
-        names: &StandbyNames,
-        session: Option<&Session>,
-        deadline: Deadline,
-    ) -> Result<bool, Problem> {
-        let instance = &self.node.instance;
-        if self.orders.look(session, deadline.at_most(ONE_LOOK)).is_err() {
-            self.orders.forget_checkpointer();
+/// Puts the setting into effect under which this elected standby may be promoted. Returns false if that needs a
+/// restart of the server. What is in its files is never trusted: they may be a copy of another node's.
+///
+/// # Errors
+/// When commits have to wait, and might not.
+pub(crate) fn prepare(
+    cx: &Context,
+    (known, trusted): (&Known, &Nodes),
+    session: Option<&Session>,
+    deadline: Deadline,
+) -> Result<bool, Failure> {
+    let wish = Wish::of(&cx.request.parameters);
+    let names = at_promotion(&cx.node.name()?, known, wish.as_ref().ok().and_then(Option::as_ref), trusted);
+    let prepared = match names {
+        Some(names) if names.count > 0 => {
+            let refusal = |why| Failure::generic(format!("not promoted, commits must wait for {names}: {why}"));
+            return put_into_effect(cx, &names, session, deadline).map_err(refusal);
         }
-        match self.orders.set(names, deadline.at_most(2 * ONE_LOOK)) {
-            Ok(()) => self.orders.require_waiting_commits(deadline).map(|()| true),
-            Err(error @ SetError::NoEffect) => Err(error.to_string()),
-            Err(SetError::Sql(error)) => {
-                let is_started_with = standby_names::write(instance, names, deadline).map_err(problem)?;
-                // This also shows that the server would start again.
-                let read = settings::read_one(instance, "synchronous_standby_names", deadline);
-                if read != Some(names.to_string()) {
-                    return Err(SetError::NoEffect.to_string());
-                }
-                if !is_started_with {
-                    log::warn!("{error}; restarting the server with synchronous_standby_names = '{names}'");
-                }
-                Ok(is_started_with)
+        Some(names) => orders::set(cx, &names, deadline.at_most(ONE_LOOK)).map_err(with_cure),
+        None if wish.is_ok() => take_back(cx, session, deadline.at_most(ONE_LOOK)),
+        None => Ok(()),
+    };
+    prepared.unwrap_or_else(|problem| log::warn!("{problem}; promoting with the setting as it is"));
+    Ok(true)
+}
+
+fn put_into_effect(
+    cx: &Context,
+    names: &StandbyNames,
+    session: Option<&Session>,
+    deadline: Deadline,
+) -> Result<bool, Problem> {
+    let instance = cx.instance();
+    if orders::look(cx, session, deadline.at_most(ONE_LOOK)).is_err() {
+        orders::forget_checkpointer(cx);
+    }
+    match orders::set(cx, names, deadline.at_most(2 * ONE_LOOK)) {
+        Ok(()) => orders::require_waiting_commits(cx, deadline).map(|()| true),
+        Err(error @ SetError::NoEffect) => Err(error.to_string()),
+        Err(SetError::Sql(error)) => {
+            let is_started_with = standby_names::write(instance, names, deadline).map_err(problem)?;
+            // This also shows that the server would start again.
+            let read = settings::read_one(instance, "synchronous_standby_names", deadline);
+            if read != Some(names.to_string()) {
+                return Err(SetError::NoEffect.to_string());
             }
+            if !is_started_with {
+                log::warn!("{error}; restarting the server with synchronous_standby_names = '{names}'");
+            }
+            Ok(is_started_with)
         }
     }
 }

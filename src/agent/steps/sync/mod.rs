@@ -1,6 +1,6 @@
 //! Synchronous commits: the primary's upkeep, and what standbys and candidates do. [`crate::policy::sync`] decides.
 
 pub(crate) mod candidate;
-pub(crate) mod gate;
+pub(crate) mod copies;
 mod orders;
 pub(crate) mod upkeep;

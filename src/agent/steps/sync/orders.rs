@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::agent::notes::Notebook;
 use crate::agent::steps::follow::{Problem, problem};
 use crate::cluster::claim;
 use crate::instance::process::{processes, progress};
@@ -13,7 +12,6 @@ use crate::policy::sync::checks::PRIVILEGES;
 use crate::policy::sync::membership::obstacle;
 use crate::policy::sync::sending::{Look, Sender};
 use crate::survey;
-use crate::survey::node::Node;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Claim, NodeName, Nodes, Recorded, StandbyNames, SystemId};
 
@@ -33,139 +31,125 @@ const SAVING: Duration = Duration::from_secs(1);
 pub(super) const UNREAD: &str = "the checkpointer has not read synchronous_standby_names, as far as can be seen, so commits might not wait; it is \
     busy with a checkpoint, or suspended";
 
-/// Changes the record and the setting.
-pub(super) struct Orders<'a> {
-    node: &'a Node,
-    notes: &'a Notebook,
+/// Writes the record.
+pub(super) fn record(cx: &Context, system: SystemId, claim: &Claim, deadline: Deadline) -> Result<(), Problem> {
+    require_safe_partition(cx, deadline)?;
+    claim::write(cx.cluster(), system, claim, deadline).map_err(|e| format!("cannot write the record: {e}"))?;
+    log::info!("the record of synchronous commits is now {claim}");
+    Ok(())
 }
 
-impl<'a> Orders<'a> {
-    pub(super) fn new(context: &'a Context) -> Self {
-        Self { node: &context.node, notes: &context.notes }
-    }
+/// Removes the record.
+pub(super) fn remove_record(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
+    require_safe_partition(cx, deadline)?;
+    claim::remove(cx.cluster(), deadline).map_err(|e| format!("cannot remove the record: {e}"))?;
+    log::info!("removed the record of synchronous commits");
+    Ok(())
+}
 
-    /// Writes the record.
-    pub(super) fn record(&self, system: SystemId, claim: &Claim, deadline: Deadline) -> Result<(), Problem> {
-        self.require_safe_partition(deadline)?;
-        claim::write(&self.node.cluster, system, claim, deadline)
-            .map_err(|e| format!("cannot write the record: {e}"))?;
-        log::info!("the record of synchronous commits is now {claim}");
-        Ok(())
+/// Fails unless a primary may change its setting on the strength of this record. An earlier action may have written
+/// it just as the node was cut off. It also gives Pacemaker a moment to save it, but no disk keeps commits waiting.
+pub(super) fn require_lasting(cx: &Context, recorded: &Recorded, deadline: Deadline) -> Result<(), Problem> {
+    if !claim::await_on_disk(cx.cluster(), recorded, deadline.at_most(SAVING)) {
+        log::warn!(
+            "Pacemaker has not saved the record of synchronous commits yet, and a loss of power on all nodes would undo it; check the disk of its CIB"
+        );
     }
+    require_safe_partition(cx, deadline)
+}
 
-    /// Removes the record.
-    pub(super) fn remove_record(&self, deadline: Deadline) -> Result<(), Problem> {
-        self.require_safe_partition(deadline)?;
-        claim::remove(&self.node.cluster, deadline).map_err(|e| format!("cannot remove the record: {e}"))?;
-        log::info!("removed the record of synchronous commits");
-        Ok(())
+/// The ring comes first: the membership is up to date only if that answers.
+fn require_safe_partition(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
+    let own = cx.node.name().map_err(problem)?;
+    if !claim::ring_answers(cx.cluster(), &own, deadline).map_err(problem)? {
+        return Err("Corosync delivers no messages; a node may have been lost".to_owned());
     }
+    obstacle(&survey::sync::membership(&cx.node, deadline).map_err(problem)?).map_or(Ok(()), |it| Err(problem(it)))
+}
 
-    /// Fails unless a primary may change its setting on the strength of this record. An earlier action may have written
-    /// it just as the node was cut off. It also gives Pacemaker a moment to save it, but no disk keeps commits waiting.
-    pub(super) fn require_lasting(&self, recorded: &Recorded, deadline: Deadline) -> Result<(), Problem> {
-        if !claim::await_on_disk(&self.node.cluster, recorded, deadline.at_most(SAVING)) {
-            log::warn!(
-                "Pacemaker has not saved the record of synchronous commits yet, and a loss of power on all nodes would undo it; check the disk of its CIB"
-            );
-        }
-        self.require_safe_partition(deadline)
+/// Changes the setting.
+pub(super) fn set(cx: &Context, names: &StandbyNames, deadline: Deadline) -> Result<(), SetError> {
+    if names.count == 0 {
+        forget_checkpointer(cx);
     }
+    sync::set(cx.instance(), names, deadline)?;
+    log::info!("synchronous_standby_names is now '{names}'");
+    Ok(())
+}
 
-    /// The ring comes first: the membership is up to date only if that answers.
-    fn require_safe_partition(&self, deadline: Deadline) -> Result<(), Problem> {
-        let own = self.node.name().map_err(problem)?;
-        if !claim::ring_answers(&self.node.cluster, &own, deadline).map_err(problem)? {
-            return Err("Corosync delivers no messages; a node may have been lost".to_owned());
-        }
-        obstacle(&survey::sync::membership(self.node, deadline).map_err(problem)?).map_or(Ok(()), |it| Err(problem(it)))
+/// Puts the administrator's own setting back.
+pub(super) fn restore(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
+    forget_checkpointer(cx);
+    sync::restore(cx.instance(), deadline).map_err(with_cure)?;
+    log::info!("sync is off: synchronous_standby_names is the administrator's again");
+    Ok(())
+}
+
+/// Fails unless the checkpointer has read a setting that is not empty, which must be the present one. It cares for
+/// nothing else in it, so the proof holds until the setting is emptied or the server restarts.
+pub(super) fn require_waiting_commits(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
+    let server = progress::postmaster_identity(cx.instance());
+    if server.is_some() && cx.notes.load().commits_wait_on == server {
+        return Ok(());
     }
-
-    /// Changes the setting.
-    pub(super) fn set(&self, names: &StandbyNames, deadline: Deadline) -> Result<(), SetError> {
-        if names.count == 0 {
-            self.forget_checkpointer();
-        }
-        sync::set(&self.node.instance, names, deadline)?;
-        log::info!("synchronous_standby_names is now '{names}'");
-        Ok(())
+    if !sync::await_checkpointer(cx.instance(), deadline).map_err(problem)? {
+        return Err(UNREAD.to_owned());
     }
+    cx.notes.change(|notes| notes.commits_wait_on = server);
+    Ok(())
+}
 
-    /// Puts the administrator's own setting back.
-    pub(super) fn restore(&self, deadline: Deadline) -> Result<(), Problem> {
-        self.forget_checkpointer();
-        sync::restore(&self.node.instance, deadline).map_err(with_cure)?;
-        log::info!("sync is off: synchronous_standby_names is the administrator's again");
-        Ok(())
+/// Looks at the server. That proof is dropped unless the setting is the agent's, and not empty.
+pub(super) fn look(cx: &Context, session: Option<&Session>, deadline: Deadline) -> Result<Look, SqlError> {
+    let look = sync::look(cx.instance(), session, deadline)?;
+    if !look.makes_commits_wait() {
+        forget_checkpointer(cx);
     }
+    Ok(look)
+}
 
-    /// Fails unless the checkpointer has read a setting that is not empty, which must be the present one. It cares for
-    /// nothing else in it, so the proof holds until the setting is emptied or the server restarts.
-    pub(super) fn require_waiting_commits(&self, deadline: Deadline) -> Result<(), Problem> {
-        let server = progress::postmaster_identity(&self.node.instance);
-        if server.is_some() && self.notes.load().commits_wait_on == server {
-            return Ok(());
-        }
-        if !sync::await_checkpointer(&self.node.instance, deadline).map_err(problem)? {
-            return Err(UNREAD.to_owned());
-        }
-        self.notes.change(|notes| notes.commits_wait_on = server);
-        Ok(())
-    }
-
-    /// Looks at the server. That proof is dropped unless the setting is the agent's, and not empty.
-    pub(super) fn look(&self, session: Option<&Session>, deadline: Deadline) -> Result<Look, SqlError> {
-        let look = sync::look(&self.node.instance, session, deadline)?;
-        if !look.makes_commits_wait() {
-            self.forget_checkpointer();
-        }
-        Ok(look)
-    }
-
-    /// Ends the senders of these nodes' dead connections, and returns a later look. New WAL shows which of two is alive.
-    pub(super) fn end_dead_senders(&self, mut look: Look, nodes: &[NodeName], deadline: Deadline) -> Look {
-        let (mut pace, mut patience) = (Pace::up_to(Duration::from_millis(200)), deadline.at_most(TELLING_APART));
-        let mut ended = None;
-        while look.has_twins(nodes) {
-            for Sender { pid, name, .. } in look.superseded(nodes) {
-                if ended.is_none() {
-                    patience = deadline.at_most(patience.remaining().max(EXITING));
-                }
-                if ended.replace(*pid) != Some(*pid) {
-                    log::info!("{name} has connected anew; terminating its former WAL sender, process {pid}");
-                }
-                processes::terminate(&self.node.instance, *pid);
+/// Ends the senders of these nodes' dead connections, and returns a later look. New WAL shows which of two is alive.
+pub(super) fn end_dead_senders(cx: &Context, mut look: Look, nodes: &[NodeName], deadline: Deadline) -> Look {
+    let (mut pace, mut patience) = (Pace::up_to(Duration::from_millis(200)), deadline.at_most(TELLING_APART));
+    let mut ended = None;
+    while look.has_twins(nodes) {
+        for Sender { pid, name, .. } in look.superseded(nodes) {
+            if ended.is_none() {
+                patience = deadline.at_most(patience.remaining().max(EXITING));
             }
-            let later = pace.step(patience).then(|| sync::write_barrier(&self.node.instance, patience).ok());
-            let Some(later) = later.flatten() else { break };
-            look = later;
+            if ended.replace(*pid) != Some(*pid) {
+                log::info!("{name} has connected anew; terminating its former WAL sender, process {pid}");
+            }
+            processes::terminate(cx.instance(), *pid);
         }
-        look
+        let later = pace.step(patience).then(|| sync::write_barrier(cx.instance(), patience).ok());
+        let Some(later) = later.flatten() else { break };
+        look = later;
     }
+    look
+}
 
-    /// Drops that proof, for a setting that may be or have been empty.
-    pub(super) fn forget_checkpointer(&self) {
-        self.notes.change(|notes| notes.commits_wait_on = None);
-    }
+/// Drops that proof, for a setting that may be or have been empty.
+pub(super) fn forget_checkpointer(cx: &Context) {
+    cx.notes.change(|notes| notes.commits_wait_on = None);
+}
 
-    /// The nodes that hold every commit acknowledged so far, with the proof that no other setting than this one
-    /// acknowledges any from now on.
-    pub(super) fn confirm(&self, setting: &StandbyNames, deadline: Deadline) -> Result<Nodes, Problem> {
-        let (instance, patience) = (&self.node.instance, deadline.at_most(CONFIRMING));
-        self.require_waiting_commits(patience)?;
-        let barrier = sync::write_barrier(instance, deadline).map_err(problem)?;
-        let mut pace = Pace::up_to(Duration::from_millis(100));
-        loop {
-            if let Some(mut nodes) =
-                sync::look(instance, None, deadline).map_err(problem)?.confirmation(setting, &barrier)
-            {
-                sync::rewrite(instance, setting, deadline).map_err(|error| with_cure(error.into()))?;
-                nodes.insert(self.node.name().map_err(problem)?);
-                return Ok(nodes);
-            }
-            if !pace.step(patience) {
-                return Err("the standbys have yet to confirm the setting".to_owned());
-            }
+/// The nodes that hold every commit acknowledged so far, with the proof that no other setting than this one
+/// acknowledges any from now on.
+pub(super) fn confirm(cx: &Context, setting: &StandbyNames, deadline: Deadline) -> Result<Nodes, Problem> {
+    let (instance, patience) = (cx.instance(), deadline.at_most(CONFIRMING));
+    require_waiting_commits(cx, patience)?;
+    let barrier = sync::write_barrier(instance, deadline).map_err(problem)?;
+    let mut pace = Pace::up_to(Duration::from_millis(100));
+    loop {
+        if let Some(mut nodes) = sync::look(instance, None, deadline).map_err(problem)?.confirmation(setting, &barrier)
+        {
+            sync::rewrite(instance, setting, deadline).map_err(|error| with_cure(error.into()))?;
+            nodes.insert(cx.node.name().map_err(problem)?);
+            return Ok(nodes);
+        }
+        if !pace.step(patience) {
+            return Err("the standbys have yet to confirm the setting".to_owned());
         }
     }
 }

@@ -5,16 +5,14 @@
 
 use std::time::Duration;
 
-use super::orders::{Orders, with_cure};
+use super::orders::{self, with_cure};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::{Notebook, Notes};
+use crate::agent::notes::Notes;
 use crate::agent::steps::follow::{Problem, problem};
 use crate::instance::Session;
 use crate::instance::files::data_directory;
-use crate::instance::process::progress;
 use crate::instance::server::sync;
-use crate::ocf::Request;
 use crate::policy::condition::Condition;
 use crate::policy::sync::checks::{PRIVILEGES, complaint_of_instance};
 use crate::policy::sync::guards::covers;
@@ -29,9 +27,9 @@ use crate::policy::sync::target::Wish;
 use crate::policy::sync::waits::has_lasted;
 use crate::policy::sync::words::{Outcome, absentee};
 use crate::survey;
-use crate::survey::node::{Node, ONE_LOOK};
+use crate::survey::node::ONE_LOOK;
 use crate::sys::{Deadline, Pace, concurrently, ms_since_boot};
-use crate::types::{Claim, Gather, Lsn, NodeName, Nodes, Recorded, SenderState, StandbyNames, SystemId, Timeline};
+use crate::types::{Claim, Lsn, NodeName, Nodes, Recorded, SenderState, StandbyNames, SystemId, Timeline};
 
 /// The part of an action's time that the steps may take.
 const TIME: Duration = Duration::from_secs(4);
@@ -67,313 +65,292 @@ impl Run {
     }
 }
 
-/// Maintains the synchronous commits of a primary.
-pub(crate) struct Upkeep<'a> {
-    request: &'a Request,
-    node: &'a Node,
-    notes: &'a Notebook,
-    orders: Orders<'a>,
+/// The upkeep of a monitor. Returns the primary's condition, given the one without regard to synchronous commits.
+pub(crate) fn look_after(cx: &Context, session: &Session, plain: Option<Condition>) -> Option<Condition> {
+    match maintain(cx, Some(session), Occasion::Monitor) {
+        Ok(None) => plain,
+        Ok(Some(outcome)) => Some(outcome.condition(plain, check_other_settings(cx, session))),
+        Err(problem) => Some(Condition::primary("primary, sync fails", problem)),
+    }
 }
 
-impl<'a> Upkeep<'a> {
-    pub(crate) fn new(context: &'a Context) -> Self {
-        Self { request: &context.request, node: &context.node, notes: &context.notes, orders: Orders::new(context) }
-    }
+/// The upkeep of a primary that refuses the agent's login, if it is the cluster's. A replication connection may work.
+/// Returns its condition if commits wait, which is then the likely reason why no connection is left.
+pub(crate) fn look_after_restricted(cx: &Context) -> Option<Condition> {
+    let outcome = is_the_clusters_primary(cx).then(|| maintain(cx, None, Occasion::Monitor))?.ok()??;
+    outcome.commits_wait().then(|| outcome.condition(None, None))
+}
 
-    /// The upkeep of a monitor. Returns the primary's condition, given the one without regard to synchronous commits.
-    pub(crate) fn look_after(&self, session: &Session, plain: Option<Condition>) -> Option<Condition> {
-        match self.maintain(Some(session), Occasion::Monitor) {
-            Ok(None) => plain,
-            Ok(Some(outcome)) => Some(outcome.condition(plain, self.check_other_settings(session))),
-            Err(problem) => Some(Condition::primary("primary, sync fails", problem)),
-        }
+/// The upkeep in a notification. Before a stop, commits stop waiting for the standbys concerned.
+pub(crate) fn on_notification(cx: &Context, occasion: Occasion) {
+    if !Wish::is_on(&cx.request.parameters) || !is_the_clusters_primary(cx) {
+        return;
     }
-
-    /// The upkeep of a primary that refuses the agent's login, if it is the cluster's. A replication connection may work.
-    /// Returns its condition if commits wait, which is then the likely reason why no connection is left.
-    pub(crate) fn look_after_restricted(&self) -> Option<Condition> {
-        let outcome = self.is_the_clusters_primary().then(|| self.maintain(None, Occasion::Monitor))?.ok()??;
-        outcome.commits_wait().then(|| outcome.condition(None, None))
+    let leaving = if occasion == Occasion::BeforeStop { &cx.request.notification.stop[..] } else { &[] };
+    if maintain_afresh(cx, occasion, leaving).is_some_and(|outcome| outcome.setting == Some(StandbyNames::NONE))
+        && !leaving.is_empty()
+    {
+        // Commits wait until the checkpointer has read that, so the standby has to confirm them meanwhile.
+        let patience = cx.deadline().at_most(cx.deadline().remaining() / 2);
+        let _ = sync::await_checkpointer(cx.instance(), patience);
     }
+}
 
-    /// The upkeep in a notification. Before a stop, commits stop waiting for the standbys concerned.
-    pub(crate) fn on_notification(&self, occasion: Occasion) {
-        if !Wish::is_on(&self.request.parameters) || !self.is_the_clusters_primary() {
-            return;
-        }
-        let leaving = if occasion == Occasion::BeforeStop { &self.request.notification.stop[..] } else { &[] };
-        if self.maintain_afresh(occasion, leaving).is_some_and(|outcome| outcome.setting == Some(StandbyNames::NONE))
-            && !leaving.is_empty()
+/// Before a demotion: if the nodes of the coming election would not cover the record, changes it while this primary
+/// still can. That is so when standbys are stopped with it, or all are restarted for a new parameter.
+pub(crate) fn prepare_handover(cx: &Context) {
+    let planned = &cx.request.notification;
+    let is_demoted = || cx.node.name().is_ok_and(|own| planned.demote.contains(&own));
+    if !cx.notes.load().sync.has_record || planned.promote.is_empty() || planned.stop.is_empty() || !is_demoted() {
+        return;
+    }
+    let voters: Nodes = planned.present_at_promotion().into_iter().collect();
+    let known = survey::sync::known(&cx.node, cx.deadline().at_most(ONE_LOOK)).known().unwrap_or_default();
+    if known.recorded.claim().is_some_and(|claim| !covers(&voters, claim)) && is_the_clusters_primary(cx) {
+        // Only the record has the remote ones.
+        let all = known.nodes.iter().chain(known.recorded.claim().into_iter().flat_map(|claim| &claim.nodes));
+        let leaving = Vec::from_iter(all.filter(|node| !voters.contains(*node)).cloned().collect::<Nodes>());
+        cx.notes.change(|notes| notes.sync.handover = Some(ms_since_boot()));
+        let (mut pace, patience) = (Pace::up_to(TIME / 8), cx.deadline().at_most(cx.deadline().remaining() / 3));
+        // No monitor runs meanwhile, so this also drops a successor that holds up commits.
+        let is_unfinished = |outcome: Outcome| outcome.may_yet_be_covered(&voters);
+        while maintain_afresh(cx, Occasion::BeforeHandover, &leaving).is_some_and(is_unfinished) && pace.step(patience)
         {
-            // Commits wait until the checkpointer has read that, so the standby has to confirm them meanwhile.
-            let patience = self.node.deadline.at_most(self.node.deadline.remaining() / 2);
-            let _ = sync::await_checkpointer(&self.node.instance, patience);
         }
     }
+}
 
-    /// Before a demotion: if the nodes of the coming election would not cover the record, changes it while this primary
-    /// still can. That is so when standbys are stopped with it, or all are restarted for a new parameter.
-    pub(crate) fn prepare_handover(&self) {
-        let planned = &self.request.notification;
-        let is_demoted = || self.node.name().is_ok_and(|own| planned.demote.contains(&own));
-        if !self.notes.load().sync.has_record || planned.promote.is_empty() || planned.stop.is_empty() || !is_demoted()
-        {
-            return;
+fn maintain_afresh(cx: &Context, occasion: Occasion, leaving: &[NodeName]) -> Option<Outcome> {
+    cx.notes.change(|notes| {
+        notes.sync.note_leaving(leaving, ms_since_boot());
+        notes.sync.known = None;
+    });
+    maintain(cx, None, occasion).ok()?
+}
+
+/// Logs how many clients a shutdown will leave without an answer.
+pub(crate) fn warn_of_waiters(cx: &Context, session: &Session) {
+    let is_on = Wish::is_on(&cx.request.parameters);
+    let look = is_on.then(|| sync::look(cx.instance(), Some(session), cx.deadline().at_most(ONE_LOOK)));
+    if let Some(count @ 1..) = look.and_then(Result::ok).map(|look| look.waiters.len()) {
+        log::warn!("{count} commits still wait for a standby; their clients will not be told whether they succeeded");
+    }
+}
+
+fn is_the_clusters_primary(cx: &Context) -> bool {
+    let notes = cx.notes.load();
+
+    !notes.by_hand && (notes.published_timeline.is_some() || cx.runs_promoted_server())
+}
+
+/// Takes the steps that are due, and logs a new complaint. `None` under `sync=off`, and on a standby.
+fn maintain(cx: &Context, session: Option<&Session>, occasion: Occasion) -> Result<Option<Outcome>, Problem> {
+    let deadline = cx.deadline().at_most(TIME);
+    let result = match Wish::of(&cx.request.parameters) {
+        Ok(Some(wish)) => run_upkeep(cx, wish, session, occasion, deadline),
+        Ok(None) => take_back(cx, session, deadline).map(|()| None),
+        Err(failure) => {
+            cx.notes.change(|notes| notes.sync.confirmed = None);
+            Err(format!("{failure}; until then nothing about synchronous commits is changed"))
         }
-        let voters = planned.present_at_promotion().into_iter().into_set();
-        let known = survey::sync::known(self.node, self.node.deadline.at_most(ONE_LOOK)).known().unwrap_or_default();
-        if known.recorded.claim().is_some_and(|claim| !covers(&voters, claim)) && self.is_the_clusters_primary() {
-            // Only the record has the remote ones.
-            let all = known.nodes.iter().chain(known.recorded.claim().into_iter().flat_map(|claim| &claim.nodes));
-            let leaving = Vec::from_iter(all.filter(|node| !voters.contains(*node)).cloned().into_set());
-            self.notes.change(|notes| notes.sync.handover = Some(ms_since_boot()));
-            let (mut pace, patience) =
-                (Pace::up_to(TIME / 8), self.node.deadline.at_most(self.node.deadline.remaining() / 3));
-            // No monitor runs meanwhile, so this also drops a successor that holds up commits.
-            let is_unfinished = |outcome: Outcome| outcome.may_yet_be_covered(&voters);
-            while self.maintain_afresh(Occasion::BeforeHandover, &leaving).is_some_and(is_unfinished)
-                && pace.step(patience)
-            {}
+    };
+    let outcome = result.as_ref().ok().and_then(Option::as_ref);
+    let complaint = outcome.map_or(result.as_ref().err().cloned(), Outcome::complaint);
+    cx.notes.change(|notes| {
+        let is_settling = occasion != Occasion::BeforeStop && outcome.is_some() && notes.sync.is_young();
+        if notes.sync.logged != complaint && !is_settling {
+            complaint.iter().for_each(|complaint| log::warn!("{complaint}"));
+            notes.sync.logged = complaint;
         }
-    }
+    });
+    result
+}
 
-    fn maintain_afresh(&self, occasion: Occasion, leaving: &[NodeName]) -> Option<Outcome> {
-        self.notes.change(|notes| {
-            notes.sync.note_leaving(leaving, ms_since_boot());
-            notes.sync.known = None;
-        });
-        self.maintain(None, occasion).ok()?
+fn run_upkeep(
+    cx: &Context,
+    wish: Wish,
+    session: Option<&Session>,
+    occasion: Occasion,
+    deadline: Deadline,
+) -> Result<Option<Outcome>, Problem> {
+    let version = data_directory::major_version(cx.instance());
+    complaint_of_instance(version, &cx.request.parameters.start_opts).map_or(Ok(()), Err)?;
+    let (own, look) = (cx.node.name().map_err(problem)?, look_at_standbys(cx, session, deadline)?);
+    if look.end.is_none() {
+        return Ok(None);
     }
-
-    /// Logs how many clients a shutdown will leave without an answer.
-    pub(crate) fn warn_of_waiters(&self, session: &Session) {
-        let is_on = Wish::is_on(&self.request.parameters);
-        let look = is_on.then(|| sync::look(&self.node.instance, Some(session), self.node.deadline.at_most(ONE_LOOK)));
-        if let Some(count @ 1..) = look.and_then(Result::ok).map(|look| look.waiters.len()) {
-            log::warn!(
-                "{count} commits still wait for a standby; their clients will not be told whether they succeeded"
-            );
-        }
-    }
-
-    fn is_the_clusters_primary(&self) -> bool {
-        let notes = self.notes.load();
-        let was_promoted =
-            || notes.promoted_server.is_some_and(|it| Some(it) == progress::postmaster_identity(&self.node.instance));
-        !notes.by_hand && (notes.published_timeline.is_some() || was_promoted())
-    }
-
-    /// Takes the steps that are due, and logs a new complaint. `None` under `sync=off`, and on a standby.
-    fn maintain(&self, session: Option<&Session>, occasion: Occasion) -> Result<Option<Outcome>, Problem> {
-        let deadline = self.node.deadline.at_most(TIME);
-        let result = match Wish::of(&self.request.parameters) {
-            Ok(Some(wish)) => self.run(wish, session, occasion, deadline),
-            Ok(None) => self.take_back(session, deadline).map(|()| None),
-            Err(failure) => {
-                self.notes.change(|notes| notes.sync.confirmed = None);
-                Err(format!("{failure}; until then nothing about synchronous commits is changed"))
-            }
-        };
-        let outcome = result.as_ref().ok().and_then(Option::as_ref);
-        let complaint = outcome.map_or(result.as_ref().err().cloned(), Outcome::complaint);
-        self.notes.change(|notes| {
-            let is_settling = occasion != Occasion::BeforeStop && outcome.is_some() && notes.sync.is_young();
-            if notes.sync.logged != complaint && !is_settling {
-                complaint.iter().for_each(|complaint| log::warn!("{complaint}"));
-                notes.sync.logged = complaint;
-            }
-        });
-        result
-    }
-
-    fn run(
-        &self,
-        wish: Wish,
-        session: Option<&Session>,
-        occasion: Occasion,
-        deadline: Deadline,
-    ) -> Result<Option<Outcome>, Problem> {
-        let version = data_directory::major_version(&self.node.instance);
-        complaint_of_instance(version, &self.request.parameters.start_opts).map_or(Ok(()), Err)?;
-        let (own, look) = (self.node.name().map_err(problem)?, self.look(session, deadline)?);
-        if look.end.is_none() {
-            return Ok(None);
-        }
-        let Notes { sync: memory, flushed, .. } = self.notes.load();
-        let named = look.setting().map(|setting| setting.names).unwrap_or_default();
-        let standbys: Vec<_> = memory.tracks.keys().cloned().chain(named).collect();
-        let look = self.orders.end_dead_senders(look, &standbys, deadline);
-        let mut run = Run { own, wish, occasion, deadline, memory, look, confirmed: None };
-        let at_rest = run.memory.known.clone().map(|known| run.plan(&known, None));
-        let result = match at_rest.filter(|plan| plan.step == Step::Done && !plan.has_question) {
-            Some(plan) => Ok((plan, None)),
-            None => self.take_steps(&mut run),
-        };
-        if result.as_ref().is_ok_and(|(plan, _)| plan.needs_reply) {
-            // If that fails, the next monitor tries again.
-            if let Ok(barrier) = self.write_barrier(deadline) {
-                run.memory.waits.grant_respite(barrier, wish.timeout, ms_since_boot());
-            }
-        }
-        let Run { own, mut memory, look, .. } = run;
-        let kept = result.as_ref().ok().and_then(|(plan, _)| plan.kept.as_ref());
-        memory.note_confirmed(&look, flushed.map(|(timeline, _)| Timeline(timeline)), kept);
-        let cancelled = memory.waits.cancelled;
-        self.notes.change(|notes| notes.sync = memory);
-        let (Plan { standings, connected, kept, is_overdue, .. }, problem) = result?;
-        Ok(Some(Outcome {
-            own,
-            wish,
-            setting: look.setting(),
-            claim: kept,
-            standings,
-            connected,
-            is_overdue,
-            cancelled,
-            problem,
-        }))
-    }
-
-    fn look(&self, session: Option<&Session>, deadline: Deadline) -> Result<Look, Problem> {
-        let look = self.orders.look(session, deadline);
-        let look = look.map_err(|error| format!("cannot see the synchronous standbys: {error}"))?;
-        match look.senders.iter().any(|sender| sender.state == SenderState::Hidden) {
-            true => Err(format!("the agent's role cannot see the synchronous standbys; {PRIVILEGES}")),
-            false => Ok(look),
+    let Notes { sync: memory, flushed, .. } = cx.notes.load();
+    let named = look.setting().map(|setting| setting.names).unwrap_or_default();
+    let standbys: Vec<_> = memory.tracks.keys().cloned().chain(named).collect();
+    let look = orders::end_dead_senders(cx, look, &standbys, deadline);
+    let mut run = Run { own, wish, occasion, deadline, memory, look, confirmed: None };
+    let at_rest = run.memory.known.clone().map(|known| run.plan(&known, None));
+    let result = match at_rest.filter(|plan| plan.step == Step::Done && !plan.has_question) {
+        Some(plan) => Ok((plan, None)),
+        None => take_steps(cx, &mut run),
+    };
+    if result.as_ref().is_ok_and(|(plan, _)| plan.needs_reply) {
+        // If that fails, the next monitor tries again.
+        if let Ok(barrier) = write_barrier(cx, deadline) {
+            run.memory.waits.grant_respite(barrier, wish.timeout, ms_since_boot());
         }
     }
+    let Run { own, mut memory, look, .. } = run;
+    let kept = result.as_ref().ok().and_then(|(plan, _)| plan.kept.as_ref());
+    memory.note_confirmed(&look, flushed.map(|(timeline, _)| Timeline(timeline)), kept);
+    let cancelled = memory.waits.cancelled;
+    cx.notes.change(|notes| notes.sync = memory);
+    let (Plan { standings, connected, kept, is_overdue, .. }, problem) = result?;
+    Ok(Some(Outcome {
+        own,
+        wish,
+        setting: look.setting(),
+        claim: kept,
+        standings,
+        connected,
+        is_overdue,
+        cancelled,
+        problem,
+    }))
+}
 
-    /// Returns the last plan, and what kept its step from being taken.
-    fn take_steps(&self, run: &mut Run) -> Result<(Plan, Option<Problem>), Problem> {
-        // A write that has failed may still take effect. So only a run without a step may rely on what it has read.
-        run.memory.known = None;
-        self.notes.change(|notes| notes.sync.known = None);
-        let deadline = run.deadline;
-        let (system, membership) = concurrently(
-            || survey::sync::system(self.node, deadline),
-            || survey::sync::membership(self.node, deadline),
-        );
-        let (system, running) = (system.map_err(problem)?, membership.map_err(problem)?.running);
-        self.ask_about_senders(run, &running);
-        let mut taken = 0;
-        loop {
-            let read = survey::sync::known(self.node, deadline).map_err(problem)?;
-            let known = Known { recorded: read.recorded.for_system(|| Some(system)), ..read.clone() };
-            run.memory.has_record = read.recorded != Recorded::Absent;
-            let plan = run.plan(&known, Some(&running));
-            if plan.step == Step::Done || taken == STEPS {
-                run.memory.known = (taken == 0).then_some(known);
-                return Ok((plan, None));
-            }
-            if let Err(problem) = self.take(&plan, run, system, &read.recorded) {
-                return Ok((plan, Some(problem)));
-            }
-            run.look = self.look(None, deadline)?;
-            taken += 1;
+fn look_at_standbys(cx: &Context, session: Option<&Session>, deadline: Deadline) -> Result<Look, Problem> {
+    let look = orders::look(cx, session, deadline);
+    let look = look.map_err(|error| format!("cannot see the synchronous standbys: {error}"))?;
+    match look.senders.iter().any(|sender| sender.state == SenderState::Hidden) {
+        true => Err(format!("the agent's role cannot see the synchronous standbys; {PRIVILEGES}")),
+        false => Ok(look),
+    }
+}
+
+/// Returns the last plan, and what kept its step from being taken.
+fn take_steps(cx: &Context, run: &mut Run) -> Result<(Plan, Option<Problem>), Problem> {
+    // A write that has failed may still take effect. So only a run without a step may rely on what it has read.
+    run.memory.known = None;
+    cx.notes.change(|notes| notes.sync.known = None);
+    let deadline = run.deadline;
+    let (system, membership) =
+        concurrently(|| survey::sync::system(&cx.node, deadline), || survey::sync::membership(&cx.node, deadline));
+    let (system, running) = (system.map_err(problem)?, membership.map_err(problem)?.running);
+    ask_about_senders(cx, run, &running);
+    let mut taken = 0;
+    loop {
+        let read = survey::sync::known(&cx.node, deadline).map_err(problem)?;
+        let known = Known { recorded: read.recorded.for_system(|| Some(system)), ..read.clone() };
+        run.memory.has_record = read.recorded != Recorded::Absent;
+        let plan = run.plan(&known, Some(&running));
+        if plan.step == Step::Done || taken == STEPS {
+            run.memory.known = (taken == 0).then_some(known);
+            return Ok((plan, None));
+        }
+        if let Err(problem) = take(cx, &plan, run, system, &read.recorded) {
+            return Ok((plan, Some(problem)));
+        }
+        run.look = look_at_standbys(cx, None, deadline)?;
+        taken += 1;
+    }
+}
+
+fn ask_about_senders(cx: &Context, run: &mut Run, running: &Nodes) {
+    let now = ms_since_boot();
+    let ask = || survey::sync::states(&cx.node, run.deadline.at_most(TIME / 4));
+    let Some([states, heartbeats]) = run.memory.doubts_senders(now).then(ask).and_then(Fallback::known) else {
+        return;
+    };
+    let answer = |node: &NodeName| Answer {
+        runs: running.contains(node),
+        state: states.get(node),
+        heartbeat: heartbeats.get(node),
+    };
+    run.memory.note_answers(&run.look, answer, now);
+}
+
+fn take(cx: &Context, plan: &Plan, run: &mut Run, system: SystemId, recorded: &Recorded) -> Result<(), Problem> {
+    if matches!(plan.step, Step::Record(_)) && matches!(recorded, Recorded::Claim(other, _) if *other != system) {
+        log::warn!("the record of synchronous commits is about another database; replacing it");
+    }
+    match &plan.step {
+        Step::Set(names) => set(cx, names, plan, run, recorded),
+        Step::Record(claim) => orders::record(cx, system, claim, run.deadline),
+        Step::Retract => {
+            orders::record(cx, system, &Claim::alone(&run.own), run.deadline)?;
+            log::warn!("{}", retraction(recorded, run, plan));
+            Ok(())
+        }
+        Step::Confirm => {
+            let setting = run.look.setting().unwrap_or(StandbyNames::NONE);
+            run.confirmed = Some((setting.clone(), orders::confirm(cx, &setting, run.deadline)?));
+            Ok(())
+        }
+        Step::Done => Ok(()),
+    }
+}
+
+fn set(cx: &Context, names: &StandbyNames, plan: &Plan, run: &mut Run, recorded: &Recorded) -> Result<(), Problem> {
+    orders::require_lasting(cx, recorded, run.deadline)?;
+    run.confirmed = None;
+    orders::set(cx, names, run.deadline).map_err(with_cure)?;
+    let written = write_barrier(cx, run.deadline);
+    let (now, before) = (ms_since_boot(), run.look.setting().unwrap_or(StandbyNames::NONE));
+    // The setting has changed even if nothing could be written. Then any WAL after the last look has to do.
+    let barrier = written.clone().unwrap_or(Lsn(run.look.end.map_or(0, |end| end.0.saturating_add(1))));
+    run.memory.waits.grant_respite(barrier, run.wish.timeout, now);
+    let dropped = before.names.iter().filter(|node| !names.names.contains(node));
+    for (node, out) in dropped.filter_map(|node| Some((node, plan.standings.get(node)?.as_ref()?))) {
+        log::info!("commits no longer wait for {}", absentee(node, out));
+        // An announced handover would name it again at once.
+        run.memory.handover.take_if(|_| *out == Out::HoldsUp);
+        if let Some(track) = run.memory.tracks.get_mut(node) {
+            track.note_dropped(out, barrier, now);
         }
     }
+    written.map(drop)
+}
 
-    fn ask_about_senders(&self, run: &mut Run, running: &Nodes) {
-        let now = ms_since_boot();
-        let ask = || survey::sync::states(self.node, run.deadline.at_most(TIME / 4));
-        let Some([states, heartbeats]) = run.memory.doubts_senders(now).then(ask).and_then(Fallback::known) else {
-            return;
-        };
-        let answer = |node: &NodeName| Answer {
-            runs: running.contains(node),
-            state: states.get(node),
-            heartbeat: heartbeats.get(node),
-        };
-        run.memory.note_answers(&run.look, answer, now);
-    }
+/// Writes WAL, and returns its end. A standby that reports this position has replied since the call.
+fn write_barrier(cx: &Context, deadline: Deadline) -> Result<Lsn, Problem> {
+    let look = sync::write_barrier(cx.instance(), deadline).map_err(problem)?;
+    look.end.ok_or_else(|| "the server is no longer a primary".to_owned())
+}
 
-    fn take(&self, plan: &Plan, run: &mut Run, system: SystemId, recorded: &Recorded) -> Result<(), Problem> {
-        if matches!(plan.step, Step::Record(_)) && matches!(recorded, Recorded::Claim(other, _) if *other != system) {
-            log::warn!("the record of synchronous commits is about another database; replacing it");
-        }
-        match &plan.step {
-            Step::Set(names) => self.set(names, plan, run, recorded),
-            Step::Record(claim) => self.orders.record(system, claim, run.deadline),
-            Step::Retract => {
-                self.orders.record(system, &Claim::alone(&run.own), run.deadline)?;
-                log::warn!("{}", retraction(recorded, run, plan));
-                Ok(())
-            }
-            Step::Confirm => {
-                let setting = run.look.setting().unwrap_or(StandbyNames::NONE);
-                run.confirmed = Some((setting.clone(), self.orders.confirm(&setting, run.deadline)?));
-                Ok(())
-            }
-            Step::Done => Ok(()),
-        }
+/// Under `sync=off`: removes the record, and only then puts the administrator's setting back. The monitor reads the
+/// record once a minute anyway, and leaves it in the notes.
+fn take_back(cx: &Context, session: Option<&Session>, deadline: Deadline) -> Result<(), Problem> {
+    let has_record = cx.notes.load().sync.has_record;
+    let is_managed = match session {
+        Some(session) => sync::is_managed(session, deadline).unwrap_or(false),
+        None => has_record && look_at_standbys(cx, None, deadline)?.is_managed,
+    };
+    if is_managed || has_record {
+        let unfinished = |problem| format!("sync is off, and cannot be taken back yet: {problem}");
+        remove_record_and_setting(cx, is_managed, deadline).map_err(unfinished)?;
     }
+    cx.notes.change(|notes| notes.sync = Memory::default());
+    Ok(())
+}
 
-    fn set(&self, names: &StandbyNames, plan: &Plan, run: &mut Run, recorded: &Recorded) -> Result<(), Problem> {
-        self.orders.require_lasting(recorded, run.deadline)?;
-        run.confirmed = None;
-        self.orders.set(names, run.deadline).map_err(with_cure)?;
-        let written = self.write_barrier(run.deadline);
-        let (now, before) = (ms_since_boot(), run.look.setting().unwrap_or(StandbyNames::NONE));
-        // The setting has changed even if nothing could be written. Then any WAL after the last look has to do.
-        let barrier = written.clone().unwrap_or(Lsn(run.look.end.map_or(0, |end| end.0.saturating_add(1))));
-        run.memory.waits.grant_respite(barrier, run.wish.timeout, now);
-        let dropped = before.names.iter().filter(|node| !names.names.contains(node));
-        for (node, out) in dropped.filter_map(|node| Some((node, plan.standings.get(node)?.as_ref()?))) {
-            log::info!("commits no longer wait for {}", absentee(node, out));
-            // An announced handover would name it again at once.
-            run.memory.handover.take_if(|_| *out == Out::HoldsUp);
-            if let Some(track) = run.memory.tracks.get_mut(node) {
-                track.note_dropped(out, barrier, now);
-            }
-        }
-        written.map(drop)
+fn remove_record_and_setting(cx: &Context, is_managed: bool, deadline: Deadline) -> Result<(), Problem> {
+    if survey::sync::known(&cx.node, deadline).map_err(problem)?.recorded != Recorded::Absent {
+        orders::remove_record(cx, deadline)?;
     }
+    if is_managed {
+        orders::require_lasting(cx, &Recorded::Absent, deadline)?;
+        orders::restore(cx, deadline)?;
+        write_barrier(cx, deadline)?;
+    }
+    Ok(())
+}
 
-    /// Writes WAL, and returns its end. A standby that reports this position has replied since the call.
-    fn write_barrier(&self, deadline: Deadline) -> Result<Lsn, Problem> {
-        let look = sync::write_barrier(&self.node.instance, deadline).map_err(problem)?;
-        look.end.ok_or_else(|| "the server is no longer a primary".to_owned())
-    }
-
-    /// Under `sync=off`: removes the record, and only then puts the administrator's setting back. The monitor reads the
-    /// record once a minute anyway, and leaves it in the notes.
-    fn take_back(&self, session: Option<&Session>, deadline: Deadline) -> Result<(), Problem> {
-        let has_record = self.notes.load().sync.has_record;
-        let is_managed = match session {
-            Some(session) => sync::is_managed(session, deadline).unwrap_or(false),
-            None => has_record && self.look(None, deadline)?.is_managed,
-        };
-        if is_managed || has_record {
-            let unfinished = |problem| format!("sync is off, and cannot be taken back yet: {problem}");
-            self.remove_record_and_setting(is_managed, deadline).map_err(unfinished)?;
-        }
-        self.notes.change(|notes| notes.sync = Memory::default());
-        Ok(())
-    }
-
-    fn remove_record_and_setting(&self, is_managed: bool, deadline: Deadline) -> Result<(), Problem> {
-        if survey::sync::known(self.node, deadline).map_err(problem)?.recorded != Recorded::Absent {
-            self.orders.remove_record(deadline)?;
-        }
-        if is_managed {
-            self.orders.require_lasting(&Recorded::Absent, deadline)?;
-            self.orders.restore(deadline)?;
-            self.write_barrier(deadline)?;
-        }
-        Ok(())
-    }
-
-    /// The warning about a parameter or the server's other settings, which is logged when it is new.
-    fn check_other_settings(&self, session: &Session) -> Option<String> {
-        let before = self.notes.load().sync.warning;
-        let is_due = before.checked.is_none_or(|checked| has_lasted(checked, BETWEEN_CHECKS, ms_since_boot()));
-        let check = || survey::sync::warning(self.node, session, &before, self.node.deadline.at_most(ONE_LOOK));
-        let Some(mut found) = is_due.then(check).and_then(Fallback::known) else { return before.text };
-        found.text = Wish::complaint(&self.request.parameters).or(found.text);
-        found.text.iter().filter(|_| found.text != before.text).for_each(|text| log::warn!("{text}"));
-        self.notes.change(|notes| notes.sync.warning = found.clone());
-        found.text
-    }
+/// The warning about a parameter or the server's other settings, which is logged when it is new.
+fn check_other_settings(cx: &Context, session: &Session) -> Option<String> {
+    let before = cx.notes.load().sync.warning;
+    let is_due = before.checked.is_none_or(|checked| has_lasted(checked, BETWEEN_CHECKS, ms_since_boot()));
+    let check = || survey::sync::warning(&cx.node, session, &before, cx.deadline().at_most(ONE_LOOK));
+    let Some(mut found) = is_due.then(check).and_then(Fallback::known) else { return before.text };
+    found.text = Wish::complaint(&cx.request.parameters).or(found.text);
+    found.text.iter().filter(|_| found.text != before.text).for_each(|text| log::warn!("{text}"));
+    cx.notes.change(|notes| notes.sync.warning = found.clone());
+    found.text
 }
 
 fn retraction(recorded: &Recorded, run: &Run, plan: &Plan) -> String {

@@ -1,0 +1,62 @@
+//! Entering a promotion in the promotion history. The old primary does its part while it still serves, and the new one
+//! in its first monitor, so neither adds to the outage. Every failure is only a warning.
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::cluster::{ClusterError, handover, promotions};
+use crate::policy::succession::{Facts, entry};
+use crate::sys::{Deadline, now};
+use crate::types::{NodeName, Record, Timeline};
+
+/// The time limit for writing an attribute.
+const BRIEFLY: Duration = Duration::from_secs(1);
+
+/// Tells the successor that this primary has served until now.
+pub(crate) fn announce_handover(cx: &Context, successor: &NodeName) {
+    call_off_handover(cx);
+    let notes = cx.notes.load();
+    let Some(timeline) = notes.published_timeline.or(notes.flushed.map(|(timeline, _)| timeline)) else { return };
+    cx.notes.change(|notes| notes.handover_to = Some(successor.to_string()));
+    tell(cx, successor, Some((Timeline(timeline), now())));
+}
+
+/// Takes back a handover that no demotion has followed, or a later failover would pass for a switchover.
+pub(crate) fn call_off_handover(cx: &Context) {
+    if let Some(successor) = cx.notes.load().handover_to.and_then(|name| name.parse().ok()) {
+        tell(cx, &successor, None);
+        cx.notes.change(|notes| notes.handover_to = None);
+    }
+}
+
+fn tell(cx: &Context, successor: &NodeName, handover: Option<(Timeline, Duration)>) {
+    if let Err(error) = handover::announce(cx.cluster(), successor, handover, cx.deadline().at_most(BRIEFLY)) {
+        log::warn!("the promotion history may confuse a switchover with a failover: {error}");
+    }
+}
+
+/// Writes the record together with the entry for this node's promotion. Returns false if the record is still to be
+/// written, for which half of the time is left.
+pub(crate) fn enter_with_record(cx: &Context, record: &Record, before: Option<&Record>, deadline: Deadline) -> bool {
+    let Some(at) = cx.notes.load().promoted_at_ms.map(Duration::from_millis) else { return false };
+    let entered = enter(cx, at, record, before, deadline.at_most(deadline.remaining() / 2));
+    entered.map_err(|error| log::warn!("this promotion was not entered in the promotion history: {error}")).is_ok()
+}
+
+fn enter(
+    cx: &Context,
+    at: Duration,
+    record: &Record,
+    before: Option<&Record>,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let found = promotions::read(cx.cluster(), &before.unwrap_or(record).primary, &record.primary, deadline)?;
+    let facts = Facts {
+        at,
+        seen_promoted: cx.notes.load().seen_promoted,
+        handovers: handover::announced(cx.cluster(), deadline)?,
+        intents: handover::intents(cx.cluster(), deadline).unwrap_or_default(),
+        causes: found.causes.clone(),
+    };
+    promotions::write_with_record(cx.cluster(), &found, &entry(record, before, facts), record, deadline)
+}

@@ -1,0 +1,153 @@
+//! What a primary publishes about its timeline: attributes for the other nodes, and the record that outlasts it.
+
+use std::time::Duration;
+
+use super::promotion_history;
+use crate::agent::context::Context;
+use crate::agent::notes::{Notes, time_since};
+use crate::agent::steps::checks;
+use crate::cluster::{finish, lag, oldest, record};
+use crate::instance::files::control;
+use crate::instance::server::{archiver, standbys};
+use crate::instance::wal::timelines;
+use crate::instance::{Sending, Session};
+use crate::policy::election::durable::Durable;
+use crate::policy::lag::{Lag, is_due};
+use crate::sys::{Deadline, Running, ms_since_boot};
+use crate::types::{Failure, Record, Stored, Timeline};
+
+/// Publishes the timeline that this primary writes, once after each promotion. A failure is a warning,
+/// and the next monitor tries again. `read` is what this monitor has found on record, if it has looked.
+pub(crate) fn publish_timeline(cx: &Context, timeline: Timeline, read: Option<Durable>, deadline: Deadline) {
+    promotion_history::call_off_handover(cx);
+    if cx.notes.load().published_timeline == Some(timeline.0) {
+        return;
+    }
+    match write_record(cx, timeline, read, deadline) {
+        Ok(()) => {
+            cx.notes.change(|notes| (notes.published_timeline, notes.promoted_at_ms) = (Some(timeline.0), None));
+            checks::check_order(cx).iter().for_each(|text| log::warn!("{text}"));
+        }
+        Err(failure) => cx.notes.warn_once(&format!("the record of timeline {timeline} was not written: {failure}")),
+    }
+}
+
+fn write_record(cx: &Context, timeline: Timeline, read: Option<Durable>, deadline: Deadline) -> Result<(), Failure> {
+    let control = control::read(cx.instance(), deadline).map_err(Failure::of)?;
+    if let Err(why) = control.rewindable() {
+        log::warn!(
+            "this primary cannot be rewound when it loses the role: {why}, or have the cluster restart this server"
+        );
+    }
+    let history =
+        timelines::history_of(cx.instance(), timeline, control.segment_size, deadline).map_err(Failure::of)?;
+    let stored = match read {
+        Some(read) => read.why_unreadable(&Stored::Record).map(Err).or(read.record.map(Ok)),
+        None => record::read(cx.cluster(), deadline).map_err(Failure::of)?,
+    };
+    let stored = stored.transpose();
+    let stored = stored.map_err(|why| log::warn!("not updating the record, which {why}"));
+    let (may_write, written) = (stored.is_ok(), stored.unwrap_or_default());
+    let known = written.as_ref().filter(|record| record.system == control.system);
+    let history = known.map_or(history.clone(), |record| history.with_ids_of(&record.history));
+    let since = known.map_or(Timeline(1), |record| record.history.last().timeline);
+    let history = timelines::with_ids_since(cx.instance(), history, since, control.segment_size, deadline);
+    let record = Record { system: control.system, primary: cx.node.name()?, history };
+    let publishing = record::begin_publishing(cx.cluster(), Some(&record)).map_err(Failure::of)?;
+    if may_write && written.as_ref() != Some(&record) {
+        log::info!("the record in the cluster configuration: {record}");
+        if !promotion_history::enter_with_record(cx, &record, known, deadline) {
+            record::write(cx.cluster(), &record, deadline).map_err(Failure::of)?;
+        }
+    }
+    publishing.finish(deadline).map(drop).map_err(Failure::of)
+}
+
+/// Withdraws the timeline and oldest WAL that this node published as a primary.
+pub(crate) fn withdraw(cx: &Context) {
+    let has_oldest = cx.request.in_cluster() && cx.notes.load().published_oldest.is_some();
+    let mut started = begin_withdrawing(cx);
+    started.extend(has_oldest.then(|| oldest::begin_publishing(cx.cluster(), None).ok()).flatten());
+    finish_withdrawing(cx, started);
+    cx.notes.change(|notes| notes.published_oldest = None);
+}
+
+/// Starts withdrawing the published timeline, so that a demotion can continue meanwhile. Without it, other nodes
+/// ignore the published oldest WAL.
+pub(crate) fn begin_withdrawing(cx: &Context) -> Vec<Running> {
+    if !cx.request.in_cluster() {
+        return Vec::new();
+    }
+    let published = cx.notes.load().published_timeline;
+    published.and_then(|_| record::begin_publishing(cx.cluster(), None).ok()).into_iter().collect()
+}
+
+/// Waits briefly for the withdrawal; a failure is a warning. If the action is killed first, the notes remain for
+/// the next one.
+pub(crate) fn finish_withdrawing(cx: &Context, started: Vec<Running>) {
+    let shortly = cx.deadline().at_most(Duration::from_secs(1));
+    for running in started {
+        if let Err(error) = running.finish(shortly) {
+            log::warn!("cannot withdraw what this node has published as a primary: {error}");
+        }
+    }
+    cx.notes.change(|notes| {
+        (notes.published_timeline, notes.promoted_at_ms, notes.handover_to) = (None, None, None);
+        (notes.scores, notes.deep_interval_ms) = (None, None);
+        // A node's absence from this primary says nothing about the next one.
+        notes.missing.clear();
+        notes.roster = None;
+    });
+}
+
+/// Publishes how far back this primary's WAL goes, which a cluster node that is not connected may need to know.
+pub(crate) fn publish_oldest(cx: &Context, session: &Session, sending: &Sending, deadline: Deadline) {
+    let before = cx.notes.load();
+    let oldest = match standbys::oldest_wal(session, deadline) {
+        Ok(Some(oldest)) if oldest <= sending.end => oldest.to_string(),
+        Ok(_) => return,
+        Err(error) => return log::debug!("the oldest WAL is not known: {error}"),
+    };
+    if before.published_oldest.as_deref() == Some(oldest.as_str()) {
+        return;
+    }
+    match finish(oldest::begin_publishing(cx.cluster(), Some(&oldest)), deadline) {
+        Ok(()) => cx.notes.save(&Notes { published_oldest: Some(oldest), ..before.clone() }, &before),
+        Err(error) => log::warn!("the oldest WAL was not published: {error}"),
+    }
+}
+
+/// Publishes the standbys' lag if that is due. After a failure the next monitor tries again.
+pub(crate) fn publish_lag(cx: &Context, lags: &[Lag], before: &Notes, deadline: Deadline) {
+    if !is_due(&lag::parse(&before.published_lag), time_since(before.published_lag_ms), lags) {
+        return;
+    }
+    let text = lag::text(lags);
+    if lag::publish(cx.cluster(), &text, deadline.at_most(Duration::from_millis(500))).is_ok() {
+        cx.notes.change(|notes| (notes.published_lag, notes.published_lag_ms) = (text, ms_since_boot()));
+    }
+}
+
+/// Switches to a new WAL segment if the timeline is still in its first one. A standby whose WAL ends at a segment
+/// boundary, in the middle of a record, requests the next segment, which this primary does not have until then
+/// ("ahead of the upstream server's flush position"; newer minor versions wait instead). On an idle primary that
+/// may take hours. Not meant for an absent node: the sooner a segment is completed, the sooner a checkpoint removes
+/// it.
+pub(crate) fn leave_first_segment(cx: &Context, session: &Session, timeline: Timeline, deadline: Deadline) {
+    let Ok(history) = timelines::lineage_of(cx.instance(), timeline) else { return };
+    if let Err(error) = standbys::leave_segment_of(session, history.last().begin, deadline) {
+        log::debug!("cannot switch from the first segment of timeline {timeline} yet: {error}");
+    }
+}
+
+/// Gets the timeline's first segment archived if standbys cannot stream it. During its promotion a server may find
+/// a lost primary's timeline history in its archive, and name that timeline as its parent. Its WAL sender then
+/// looks for the rest of the previous timeline in a file that no node has (`WalSndSegmentOpen` in walsender.c). A
+/// standby that lacks some of that WAL gets it from the archive, with this timeline's first segment.
+pub(crate) fn archive_what_cannot_be_sent(cx: &Context, session: &Session, timeline: Timeline, deadline: Deadline) {
+    if timelines::has_unreached_parent(cx.instance(), timeline)
+        && archiver::status(session, deadline).is_ok_and(|found| found.is_on)
+    {
+        leave_first_segment(cx, session, timeline, deadline);
+    }
+}

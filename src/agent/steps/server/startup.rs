@@ -1,0 +1,224 @@
+//! Bringing the instance up as a standby: for `start`, and within `demote`, `promote` and `monitor`.
+
+use std::process::ExitStatus;
+use std::time::{Duration, Instant};
+
+use super::relaunch::{self, Launching};
+use super::takeover::{self, Check};
+use super::{overrides, recovery, stopping, unarchived};
+use crate::agent::context::{Context, out_of_time};
+use crate::agent::steps::change::configuration;
+use crate::agent::steps::rejoin::plan::Preparation;
+use crate::agent::steps::{checks, rejoin};
+use crate::instance::ControlData;
+use crate::instance::files::{control, data_directory, signal_file};
+use crate::instance::process::{launch, progress, shutdown, stale_pid};
+use crate::instance::server::{observe, sizes};
+use crate::instance::wal::{first_segment, misleading};
+use crate::policy::lifecycle::overrides::Archive;
+use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
+use crate::survey::node::ONE_LOOK;
+use crate::sys::Pace;
+use crate::types::{ExitCode, Failure, State};
+
+/// Takes the steps of [`start::next`] until the instance is a standby that answers, or is about to become one: a
+/// rewind or clone may outlast this action.
+pub(crate) fn become_standby(cx: &Context, check: Check) -> Result<(), Failure> {
+    launch_standby(cx, check, relaunch::as_noted(cx))
+}
+
+/// Like [`become_standby`], with the given launch options.
+pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching) -> Result<(), Failure> {
+    let mut pace = Pace::up_to(Duration::from_millis(10));
+    let begin = Instant::now();
+    let time = cx.deadline().remaining();
+    let (mut recovery, mut answered) = (None, begin);
+    let mut hot_standby_asked = check == Check::Nothing;
+    loop {
+        let found = observe::observe(cx.instance(), cx.deadline().at_most(ONE_LOOK));
+        let step = start::next(&found.state);
+        let is_down = matches!(step, Step::Launch | Step::RefuseAbsent(_));
+        if is_down && launched.server.is_none() && !launched.handed_over {
+            takeover::await_volumes(cx, check)?;
+            refuse_unfinished_restore(cx, check)?;
+            match rejoin::entry::prepare(cx)? {
+                Preparation::UnderWay => return Ok(()),
+                Preparation::Launch(overrides) => launched.overrides = launched.overrides.or(overrides),
+            }
+            // An empty directory may have been filled.
+            if matches!(step, Step::RefuseAbsent(_)) && data_directory::missing(cx.instance()).is_none() {
+                continue;
+            }
+        }
+        if step == Step::Done {
+            launched.server.iter().for_each(|_| configuration::note_started(cx));
+            rejoin::plan::forget_rejoin(cx);
+            cx.notes.change(|notes| notes.flushed = None);
+            let as_configured =
+                launched.server.is_some() && launched.overrides().is_none() && !launched.without_upstream;
+            let unchecked = check == Check::Configuration && as_configured;
+            return if unchecked { checks::stop_if_misconfigured(cx, found.session.as_ref()) } else { Ok(()) };
+        }
+        let waits_for = take_step(cx, step, check, &mut launched)?;
+        takeover::fail_if_unresponsive(cx, &found.state, &mut answered, check)?;
+        if !hot_standby_asked && launched.server.is_some() && begin.elapsed() > ONE_LOOK {
+            hot_standby_asked = true;
+            checks::stop_if_not_hot_standby(cx)?;
+        }
+        if found.state == State::Starting {
+            let (since, watch) =
+                recovery.get_or_insert_with(|| (Instant::now(), progress::watch_recovery(cx.instance())));
+            if overrides::archive_state(cx, watch.idle_for()) == Archive::Hangs {
+                relaunch::leave_archive(cx, &mut launched)?;
+                recovery = None;
+                continue;
+            }
+            if relaunch::leave_foreign_timeline(cx, &mut launched)? {
+                recovery = None;
+                continue;
+            }
+            let fetches = progress::fetches_for(cx.instance()).is_some();
+            let recovery = Recovery { waited: since.elapsed(), idle: watch.idle_for(), fetches };
+            if is_left_to_itself(recovery, time, cx.deadline().remaining()) {
+                launched.server.iter().for_each(|_| configuration::note_started(cx));
+                recovery::note_recovery(cx);
+                log::info!(
+                    "recovery continues in the background, tracked by monitor; the instance joins when it is done"
+                );
+                return Ok(());
+            }
+        }
+        if !pace.step(cx.deadline()) {
+            return Err(out_of_time(&cx.request, &waits_for));
+        }
+    }
+}
+
+/// Refuses a backup restored with `recovery.signal`: it would become a standby instead of reaching its recovery
+/// target, which is an administrator's decision. For a server that was just running, the file is only a leftover.
+fn refuse_unfinished_restore(cx: &Context, check: Check) -> Result<(), Failure> {
+    if check == Check::Nothing || !signal_file::has_recovery_signal(cx.instance()) {
+        return Ok(());
+    }
+    let data = cx.instance().data_directory().display();
+    Err(Failure::generic(format!(
+        "{data} has a recovery.signal, like a restored backup: either finish the restore without the \
+         cluster (pg_ctl \
+         start, wait until it accepts writes, pg_ctl stop), or remove {data}/recovery.signal to start it \
+         as a standby"
+    )))
+}
+
+/// Takes one step and returns what is being waited for next.
+pub(crate) fn take_step(cx: &Context, step: Step, check: Check, launched: &mut Launching) -> Result<String, Failure> {
+    match step {
+        Step::Done => Ok(String::new()),
+        Step::Wait(what) => Ok(what),
+        Step::RefuseAbsent(what) => {
+            rejoin::entry::refuse_half_made(cx)?;
+            Err(Failure::new(ExitCode::NotInstalled, what))
+        }
+        Step::RefusePrimary => Err(Failure::generic(
+            "the instance already runs as a primary, and start only makes standbys; stop it, then let the \
+             cluster start it",
+        )),
+        Step::TerminateOrphans => {
+            shutdown::terminate_orphans(cx.instance(), cx.deadline()).map_err(Failure::of)?;
+            Ok("terminating the processes of a dead postmaster".to_owned())
+        }
+        Step::FinishShutdown => stopping::finish_shutdown(cx).map(|()| "the server was shutting down".to_owned()),
+        Step::Launch => launch_once(cx, check, launched),
+    }
+}
+
+/// Launches the server. If it exits, this action relaunches it only with different options; otherwise the server's
+/// own output is the exit reason.
+fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<String, Failure> {
+    let waiting = Ok("the server was started and has not answered yet".to_owned());
+    if let Some(server) = &mut launched.server {
+        let Some(status) = server.ended() else { return waiting };
+        let words = launch::last_words(cx.instance(), server);
+        launch_otherwise(cx, launched, status, &words)?;
+    }
+    if check == Check::Configuration {
+        checks::refuse_bad_environment(cx)?;
+    }
+    rejoin::entry::refuse_half_made(cx)?;
+    // A primary loses the archive status of its WAL only in a power failure.
+    let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(cx.instance());
+    takeover::write_standby_signal(cx, check)?;
+    let begin = Instant::now();
+    prepare_files(cx, was_primary).map_err(|failure| match begin.elapsed() >= STALLED {
+        true => takeover::fail_for_another(cx, check, &failure.to_string()).err().unwrap_or(failure),
+        false => failure,
+    })?;
+    if launched.server.is_none() {
+        configuration::prepare_launch(cx);
+    }
+    let log = cx.instance().log_file().display();
+    log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");
+    let server = launch::spawn(cx.instance(), &launched.options());
+    launched.server = Some(server.map_err(Failure::of)?);
+    waiting
+}
+
+fn prepare_files(cx: &Context, was_primary: bool) -> Result<(), Failure> {
+    stale_pid::remove(cx.instance(), cx.deadline()).map_err(Failure::of)?;
+    match control::read(cx.instance(), cx.deadline()) {
+        Ok(control) => clear_way_for_recovery(cx, &control)?,
+        Err(why) => log::warn!("{why}; starting the server without checking its WAL"),
+    }
+    unarchived::set_aside(cx, was_primary)
+}
+
+/// Chooses other options for a server that exited, or fails if none would help.
+fn launch_otherwise(cx: &Context, launched: &mut Launching, status: ExitStatus, words: &str) -> Result<(), Failure> {
+    let lower = sizes::configured_lower(cx.instance(), cx.deadline().at_most(ONE_LOOK));
+    let again = match after_exit(&lower, &launched.raised, launched.again) {
+        AfterExit::Raise => {
+            launched.note_raised(lower);
+            return Ok(());
+        }
+        AfterExit::SecondTry => overrides::overrides_after_exit(cx, launched.overrides, words),
+        AfterExit::Fail => None,
+    };
+    if again.is_none() && configuration::fall_back(cx, words) {
+        return Ok(());
+    }
+    let log = cx.instance().log_file().display();
+    let ended = || Failure::generic(format!("the server exited during startup ({status}): {words}; see {log}"));
+    (launched.overrides, launched.again) = (again.ok_or_else(ended)?, true);
+    Ok(())
+}
+
+/// Removes from `pg_wal` what would keep the server from starting or lead it to the wrong timeline.
+fn clear_way_for_recovery(cx: &Context, control: &ControlData) -> Result<(), Failure> {
+    let misleading = misleading::remove_misleading_histories(cx.instance(), control, cx.deadline());
+    let misleading = misleading.map_err(|e| {
+        Failure::generic(format!("cannot remove the history files of timelines foreign to this instance: {e}"))
+    })?;
+    for path in misleading {
+        log::warn!(
+            "removed {}: that timeline is foreign to this instance, and the server would target it",
+            path.display()
+        );
+    }
+    set_first_segment_aside(cx, control);
+    Ok(())
+}
+
+/// Sets aside the incomplete first segment of a timeline. If the check fails, the server is started anyway.
+fn set_first_segment_aside(cx: &Context, control: &ControlData) {
+    match first_segment::set_first_segment_aside(cx.instance(), control, cx.deadline().at_most(ONE_LOOK)) {
+        Ok(None) => {}
+        Ok(Some(aside)) => log::warn!(
+            "the server went down while receiving the first segment of a timeline and would not start from it; \
+             the incomplete segment is set aside as {} and will be fetched again",
+            aside.display()
+        ),
+        Err(why) => {
+            log::warn!("cannot check whether the first segment of a timeline is incomplete: {why}")
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! With `follow=promoted`, a promotion waits until the voters have copies of the candidate's last WAL, so that nobody
+//! reads rows that only the candidate has.
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::agent::steps::follow;
+use crate::instance::server::{standbys, sync};
+use crate::instance::{Session, SqlError};
+use crate::policy::election::ballots::{others_among, vote_of};
+use crate::policy::election::count::Round;
+use crate::policy::election::grounds::Grounds;
+use crate::policy::sync::gate::{self, attaches, gate};
+use crate::policy::sync::target::Wish;
+use crate::survey::node::ONE_LOOK;
+use crate::sys::{Deadline, Pace};
+use crate::types::{Failure, NodeName, Position, Vote, listed};
+
+/// How long a voter waits for the candidate's vote. Pacemaker may notify the nodes one after the other.
+const CANDIDATES_VOTE: Duration = Duration::from_secs(1);
+
+/// How long a promotion waits for the voters, unless `sync` is strict.
+const FETCHING: Duration = Duration::from_secs(5);
+
+fn wish(cx: &Context) -> Option<Wish> {
+    Wish::of(&cx.request.parameters).ok().flatten().filter(|_| follow::follows_promoted(cx))
+}
+
+/// After its vote, makes this standby stream from the candidate.
+pub(crate) fn attach_to_candidate(cx: &Context) {
+    if let [candidate] = cx.request.notification.promote.as_slice() {
+        attach(cx, candidate, CANDIDATES_VOTE);
+    }
+}
+
+/// For a monitor during an election: does that again. It may have failed, or the candidate have voted too late.
+pub(crate) fn attach_late(cx: &Context) {
+    let candidate = cx.notes.load().picked.and_then(|name| name.parse().ok());
+    candidate.iter().for_each(|candidate| attach(cx, candidate, Duration::ZERO));
+}
+
+fn attach(cx: &Context, candidate: &NodeName, patience: Duration) {
+    let Some(own) = wish(cx).and_then(|_| cx.node.name().ok()).filter(|own| own != candidate) else { return };
+    let (mut pace, patience) = (Pace::up_to(Duration::from_millis(50)), cx.deadline().at_most(patience));
+    while let Ok(ballots) = cx.records().ballots() {
+        let (ours, theirs) = (vote_of(&own, &ballots), vote_of(candidate, &ballots));
+        if attaches(&ours, &theirs) {
+            return follow::follow_candidate(cx, candidate);
+        }
+        if ours.reach().is_none() || theirs != Vote::Silent || !pace.step(patience) {
+            return;
+        }
+    }
+}
+
+/// Waits until enough voters have this candidate's WAL.
+///
+/// # Errors
+/// Under `sync=strict`, when they do not have it by the deadline.
+pub(crate) fn await_enough(
+    cx: &Context,
+    round: Round<'_>,
+    grounds: &Grounds,
+    session: Option<&Session>,
+    deadline: Deadline,
+) -> Result<(), Failure> {
+    let Some((wish, claim)) = wish(cx).zip(grounds.claim.as_ref()) else { return Ok(()) };
+    let ours = grounds.ours;
+    let votes = others_among(round.candidate, round.among, round.ballots);
+    let oldest = || standbys::oldest_wal(session?, deadline.at_most(ONE_LOOK)).ok()?;
+    let (lack, refuses) = match gate(claim, ours, &votes, oldest) {
+        gate::Gate::Open => return Ok(()),
+        gate::Gate::Unattainable => ("too few standbys can fetch it now".to_owned(), false),
+        gate::Gate::Awaits(needed, nodes) => {
+            let patience = if wish.is_strict { deadline } else { deadline.at_most(FETCHING) };
+            match await_holders(cx, (needed, &nodes), ours, session, patience) {
+                Ok(true) => return Ok(()),
+                Ok(false) => (format!("{} did not fetch it in time", listed(&nodes, ", ")), wish.is_strict),
+                // A server that accepts no connections sends no WAL either, however long it is given.
+                Err(error) => (error.to_string(), false),
+            }
+        }
+    };
+    let what = format!("the WAL up to {ours} has too few copies: {lack}");
+    if refuses {
+        return Err(Failure::generic(format!(
+            "not promoted: {what}; see the standbys' logs, end any pause or delay of their replay, or set \
+             sync=on"
+        )));
+    }
+    log::warn!("{what}; promoting anyway: readers may see rows that no standby has yet");
+    Ok(())
+}
+
+/// Fails only if the server has never answered.
+fn await_holders(
+    cx: &Context,
+    (needed, nodes): (usize, &[NodeName]),
+    ours: Position,
+    mut session: Option<&Session>,
+    patience: Deadline,
+) -> Result<bool, SqlError> {
+    let (mut pace, mut has_answered) = (Pace::up_to(Duration::from_millis(50)), session.is_some());
+    loop {
+        match sync::look(cx.instance(), session, cx.deadline().at_most(ONE_LOOK)) {
+            Ok(look) if look.holders(nodes, ours.end).len() >= needed => return Ok(true),
+            Ok(_) => has_answered = true,
+            Err(_) if has_answered => session = None,
+            Err(error) => return Err(error),
+        }
+        if !pace.step(patience) {
+            return Ok(false);
+        }
+    }
+}
