@@ -80,7 +80,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
 /// Whether the running server was ordered to promote, by the agent or by an administrator.
 fn pending_promotion(cx: &Context) -> Promotion {
     promotion(
-        cx.notes.load().promotion.map(|note| (note.postmaster, note.hangs)),
+        cx.notes.load().origin.promotion.map(|note| (note.postmaster, note.hangs)),
         || progress::postmaster_identity(cx.instance()),
         || signal_file::has_promote_signal(cx.instance()),
     )
@@ -89,7 +89,7 @@ fn pending_promotion(cx: &Context) -> Promotion {
 /// Withdraws the hold of a server that is down, and answers for it.
 fn step_down_without_server(cx: &Context) -> Outcome {
     slots::finish_withdrawing_hold(cx, slots::begin_withdrawing_hold(cx));
-    if gone_counts_as_demoted(cx.notes.load().stop_planned) {
+    if gone_counts_as_demoted(cx.notes.load().transition.stop_planned) {
         log::info!("there is no server to demote; it is stopped");
         return Ok(ExitCode::Success);
     }
@@ -111,7 +111,7 @@ fn restart_as_standby(cx: &Context, session: Option<&Session>) -> Outcome {
     let withdrawing = begin_stepping_down(cx);
     let ending = stopping::end(cx, time, &decoding.unwrap_or_default(), &is_elsewhere)?;
     // A clean shutdown waits until all receivers have everything (`WalSndDone` in walsender.c).
-    cx.notes.change(|notes| notes.handed_to = if ending == Ending::Fast { handed } else { Vec::new() });
+    cx.notes.change(|notes| notes.wal.handed_to = if ending == Ending::Fast { handed } else { Vec::new() });
     let is_handed_over = is_last && ending == Ending::Fast;
     let launching = if is_handed_over { Launching::after_handing_over() } else { relaunch::as_noted(cx) };
     start_after(cx, ending, launching, withdrawing)
@@ -120,9 +120,9 @@ fn restart_as_standby(cx: &Context, session: Option<&Session>) -> Outcome {
 fn is_the_last_primary(cx: &Context) -> bool {
     let notes = cx.notes.load();
     is_the_clusters_primary(
-        notes.promoted_server,
+        notes.origin.promoted_server,
         || progress::postmaster_identity(cx.instance()),
-        notes.published_timeline.is_some(),
+        notes.published.timeline.is_some(),
         || cx.node.name().is_ok_and(|own| cx.is_the_only_primary(&own)),
     )
 }
@@ -131,12 +131,12 @@ fn is_the_last_primary(cx: &Context) -> bool {
 /// it. If the same transition stops this node, the restart is skipped: it would only delay the next promotion.
 fn restart_what_is_stuck(cx: &Context) -> Outcome {
     let withdrawing = begin_stepping_down(cx);
-    cx.notes.change(|notes| notes.handed_to.clear());
+    cx.notes.change(|notes| notes.wal.handed_to.clear());
     log::warn!("stopping the server immediately: {}", progress::startup_in_words(cx.instance()));
     let ending = shutdown::stop_by_force(cx.instance(), budget(cx.deadline().remaining() * 6 / 10));
     let ending = ending.map_err(Failure::of)?;
     // The planned stop publishes this node's final position.
-    if cx.notes.load().stop_planned == Some(true) {
+    if cx.notes.load().transition.stop_planned == Some(true) {
         slots::finish_withdrawing_hold(cx, withdrawing.hold);
         return step_down_without_server(cx);
     }

@@ -47,7 +47,9 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
 
 /// Lets `pgbaton health` know the server that has been promoted, adopted or restarted as the primary.
 fn publish_mandate(Context { notes, request, .. }: &Context) {
-    if let Some(Err(error)) = notes.load().promoted_server.map(|server| mandate::publish(&request.resource, server)) {
+    if let Some(Err(error)) =
+        notes.load().origin.promoted_server.map(|server| mandate::publish(&request.resource, server))
+    {
         notes.warn_once(&format!("cannot write to /run/pgbaton: {error}; pgbaton health will not accept this primary"));
     }
 }

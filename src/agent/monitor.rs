@@ -28,7 +28,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
     let probe = cx.request.meta.probe;
     if probe {
         // This node may have been out of the cluster while its instance kept running.
-        cx.notes.change(|notes| (notes.here, notes.kept_in_doubt) = (false, true));
+        cx.notes.change(|notes| (notes.presence.established, notes.report.kept_in_doubt) = (false, true));
     }
     launch::cut_log(cx.instance());
     let code = rejoin::monitor::advance(cx).unwrap_or_else(|| monitor_server(cx))?;
@@ -106,9 +106,9 @@ fn fail_when_suspended(cx: &Context) -> Result<(), Failure> {
     let found = progress::suspended_follower(cx.instance());
     let now = ms_since_boot();
     let before = cx.notes.load();
-    let judged = found.map(|(pid, title)| (pid, title, suspension(pid, before.suspended, now)));
+    let judged = found.map(|(pid, title)| (pid, title, suspension(pid, before.server.suspended, now)));
     let suspended = judged.as_ref().map(|(pid, _, (since, _))| (*pid, *since));
-    cx.notes.save(&Notes { suspended, ..before.clone() }, &before);
+    cx.notes.change(|notes| notes.server.suspended = suspended);
     let Some((pid, title, (_, true))) = judged else { return Ok(()) };
     Err(Failure::generic(format!(
         "process {pid} ({title}) is suspended by a signal or a debugger, so this standby makes no progress; it \
@@ -165,7 +165,7 @@ fn look_after_primary(cx: &Context, session: &Session) -> Result<Option<Conditio
         scoring::fail_when_unflushed(cx, session)?;
     }
     let condition = sync::upkeep::look_after(cx, session, condition);
-    let published = cx.notes.load().published_timeline;
+    let published = cx.notes.load().published.timeline;
     candidacy::note_here(cx, Role::Primary, published.map(Timeline));
     slots::maintain(cx, Role::Primary, session);
     archiving::archive_past_partial(cx, session);

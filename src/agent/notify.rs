@@ -54,8 +54,8 @@ fn note_promoted(cx: &Context, notes: &mut Notes, done: Operation) {
     let planned = &cx.request.notification;
     let is_new = done == Operation::Promote && !cx.is_candidate();
     for node in planned.promoted.iter().chain(planned.promote.iter().filter(|_| is_new)).map(ToString::to_string) {
-        if !notes.seen_promoted.contains(&node) {
-            notes.seen_promoted.push(node);
+        if !notes.history.seen_promoted.contains(&node) {
+            notes.history.seen_promoted.push(node);
         }
     }
 }
@@ -69,7 +69,7 @@ fn is_promoted_again(cx: &Context) -> bool {
 fn after_promotion(cx: &Context) {
     if cx.is_candidate() {
         if !signal_file::has_standby_signal(cx.instance()) {
-            cx.notes.change(Notes::forget_election);
+            cx.notes.change(|notes| notes.election.forget());
             sync::upkeep::on_notification(cx, Occasion::Notification);
         }
         return;
@@ -79,16 +79,16 @@ fn after_promotion(cx: &Context) {
     let candidates = &cx.request.notification.promote;
     let was_reloaded = || candidates.iter().any(|node| cx.primaries().is_reloaded(node.as_str()));
     let reserved = reserved.map(|known| known.map(|timeline| timeline.0));
-    let is_decided = is_decided(reserved, cx.notes.load().reserved_timeline);
+    let is_decided = is_decided(reserved, cx.notes.load().election.reserved_timeline);
     let was_reloaded = !is_decided && was_reloaded();
     if was_reloaded {
         cx.node.name().iter().for_each(|own| final_position::withdraw_vote(cx, own));
     }
     cx.notes.change(|notes| {
         if is_decided || was_reloaded {
-            notes.forget_election();
+            notes.election.forget();
         }
-        notes.reserved_timeline = reserved.flatten();
+        notes.election.reserved_timeline = reserved.flatten();
     });
 }
 
@@ -98,7 +98,7 @@ fn prepare_stop(cx: &Context) {
     let Ok(own) = cx.node.name() else { return };
     let planned = &cx.request.notification;
     if planned.stop.contains(&own) {
-        cx.notes.change(|notes| notes.start_planned = Some(planned.start.contains(&own)));
+        cx.notes.change(|notes| notes.transition.start_planned = Some(planned.start.contains(&own)));
     } else {
         sync::upkeep::on_notification(cx, Occasion::BeforeStop);
     }
@@ -112,16 +112,16 @@ fn outdate(notes: &mut Notes, done: Operation) {
     }
     match done {
         Operation::Promote => {
-            notes.roster = None;
-            notes.handed_to.clear();
+            notes.scoring.roster = None;
+            notes.wal.handed_to.clear();
         }
         // An unknown receiver may be a cluster node now, and a node may have disqualified itself meanwhile.
         Operation::Start => {
-            notes.ignored.clear();
-            notes.roster = None;
+            notes.logged.ignored_receivers.clear();
+            notes.scoring.roster = None;
         }
         // That node was, or may have been, the primary: its stream no longer proves that a primary is alive.
-        Operation::Demote => (notes.stop_planned, notes.upstream_trusted_until_ms) = (None, 0),
-        Operation::Stop => notes.upstream_trusted_until_ms = 0,
+        Operation::Demote => (notes.transition.stop_planned, notes.standby.upstream_trusted_until_ms) = (None, 0),
+        Operation::Stop => notes.standby.upstream_trusted_until_ms = 0,
     }
 }

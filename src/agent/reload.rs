@@ -40,13 +40,13 @@ pub(crate) fn notice_change(cx: &Context) {
     let parameters = &cx.request.parameters;
     let digest = parameters.digest();
     cx.notes.change(|notes| {
-        if notes.parameters.replace(digest).is_none_or(|before| before == digest) {
+        if notes.configuration.parameters.replace(digest).is_none_or(|before| before == digest) {
             return;
         }
-        (notes.settings_loaded_at, notes.deep_interval_ms) = (None, None);
-        (notes.asked_for_claim_ms, notes.sync.warning.checked) = (None, None);
-        notes.follows_candidate |= parameters.follow() == Ok(Follow::Promoted);
-        notes.asked_whom_to_follow_ms = None;
+        (notes.configuration.loaded_at, notes.report.deep_interval_ms) = (None, None);
+        (notes.standby.asked_for_claim_ms, notes.sync.warning.checked) = (None, None);
+        notes.follow.follows_candidate |= parameters.follow() == Ok(Follow::Promoted);
+        notes.follow.asked_ms = None;
         notes.slots.forget_the_cluster();
         notes.slots.refused.clear();
     });

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::context::{Context, Outcome};
 use super::fallback::Fallback;
+use super::notes::Notes;
 use super::steps::election::{candidacy, unmonitored};
 use super::steps::server::startup;
 use super::steps::server::takeover::Check;
@@ -20,12 +21,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         return startup::become_standby(cx, Check::Configuration).map(|()| ExitCode::Success);
     }
     unmonitored::disqualify_if_unmonitored(cx);
-    cx.notes.change(|notes| {
-        (notes.state_seen, notes.state_shown, notes.looks_without_stream) = (None, None, 0);
-        notes.handed_to.clear();
-        notes.followed_timeline = None;
-        (notes.by_hand, notes.cloned_behind, notes.here, notes.upstream_trusted_until_ms) = (false, false, false, 0);
-    });
+    cx.notes.change(Notes::forget_last_run);
     let stands = cx.directory().has_instance();
     // The score is written while the server starts, so that Pacemaker replans once, when the starts have completed,
     // and not a second time after that. This does not delay the server, whose start takes longer.

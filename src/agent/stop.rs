@@ -56,7 +56,8 @@ fn record_before_fencing(cx: &Context) {
 /// whether it was a member all along.
 fn note_loss_of_quorum(cx: &Context) {
     if !members::has_quorum(cx.deadline().at_most(QUORUM)).unwrap_or(true) {
-        cx.notes.change(|notes| notes.cut_off_ms = notes.cut_off_ms.or_else(|| Some(ms_since_boot())));
+        cx.notes
+            .change(|notes| notes.presence.cut_off_ms = notes.presence.cut_off_ms.or_else(|| Some(ms_since_boot())));
     }
 }
 
@@ -65,11 +66,11 @@ fn note_loss_of_quorum(cx: &Context) {
 fn begin_stop(cx: &Context) -> bool {
     let mut restarts = false;
     cx.notes.change(|notes| {
-        restarts = notes.start_planned.take().unwrap_or(false);
+        restarts = notes.transition.start_planned.take().unwrap_or(false);
         if !restarts {
-            notes.forget_election();
-            notes.relaunch = None;
-            notes.seen_promoted.clear();
+            notes.election.forget();
+            notes.server.relaunch = None;
+            notes.history.seen_promoted.clear();
         }
     });
     if !restarts && cx.request.in_cluster() {

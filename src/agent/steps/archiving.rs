@@ -22,7 +22,7 @@ const REFUSED: Duration = Duration::from_secs(20);
 /// Archives the placeholder history files of this primary's promotion, one per monitor.
 pub(crate) fn archive_placeholders(cx: &Context, session: &Session) {
     let notes = cx.notes.load();
-    if notes.published_timeline.is_some() && notes.placeholders_archived != notes.published_timeline {
+    if notes.published.timeline.is_some() && notes.placeholders.archived != notes.published.timeline {
         archive_next(cx, session, Role::Primary);
     }
 }
@@ -40,7 +40,7 @@ pub(crate) fn doubt_placeholders(cx: &Context) {
 
 /// Keeps placeholders from blocking this standby's archiver, which runs with `archive_mode=always`.
 pub(crate) fn archive_past_placeholders(cx: &Context, session: &Session, fails_with_history: bool) {
-    if fails_with_history || cx.notes.load().placeholder_since_ms.is_some() {
+    if fails_with_history || cx.notes.load().placeholders.since_ms.is_some() {
         archive_next(cx, session, Role::Standby);
     }
 }
@@ -68,13 +68,13 @@ fn archive_next(cx: &Context, session: &Session, role: Role) {
     let mut notes = before.clone();
     match archive_next_placeholder(cx, session, role, &mut notes) {
         Ok(Step::Nothing) => {
-            notes.placeholders_archived = before.published_timeline;
-            (notes.placeholder_since_ms, notes.placeholder_retried) = (None, None);
+            notes.placeholders.archived = before.published.timeline;
+            (notes.placeholders.since_ms, notes.placeholders.retried) = (None, None);
         }
         Ok(_) => {}
         Err(why) => cx.notes.warn_once(&format!("the history files of skipped timelines are not archived yet: {why}")),
     }
-    notes.refused = cx.notes.load().refused;
+    notes.logged.warning = cx.notes.load().logged.warning;
     cx.notes.save(&notes, &before);
 }
 
@@ -88,14 +88,14 @@ fn archive_next_placeholder(cx: &Context, session: &Session, role: Role, notes: 
     if !archiving.is_on {
         return Ok(Step::Nothing);
     }
-    let since = *notes.placeholder_since_ms.get_or_insert(ms_since_boot());
+    let since = *notes.placeholders.since_ms.get_or_insert(ms_since_boot());
     let for_long = Duration::from_millis(ms_since_boot().saturating_sub(since)) >= REFUSED;
-    let (is_primary, once_more) = (role == Role::Primary, notes.placeholder_retried);
+    let (is_primary, once_more) = (role == Role::Primary, notes.placeholders.retried);
     let step = next(&Facts { files: &files, is_primary, last: archiving.last, for_long, once_more });
     match step {
         Step::Archive(number) | Step::ArchiveOnceMore(number) => {
-            notes.placeholder_since_ms = Some(ms_since_boot());
-            notes.placeholder_retried = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
+            notes.placeholders.since_ms = Some(ms_since_boot());
+            notes.placeholders.retried = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
             placeholder::archive_history(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
             log::info!(
                 "timeline {number} was skipped: archiving its history file, so that a restore finds later timelines"

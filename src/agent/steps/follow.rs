@@ -7,7 +7,6 @@
 use std::time::{Duration, Instant};
 
 use crate::agent::context::Context;
-use crate::agent::notes::Notes;
 use crate::cluster::members;
 use crate::instance::files::data_directory;
 use crate::instance::server::{observe, upstream};
@@ -43,7 +42,7 @@ pub(crate) fn after_promotion(cx: &Context) {
 
 /// Follows a node that is about to be promoted. Should it not be, a monitor finds the one that is.
 pub(crate) fn follow_candidate(cx: &Context, candidate: &NodeName) {
-    cx.notes.change(|notes| notes.follows_candidate = true);
+    cx.notes.change(|notes| notes.follow.follows_candidate = true);
     note_problem(cx, follow_by_itself(cx, Some(std::slice::from_ref(candidate))));
 }
 
@@ -86,7 +85,7 @@ pub(crate) fn unless_streaming(cx: &Context, session: &Session) {
     let deadline = cx.deadline().at_most(PATIENCE);
     let streams =
         cx.node.name().map_err(problem).and_then(|own| upstream::streams(session, &own, deadline).map_err(problem));
-    match streams.map(|streams| streams && !cx.notes.load().follows_candidate) {
+    match streams.map(|streams| streams && !cx.notes.load().follow.follows_candidate) {
         Ok(true) => note_problem(cx, Ok(())),
         Ok(false) if may_ask_cluster(cx) => note_problem(cx, follow(cx, session, None, deadline)),
         Ok(false) => {}
@@ -117,7 +116,7 @@ fn follow(cx: &Context, session: &Session, promoted: Option<&[NodeName]>, deadli
     let (host, is_promoted) = (address(leader, &addresses.of_nodes), addresses.promoted.contains(leader));
     let changed = changed(session, host, deadline)?;
     changed.iter().try_for_each(|conninfo| write(session, conninfo, deadline))?;
-    cx.notes.change(|notes| notes.follows_candidate &= !is_promoted);
+    cx.notes.change(|notes| notes.follow.follows_candidate &= !is_promoted);
     if changed.is_none() {
         return Ok(());
     }
@@ -138,17 +137,17 @@ fn refuse_old_version(cx: &Context) -> Result<(), Problem> {
 
 /// Whether enough time has passed since the last query to the cluster. If so, notes the time of this one.
 fn may_ask_cluster(cx: &Context) -> bool {
-    cx.notes.take_turn(|notes| &mut notes.asked_whom_to_follow_ms, BETWEEN_QUESTIONS)
+    cx.notes.take_turn(|notes| &mut notes.follow.asked_ms, BETWEEN_QUESTIONS)
 }
 
 /// Logs a problem once, until it changes or goes away.
 fn note_problem(cx: &Context, result: Result<(), Problem>) {
     let before = cx.notes.load();
     let problem = result.err();
-    if let Some(problem) = problem.as_ref().filter(|problem| before.follow_problem.as_ref() != Some(problem)) {
+    if let Some(problem) = problem.as_ref().filter(|problem| before.logged.follow_problem.as_ref() != Some(problem)) {
         log::warn!("this standby may not be following the promoted node: {problem}");
     }
-    cx.notes.save(&Notes { follow_problem: problem, ..before.clone() }, &before);
+    cx.notes.change(|notes| notes.logged.follow_problem = problem);
 }
 
 /// An error as a [`Problem`].

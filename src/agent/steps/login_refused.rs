@@ -58,7 +58,7 @@ fn publish_alive(cx: &Context, deadline: Deadline) -> Result<(), Failure> {
     disqualifications::write(cx, &look, disqualifications, &mut notes, deadline);
     cx.notes.save(&notes, &before);
     if let Some(timeline) =
-        notes.published_timeline.is_none().then(|| cx.timelines().own_timeline(deadline).known()).flatten()
+        notes.published.timeline.is_none().then(|| cx.timelines().own_timeline(deadline).known()).flatten()
     {
         publication::publish_timeline(cx, timeline, read, deadline);
     }

@@ -41,8 +41,8 @@ pub(crate) fn note_login_refused(cx: &Context, found: Option<(Role, &str)>) -> O
     let refused = found.map(|(_, why)| why.to_owned());
     let mut is_new = false;
     cx.notes.change(|notes| {
-        is_new = refused.is_some() && notes.login_refused != refused;
-        notes.login_refused = refused;
+        is_new = refused.is_some() && notes.logged.login_refused != refused;
+        notes.logged.login_refused = refused;
     });
     let (role, why) = found?;
     if is_new {
@@ -60,9 +60,9 @@ pub(crate) fn note_deep_monitor(cx: &Context) -> bool {
     }
     let interval = Some(cx.request.meta.interval_ms);
     let before = cx.notes.load();
-    let begins = before.deep_interval_ms != interval;
+    let begins = before.report.deep_interval_ms != interval;
     if begins {
-        cx.notes.save(&Notes { deep_interval_ms: interval, degraded_withdrawn: false, ..before.clone() }, &before);
+        cx.notes.change(|notes| (notes.report.deep_interval_ms, notes.report.degraded_withdrawn) = (interval, false));
     }
     begins
 }
@@ -83,27 +83,28 @@ pub(crate) fn publish(cx: &Context, condition: &Condition) -> ExitCode {
 /// Publishes a state that the agent has brought about itself, and so needs no second look.
 pub(crate) fn show_at_once(cx: &Context, words: &str) {
     cx.notes.change(|notes| {
-        notes.state_seen = Some(words.to_owned());
+        notes.report.state_seen = Some(words.to_owned());
         show(cx, words, notes);
     });
 }
 
 /// Publishes a state once two monitors in a row have seen it.
 fn show(cx: &Context, words: &str, notes: &mut Notes) {
-    let [was_seen, was_published] = [&notes.state_seen, &notes.state_shown].map(|old| old.as_deref() == Some(words));
+    let [was_seen, was_published] =
+        [&notes.report.state_seen, &notes.report.state_shown].map(|old| old.as_deref() == Some(words));
     // The end of a rejoin is no transient state, and somebody may be waiting for it.
-    let is_back = shows_streaming(words) && notes.state_shown.as_deref().is_some_and(shows_rejoin);
+    let is_back = shows_streaming(words) && notes.report.state_shown.as_deref().is_some_and(shows_rejoin);
     match showing(was_seen || is_back, was_published, || republish_if_lost(cx, notes)) {
-        Showing::Remember => notes.state_seen = Some(words.to_owned()),
+        Showing::Remember => notes.report.state_seen = Some(words.to_owned()),
         Showing::Keep => {}
         Showing::Publish => match state::show(cx.cluster(), Some(words), cx.deadline().at_most(CALL)) {
             Ok(()) => {
-                (notes.state_shown, notes.report_failed) = (Some(words.to_owned()), false);
-                notes.state_checked_ms = ms_since_boot();
+                (notes.report.state_shown, notes.logged.report_failed) = (Some(words.to_owned()), false);
+                notes.report.state_checked_ms = ms_since_boot();
             }
-            Err(error) if !notes.report_failed => {
+            Err(error) if !notes.logged.report_failed => {
                 log::warn!("cannot show the state '{words}' as a node attribute: {error}");
-                notes.report_failed = true;
+                notes.logged.report_failed = true;
             }
             Err(_) => {}
         },
@@ -114,18 +115,19 @@ fn show(cx: &Context, words: &str, notes: &mut Notes) {
 /// check fails, the state is assumed to be present. The node's score is checked on the same occasion.
 fn republish_if_lost(cx: &Context, notes: &mut Notes) -> bool {
     let now = ms_since_boot();
-    if now.saturating_sub(notes.state_checked_ms) < BETWEEN_LOOKS_MS {
+    if now.saturating_sub(notes.report.state_checked_ms) < BETWEEN_LOOKS_MS {
         return false;
     }
-    notes.state_checked_ms = now;
+    notes.report.state_checked_ms = now;
     let Ok(own) = cx.node.name() else { return false };
     candidacy::restore_score(cx.cluster(), &own, cx.deadline().at_most(CALL));
     let shown = state::read_all(cx.cluster(), cx.deadline().at_most(CALL));
     let is_lost = shown.is_ok_and(|shown| !shown.contains_key(&own));
     // Everything else this node published vanished with it, including its score.
     if is_lost {
-        (notes.upstream_trusted_until_ms, notes.about_published) = (0, false);
-        let reported = if notes.here { here::publish(cx.cluster(), cx.deadline().at_most(CALL)) } else { Ok(()) };
+        (notes.standby.upstream_trusted_until_ms, notes.about.published) = (0, false);
+        let reported =
+            if notes.presence.established { here::publish(cx.cluster(), cx.deadline().at_most(CALL)) } else { Ok(()) };
         reported.unwrap_or_else(|error| log::warn!("cannot republish that this node has been in the cluster: {error}"));
     }
     is_lost
@@ -135,10 +137,10 @@ fn republish_if_lost(cx: &Context, notes: &mut Notes) -> bool {
 /// Every monitor withdraws a report that no longer applies.
 fn report_if_degraded(cx: &Context, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
     let reason = condition.degraded.clone().filter(|_| reports_degraded(cx));
-    let (seen, reported) = (notes.degraded_seen.take(), notes.degraded_reported.take());
-    let before = Memory { seen, reported, withdrawn: notes.degraded_withdrawn };
+    let (seen, reported) = (notes.report.degraded_seen.take(), notes.report.degraded_reported.take());
+    let before = Memory { seen, reported, withdrawn: notes.report.degraded_withdrawn };
     let Step { withdraws, reports, memory } = step(&before, reason, cx.request.meta.deep);
-    (notes.degraded_seen, notes.degraded_reported, notes.degraded_withdrawn) =
+    (notes.report.degraded_seen, notes.report.degraded_reported, notes.report.degraded_withdrawn) =
         (memory.seen, memory.reported, memory.withdrawn);
     if withdraws {
         unlist_degraded(cx, notes);
@@ -152,7 +154,7 @@ fn report_if_degraded(cx: &Context, condition: &Condition, notes: &mut Notes) ->
         Role::Standby => ExitCode::Degraded,
     };
     crate::ocf::report(&Failure::new(code, reason));
-    notes.degraded_unlisted_ms = Some(0);
+    notes.report.degraded_unlisted_ms = Some(0);
     Some(code)
 }
 
@@ -166,7 +168,7 @@ fn reports_degraded(cx: &Context) -> bool {
 
 /// Removes an earlier degraded result from the list of failed actions.
 fn unlist_degraded(cx: &Context, notes: &mut Notes) {
-    let Some(last) = notes.degraded_unlisted_ms.filter(|_| !cx.request.meta.restores_history) else { return };
+    let Some(last) = notes.report.degraded_unlisted_ms.filter(|_| !cx.request.meta.restores_history) else { return };
     let now = ms_since_boot();
     if now.saturating_sub(last) < BETWEEN_REMOVALS_MS && last != 0 {
         return;
@@ -176,7 +178,7 @@ fn unlist_degraded(cx: &Context, notes: &mut Notes) {
         state::unlist_degraded(cx.cluster(), &own, cx.deadline().at_most(CALL)).map_err(|e| e.to_string())
     });
     match removed {
-        Ok(()) => notes.degraded_unlisted_ms = Some(now.max(1)),
+        Ok(()) => notes.report.degraded_unlisted_ms = Some(now.max(1)),
         Err(why) => log::warn!("cannot remove a past degraded state from the failed actions: {why}"),
     }
 }
@@ -191,15 +193,16 @@ pub(crate) fn clear(cx: &Context, restarts: bool) {
     }
     let shortly = cx.deadline().at_most(Duration::from_secs(1));
     let hiding = if restarts { None } else { state::begin_showing(cx.cluster(), None).ok() };
-    let mut notes = Notes { state_seen: None, state_shown: None, degraded_seen: None, ..before.clone() };
-    notes.deep_interval_ms = None;
-    if notes.degraded_reported.take().is_some() {
-        notes.degraded_unlisted_ms = Some(0);
+    let mut notes = before.clone();
+    (notes.report.state_seen, notes.report.state_shown, notes.report.degraded_seen) = (None, None, None);
+    notes.report.deep_interval_ms = None;
+    if notes.report.degraded_reported.take().is_some() {
+        notes.report.degraded_unlisted_ms = Some(0);
         unlist_degraded(cx, &mut notes);
     }
     if let Some(Err(error)) = hiding.map(|running| running.finish(shortly)) {
         log::warn!("cannot clear the state attribute of this stopped instance: {error}");
-        notes.state_shown = before.state_shown.clone();
+        notes.report.state_shown = before.report.state_shown.clone();
     }
     cx.notes.save(&notes, &before);
 }
@@ -217,11 +220,11 @@ pub(crate) fn healthy(role: Role) -> ExitCode {
 pub(crate) fn list_kept(cx: &Context) {
     let found = inventory::fingerprint(cx.instance());
     let notes = cx.notes.load();
-    if found == notes.kept_listed && !notes.kept_in_doubt {
+    if found == notes.report.kept_listed && !notes.report.kept_in_doubt {
         return;
     }
     match publish_kept(cx) {
-        Ok(()) => cx.notes.change(|notes| (notes.kept_listed, notes.kept_in_doubt) = (found, false)),
+        Ok(()) => cx.notes.change(|notes| (notes.report.kept_listed, notes.report.kept_in_doubt) = (found, false)),
         Err(failure) => cx.notes.warn_once(&format!("cannot tell the cluster what is kept aside: {failure}")),
     }
 }

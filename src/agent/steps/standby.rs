@@ -6,7 +6,6 @@ use super::server::{overrides, unarchived};
 use super::{archiving, rejoin, sync};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::agent::notes::Notes;
 use crate::instance::files::volume;
 use crate::instance::process::progress;
 use crate::instance::{Following, Session};
@@ -75,11 +74,11 @@ fn condition_of(cx: &Context, following: &Following, session: &Session, deadline
 /// no proof, since a receiver notices a lost primary late. A vote remains if the election was refused and the
 /// primary carried on.
 fn forget_decided_election(cx: &Context) {
-    let is_noted = cx.notes.load().undecided_since_ms.is_some();
+    let is_noted = cx.notes.load().election.undecided_since_ms.is_some();
     let promoted = || cx.primaries().promoted_nodes(cx.deadline().at_most(CALL)).unwrap_or_default();
     if is_noted && !promoted().is_empty() {
         cx.node.name().iter().for_each(|own| final_position::withdraw_vote(cx, own));
-        cx.notes.change(Notes::forget_election);
+        cx.notes.change(|notes| notes.election.forget());
     }
 }
 

@@ -16,8 +16,8 @@ use crate::types::{About, SharedSettings, Timeline};
 pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
     let notes = cx.notes.load();
     let loaded_at = session.map_or("", Session::loaded_at);
-    let is_described = notes.settings_loaded_at.as_deref() == Some(loaded_at);
-    let timeline = notes.published_timeline.or(notes.followed_timeline).map(Timeline);
+    let is_described = notes.configuration.loaded_at.as_deref() == Some(loaded_at);
+    let timeline = notes.published.timeline.or(notes.standby.followed_timeline).map(Timeline);
     let is_upgraded = session.and_then(Session::backend).is_some_and(|pid| processes::is_upgraded(cx.instance(), pid));
     if is_described && about::is_up_to_date(&notes, timeline, is_upgraded) {
         return;
@@ -30,7 +30,7 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
     if !is_described {
         let deadline = time(cx);
         about = apply_and_describe(cx, about, session, deadline);
-        cx.notes.change(|notes| notes.settings_loaded_at = (!deadline.has_passed()).then(|| loaded_at.to_owned()));
+        cx.notes.change(|notes| notes.configuration.loaded_at = (!deadline.has_passed()).then(|| loaded_at.to_owned()));
     }
     about::note(cx, About { timeline, ..with_upgrade(about, is_upgraded) });
     about::publish(cx);
@@ -38,7 +38,7 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
 
 /// Before a launch. Settings that failed the last one get another chance: what they lacked may be there now.
 pub(crate) fn prepare_launch(cx: &Context) {
-    cx.notes.change(|notes| (notes.unstartable, notes.settings_loaded_at) = (None, None));
+    cx.notes.change(|notes| (notes.configuration.unstartable, notes.configuration.loaded_at) = (None, None));
     if let Err(why) = install(cx) {
         log::warn!("the parameter settings is not applied: {why}");
     }
@@ -52,7 +52,7 @@ pub(crate) fn fall_back(cx: &Context, words: &str) -> bool {
     let why = format!("the server did not start with these settings, and lacks those that need a restart: {words}");
     log::warn!("parameter settings: {why}");
     let digest = cx.request.parameters.settings.parse().as_ref().map_or(0, SharedSettings::digest);
-    cx.notes.change(|notes| notes.unstartable = Some((digest, why)));
+    cx.notes.change(|notes| notes.configuration.unstartable = Some((digest, why)));
     true
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn fall_back(cx: &Context, words: &str) -> bool {
 /// archive may depend on the others.
 pub(crate) fn note_started(cx: &Context) {
     shared_settings::note_started(cx.instance(), time(cx));
-    if cx.notes.load().unstartable.is_some() && install(cx) == Ok(true) {
+    if cx.notes.load().configuration.unstartable.is_some() && install(cx) == Ok(true) {
         processes::reload(cx.instance());
     }
 }
@@ -77,12 +77,12 @@ fn apply_and_describe(cx: &Context, before: About, session: Option<&Session>, de
     let wanted = cx.request.parameters.settings.parse::<SharedSettings>();
     let applied = wanted.clone().and_then(|wanted| apply(cx, &wanted, session, deadline));
     let digest = wanted.as_ref().ok().map(SharedSettings::digest);
-    let unstartable = cx.notes.load().unstartable.filter(|(failed, _)| Some(*failed) == digest);
+    let unstartable = cx.notes.load().configuration.unstartable.filter(|(failed, _)| Some(*failed) == digest);
     let refusal = applied.as_ref().err().cloned().or(unstartable.map(|(_, why)| why));
-    if let Some(why) = refusal.as_ref().filter(|_| cx.notes.load().settings_refused != refusal) {
+    if let Some(why) = refusal.as_ref().filter(|_| cx.notes.load().logged.settings_refused != refusal) {
         log::warn!("the parameter settings is not applied: {why}");
     }
-    cx.notes.change(|notes| notes.settings_refused.clone_from(&refusal));
+    cx.notes.change(|notes| notes.logged.settings_refused.clone_from(&refusal));
     let about = About { settings: digest, refusal, ..before };
     let shared = wanted.ok().filter(|_| applied.is_ok()).unwrap_or_default();
     let session = applied.as_ref().ok().and_then(Option::as_ref).or(session);

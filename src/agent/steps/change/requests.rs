@@ -42,9 +42,9 @@ fn release(cx: &Context, standby: &NodeName) -> Reply {
 
 /// Notes the order, and returns it if it is to be obeyed.
 fn take(cx: &Context, is_steady: bool) -> Option<Order> {
-    let noted = cx.notes.load().orders;
+    let noted = cx.notes.load().requests.orders;
     if noted.is_none() {
-        cx.notes.change(|notes| notes.orders = Some(Vec::new()));
+        cx.notes.change(|notes| notes.requests.orders = Some(Vec::new()));
     }
     admit(cx, cx.request.parameters.request().ok()??, noted, is_steady)
 }
@@ -52,7 +52,8 @@ fn take(cx: &Context, is_steady: bool) -> Option<Order> {
 /// For a start that is about to fail: carries out a clone that was ordered for that case, and returns whether it
 /// has begun.
 pub(crate) fn clone_instead_of_failing(cx: &Context) -> bool {
-    let order = rejoin::requested::left_for_start(cx).and_then(|order| admit(cx, order, cx.notes.load().orders, true));
+    let order =
+        rejoin::requested::left_for_start(cx).and_then(|order| admit(cx, order, cx.notes.load().requests.orders, true));
     let has_begun = order.is_some_and(|order| {
         log::info!("the instance cannot be started");
         carry_out(cx, &order)
@@ -77,11 +78,11 @@ fn admit(cx: &Context, order: Order, noted: Option<Vec<u64>>, is_steady: bool) -
 /// Returns whether the note was written. Without it every monitor would obey again.
 fn note(cx: &Context, order: &Order) -> bool {
     cx.notes.change(|notes| {
-        let noted = notes.orders.get_or_insert_default();
+        let noted = notes.requests.orders.get_or_insert_default();
         noted.insert(0, order.id());
         noted.truncate(REMEMBERED);
     });
-    cx.notes.load().orders.is_some_and(|noted| noted.contains(&order.id()))
+    cx.notes.load().requests.orders.is_some_and(|noted| noted.contains(&order.id()))
 }
 
 fn note_reply(cx: &Context, order: &Order, reply: Reply) {

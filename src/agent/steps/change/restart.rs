@@ -29,7 +29,7 @@ pub(super) fn run(cx: &Context, role: Role) -> Reply {
         Role::Primary => {
             let restarted = restart_primary(cx, found.session);
             // Also one that is still starting.
-            cx.notes.change(|notes| notes.promoted_server = progress::postmaster_identity(cx.instance()));
+            cx.notes.change(|notes| notes.origin.promoted_server = progress::postmaster_identity(cx.instance()));
             restarted
         }
     };
@@ -37,7 +37,7 @@ pub(super) fn run(cx: &Context, role: Role) -> Reply {
         return Reply::Failed(failure.to_string());
     }
     configuration::look_after(cx, connect::connect(cx.instance(), cx.deadline().at_most(ONE_LOOK)).ok().as_ref());
-    cx.notes.load().unstartable.map_or(Reply::Done, |(_, why)| Reply::Failed(why))
+    cx.notes.load().configuration.unstartable.map_or(Reply::Done, |(_, why)| Reply::Failed(why))
 }
 
 /// All that can be done while the server still serves.

@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::exclusion::{self, QUESTIONS};
 use super::final_position;
 use crate::agent::context::Context;
-use crate::agent::notes::Notes;
 use crate::cluster::{Cluster, ClusterError, attributes, here, ledger, members, scores};
 use crate::instance::files::data_directory;
 use crate::instance::position::by_files;
@@ -84,14 +83,14 @@ fn update_own_score(
 /// as the cluster's primary, has not just come back, whoever started its instance: this agent, an earlier version,
 /// or Pacemaker before a restart. The mark is published once, and again when it may have been lost.
 pub(crate) fn note_here(cx: &Context, role: Role, timeline: Option<Timeline>) {
-    if cx.notes.load().here {
+    if cx.notes.load().presence.established {
         return;
     }
     if let Err(error) = here::publish(cx.cluster(), cx.deadline().at_most(QUESTIONS / 4)) {
         return log::warn!("cannot mark this node as established in the cluster: {error}");
     }
     match final_position::withdraw(cx, role, timeline) {
-        Ok(true) => cx.notes.change(|notes| (notes.here, notes.cut_off_ms) = (true, None)),
+        Ok(true) => cx.notes.change(|notes| (notes.presence.established, notes.presence.cut_off_ms) = (true, None)),
         Ok(false) => {}
         Err(error) => log::warn!("cannot withdraw this node's final position: {error}"),
     }
@@ -100,7 +99,7 @@ pub(crate) fn note_here(cx: &Context, role: Role, timeline: Option<Timeline>) {
 /// Lets a candidate that an election excluded stand again at its next monitor. The objection may be gone; if not,
 /// the next election raises it again.
 pub(crate) fn stand_again(cx: &Context) {
-    if cx.notes.load().candidate {
+    if cx.notes.load().election.candidate {
         stand_if_possible(cx);
     }
 }
@@ -110,7 +109,7 @@ pub(crate) fn stand_again(cx: &Context) {
 /// promotion score need not check, since it can be promoted as it is. In doubt, a primary is assumed to exist.
 pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
     let now = ms_since_boot();
-    if now < cx.notes.load().upstream_trusted_until_ms {
+    if now < cx.notes.load().standby.upstream_trusted_until_ms {
         return true;
     }
     let (own, deadline) = (cx.node.name(), cx.deadline().at_most(QUESTIONS / 4));
@@ -127,7 +126,7 @@ pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
     } else {
         u64::MAX
     };
-    cx.notes.change(|notes| notes.upstream_trusted_until_ms = until);
+    cx.notes.change(|notes| notes.standby.upstream_trusted_until_ms = until);
     true
 }
 
@@ -137,7 +136,7 @@ pub(crate) fn check_and_note_primary(cx: &Context) -> bool {
 pub(crate) fn stand_while_recovering(cx: &Context) -> Option<String> {
     let is_streaming = progress::streams_by_title(cx.instance()) == Some(true) && check_and_note_primary(cx);
     let is_away = note_stream(cx, is_streaming);
-    if !is_away && !cx.notes.load().candidate {
+    if !is_away && !cx.notes.load().election.candidate {
         return None;
     }
     stand_if(cx, &|| has_replayed(&by_files::vote(cx.instance(), cx.deadline().at_most(REPLAY))))
@@ -157,7 +156,7 @@ pub(crate) fn stand_if(cx: &Context, is_ready: &dyn Fn() -> bool) -> Option<Stri
         Standing::NotNow
     });
     if standing != Standing::NotNow {
-        cx.notes.change(|notes| notes.candidate = false);
+        cx.notes.change(|notes| notes.election.candidate = false);
     }
     let Standing::Refused(why) = standing else { return None };
     cx.notes.warn_once(&why);
@@ -166,8 +165,8 @@ pub(crate) fn stand_if(cx: &Context, is_ready: &dyn Fn() -> bool) -> Option<Stri
 
 fn is_time_to_stand(cx: &Context) -> bool {
     let notes = cx.notes.load();
-    let noted = Noted { since: notes.undecided_since_ms, seen: notes.undecided_seen_ms };
-    may_stand_again(noted, notes.stood_ms, ms_since_boot())
+    let noted = Noted { since: notes.election.undecided_since_ms, seen: notes.election.undecided_seen_ms };
+    may_stand_again(noted, notes.election.stood_ms, ms_since_boot())
 }
 
 fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -> Result<Standing, Failure> {
@@ -198,7 +197,7 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
     }
     log::info!("standing for election again: there is no primary, and {why}");
     scores::write(cx.cluster(), &[(own, Some(Score::CANDIDATE))], deadline).map_err(Failure::of)?;
-    cx.notes.change(|notes| notes.stood_ms = Some(ms_since_boot()));
+    cx.notes.change(|notes| notes.election.stood_ms = Some(ms_since_boot()));
     Ok(Standing::Stands)
 }
 
@@ -219,23 +218,15 @@ fn too_few_for_claim(
 
 /// Counts consecutive monitors that found the standby not streaming, and returns whether its stream is lost.
 pub(crate) fn note_stream(cx: &Context, streams: bool) -> bool {
-    let before = cx.notes.load();
-    let looks = stream::monitors_without(before.looks_without_stream, streams);
-    let refused = before.refused.clone().filter(|_| !streams);
-    let cloned_behind = before.cloned_behind && !streams;
-    let relaunch = before.relaunch.clone().filter(|_| !streams);
-    let upstream_trusted_until_ms = if streams { before.upstream_trusted_until_ms } else { 0 };
-    cx.notes.save(
-        &Notes {
-            looks_without_stream: looks,
-            refused,
-            cloned_behind,
-            relaunch,
-            upstream_trusted_until_ms,
-            ..before.clone()
-        },
-        &before,
-    );
+    let looks = stream::monitors_without(cx.notes.load().standby.looks_without_stream, streams);
+    cx.notes.change(|notes| {
+        notes.standby.looks_without_stream = looks;
+        if streams {
+            (notes.logged.warning, notes.rejoin.cloned_behind, notes.server.relaunch) = (None, false, None);
+        } else {
+            notes.standby.upstream_trusted_until_ms = 0;
+        }
+    });
     stream::is_lost(looks)
 }
 

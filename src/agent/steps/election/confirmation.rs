@@ -176,7 +176,7 @@ fn wait_for_votes(cx: &Context, awaited: &mut Option<Awaited>, others: &[(NodeNa
 
 fn begin_waiting(cx: &Context, others: &[(NodeName, Vote)], words: &str) -> Awaited {
     let unmanaged = members::unmanaged(cx.cluster(), cx.deadline()).unwrap_or_default();
-    let wait = wait_for(others, cx.notes.load().picked_times, &unmanaged);
+    let wait = wait_for(others, cx.notes.load().election.picked_times, &unmanaged);
     let (until, step) = match wait {
         Wait::No => (cx.deadline().at_most(Duration::ZERO), Duration::ZERO),
         Wait::ForDelivery => (before_promotion(cx).at_most(DELIVERY), DELIVERY / 20),
@@ -220,7 +220,7 @@ fn note_victory(cx: &Context, round: Round<'_>, position: Position) -> Elected {
     let voters: Vec<_> = voted.map(|(node, _)| node.clone()).collect();
     let last = durable.record.as_ref().map(|record| &record.primary);
     let followers = voters.iter().chain(last).filter(|node| *node != own).map(ToString::to_string);
-    cx.notes.change(|notes| notes.followers = followers.collect());
+    cx.notes.change(|notes| notes.scoring.followers = followers.collect());
     let stand_ins = stand_ins(position, &others_among(own, among, ballots));
     Elected {
         timeline: position.timeline,

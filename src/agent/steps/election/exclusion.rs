@@ -31,7 +31,7 @@ pub(crate) const TIME: Duration = Duration::from_secs(3);
 /// Tracks how long this standby has not been streaming, and disqualifies it if a primary that cannot see its
 /// standbys has carried on meanwhile. `streams` is `None` if unknown.
 pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
-    let before = cx.notes.load().not_streaming;
+    let before = cx.notes.load().presence.not_streaming;
     let now = ms_since_boot();
     // A time in the future was noted before a reboot.
     let noted = before.clone().filter(|note| note.since_ms <= now);
@@ -61,7 +61,7 @@ pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
         }
     };
     if after != before {
-        cx.notes.change(|notes| notes.not_streaming = after);
+        cx.notes.change(|notes| notes.presence.not_streaming = after);
     }
 }
 
@@ -112,7 +112,7 @@ pub(crate) fn settle_objection(
         );
     }
     if is_judged {
-        cx.notes.change(|notes| notes.cut_off_ms = None);
+        cx.notes.change(|notes| notes.presence.cut_off_ms = None);
     }
     let made_by_hand = || {
         let until = timeline.and_then(|timeline| lineage::fork_of(cx, timeline, durable))?;
@@ -154,9 +154,9 @@ fn may_have_been_passed_over(
     let notes = cx.notes.load();
     // The attribute is also lost when its daemon restarts; the note is cleared by the probe or start with which a
     // node comes back.
-    let is_established = || Ok(notes.here || here::nodes(cx.cluster(), deadline)?.contains(own));
+    let is_established = || Ok(notes.presence.established || here::nodes(cx.cluster(), deadline)?.contains(own));
     let facts = Facts { own, nodes: &durable.nodes, on_record };
-    doubts_on_return(facts, notes.cut_off_ms.map(time_since), is_established, || members::present(deadline))
+    doubts_on_return(facts, notes.presence.cut_off_ms.map(time_since), is_established, || members::present(deadline))
         .map_err(Failure::of)
 }
 
@@ -170,7 +170,7 @@ pub(crate) fn disqualify_if_in_minority(
     let mut on_record = durable.on_record();
     // A disqualification that may lapse does not stand in for the doubt.
     on_record.lacks.retain(|node, _| lapses_at(node, &durable).is_none());
-    let doubted = || cx.notes.load().doubted_timeline.map(Timeline);
+    let doubted = || cx.notes.load().presence.doubted_timeline.map(Timeline);
     let covers_them = || cx.records().last_primary_covers_absent((own, vote.at_least()), among, &durable);
     let present = || members::present(cx.deadline()).map_err(Failure::of);
     let facts = Facts { own, nodes: &durable.nodes, on_record: &on_record };
@@ -190,7 +190,7 @@ fn record_doubt(
 ) -> Result<Disqualification, Failure> {
     let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
     finish(ledger::begin_writing_disqualification(cx.cluster(), own, Some(&lacks)), deadline).map_err(Failure::of)?;
-    cx.notes.change(|notes| notes.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
+    cx.notes.change(|notes| notes.presence.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
     Ok(lacks)
 }
 

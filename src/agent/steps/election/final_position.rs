@@ -144,7 +144,7 @@ fn control_of_stopped(cx: &Context, ended: Ended, waits: bool) -> Option<Control
 
 /// The position that this node had flushed as a primary, as of its last monitor.
 pub(crate) fn seen_as_primary(cx: &Context) -> Option<Position> {
-    let (timeline, end) = cx.notes.load().flushed?;
+    let (timeline, end) = cx.notes.load().wal.flushed?;
     Some(last_before(Position { timeline: Timeline(timeline), end: Lsn(end) }))
 }
 

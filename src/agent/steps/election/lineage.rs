@@ -34,7 +34,7 @@ pub(crate) fn limit_to_cluster_history(cx: &Context, vote: Vote, durable: &Durab
 /// The timeline that this node knows to be the cluster's without any query: it created or followed it, and has seen
 /// no manual intervention.
 pub(crate) fn known_cluster_timeline(cx: &Context) -> Option<Timeline> {
-    let followed = cx.notes.load().followed_timeline.map(Timeline);
+    let followed = cx.notes.load().standby.followed_timeline.map(Timeline);
     let is_untouched = promise::timeline_by_hand(cx.instance()).is_none() && promise::wrote_on(cx.instance()).is_none();
     followed.max(promise::own_timeline(cx.instance())).filter(|_| is_untouched)
 }
@@ -84,7 +84,7 @@ pub(crate) fn promise_what_is_reserved(cx: &Context) -> Result<Option<Timeline>,
 /// timeline.
 pub(crate) fn promise_what_is_followed(cx: &Context, timeline: Option<Timeline>) {
     let Some(timeline) = timeline.filter(|timeline| timeline.0 > 1) else { return };
-    if cx.notes.load().followed_timeline == Some(timeline.0) {
+    if cx.notes.load().standby.followed_timeline == Some(timeline.0) {
         return;
     }
     let deadline = cx.deadline().at_most(QUESTIONS);
@@ -106,7 +106,7 @@ pub(crate) fn promise_what_is_followed(cx: &Context, timeline: Option<Timeline>)
     if promise::promised_timeline(cx.instance()) < Some(timeline) {
         promise(cx, timeline, QUESTIONS);
     }
-    cx.notes.change(|notes| notes.followed_timeline = Some(timeline.0));
+    cx.notes.change(|notes| notes.standby.followed_timeline = Some(timeline.0));
 }
 
 fn is_promised<E: std::fmt::Display>(timeline: Timeline, written: &Result<(), E>) -> bool {
@@ -132,7 +132,7 @@ impl Evidence for Inquiry<'_> {
     fn knows_the_record(&self) -> bool {
         let last = self.record.history.last().timeline;
         last.0 == 1
-            || self.cx.notes.load().followed_timeline == Some(last.0)
+            || self.cx.notes.load().standby.followed_timeline == Some(last.0)
             || self.cx.node.name().is_ok_and(|own| own == self.record.primary)
     }
 

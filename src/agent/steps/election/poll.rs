@@ -106,20 +106,16 @@ fn scores_before(cx: &Context) -> Scores {
 /// Notes when the undecided election began, which node is the candidate, and whether it is this one. Returns how
 /// many times in a row, including this one, that node was picked without being promoted.
 fn note_election(cx: &Context, candidate: &NodeName, is_own: bool, among: &[NodeName]) -> u32 {
-    let before = cx.notes.load();
-    let (since, seen, now) = (before.undecided_since_ms, before.undecided_seen_ms, ms_since_boot());
-    let began = Some(begin(Noted { since, seen }, now));
-    let times = times_picked(candidate, before.picked.as_deref(), before.picked_times);
-    let notes = Notes {
-        undecided_since_ms: began,
-        undecided_seen_ms: Some(now),
-        undecided_voters: voters(&before.undecided_voters, among, began == since, now),
-        candidate: before.candidate || is_own,
-        picked: Some(candidate.to_string()),
-        picked_times: times,
-        ..before.clone()
-    };
-    cx.notes.save(&notes, &before);
+    let (now, mut times) = (ms_since_boot(), 0);
+    cx.notes.change(|Notes { election, .. }| {
+        let since = election.undecided_since_ms;
+        let began = Some(begin(Noted { since, seen: election.undecided_seen_ms }, now));
+        times = times_picked(candidate, election.picked.as_deref(), election.picked_times);
+        (election.undecided_since_ms, election.undecided_seen_ms) = (began, Some(now));
+        election.undecided_voters = voters(&election.undecided_voters, among, began == since, now);
+        election.candidate |= is_own;
+        (election.picked, election.picked_times) = (Some(candidate.to_string()), times);
+    });
     times
 }
 
@@ -140,8 +136,14 @@ fn track_timeout(cx: &Context, votes: &[(NodeName, Vote)]) -> bool {
     let (now, mut over) = (ms_since_boot(), false);
     cx.notes.change(|notes| {
         // Some voters may be known only from another node's vote.
-        notes.undecided_voters = voters(&notes.undecided_voters, &among, true, now);
-        over = is_over(notes.undecided_since_ms.unwrap_or(now), &notes.undecided_voters, votes, now, timeout);
+        notes.election.undecided_voters = voters(&notes.election.undecided_voters, &among, true, now);
+        over = is_over(
+            notes.election.undecided_since_ms.unwrap_or(now),
+            &notes.election.undecided_voters,
+            votes,
+            now,
+            timeout,
+        );
     });
     over
 }

@@ -26,7 +26,7 @@ const TIME: Duration = Duration::from_secs(3);
 pub(crate) fn note_monitored(cx: &Context) {
     let now = now();
     let is_fresh = |watched| (0..BETWEEN_NOTES_MS).contains(&(now - watched));
-    if !cx.notes.load().watched_ms.is_some_and(is_fresh) {
+    if !cx.notes.load().presence.monitored_ms.is_some_and(is_fresh) {
         note_watched(cx, Some(now));
     }
 }
@@ -34,15 +34,15 @@ pub(crate) fn note_monitored(cx: &Context) {
 /// While no monitor ran, somebody may have let a primary's commits go on alone.
 fn note_watched(cx: &Context, watched: Option<i64>) {
     cx.notes.change(|notes| {
-        notes.sync.confirmed.take_if(|_| went_unmonitored(notes.watched_ms, now()));
-        notes.watched_ms = watched;
+        notes.sync.confirmed.take_if(|_| went_unmonitored(notes.presence.monitored_ms, now()));
+        notes.presence.monitored_ms = watched;
     });
 }
 
 /// Disqualifies this standby if its server is down after a period without monitors. Called by every action that may
 /// precede the next recurring monitor and that starts the server, has it started, or votes.
 pub(crate) fn disqualify_if_unmonitored(cx: &Context) {
-    let watched = cx.notes.load().watched_ms;
+    let watched = cx.notes.load().presence.monitored_ms;
     if went_unmonitored(watched, now()) && !processes::is_running(cx.instance()) {
         if let Err(failure) = disqualify_unmonitored(cx) {
             note_watched(cx, watched);
@@ -64,7 +64,7 @@ pub(crate) fn record_down_in_maintenance(cx: &Context) {
     };
     if own.is_some_and(|own| members::is_in_maintenance(cx.cluster(), &own, deadline).unwrap_or(false)) {
         // If it cannot be put on record now, a later action does it.
-        cx.notes.change(|notes| notes.watched_ms = Some(LONG_AGO_MS));
+        cx.notes.change(|notes| notes.presence.monitored_ms = Some(LONG_AGO_MS));
         disqualify_if_unmonitored(cx);
         record_in_maintenance(cx, deadline);
     }

@@ -34,7 +34,7 @@ pub(crate) struct Look<'a> {
 
 /// Which nodes to disqualify and to reinstate, and the resulting set of disqualified nodes.
 pub(crate) fn plan_changes(cx: &Context, look: &Look<'_>, notes: &Notes) -> (Plan, BTreeSet<NodeName>) {
-    let roster = notes.roster.clone().unwrap_or_default();
+    let roster = notes.scoring.roster.clone().unwrap_or_default();
     let mut disqualified: BTreeSet<NodeName> = parsed(&roster.disqualified);
     let nodes: BTreeSet<_> = parsed(&roster.nodes).into_iter().chain(look.scores.keys().cloned()).collect();
     let Look { own, connected, maxlag, away_for, .. } = *look;
@@ -55,9 +55,9 @@ fn begin_of(cx: &Context, timeline: Timeline) -> Lsn {
 /// Puts the plan on record, and notes which nodes are absent. A failure is a warning, and the next monitor retries.
 pub(crate) fn write(cx: &Context, look: &Look<'_>, plan: Plan, notes: &mut Notes, deadline: Deadline) {
     let now = ms_since_boot();
-    let since = |node: &NodeName| notes.missing.get(node.as_str()).copied().unwrap_or(now);
-    notes.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).collect();
-    let Some(roster) = notes.roster.as_mut() else { return };
+    let since = |node: &NodeName| notes.absences.missing.get(node.as_str()).copied().unwrap_or(now);
+    notes.absences.missing = plan.away.iter().map(|node| (node.to_string(), since(node))).collect();
+    let Some(roster) = notes.scoring.roster.as_mut() else { return };
     let mut disqualified = parsed(&roster.disqualified);
     for (node, is_disqualified) in write_changes(cx, look, plan.disqualify, &plan.reinstate, deadline) {
         if is_disqualified {
@@ -82,21 +82,21 @@ pub(crate) fn refresh_roster(
     notes: &mut Notes,
     deadline: Deadline,
 ) -> Option<Durable> {
-    if notes.roster.as_ref().is_some_and(Roster::is_fresh) {
+    if notes.scoring.roster.as_ref().is_some_and(Roster::is_fresh) {
         return None;
     }
     let durable = ledger::read(cx.cluster(), deadline);
     let durable = durable.map_err(|error| log::warn!("cannot see which nodes are disqualified: {error}")).ok()?;
     let is_old = |timeline| is_out_of_date(cx, &durable, own, timeline, deadline);
-    if notes.published_timeline.is_some() && timeline.is_some_and(is_old) {
+    if notes.published.timeline.is_some() && timeline.is_some_and(is_old) {
         log::warn!("the record in the cluster configuration is out of date; rewriting it");
-        notes.published_timeline = None;
+        notes.published.timeline = None;
     }
     forget_announced(cx, &durable, deadline);
     confirm_disqualifications(cx, &durable, deadline);
     let disqualified = durable.lacks.keys().map(ToString::to_string).collect();
     let nodes = durable.nodes.iter().chain(&durable.remote).map(ToString::to_string).collect();
-    notes.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified });
+    notes.scoring.roster = Some(Roster { read_ms: ms_since_boot(), nodes, disqualified });
     notes.sync.refresh(&durable);
     Some(durable)
 }
@@ -135,7 +135,7 @@ fn is_out_of_date(cx: &Context, durable: &Durable, own: &NodeName, timeline: Tim
 
 /// The disqualified nodes that are streaming now. This primary's monitor would reinstate them shortly.
 pub(crate) fn disqualified_but_streaming(cx: &Context, session: &Session) -> Vec<String> {
-    let disqualified = cx.notes.load().roster.unwrap_or_default().disqualified;
+    let disqualified = cx.notes.load().scoring.roster.unwrap_or_default().disqualified;
     if disqualified.is_empty() {
         return disqualified;
     }
@@ -148,7 +148,7 @@ pub(crate) fn disqualified_but_streaming(cx: &Context, session: &Session) -> Vec
 /// Reinstates the nodes that received all remaining WAL at this node's demotion, once its final position is on
 /// record. The cluster continues with them, and this node must know that if it comes back alone.
 pub(crate) fn reinstate_after_handover(cx: &Context, deadline: Deadline) {
-    for node in parsed(&cx.notes.load().handed_to) {
+    for node in parsed(&cx.notes.load().wal.handed_to) {
         match finish(ledger::begin_writing_disqualification(cx.cluster(), &node, None), deadline.at_most(WRITE)) {
             Ok(()) => log::info!("{node} received all of this primary's WAL: it may be promoted again"),
             Err(error) => {
@@ -196,7 +196,7 @@ fn write_changes(
 pub(crate) fn away_for(notes: &Notes) -> BTreeMap<NodeName, Duration> {
     let now = ms_since_boot();
     let away = |since: &u64| Duration::from_millis(now.saturating_sub(*since));
-    notes.missing.iter().filter_map(|(name, since)| Some((name.parse().ok()?, away(since)))).collect()
+    notes.absences.missing.iter().filter_map(|(name, since)| Some((name.parse().ok()?, away(since)))).collect()
 }
 
 fn parsed(names: &[String]) -> BTreeSet<NodeName> {

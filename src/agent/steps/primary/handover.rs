@@ -37,7 +37,7 @@ pub(crate) fn prepare_demotion(cx: &Context) -> Option<NodeName> {
         return None;
     }
     let stop_planned = cx.request.notification.stop.contains(&own);
-    cx.notes.change(|notes| notes.stop_planned = Some(stop_planned));
+    cx.notes.change(|notes| notes.transition.stop_planned = Some(stop_planned));
     let in_service = has_been_in_service(cx);
     let serving = await_serving(cx);
     // A server that refuses the agent's login still serves clients.
@@ -97,7 +97,7 @@ fn checkpoint_before_demotion(cx: &Context) -> Result<(), SqlError> {
 fn has_been_in_service(cx: &Context) -> bool {
     // A probe clears the first note, and a start the second.
     let notes = cx.notes.load();
-    notes.published_timeline.is_some() || notes.flushed.is_some()
+    notes.published.timeline.is_some() || notes.wal.flushed.is_some()
 }
 
 /// A session with the primary. Waits briefly for one that is recovering from the crash of one of its processes.

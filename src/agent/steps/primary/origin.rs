@@ -51,8 +51,8 @@ pub(crate) fn settle(cx: &Context, session: &Session, deadline: Deadline) -> Res
     let facts = Facts { own: &own, timeline, record: last, was_ordered, by_hand, primary_elsewhere };
     let found = origin(&facts, || cx.timelines().continues_from_stop(timeline, deadline));
     cx.notes.change(|notes| match found {
-        Origin::Ours => (notes.promoted_server, notes.by_hand) = (server, false),
-        Origin::ByHand => notes.by_hand = true,
+        Origin::Ours => (notes.origin.promoted_server, notes.origin.by_hand) = (server, false),
+        Origin::ByHand => notes.origin.by_hand = true,
     });
     // An administrator has declared this instance the one to keep.
     if found == Origin::Ours && by_hand {

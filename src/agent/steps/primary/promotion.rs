@@ -136,7 +136,9 @@ fn elect_and_promote(
         reservation::announce_what_is_not_noted(cx, &reserved);
         archiving::doubt_placeholders(cx);
     }
-    cx.notes.change(|notes| (notes.promotion, notes.relaunch, notes.promoted_at_ms) = (None, None, now_ms()));
+    cx.notes.change(|notes| {
+        (notes.origin.promotion, notes.server.relaunch, notes.history.promoted_at_ms) = (None, None, now_ms())
+    });
     log::info!("promoted, the server accepts writes");
     Ok(ordered)
 }
@@ -145,15 +147,15 @@ fn elect_and_promote(
 fn note_order_to_promote(cx: &Context) {
     let server = progress::postmaster_identity(cx.instance());
     cx.notes.change(|notes| {
-        notes.promotion = server.map(|postmaster| PromotionNote { postmaster, hangs: false });
-        (notes.promoted_server, notes.promoted_at_ms, notes.by_hand) = (server, now_ms(), false);
+        notes.origin.promotion = server.map(|postmaster| PromotionNote { postmaster, hangs: false });
+        (notes.origin.promoted_server, notes.history.promoted_at_ms, notes.origin.by_hand) = (server, now_ms(), false);
     });
 }
 
 fn note_that_it_hangs(cx: &Context) {
     let server = progress::postmaster_identity(cx.instance());
     cx.notes.change(|notes| {
-        notes.promotion = server.map(|postmaster| PromotionNote { postmaster, hangs: true });
+        notes.origin.promotion = server.map(|postmaster| PromotionNote { postmaster, hangs: true });
     });
 }
 

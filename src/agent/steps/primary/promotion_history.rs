@@ -16,16 +16,16 @@ const BRIEFLY: Duration = Duration::from_secs(1);
 pub(crate) fn announce_handover(cx: &Context, successor: &NodeName) {
     call_off_handover(cx);
     let notes = cx.notes.load();
-    let Some(timeline) = notes.published_timeline.or(notes.flushed.map(|(timeline, _)| timeline)) else { return };
-    cx.notes.change(|notes| notes.handover_to = Some(successor.to_string()));
+    let Some(timeline) = notes.published.timeline.or(notes.wal.flushed.map(|(timeline, _)| timeline)) else { return };
+    cx.notes.change(|notes| notes.history.handover_to = Some(successor.to_string()));
     tell(cx, successor, Some((Timeline(timeline), now())));
 }
 
 /// Takes back a handover that no demotion has followed, or a later failover would pass for a switchover.
 pub(crate) fn call_off_handover(cx: &Context) {
-    if let Some(successor) = cx.notes.load().handover_to.and_then(|name| name.parse().ok()) {
+    if let Some(successor) = cx.notes.load().history.handover_to.and_then(|name| name.parse().ok()) {
         tell(cx, &successor, None);
-        cx.notes.change(|notes| notes.handover_to = None);
+        cx.notes.change(|notes| notes.history.handover_to = None);
     }
 }
 
@@ -38,7 +38,7 @@ fn tell(cx: &Context, successor: &NodeName, handover: Option<(Timeline, Duration
 /// Writes the record together with the entry for this node's promotion. Returns false if the record is still to be
 /// written, for which half of the time is left.
 pub(crate) fn enter_with_record(cx: &Context, record: &Record, before: Option<&Record>, deadline: Deadline) -> bool {
-    let Some(at) = cx.notes.load().promoted_at_ms.map(Duration::from_millis) else { return false };
+    let Some(at) = cx.notes.load().history.promoted_at_ms.map(Duration::from_millis) else { return false };
     let entered = enter(cx, at, record, before, deadline.at_most(deadline.remaining() / 2));
     entered.map_err(|error| log::warn!("this promotion was not entered in the promotion history: {error}")).is_ok()
 }
@@ -53,7 +53,7 @@ fn enter(
     let found = promotions::read(cx.cluster(), &before.unwrap_or(record).primary, &record.primary, deadline)?;
     let facts = Facts {
         at,
-        seen_promoted: cx.notes.load().seen_promoted,
+        seen_promoted: cx.notes.load().history.seen_promoted,
         handovers: handover::announced(cx.cluster(), deadline)?,
         intents: handover::intents(cx.cluster(), deadline).unwrap_or_default(),
         causes: found.causes.clone(),

@@ -20,12 +20,13 @@ use crate::types::{Failure, Record, Stored, Timeline};
 /// and the next monitor tries again. `read` is what this monitor has found on record, if it has looked.
 pub(crate) fn publish_timeline(cx: &Context, timeline: Timeline, read: Option<Durable>, deadline: Deadline) {
     promotion_history::call_off_handover(cx);
-    if cx.notes.load().published_timeline == Some(timeline.0) {
+    if cx.notes.load().published.timeline == Some(timeline.0) {
         return;
     }
     match write_record(cx, timeline, read, deadline) {
         Ok(()) => {
-            cx.notes.change(|notes| (notes.published_timeline, notes.promoted_at_ms) = (Some(timeline.0), None));
+            cx.notes
+                .change(|notes| (notes.published.timeline, notes.history.promoted_at_ms) = (Some(timeline.0), None));
             checks::check_order(cx).iter().for_each(|text| log::warn!("{text}"));
         }
         Err(failure) => cx.notes.warn_once(&format!("the record of timeline {timeline} was not written: {failure}")),
@@ -65,11 +66,11 @@ fn write_record(cx: &Context, timeline: Timeline, read: Option<Durable>, deadlin
 
 /// Withdraws the timeline and oldest WAL that this node published as a primary.
 pub(crate) fn withdraw(cx: &Context) {
-    let has_oldest = cx.request.in_cluster() && cx.notes.load().published_oldest.is_some();
+    let has_oldest = cx.request.in_cluster() && cx.notes.load().published.oldest.is_some();
     let mut started = begin_withdrawing(cx);
     started.extend(has_oldest.then(|| oldest::begin_publishing(cx.cluster(), None).ok()).flatten());
     finish_withdrawing(cx, started);
-    cx.notes.change(|notes| notes.published_oldest = None);
+    cx.notes.change(|notes| notes.published.oldest = None);
 }
 
 /// Starts withdrawing the published timeline, so that a demotion can continue meanwhile. Without it, other nodes
@@ -78,7 +79,7 @@ pub(crate) fn begin_withdrawing(cx: &Context) -> Vec<Running> {
     if !cx.request.in_cluster() {
         return Vec::new();
     }
-    let published = cx.notes.load().published_timeline;
+    let published = cx.notes.load().published.timeline;
     published.and_then(|_| record::begin_publishing(cx.cluster(), None).ok()).into_iter().collect()
 }
 
@@ -92,11 +93,11 @@ pub(crate) fn finish_withdrawing(cx: &Context, started: Vec<Running>) {
         }
     }
     cx.notes.change(|notes| {
-        (notes.published_timeline, notes.promoted_at_ms, notes.handover_to) = (None, None, None);
-        (notes.scores, notes.deep_interval_ms) = (None, None);
+        (notes.published.timeline, notes.history.promoted_at_ms, notes.history.handover_to) = (None, None, None);
+        (notes.scoring.scores, notes.report.deep_interval_ms) = (None, None);
         // A node's absence from this primary says nothing about the next one.
-        notes.missing.clear();
-        notes.roster = None;
+        notes.absences.missing.clear();
+        notes.scoring.roster = None;
     });
 }
 
@@ -108,23 +109,23 @@ pub(crate) fn publish_oldest(cx: &Context, session: &Session, sending: &Sending,
         Ok(_) => return,
         Err(error) => return log::debug!("the oldest WAL is not known: {error}"),
     };
-    if before.published_oldest.as_deref() == Some(oldest.as_str()) {
+    if before.published.oldest.as_deref() == Some(oldest.as_str()) {
         return;
     }
     match finish(oldest::begin_publishing(cx.cluster(), Some(&oldest)), deadline) {
-        Ok(()) => cx.notes.save(&Notes { published_oldest: Some(oldest), ..before.clone() }, &before),
+        Ok(()) => cx.notes.change(|notes| notes.published.oldest = Some(oldest)),
         Err(error) => log::warn!("the oldest WAL was not published: {error}"),
     }
 }
 
 /// Publishes the standbys' lag if that is due. After a failure the next monitor tries again.
 pub(crate) fn publish_lag(cx: &Context, lags: &[Lag], before: &Notes, deadline: Deadline) {
-    if !is_due(&lag::parse(&before.published_lag), time_since(before.published_lag_ms), lags) {
+    if !is_due(&lag::parse(&before.published.lag), time_since(before.published.lag_ms), lags) {
         return;
     }
     let text = lag::text(lags);
     if lag::publish(cx.cluster(), &text, deadline.at_most(Duration::from_millis(500))).is_ok() {
-        cx.notes.change(|notes| (notes.published_lag, notes.published_lag_ms) = (text, ms_since_boot()));
+        cx.notes.change(|notes| (notes.published.lag, notes.published.lag_ms) = (text, ms_since_boot()));
     }
 }
 

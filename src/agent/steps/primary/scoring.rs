@@ -63,23 +63,23 @@ fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Con
     let before = cx.notes.load();
     let sending = standbys::sending(session, deadline).map_err(Failure::of)?;
     let mut notes = before.clone();
-    notes.unflushed = unflushed(cx, &sending, before.unflushed);
-    notes.forget_election();
+    notes.scoring.unflushed = unflushed(cx, &sending, before.scoring.unflushed);
+    notes.election.forget();
     let read = disqualifications::refresh_roster(cx, &own, Some(sending.timeline), &mut notes, deadline);
     let Judgement { scores, connected, maxlag, away_for, disqualifications, plan } =
         look_at(cx, &own, &sending, &mut notes, deadline)?;
-    notes.scores = notes.scores.filter(|_| plan.changes.is_empty());
-    notes.close = names_of_close(&connected, sending.end, CLOSE);
-    notes.flushed = Some((sending.timeline.0, sending.end.0));
-    notes.promotion = None;
-    notes.unseen = warn_if_hidden(&connected, before.unseen);
+    notes.scoring.scores = notes.scoring.scores.filter(|_| plan.changes.is_empty());
+    notes.wal.close = names_of_close(&connected, sending.end, CLOSE);
+    notes.wal.flushed = Some((sending.timeline.0, sending.end.0));
+    notes.origin.promotion = None;
+    notes.logged.positions_hidden = warn_if_hidden(&connected, before.logged.positions_hidden);
     // Record first, then the score: a disqualified node must not look like one that was merely absent.
     let at = Some(position_of(&sending));
     let look = Look { own: &own, at, connected: &connected, scores: &scores, maxlag, away_for: &away_for };
     disqualifications::write(cx, &look, disqualifications, &mut notes, deadline);
     let others: Vec<_> = scores.keys().filter(|node| **node != own).collect();
     let expected = note_followers(&others, &connected, &mut notes);
-    notes.waits_at_start = connected.iter().any(is_starting);
+    notes.scoring.waits_at_start = connected.iter().any(is_starting);
     cx.notes.save(&notes, &before);
     let written = write_scores(cx, plan, deadline);
     publication::publish_timeline(cx, sending.timeline, read, deadline);
@@ -88,7 +88,7 @@ fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Con
         publication::archive_what_cannot_be_sent(cx, session, sending.timeline, deadline);
     }
     let running = || members::standbys(cx.cluster(), deadline).unwrap_or_default();
-    if switches_segment(&connected, before.waits_at_start, running) {
+    if switches_segment(&connected, before.scoring.waits_at_start, running) {
         publication::leave_first_segment(cx, session, sending.timeline, deadline);
     }
     publication::publish_lag(cx, &lag::bounds(&connected, sending.end), &before, deadline);
@@ -102,7 +102,7 @@ fn unflushed(cx: &Context, sending: &Sending, before: Option<(Seen, u64)>) -> Op
 
 /// The flushed position and how long it has been stuck, if that is too long.
 pub(crate) fn hanging_wal(cx: &Context) -> Option<(Lsn, Duration)> {
-    let ((_, end), since) = cx.notes.load().unflushed?;
+    let ((_, end), since) = cx.notes.load().scoring.unflushed?;
     let lasts = Duration::from_millis(ms_since_boot().saturating_sub(since));
     (lasts >= HANGS).then_some((Lsn(end), lasts))
 }
@@ -132,7 +132,7 @@ fn look_at(
     deadline: Deadline,
 ) -> Result<Judgement, Failure> {
     let senders = senders(sending);
-    if let Some(scores) = notes.scores.as_ref().filter(|memory| memory.is_fresh(&senders)).and_then(recall) {
+    if let Some(scores) = notes.scoring.scores.as_ref().filter(|memory| memory.is_fresh(&senders)).and_then(recall) {
         let judgement = judge_by(cx, scores, own, sending, notes, deadline)?;
         if judgement.has_nothing_to_do() {
             return Ok(judgement);
@@ -141,11 +141,11 @@ fn look_at(
     let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
     if scores.contains_key(own) {
         // A node's attributes vanish together, which saves asking for its state.
-        notes.state_checked_ms = ms_since_boot();
+        notes.report.state_checked_ms = ms_since_boot();
     } else {
         notes.publish_all_again();
     }
-    notes.scores = Some(memory_of(&scores, senders));
+    notes.scoring.scores = Some(memory_of(&scores, senders));
     judge_by(cx, scores, own, sending, notes, deadline)
 }
 
@@ -233,18 +233,20 @@ fn cluster_nodes_among(
     deadline: Deadline,
 ) -> Result<Vec<Connected>, Failure> {
     let is_known = |name: &str, known: &BTreeSet<NodeName>| NodeName::of_application(name, known).is_some();
-    notes.ignored.retain(|name| receivers.iter().any(|receiver| receiver.name == *name));
-    let is_new = |receiver: &&Receiver| !is_known(&receiver.name, &known) && !notes.ignored.contains(&receiver.name);
+    notes.logged.ignored_receivers.retain(|name| receivers.iter().any(|receiver| receiver.name == *name));
+    let is_new = |receiver: &&Receiver| {
+        !is_known(&receiver.name, &known) && !notes.logged.ignored_receivers.contains(&receiver.name)
+    };
     if receivers.iter().any(|receiver| is_new(&receiver)) {
         let nodes = members::nodes(deadline).map_err(Failure::of)?;
         known.extend(nodes);
         // Only the roster has the remote nodes.
-        known.extend(notes.roster.iter().flat_map(|roster| &roster.nodes).filter_map(|name| name.parse().ok()));
+        known.extend(notes.scoring.roster.iter().flat_map(|roster| &roster.nodes).filter_map(|name| name.parse().ok()));
     }
     for receiver in receivers {
-        if !is_known(&receiver.name, &known) && !notes.ignored.contains(&receiver.name) {
+        if !is_known(&receiver.name, &known) && !notes.logged.ignored_receivers.contains(&receiver.name) {
             log::info!("ignoring the WAL receiver '{}': its application_name is not a node name", receiver.name);
-            notes.ignored.push(receiver.name.clone());
+            notes.logged.ignored_receivers.push(receiver.name.clone());
         }
     }
     let connected =
@@ -254,9 +256,9 @@ fn cluster_nodes_among(
 
 /// Notes and returns the nodes that should stream from this primary.
 fn note_followers(scored: &[&NodeName], connected: &[Connected], notes: &mut Notes) -> BTreeSet<NodeName> {
-    let members = notes.roster.as_ref().map(|roster| roster.nodes.as_slice());
-    let expected = expected(scored, connected, &notes.followers, members);
-    notes.followers = expected.iter().map(ToString::to_string).collect();
+    let members = notes.scoring.roster.as_ref().map(|roster| roster.nodes.as_slice());
+    let expected = expected(scored, connected, &notes.scoring.followers, members);
+    notes.scoring.followers = expected.iter().map(ToString::to_string).collect();
     expected
 }
 

@@ -158,7 +158,7 @@ pub(crate) fn clone_or_keep_waiting(cx: &Context, marker: &Marker) -> Result<Exi
             return Ok(report_progress(cx, &planned));
         }
         (Prospect::Clone | Prospect::Wait, _) => {
-            cx.notes.change(|notes| notes.refused = None);
+            cx.notes.change(|notes| notes.logged.warning = None);
             return Ok(report_progress(cx, marker));
         }
         (Prospect::Nobody, _) => (NOBODY, nobody_in_words(cx)),

@@ -97,7 +97,7 @@ pub(crate) fn call_off_request(cx: &Context, untouched: &Marker) {
 pub(crate) fn forget_rejoin(cx: &Context) {
     let Ok(Rejoining::Done(marker)) = supervisor::rejoining(cx.instance()) else { return };
     if marker.spare {
-        cx.notes.change(|notes| notes.cloned_behind = true);
+        cx.notes.change(|notes| notes.rejoin.cloned_behind = true);
     }
     lineage::forget_timeline_by_hand(cx);
     if let Err(failure) = remove_marker(cx) {

@@ -34,7 +34,7 @@ use crate::types::{Failure, Lsn, Record};
 /// Restarts a standby with the primary's timeline as its target, if only an abandoned timeline keeps it from
 /// following.
 fn restart_for_timeline(cx: &Context, primary: &Record, session: &Session) -> Result<Option<Condition>, Failure> {
-    if !repair::has_waited_enough(cx.notes.load().looks_without_stream) {
+    if !repair::has_waited_enough(cx.notes.load().standby.looks_without_stream) {
         return Ok(None);
     }
     let Some(own) = cx.positions().current_position(session) else { return Ok(None) };
@@ -177,7 +177,7 @@ fn repair_or_refuse(
     primary: &Record,
     done: Option<&Marker>,
 ) -> Result<Condition, Failure> {
-    let was_cloned = done.is_some_and(|done| done.spare) || cx.notes.load().cloned_behind;
+    let was_cloned = done.is_some_and(|done| done.spare) || cx.notes.load().rejoin.cloned_behind;
     let planned = match was_cloned_in_vain(trouble, was_cloned) {
         true => Err(Failure::generic(cloned_in_vain(trouble, primary))),
         false => plan::plan_repair(cx, trouble, primary, done),
@@ -231,12 +231,12 @@ pub(crate) fn track_recovery(cx: &Context, trouble: &Trouble, replayed: Lsn, dea
 fn track_progress(cx: &Context, trouble: &Trouble, mut look: Look) -> Option<Condition> {
     let without = overrides::runs_without_archive(cx);
     look.has_command |= without;
-    let note = cx.notes.load().archive;
+    let note = cx.notes.load().rejoin.archive;
     let before = note.as_ref().map(|note| Before { replayed: Lsn(note.replayed), since: time_since(note.since_ms) });
     let verdict = from_archive(&look, before);
     match verdict {
         FromArchive::CatchesUp => cx.notes.change(|notes| {
-            notes.archive = Some(ArchiveNote { replayed: look.replayed.0, since_ms: now() });
+            notes.rejoin.archive = Some(ArchiveNote { replayed: look.replayed.0, since_ms: now() });
         }),
         FromArchive::Waits => {}
         FromArchive::Cannot => return None,

@@ -16,7 +16,7 @@ pub(crate) const HELD_UP: Duration = Duration::from_millis(500);
 
 /// How long the recovery has made no progress, as far as the monitors have seen. Notes any progress.
 pub(crate) fn track_idle_time(cx: &Context, watch: &mut Watch) -> Duration {
-    let noted = cx.notes.load().recovery;
+    let noted = cx.notes.load().server.recovery;
     let now = progress::postmaster_identity(cx.instance());
     match noted.filter(|note| Some(note.postmaster) == now) {
         Some(note) if !recovery_makes_progress(cx.instance(), watch) => {
@@ -33,18 +33,18 @@ pub(crate) fn track_idle_time(cx: &Context, watch: &mut Watch) -> Duration {
 pub(crate) fn note_recovery(cx: &Context) {
     let postmaster = progress::postmaster_identity(cx.instance());
     let note = postmaster.map(|postmaster| RecoveryNote { postmaster, worked_ms: ms_since_boot() });
-    if cx.notes.load().recovery.is_none() {
+    if cx.notes.load().server.recovery.is_none() {
         log::warn!("the server is in recovery and accepts no connections yet; waiting as long as it makes progress");
     }
-    cx.notes.change(|notes| notes.recovery = note);
+    cx.notes.change(|notes| notes.server.recovery = note);
 }
 
 /// Notes that the server has answered after a recovery that a start did not wait for.
 pub(crate) fn recovered(cx: &Context) {
-    if cx.notes.load().recovery.is_none() {
+    if cx.notes.load().server.recovery.is_none() {
         return;
     }
-    cx.notes.change(|notes| (notes.recovery, notes.flushed) = (None, None));
+    cx.notes.change(|notes| (notes.server.recovery, notes.wal.flushed) = (None, None));
     log::info!("recovery is complete; the server accepts connections");
 }
 

@@ -101,7 +101,7 @@ pub(crate) fn as_noted(cx: &Context) -> Launching {
     let nobody_is_promoted = |_: &RelaunchNote| {
         cx.primaries().promoted_nodes(cx.deadline().at_most(ONE_LOOK)).is_ok_and(|nodes| nodes.is_empty())
     };
-    let note = cx.notes.load().relaunch.filter(nobody_is_promoted).unwrap_or_default();
+    let note = cx.notes.load().server.relaunch.filter(nobody_is_promoted).unwrap_or_default();
     // The promotion may have happened after all.
     let is_there =
         |timeline: &Timeline| cx.timelines().own_timeline(cx.deadline().at_most(ONE_LOOK)).known() == Some(*timeline);
@@ -121,7 +121,7 @@ pub(crate) fn note_relaunch(cx: &Context, launching: &Launching) {
     };
     let (without_archive, without_upstream) = (launching.without_archive, launching.without_upstream);
     cx.notes.change(|notes| {
-        notes.relaunch = Some(RelaunchNote { without_archive, without_upstream, timeline });
+        notes.server.relaunch = Some(RelaunchNote { without_archive, without_upstream, timeline });
     });
 }
 

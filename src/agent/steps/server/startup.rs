@@ -54,7 +54,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
         if step == Step::Done {
             launched.server.iter().for_each(|_| configuration::note_started(cx));
             rejoin::plan::forget_rejoin(cx);
-            cx.notes.change(|notes| notes.flushed = None);
+            cx.notes.change(|notes| notes.wal.flushed = None);
             let as_configured =
                 launched.server.is_some() && launched.overrides().is_none() && !launched.without_upstream;
             let unchecked = check == Check::Configuration && as_configured;

@@ -11,7 +11,7 @@ use crate::types::Failure;
 
 /// Whether the notes say that an administrator promoted this server.
 pub(crate) fn was_promoted_by_hand(cx: &Context) -> bool {
-    cx.notes.load().by_hand
+    cx.notes.load().origin.by_hand
 }
 
 /// Stops the server in half of the remaining time: the action has more to do afterwards.

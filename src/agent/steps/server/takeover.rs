@@ -79,7 +79,7 @@ pub(crate) fn find_successor(cx: &Context, close: Option<&[String]>) -> Option<N
     if !cx.request.in_cluster() {
         return None;
     }
-    let noted = cx.notes.load().close;
+    let noted = cx.notes.load().wal.close;
     let close = close.unwrap_or(&noted);
     let own = cx.node.name().ok()?;
     let scores = scores::read(cx.cluster(), cx.deadline().at_most(QUESTION)).ok()?;

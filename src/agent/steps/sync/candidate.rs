@@ -37,7 +37,7 @@ pub(crate) fn prepare_ahead(cx: &Context, session: &Session) {
 
 fn fill_setting(cx: &Context, wish: &Wish, session: &Session, deadline: Deadline) -> Result<(), Problem> {
     if !orders::look(cx, Some(session), deadline).map_err(problem)?.makes_commits_wait() {
-        if !cx.notes.take_turn(|notes| &mut notes.asked_for_claim_ms, BETWEEN_LOOKS) {
+        if !cx.notes.take_turn(|notes| &mut notes.standby.asked_for_claim_ms, BETWEEN_LOOKS) {
             return Ok(());
         }
         let known = survey::sync::known(&cx.node, deadline).map_err(problem)?;

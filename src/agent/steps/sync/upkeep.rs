@@ -140,7 +140,7 @@ pub(crate) fn warn_of_waiters(cx: &Context, session: &Session) {
 fn is_the_clusters_primary(cx: &Context) -> bool {
     let notes = cx.notes.load();
 
-    !notes.by_hand && (notes.published_timeline.is_some() || cx.runs_promoted_server())
+    !notes.origin.by_hand && (notes.published.timeline.is_some() || cx.runs_promoted_server())
 }
 
 /// Takes the steps that are due, and logs a new complaint. `None` under `sync=off`, and on a standby.
@@ -179,7 +179,7 @@ fn run_upkeep(
     if look.end.is_none() {
         return Ok(None);
     }
-    let Notes { sync: memory, flushed, .. } = cx.notes.load();
+    let Notes { sync: memory, wal, .. } = cx.notes.load();
     let named = look.setting().map(|setting| setting.names).unwrap_or_default();
     let standbys: Vec<_> = memory.tracks.keys().cloned().chain(named).collect();
     let look = orders::end_dead_senders(cx, look, &standbys, deadline);
@@ -197,7 +197,7 @@ fn run_upkeep(
     }
     let Run { own, mut memory, look, .. } = run;
     let kept = result.as_ref().ok().and_then(|(plan, _)| plan.kept.as_ref());
-    memory.note_confirmed(&look, flushed.map(|(timeline, _)| Timeline(timeline)), kept);
+    memory.note_confirmed(&look, wal.flushed.map(|(timeline, _)| Timeline(timeline)), kept);
     let cancelled = memory.waits.cancelled;
     cx.notes.change(|notes| notes.sync = memory);
     let (Plan { standings, connected, kept, is_overdue, .. }, problem) = result?;

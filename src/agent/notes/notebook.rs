@@ -1,0 +1,140 @@
+//! The file of the notes, and what a failure to read or write it means.
+//!
+//! No such failure fails an action: a failed `stop` has the node fenced, and a failed `monitor` ends a primary that serves
+//! its clients. The rules allow for missing notes, since a boot erases them, but they believe the notes that they find.
+//! So a file that cannot be replaced is overwritten, which needs no free space. If that fails too, and a note that safety
+//! depends on has changed, the file is removed.
+//!
+//! Notes in a newer format, or malformed ones, are dropped with a warning, except for the field of [`Lasting`].
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use nix::fcntl::{FallocateFlags, OFlag, fallocate};
+use nix::unistd::geteuid;
+use serde::Deserialize;
+
+use super::safety::Postmaster;
+use super::{Notes, Version, time_since};
+use crate::sys::{Memo, ms_since_boot, replace_atomically, write_new};
+
+/// What must keep its name and form in every format. Without it a primary that was downgraded could not prove that the agent
+/// promoted it, and might stop disqualifying the standbys that fall behind.
+#[derive(Default, Deserialize)]
+struct Lasting {
+    promoted_server: Option<Postmaster>,
+}
+
+/// The notes in a text, unless they are malformed or in another format.
+fn parse(text: &str) -> Option<Notes> {
+    serde_json::from_str::<Notes>(text).ok().filter(|notes| notes.version == Version::default())
+}
+
+/// A monitor loads the notes two dozen times.
+static LAST: Memo<Notes> = Memo::empty();
+
+/// The file in which the notes of one resource are kept.
+#[derive(Debug)]
+pub(crate) struct Notebook {
+    path: PathBuf,
+}
+
+impl Notebook {
+    pub(crate) fn new(directory: &Path, resource: &str) -> Self {
+        Notebook { path: directory.join(format!("pgbaton-{resource}.json")) }
+    }
+
+    /// Reads the notes; missing ones are empty.
+    pub(crate) fn load(&self) -> Notes {
+        let interpret = |text: &str| {
+            let notes = parse(text);
+            if notes.is_none() && !text.is_empty() {
+                log::warn!("{} is in no known format; continuing with empty notes", self.path.display());
+            }
+            notes.unwrap_or_else(|| {
+                let Lasting { promoted_server } = serde_json::from_str(text).unwrap_or_default();
+                let mut notes = Notes::default();
+                notes.origin.promoted_server = promoted_server;
+                notes
+            })
+        };
+        LAST.read(&self.path, interpret).unwrap_or_default()
+    }
+
+    /// Writes the notes when they differ from `before`.
+    pub(crate) fn save(&self, notes: &Notes, before: &Notes) {
+        if notes == before {
+            return;
+        }
+        let Err(cause) = self.write(notes) else { return };
+        let path = self.path.display();
+        if notes.safety() == before.safety() {
+            return log::warn!("cannot write {path}: {cause}; continuing without it");
+        }
+        let left = match fs::remove_file(&self.path) {
+            Err(_) if self.path.exists() => "outdated",
+            _ => "no",
+        };
+        log::error!(
+            "cannot write {path}: {cause}; with {left} notes, a standby that lacks WAL may not be disqualified; make \
+             that directory writable, or free space there"
+        );
+    }
+
+    /// Reads, changes and writes the notes.
+    pub(crate) fn change(&self, change: impl FnOnce(&mut Notes)) {
+        let before = self.load();
+        let mut notes = before.clone();
+        change(&mut notes);
+        self.save(&notes, &before);
+    }
+
+    /// Whether `pause` has passed since the time in this note. If so, the note gets the present time.
+    pub(crate) fn take_turn(&self, note: fn(&mut Notes) -> &mut Option<u64>, pause: Duration) -> bool {
+        let is_due = note(&mut self.load()).is_none_or(|last| time_since(last) >= pause);
+        if is_due {
+            self.change(|notes| *note(notes) = Some(ms_since_boot()));
+        }
+        is_due
+    }
+
+    /// Logs a warning, unless it is the same as the last one logged by this method.
+    pub(crate) fn warn_once(&self, why: &str) {
+        if self.load().logged.warning.as_deref() != Some(why) {
+            log::warn!("{why}");
+            self.change(|notes| notes.logged.warning = Some(why.to_owned()));
+        }
+    }
+
+    fn write(&self, notes: &Notes) -> io::Result<()> {
+        let text = serde_json::to_string(notes)?;
+        let file = self.replace(&text).or_else(|cause| self.overwrite(&text).map_err(|_| cause))?;
+        LAST.remember(file, notes.clone());
+        Ok(())
+    }
+
+    fn replace(&self, text: &str) -> io::Result<File> {
+        self.path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        let temporary = self.path.with_extension(format!("{}.tmp", std::process::id()));
+        replace_atomically(&self.path, &temporary, |new| write_new(new, 0o600, text.as_bytes()))
+            .inspect_err(|_| drop(fs::remove_file(&temporary)))
+    }
+
+    /// One write into space that is already allocated. Blanks cover the rest of a longer text.
+    fn overwrite(&self, text: &str) -> io::Result<File> {
+        let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
+        let mut file = File::options().write(true).custom_flags(flags.bits()).open(&self.path)?;
+        let found = file.metadata()?;
+        if found.uid() != geteuid().as_raw() || found.nlink() != 1 {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
+        let mut bytes = text.as_bytes().to_vec();
+        bytes.resize(bytes.len().max(found.len().try_into().map_err(io::Error::other)?), b' ');
+        let length = bytes.len().try_into().map_err(io::Error::other)?;
+        fallocate(&file, FallocateFlags::FALLOC_FL_KEEP_SIZE, 0, length)?;
+        file.write_all(&bytes).map(|()| file)
+    }
+}
