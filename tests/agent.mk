@@ -1,0 +1,25 @@
+# All tests that need no cluster. Those that need root or PostgreSQL run in the lab's sandbox.
+#
+#   SHORT=1           leaves out the tests that are marked #[ignore = "long"]
+#   ONLY=PACKAGE      leaves out the workspace's other packages
+#   SUBJECT="a b"     runs only those of tests/servers: election, rejoin, sync, slots, lifecycle, operator,
+#                     or a part of one, such as rejoin::tablespaces or slots::NAME_OF_A_TEST
+#   THREADS=N         runs so many of tests/servers at a time
+
+# These tests wait much of their time.
+THREADS ?= $(shell echo $$(($$(nproc) * 2)))
+CARGO_TEST = $(CARGO) test --locked --no-fail-fast $(ONLY:%=--package %)
+SANDBOX_RUNNER = --config 'target."cfg(unix)".runner=["$(abspath $(LAB))","sandbox","--"]'
+LONG_TESTS = $(if $(SHORT),,--include-ignored)
+# Without the colons, "sync" would match every test that has the word in its name.
+SUBJECT_FILTERS = $(foreach subject,$(SUBJECT),$(subject)$(if $(findstring ::,$(subject)),,::))
+
+.PHONY: test-agent
+test-agent: lab-deps lab-build
+ifeq ($(SUBJECT),)
+	$(if $(ONLY),,$(CARGO_TEST) --package pgbaton-lab)
+	$(CARGO_TEST) $(SANDBOX_RUNNER) -- --include-ignored
+endif
+ifeq ($(filter-out pgbaton,$(ONLY)),)
+	$(CARGO_TEST) $(SANDBOX_RUNNER) --test servers -- --test-threads $(THREADS) $(LONG_TESTS) $(SUBJECT_FILTERS)
+endif

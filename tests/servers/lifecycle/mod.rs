@@ -1,0 +1,14 @@
+//! Starting, monitoring, reloading and stopping an instance, whatever state it is in.
+
+mod degraded;
+mod follow;
+mod frozen_storage;
+mod hostile_input;
+mod hung_processes;
+mod killed_agent;
+mod lower_settings;
+mod other_users;
+mod refused_login;
+mod reload;
+mod states;
+mod validate;

@@ -1,0 +1,7 @@
+//! The administrator's commands, and the agent as the cluster's tools see it.
+
+mod convert;
+mod history;
+mod monitoring;
+mod packaging;
+mod reinit;

@@ -1,0 +1,8 @@
+//! How an instance that cannot follow the primary becomes a standby again.
+
+mod adverse_conditions;
+mod empty_data_directory;
+mod kept_data;
+mod rewind_and_clone;
+mod tablespaces;
+mod unarchived_wal;

@@ -1,0 +1,5 @@
+//! Synchronous replication that the agent manages.
+
+mod promotion;
+mod standby_names;
+mod waiting_commits;
