@@ -86,6 +86,7 @@ fn build(suite: &str, image: &Path) -> Result<()> {
         .args(proxy_options()?.iter().map(|option| format!("--aptopt={option}")))
         .args(["man", "doc", "locale"].map(|dir| format!("--dpkgopt=path-exclude=/usr/share/{dir}/*")))
         .arg(format!("--dpkgopt=path-include=/usr/share/doc/{}*", package::NAME))
+        .arg("--dpkgopt=force-unsafe-io")
         .arg(REMOTE_DAEMON)
         .args((suite == UNSTABLE).then_some(NEXT_POSTGRESQL))
         .arg(format!("--include={}", PACKAGES.join(",")))

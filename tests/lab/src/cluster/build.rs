@@ -28,8 +28,10 @@ const EXAMPLE_LIMIT: Duration = Duration::from_secs(240);
 const REMOVE_LIMIT: Duration = Duration::from_secs(60);
 /// corosync's authkey may have up to 4096 bytes; this is what corosync-keygen makes.
 const AUTHKEY_BYTES: usize = 256;
-/// The example that most labs are built by. All that it does ends up in the CIB.
+/// The example that most labs are built by.
 pub(crate) const USUAL_EXAMPLE: &str = "three-nodes-vip";
+/// The definitions that are run often, and change nothing but the CIB.
+const CACHED: [&str; 3] = [USUAL_EXAMPLE, "paf", "shell-agent"];
 /// The definition of the second database cluster.
 const NEIGHBOUR: &str = "neighbour";
 /// In the place of an example's name: no other scenario takes such a lab for its own.
@@ -245,7 +247,7 @@ fn run_example(plan: &Plan) -> Result<()> {
     ];
     let run = || run_definition(plan, &plan.example, &settings);
     match names.first() {
-        Some(first) if plan.example == USUAL_EXAMPLE => {
+        Some(first) if CACHED.contains(&plan.example.as_str()) => {
             Configured::by(plan, &example(plan)?, &settings)?.load_or(first, run)?;
             verify(first)
         }

@@ -4,6 +4,7 @@
 //! four bytes of padding between them (`n` is aligned to 8), in the insert's record as well as in the image of a page.
 
 use std::collections::BTreeSet;
+use std::iter;
 
 /// The page of WAL: XLOG_BLCKSZ as it is built everywhere.
 const PAGE: usize = 8192;
@@ -19,7 +20,6 @@ const ALIGNMENT: u64 = 8;
 /// As the lab's instances are made.
 const SEGMENT: u64 = 16 << 20;
 
-const ROW: usize = 16;
 const N: usize = 8;
 
 /// Records without the page headers that cut through them. Segments that follow each other may be joined afterwards.
@@ -52,8 +52,10 @@ pub(super) fn end_of(start: u64, length: u64) -> u64 {
 pub(crate) fn rows_of(client: i32, records: &[u8]) -> BTreeSet<i64> {
     let mut mark = [0; N];
     mark[..4].copy_from_slice(&client.to_le_bytes());
-    let rows = records.windows(ROW).filter(|row| row.starts_with(&mark));
-    rows.filter_map(|row| Some(i64::from_le_bytes(row.get(N..)?.try_into().ok()?))).collect()
+    // Not `find_iter`: it skips a match that overlaps the one before.
+    let finder = memchr::memmem::Finder::new(&mark);
+    let rows = iter::successors(finder.find(records), |at| Some(at + 1 + finder.find(&records[at + 1..])?));
+    rows.filter_map(|at| Some(i64::from_le_bytes(*records[at + N..].first_chunk()?))).collect()
 }
 
 #[cfg(test)]
