@@ -86,7 +86,7 @@ pub(crate) enum Order {
         /// Show the names
         #[arg(long)]
         list: bool,
-        /// Without names: leave out those that only repeat at length what others show
+        /// Without names: run only those of `make test`
         #[arg(long)]
         short: bool,
         /// The package of the released version, for the scenarios that upgrade from it
@@ -101,7 +101,7 @@ pub(crate) enum Order {
     Campaign(campaign::CampaignArgs),
     /// The results of campaigns together: seeds joined, agents side by side
     CampaignReport(campaign::ReportArgs),
-    /// Enter campaigns among the long runs of tests/lab/results
+    /// Collect campaigns in target/lab/campaign/ledger, and print their totals
     CampaignLedger(campaign::LedgerArgs),
     /// Remove every trace of the lab except the root image
     Down,

@@ -4,6 +4,8 @@ use std::time::{Duration, Instant};
 
 use crate::error::{Error, Result};
 
+/// Added to a promised deadline: all nodes share one machine, whose cores may be busy and whose disk stalls at times.
+pub(crate) const MARGIN: Duration = Duration::from_secs(2);
 const FIRST_STEP: Duration = Duration::from_millis(2);
 const LAST_STEP: Duration = Duration::from_millis(100);
 

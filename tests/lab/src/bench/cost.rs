@@ -110,7 +110,7 @@ pub(super) fn run_monitor(lab: &Lab, contender: Contender, primary: &str) -> Res
 /// The mean CPU, in milliseconds, of two versions that monitor one primary in turns. Pacemaker's own monitors must be at rest.
 ///
 /// One series for each is not enough: that ratio moves by a tenth from run to run. So each has several, spread over the interval.
-pub(crate) fn side_by_side(lab: &Lab, primary: &str, programs: [&str; 2]) -> Result<[f64; 2]> {
+pub(super) fn side_by_side(lab: &Lab, primary: &str, programs: [&str; 2]) -> Result<[f64; 2]> {
     const EACH: u8 = 8;
     let series = |turn: u8| {
         thread::sleep(Duration::from_secs(turn.into()) / EACH.into());

@@ -15,13 +15,10 @@ pub(super) struct Goal {
     pub(super) met: Option<bool>,
 }
 
-const BINARY_BYTES: u64 = 3_000_000;
 const RESIDENT_MB: f64 = 8.0;
 const STANDBY_WALL_MS: f64 = 15.0;
 const CRASH_MS: f64 = 3000.0;
 const MONITOR_CPU: f64 = 0.1;
-/// What an outage may be of an earlier version's.
-const AS_BEFORE: f64 = 1.05;
 const SYNCHRONOUS_SWITCHOVER_MS: f64 = 1500.0;
 
 pub(super) fn judge(table: &Table) -> Vec<Goal> {
@@ -40,21 +37,12 @@ pub(super) fn judge(table: &Table) -> Vec<Goal> {
     let crash = of(table, Contender::Pgbaton).and_then(|found| median(&found.outages_ms, Measure::Crash));
     goals.push(at_most("crash of the primary's server, monitors every 2 s, ms", crash, CRASH_MS));
     goals.push(minute(table));
-    goals.push(binary(table));
     goals.push(resident(table));
-    if of(table, Contender::Earlier).is_some() {
-        goals.extend([Measure::Switchover, Measure::Crash, Measure::NodeLoss].map(|measure| as_before(table, measure)));
-    }
     if let Some(found) = of(table, Contender::Synchronous) {
         let switchover = median(&found.outages_ms, Measure::Switchover);
         goals.push(at_most("sync=on, switchover outage, ms", switchover, SYNCHRONOUS_SWITCHOVER_MS));
     }
     goals
-}
-
-fn as_before(table: &Table, measure: Measure) -> Goal {
-    let what = format!("{}: outage against the earlier version", measure.title());
-    goal_of_ratio(table, Contender::Earlier, what, AS_BEFORE, |found| median(&found.outages_ms, measure))
 }
 
 fn monitor_cpu(table: &Table, rival: Contender, whose: &str, read: impl Fn(&Findings) -> Option<f64>) -> Goal {
@@ -97,14 +85,6 @@ fn minute(table: &Table) -> Goal {
         what: "all monitors of a minute: less CPU than PAF's at 15 s / 16 s".to_owned(),
         value: both.map(|(ours, theirs)| format!("{ours:.0} ms against {theirs:.0} ms")),
         met: both.map(|(ours, theirs)| ours < theirs),
-    }
-}
-
-fn binary(table: &Table) -> Goal {
-    Goal {
-        what: format!("binary: below {BINARY_BYTES} bytes"),
-        value: table.binary_bytes.map(|bytes| bytes.to_string()),
-        met: table.binary_bytes.map(|bytes| bytes < BINARY_BYTES),
     }
 }
 

@@ -1,10 +1,12 @@
 //! `lab bench`: this agent beside the two others, in the same lab, under the same client.
 
 pub(crate) mod contender;
-pub(crate) mod cost;
+mod cost;
 mod goals;
 mod in_node;
+pub(crate) mod operations;
 mod outage;
+pub(crate) mod overhead;
 mod report;
 mod series;
 mod stage;
@@ -20,11 +22,13 @@ use serde::Serialize;
 pub(crate) use in_node::{AgentArgs, StubArgs, become_agent, measure_agent};
 
 use crate::cluster::build;
-use crate::error::Result;
+use crate::error::{Result, unexpected};
+use crate::harness::Lab;
 use crate::paths;
 use contender::Contender;
 use outage::Outcome;
 use report::{Findings, Table};
+use series::Ratio;
 use stage::Stage;
 
 #[derive(Debug, Args)]
@@ -57,10 +61,19 @@ pub(crate) enum Measure {
     ColdStart,
     Crash,
     NodeLoss,
+    Status,
+    Move,
+    // Before those that write much: a rewind copies all WAL files of its source.
+    Rewind,
+    DirtyBuffers,
+    // These leave `sync` on.
+    Throughput,
+    MonitorAtRest,
 }
 
 impl Measure {
-    const ALL: [Self; 5] = [Self::Monitor, Self::Switchover, Self::ColdStart, Self::Crash, Self::NodeLoss];
+    /// The others compare pgbaton with a baseline of their own.
+    const OF_ALL_AGENTS: [Self; 5] = [Self::Monitor, Self::Switchover, Self::ColdStart, Self::Crash, Self::NodeLoss];
 
     fn title(self) -> &'static str {
         match self {
@@ -69,14 +82,20 @@ impl Measure {
             Self::ColdStart => "cold start",
             Self::Crash => "crash",
             Self::NodeLoss => "node loss",
+            Self::Status => "status",
+            Self::Move => "move",
+            Self::Rewind => "rewind",
+            Self::DirtyBuffers => "dirty buffers",
+            Self::Throughput => "throughput",
+            Self::MonitorAtRest => "monitor at rest",
         }
     }
 
     /// The shell agent's cold start is long and even: three rounds of it have to do. Monitors have many runs in one
-    /// round; a second one lets two versions change places.
+    /// round; in a long run a second one lets two versions change places.
     fn rounds(self, contender: Contender, asked: usize) -> usize {
         match (self, contender) {
-            (Self::Monitor, Contender::Pgbaton) => 2,
+            (Self::Monitor, Contender::Pgbaton) if asked > 3 => 2,
             (Self::Monitor, _) => 1,
             (Self::ColdStart, Contender::Shell) => asked.min(3),
             _ => asked,
@@ -86,7 +105,13 @@ impl Measure {
 
 /// Measures, prints the table, writes the JSON file after every step: a run that is broken off is not lost.
 pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
-    let measures = or_all(&args.only, &Measure::ALL);
+    let mut measures = or_all(&args.only, Measure::value_variants());
+    if args.earlier.is_none() {
+        if args.only.contains(&Measure::MonitorAtRest) {
+            return unexpected("monitor-at-rest needs --earlier DEB");
+        }
+        measures.retain(|measure| *measure != Measure::MonitorAtRest);
+    }
     let (install, earlier) = (paths::whole(args.install.as_deref())?, paths::whole(args.earlier.as_deref())?);
     let mut table = Table::new(install.as_deref());
     for contender in or_all(&args.agents, &Contender::ALL) {
@@ -99,8 +124,16 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
             stage.switches_sync = true;
             versions.push((Contender::Synchronous, install.as_deref()));
         }
-        for measure in &measures {
-            measure_in_turn(&mut stage, &mut versions, *measure, measure.rounds(contender, args.rounds), &mut table)?;
+        for &measure in &measures {
+            let rounds = measure.rounds(contender, args.rounds);
+            if Measure::OF_ALL_AGENTS.contains(&measure) {
+                measure_in_turn(&mut stage, &mut versions, measure, rounds, &mut table)?;
+            } else if contender == Contender::Pgbaton {
+                stage.change_to(contender, install.as_deref())?;
+                let round = |stage: &mut Stage| against_baseline(&stage.lab()?, measure, rounds, earlier.as_deref());
+                let ratios = twice(&mut stage, measure, "", table.findings(contender), round);
+                table.ratios.extend(ratios.unwrap_or_default());
+            }
             table.note_versions();
             table.save()?;
         }
@@ -151,12 +184,26 @@ fn measure_one(stage: &mut Stage, measure: Measure, (round, rounds): (usize, usi
         Measure::Switchover => outage::switchover(stage),
         Measure::ColdStart => outage::cold_start(stage),
         Measure::Crash => outage::crash(stage, fraction(round, rounds)),
-        Measure::NodeLoss | Measure::Monitor => outage::node_loss(stage),
+        Measure::NodeLoss => outage::node_loss(stage),
+        other => unexpected(format!("{} is no outage", other.title())),
     });
     if let Some(outcome) = outcome {
         println!("    {}{name}: {}", measure.title(), told(&outcome));
         findings.add(measure, &outcome);
     }
+}
+
+fn against_baseline(lab: &Lab, measure: Measure, rounds: usize, earlier: Option<&Path>) -> Result<Vec<Ratio>> {
+    lab.wait_for_full_strength()?;
+    Ok(match (measure, earlier) {
+        (Measure::Status, _) => vec![operations::status(lab)?],
+        (Measure::Move, _) => vec![operations::command_against_pcs(lab, rounds)?],
+        (Measure::Rewind, _) => vec![operations::rewind(lab, rounds)?],
+        (Measure::DirtyBuffers, _) => vec![operations::dirty_buffers(lab, rounds)?],
+        (Measure::Throughput, _) => overhead::throughput(lab, rounds)?,
+        (Measure::MonitorAtRest, Some(earlier)) => vec![overhead::monitor_at_rest(lab, earlier)?],
+        (other, _) => return unexpected(format!("{} has no baseline", other.title())),
+    })
 }
 
 /// The middle of the round's share of the whole.

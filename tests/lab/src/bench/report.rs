@@ -12,7 +12,7 @@ use super::contender::Contender;
 use super::cost::Costs;
 use super::goals::{self, Goal};
 use super::outage::Outcome;
-use super::series::Series;
+use super::series::{Ratio, Series};
 use crate::cluster::node_shell::check_on;
 use crate::error::{Doing, Result};
 use crate::plan::Plan;
@@ -51,7 +51,8 @@ impl Findings {
 pub(super) struct Table {
     pub(super) agents: BTreeMap<Contender, Findings>,
     versions: Vec<String>,
-    pub(super) binary_bytes: Option<u64>,
+    pub(super) ratios: Vec<Ratio>,
+    binary_bytes: Option<u64>,
 }
 
 /// A line of the table: what it shows, and where that is found.
@@ -87,7 +88,7 @@ impl Table {
     pub(super) fn new(install: Option<&Path>) -> Self {
         let binary = install.and_then(|deb| package::binary(deb).ok());
         let binary_bytes = binary.and_then(|path| fs::metadata(path).ok()).map(|file| file.len());
-        Self { agents: BTreeMap::new(), versions: Vec::new(), binary_bytes }
+        Self { agents: BTreeMap::new(), versions: Vec::new(), ratios: Vec::new(), binary_bytes }
     }
 
     pub(super) fn findings(&mut self, contender: Contender) -> &mut Findings {
@@ -114,6 +115,17 @@ impl Table {
         fs::write(&path, text).doing(|| format!("write {}", path.display()))
     }
 
+    /// The outages of the contenders that have taken turns in one cluster.
+    fn outage_ratios(&self) -> Vec<Ratio> {
+        let ratio = |(ours, theirs): (Contender, Contender), measure: Measure| {
+            let of = |contender| self.agents.get(&contender)?.outages_ms.get(&measure).cloned();
+            let what = format!("{}: {} against {}, ms", measure.title(), ours.title(), theirs.title());
+            Some(Ratio { what, measured: of(ours)?, baseline: of(theirs)? })
+        };
+        let pairs = [(Contender::Synchronous, Contender::Pgbaton), (Contender::Pgbaton, Contender::Earlier)];
+        pairs.iter().flat_map(|pair| Measure::OF_ALL_AGENTS.map(|measure| ratio(*pair, measure))).flatten().collect()
+    }
+
     fn write_row(&self, f: &mut fmt::Formatter<'_>, (title, read): &Row) -> fmt::Result {
         write!(f, "| {title} |")?;
         for (contender, found) in &self.agents {
@@ -130,6 +142,8 @@ impl fmt::Display for Table {
         writeln!(f, "| median (min to max) | {} |", titles.join(" | "))?;
         writeln!(f, "|---|{}", "---|".repeat(titles.len()))?;
         ROWS.iter().try_for_each(|row| self.write_row(f, row))?;
+        writeln!(f, "\n| median (min to max) | measured | baseline | ratio |\n|---|---|---|---|")?;
+        self.outage_ratios().iter().chain(&self.ratios).try_for_each(|ratio| writeln!(f, "| {ratio} |"))?;
         if let Some(bytes) = self.binary_bytes {
             writeln!(f, "\npgbaton's binary: {bytes} bytes")?;
         }

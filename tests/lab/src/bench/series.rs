@@ -1,4 +1,4 @@
-//! Numbers of several rounds: median, least, greatest.
+//! Numbers of several rounds: median, least, greatest, and the ratio of two medians.
 
 use std::fmt;
 
@@ -61,6 +61,36 @@ impl fmt::Display for Series {
     }
 }
 
+/// A measurement and its baseline, from one run.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct Ratio {
+    pub(super) what: String,
+    pub(super) measured: Series,
+    pub(super) baseline: Series,
+}
+
+impl Ratio {
+    pub(super) fn new(what: &str) -> Self {
+        Self { what: what.to_owned(), ..Self::default() }
+    }
+
+    pub(super) fn add(&mut self, measured: f64, baseline: f64) {
+        self.measured.values.push(measured);
+        self.baseline.values.push(baseline);
+    }
+}
+
+/// The cells of a row in Markdown.
+impl fmt::Display for Ratio {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} | {} | {} | ", self.what, self.measured, self.baseline)?;
+        match self.measured.median().zip(self.baseline.median()) {
+            Some((measured, baseline)) => write!(f, "{:.3}", measured / baseline),
+            None => write!(f, "–"),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -77,6 +107,16 @@ mod tests {
         assert_eq!(Series::of(vec![1.0, 1.0, 1.0, 9.0]).mean(), Some(3.0));
         assert_eq!(Series::of(vec![1.0, 1.0, 1.0, 9.0]).mean_text(), "3.0 (1.0 to 9.0)");
         assert_eq!(Series::default().mean(), None);
+    }
+
+    #[test]
+    fn a_ratio_is_that_of_the_medians() {
+        let mut ratio = Ratio::new("ms");
+        assert_eq!(ratio.to_string(), "ms | – | – | –");
+        for (measured, baseline) in [(100.0, 400.0), (900.0, 500.0), (200.0, 300.0)] {
+            ratio.add(measured, baseline);
+        }
+        assert_eq!(ratio.to_string(), "ms | 200 (100 to 900) | 400 (300 to 500) | 0.500");
     }
 
     #[test]

@@ -8,7 +8,7 @@ use super::cost;
 use crate::cluster::build::{self, Wish};
 use crate::cluster::claim::{self, Claim};
 use crate::cluster::node_shell::{check_on, run_on, sql_on};
-use crate::cluster::state::State;
+use crate::cluster::state::{RESOURCE, State};
 use crate::error::Result;
 use crate::harness::{Lab, full_strength};
 use crate::package;
@@ -135,7 +135,9 @@ impl Stage {
 fn switch_sync(lab: &Lab, is_on: bool) -> Result<()> {
     lab.nodes().iter().try_for_each(|node| lab.configure(node, QUICK_RETRY))?;
     let value = if is_on { "on" } else { "off" };
-    lab.write_parameters(&[("sync", value)])?;
+    if lab.parameter(RESOURCE, "sync") != value {
+        lab.write_parameters(&[("sync", value)])?;
+    }
     let on = Profile { sync: SyncMode::On, ..Profile::default() };
     wait::until(&format!("sync={value} in effect"), FIRST_LIMIT, || {
         let (state, primary) = (lab.state()?, lab.primary()?);

@@ -66,7 +66,7 @@ impl Lab {
     }
 
     /// An error says that it is not set; one of another kind will be met again by the change itself.
-    fn parameter(&self, resource: &str, name: &str) -> String {
+    pub(crate) fn parameter(&self, resource: &str, name: &str) -> String {
         let query = ["crm_resource", "--resource", resource, "--get-parameter", name];
         self.run_somewhere(&query).unwrap_or_default().trim().to_owned()
     }

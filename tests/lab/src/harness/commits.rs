@@ -11,7 +11,7 @@ use super::lab::Lab;
 use super::session::Patience;
 use super::wal_bytes;
 use crate::error::{Doing, Result, unexpected};
-use crate::paths;
+use crate::{paths, wait};
 
 /// The digits of a segment's name that tell its timeline.
 const TIMELINE: usize = 8;
@@ -48,8 +48,9 @@ impl Lab {
         Ok(client)
     }
 
-    /// Commits go on, and since that many were acknowledged the client has never waited as long as the limit.
+    /// Commits go on, and since that many were acknowledged the client has never waited as long as the limit and the margin.
     pub(crate) fn assert_commits_below(&self, client: &Client, from: usize, when: &str, limit: Duration) -> Result<()> {
+        let limit = limit + wait::MARGIN;
         let waited = client.wait_for_rows_within(20, limit + Duration::from_secs(20));
         waited.or_else(|error| unexpected(format!("commits hang {when}: {error}; {}", self.sync_in_words())))?;
         let (commit, gap) = (client.longest_commit(from).as_millis(), client.longest_gap(from).as_millis());

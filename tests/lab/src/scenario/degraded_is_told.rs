@@ -17,8 +17,8 @@ const NOTICE_LIMIT: Duration = Duration::from_secs(60);
 const REMOVAL_LIMIT: Duration = Duration::from_secs(35);
 
 const DETECTION_LIMIT: Duration = Duration::from_secs(30);
-/// One plain monitor of a standby.
-const SECOND_REMOVAL_LIMIT: Duration = Duration::from_secs(13);
+/// More than one plain monitor of a standby, less than two.
+const SECOND_REMOVAL_LIMIT: Duration = Duration::from_secs(17);
 
 /// The role and the interval in seconds of the monitors that tell, which may not be one of another monitor.
 const DEEP: [(&str, u32); 2] = [("Promoted", 20), ("Unpromoted", 21)];

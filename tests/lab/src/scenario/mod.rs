@@ -78,8 +78,7 @@ pub(crate) struct Scenario {
     checksums: bool,
     /// Whether it sets the clocks of its nodes.
     clocks: bool,
-    /// Whether nothing of other scenarios may be left: a rewind copies all WAL files of its source, used or not, and its duration
-    /// tells nothing where others have written much.
+    /// Whether it needs a new cluster, with nothing left of other scenarios.
     fresh: bool,
     /// Whether it begins with nodes that have neither a database nor a cluster.
     bare: bool,
@@ -91,8 +90,6 @@ pub(crate) struct Scenario {
     version: Version,
     /// Whether it changes its cluster beyond mending.
     spoils: bool,
-    /// Whether `--short` leaves it out: it repeats at length what a shorter one, or a test of the agent itself, shows.
-    long: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -116,17 +113,37 @@ const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
         converts: None,
         version: Version::AtLeast("13"),
         spoils: false,
-        long: false,
     }
 }
 
-const fn long_scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
-    Scenario { long: true, ..scenario(name, tell) }
+const fn spoiling(name: &'static str, tell: fn(&Lab) -> Verdict, version: Version) -> Scenario {
+    Scenario { version, fresh: true, spoils: true, ..scenario(name, tell) }
 }
 
-const fn spoiling(name: &'static str, tell: fn(&Lab) -> Verdict, version: Version) -> Scenario {
-    Scenario { version, fresh: true, spoils: true, ..long_scenario(name, tell) }
-}
+/// What `--short` runs, in this order: the promises of the README. All but the last share one cluster.
+const SHORT: &[&str] = &[
+    "status_of_a_healthy_cluster",
+    "doctor_accepts_the_example",
+    "return_by_rewind",
+    "switchover_by_command",
+    "sigkill_of_the_primarys_processes",
+    "sigstop_of_the_primarys_postmaster",
+    "sigkill_of_a_standbys_processes",
+    "settings_mistakes",
+    "broken_nobody_may_be_promoted",
+    "power_loss_while_a_standby_is_behind",
+    "best_node_is_banned",
+    "primarys_node_cut_from_the_network",
+    "primarys_node_frozen",
+    "power_loss_of_a_standbys_node",
+    "both_standbys_nodes_lost",
+    "cold_start_after_power_loss_of_all",
+    "sync_strict_waits",
+    "sync_failover_without_cib_write",
+    "sync_degraded_primary_lost",
+    "wal_volume_full_where_most_wal_is",
+    "readme_from_bare_machines",
+];
 
 /// All of them, in the order in which they run. Those that need a cluster of their own come last.
 pub(crate) const ALL: &[Scenario] = &[
@@ -144,14 +161,14 @@ pub(crate) const ALL: &[Scenario] = &[
         "cold_start_without_the_old_primary",
         cold_start_after_power_loss_of_all::cold_start_without_the_old_primary,
     ),
-    long_scenario(
+    scenario(
         "switchover_with_a_large_dirty_buffer",
         switchover_with_a_large_dirty_buffer::switchover_with_a_large_dirty_buffer,
     ),
     scenario("switchover_to_a_lagging_standby", switchover_to_a_lagging_standby::switchover_to_a_lagging_standby),
     scenario("standby_mode_of_the_primarys_node", standby_mode_of_the_primarys_node::standby_mode_of_the_primarys_node),
     scenario("standby_mode_right_after_a_crash", standby_mode_of_the_primarys_node::standby_mode_right_after_a_crash),
-    long_scenario(
+    scenario(
         "power_loss_while_a_standby_is_behind",
         power_loss_while_a_standby_is_behind::power_loss_while_a_standby_is_behind,
     ),
@@ -160,11 +177,11 @@ pub(crate) const ALL: &[Scenario] = &[
         power_loss_while_a_standby_is_behind::power_loss_while_restarted_standbys_differ,
     ),
     scenario("best_node_is_banned", best_may_not_be_promoted::best_node_is_banned),
-    long_scenario("best_node_is_excluded_by_a_rule", best_may_not_be_promoted::best_node_is_excluded_by_a_rule),
-    long_scenario("best_node_delays_its_replay", best_may_not_be_promoted::best_node_delays_its_replay),
+    scenario("best_node_is_excluded_by_a_rule", best_may_not_be_promoted::best_node_is_excluded_by_a_rule),
+    scenario("best_node_delays_its_replay", best_may_not_be_promoted::best_node_delays_its_replay),
     scenario("power_loss_right_after_promotion", power_loss_right_after_promotion::power_loss_right_after_promotion),
     scenario("both_standbys_nodes_lost", two_of_three_nodes_lost::both_standbys_nodes_lost),
-    long_scenario("primarys_and_a_standbys_node_lost", two_of_three_nodes_lost::primarys_and_a_standbys_node_lost),
+    scenario("primarys_and_a_standbys_node_lost", two_of_three_nodes_lost::primarys_and_a_standbys_node_lost),
     scenario(
         "sigkill_of_the_primarys_postmaster",
         sigkill_of_the_primarys_postmaster::sigkill_of_the_primarys_postmaster,
@@ -173,212 +190,198 @@ pub(crate) const ALL: &[Scenario] = &[
         "crash_while_a_standbys_node_is_cut",
         crash_while_a_standbys_node_is_cut::crash_while_a_standbys_node_is_cut,
     ),
-    long_scenario("sigkill_of_a_standbys_processes", sigkill_of_a_standbys_processes::sigkill_of_a_standbys_processes),
-    long_scenario("power_loss_of_a_standbys_node", power_loss_of_a_standbys_node::power_loss_of_a_standbys_node),
+    scenario("sigkill_of_a_standbys_processes", sigkill_of_a_standbys_processes::sigkill_of_a_standbys_processes),
+    scenario("power_loss_of_a_standbys_node", power_loss_of_a_standbys_node::power_loss_of_a_standbys_node),
     scenario(
         "primarys_node_cut_from_the_network",
         primarys_node_cut_from_the_network::primarys_node_cut_from_the_network,
     ),
-    long_scenario("primarys_node_frozen", primarys_node_frozen::primarys_node_frozen),
+    scenario("primarys_node_frozen", primarys_node_frozen::primarys_node_frozen),
     scenario("primarys_node_thawed_too_late", primarys_node_frozen::primarys_node_thawed_too_late),
     scenario(
         "sigstop_of_the_primarys_postmaster",
         sigstop_of_the_primarys_postmaster::sigstop_of_the_primarys_postmaster,
     ),
-    long_scenario("candidates_startup_process_hangs", process_that_hangs::candidates_startup_process_hangs),
-    long_scenario(
+    scenario("candidates_startup_process_hangs", process_that_hangs::candidates_startup_process_hangs),
+    scenario(
         "primarys_checkpointer_hangs_at_a_switchover",
         process_that_hangs::primarys_checkpointer_hangs_at_a_switchover,
     ),
-    long_scenario(
+    scenario(
         "archive_command_never_returns_at_a_switchover",
         process_that_hangs::archive_command_never_returns_at_a_switchover,
     ),
-    long_scenario("primarys_data_cannot_be_written", process_that_hangs::primarys_data_cannot_be_written),
-    long_scenario("primary_out_of_connections", primary_out_of_connections::primary_out_of_connections),
-    long_scenario("wal_volume_full", wal_volume_full::wal_volume_full),
+    scenario("primarys_data_cannot_be_written", process_that_hangs::primarys_data_cannot_be_written),
+    scenario("primary_out_of_connections", primary_out_of_connections::primary_out_of_connections),
+    scenario("wal_volume_full", wal_volume_full::wal_volume_full),
     scenario("wal_volume_full_where_most_wal_is", wal_volume_full::wal_volume_full_where_most_wal_is),
-    long_scenario("wrong_application_name", wrong_application_name::wrong_application_name),
+    scenario("wrong_application_name", wrong_application_name::wrong_application_name),
     scenario("sigkill_of_the_controller", sigkill_of_the_controller::sigkill_of_the_controller),
-    long_scenario("scores_erased", scores_erased::scores_erased),
-    long_scenario("sigkill_of_the_attribute_daemon", sigkill_of_the_attribute_daemon::sigkill_of_the_attribute_daemon),
-    long_scenario(
-        "crash_while_a_standby_is_in_maintenance",
-        node_in_maintenance::crash_while_a_standby_is_in_maintenance,
-    ),
+    scenario("scores_erased", scores_erased::scores_erased),
+    scenario("sigkill_of_the_attribute_daemon", sigkill_of_the_attribute_daemon::sigkill_of_the_attribute_daemon),
+    scenario("crash_while_a_standby_is_in_maintenance", node_in_maintenance::crash_while_a_standby_is_in_maintenance),
     scenario("reload_then_maintenance", operator::reload::then_maintenance),
-    long_scenario("reload_then_another_dc", operator::reload::then_another_dc),
-    long_scenario("reload_overtaken", operator::reload::overtaken),
-    long_scenario("reload_overtaken_on_one_node", operator::reload::overtaken_on_one_node),
-    long_scenario("reload_overtaken_for_the_resource", operator::reload::overtaken_for_the_resource),
-    long_scenario("reload_takes_effect", operator::reload::takes_effect),
-    long_scenario("reload_fails_on_a_standby", operator::reload::fails_on_a_standby),
-    long_scenario("reload_after_an_upgrade", operator::reload::after_an_upgrade),
+    scenario("reload_then_another_dc", operator::reload::then_another_dc),
+    scenario("reload_overtaken", operator::reload::overtaken),
+    scenario("reload_overtaken_on_one_node", operator::reload::overtaken_on_one_node),
+    scenario("reload_overtaken_for_the_resource", operator::reload::overtaken_for_the_resource),
+    scenario("reload_takes_effect", operator::reload::takes_effect),
+    scenario("reload_fails_on_a_standby", operator::reload::fails_on_a_standby),
+    scenario("reload_after_an_upgrade", operator::reload::after_an_upgrade),
     scenario("settings_set_and_restart_a_standby", operator::settings::set_and_restart_a_standby),
-    long_scenario("settings_mistakes", operator::settings::mistakes),
-    long_scenario("settings_keep_the_primary_from_starting", operator::settings::keep_the_primary_from_starting),
-    long_scenario("settings_up_and_down", operator::settings::up_and_down),
-    long_scenario("refresh_of_a_primary_in_maintenance", node_in_maintenance::refresh_of_a_primary_in_maintenance),
-    long_scenario("degraded_is_told", degraded_is_told::degraded_is_told),
-    long_scenario("agent_killed_in_start", agent_killed::agent_killed_in_start),
+    scenario("settings_mistakes", operator::settings::mistakes),
+    scenario("settings_keep_the_primary_from_starting", operator::settings::keep_the_primary_from_starting),
+    scenario("settings_up_and_down", operator::settings::up_and_down),
+    scenario("refresh_of_a_primary_in_maintenance", node_in_maintenance::refresh_of_a_primary_in_maintenance),
+    scenario("degraded_is_told", degraded_is_told::degraded_is_told),
+    scenario("agent_killed_in_start", agent_killed::agent_killed_in_start),
     scenario("agent_killed_in_stop", agent_killed::agent_killed_in_stop),
     scenario("agent_killed_in_promote", agent_killed::agent_killed_in_promote),
-    long_scenario("agent_killed_in_demote", agent_killed::agent_killed_in_demote),
+    scenario("agent_killed_in_demote", agent_killed::agent_killed_in_demote),
     // Nodes that come back.
-    Scenario { fresh: true, ..scenario("return_by_rewind", return_by_rewind::return_by_rewind) },
+    scenario("return_by_rewind", return_by_rewind::return_by_rewind),
     Scenario {
         fresh: true,
-        long: true,
         ..scenario("return_by_rewind_three_times", return_by_rewind::return_by_rewind_three_times)
     },
-    long_scenario("return_of_a_short_primary", return_of_a_short_primary::return_of_a_short_primary),
+    scenario("return_of_a_short_primary", return_of_a_short_primary::return_of_a_short_primary),
     scenario("rewind_interrupted_by_power_loss", rewind_interrupted_by_power_loss::rewind_interrupted_by_power_loss),
-    long_scenario(
+    scenario(
         "rewind_interrupted_by_power_loss_of_its_source",
         rewind_interrupted_by_power_loss::rewind_interrupted_by_power_loss_of_its_source,
     ),
-    long_scenario("rewind_of_a_large_instance", rewind_of_a_large_instance::rewind_of_a_large_instance),
+    scenario("rewind_of_a_large_instance", rewind_of_a_large_instance::rewind_of_a_large_instance),
     scenario(
         "power_loss_of_all_after_a_failover",
         power_loss_of_all_after_a_failover::power_loss_of_all_after_a_failover,
     ),
-    long_scenario("two_primaries_without_fencing", two_primaries_without_fencing::two_primaries_without_fencing),
-    long_scenario("switchover_ten_times_round", switchover_ten_times_round::switchover_ten_times_round),
+    scenario("two_primaries_without_fencing", two_primaries_without_fencing::two_primaries_without_fencing),
+    scenario("switchover_ten_times_round", switchover_ten_times_round::switchover_ten_times_round),
     scenario("wal_is_gone", wal_is_gone::wal_is_gone),
-    long_scenario("wal_is_gone_and_no_clone_is_wanted", wal_is_gone::wal_is_gone_and_no_clone_is_wanted),
-    long_scenario("clone_interrupted_by_power_loss", clone_interrupted_by_power_loss::clone_interrupted_by_power_loss),
-    long_scenario("empty_data_directory", empty_data_directory::empty_data_directory),
-    long_scenario(
+    scenario("wal_is_gone_and_no_clone_is_wanted", wal_is_gone::wal_is_gone_and_no_clone_is_wanted),
+    scenario("clone_interrupted_by_power_loss", clone_interrupted_by_power_loss::clone_interrupted_by_power_loss),
+    scenario("empty_data_directory", empty_data_directory::empty_data_directory),
+    scenario(
         "empty_data_directory_and_no_clone_is_wanted",
         empty_data_directory::empty_data_directory_and_no_clone_is_wanted,
     ),
-    long_scenario("directory_of_another_cluster", directory_of_another_cluster::directory_of_another_cluster),
+    scenario("directory_of_another_cluster", directory_of_another_cluster::directory_of_another_cluster),
     // Replication slots.
-    long_scenario("slot_keeps_wal_within_the_bound", slots_and_their_bound::slot_keeps_wal_within_the_bound),
-    long_scenario("slot_keeps_no_wal_beyond_the_bound", slots_and_their_bound::slot_keeps_no_wal_beyond_the_bound),
-    long_scenario(
+    scenario("slot_keeps_wal_within_the_bound", slots_and_their_bound::slot_keeps_wal_within_the_bound),
+    scenario("slot_keeps_no_wal_beyond_the_bound", slots_and_their_bound::slot_keeps_no_wal_beyond_the_bound),
+    scenario(
         "failover_while_a_standby_is_away_keeps_its_wal",
         primary_changes_while_a_standby_is_away::failover_while_a_standby_is_away_keeps_its_wal,
     ),
-    long_scenario(
+    scenario(
         "switchover_while_a_standby_is_away_keeps_its_wal",
         primary_changes_while_a_standby_is_away::switchover_while_a_standby_is_away_keeps_its_wal,
     ),
     // Looking at the cluster, and acting on it.
     scenario("status_of_a_healthy_cluster", operator::status::of_a_healthy_cluster),
-    long_scenario("status_shows_lag_without_root", operator::status::shows_lag_without_root),
-    long_scenario("status_is_quick", operator::status::is_quick),
-    long_scenario("status_answers_whatever_hangs", operator::status::answers_whatever_hangs),
+    scenario("status_shows_lag_without_root", operator::status::shows_lag_without_root),
+    scenario("status_is_quick", operator::status::is_quick),
+    scenario("status_answers_whatever_hangs", operator::status::answers_whatever_hangs),
     scenario("bad_input_in_a_healthy_cluster", operator::bad_input::in_a_healthy_cluster),
     scenario("bad_input_with_damaged_entries", operator::bad_input::with_damaged_entries),
-    long_scenario("bad_input_with_two_resources", operator::bad_input::with_two_resources),
-    long_scenario("bad_input_without_a_cluster", operator::bad_input::without_a_cluster),
+    scenario("bad_input_with_two_resources", operator::bad_input::with_two_resources),
+    scenario("bad_input_without_a_cluster", operator::bad_input::without_a_cluster),
     scenario("switchover_by_command", operator::switchover::by_command),
-    long_scenario("switchover_is_refused", operator::switchover::is_refused),
-    long_scenario("switchover_twice_at_once", operator::switchover::twice_at_once),
-    long_scenario("switchover_is_taken_back", operator::switchover::is_taken_back),
-    long_scenario("switchover_leaves_nothing", operator::switchover::leaves_nothing),
-    long_scenario("switchover_costs_what_a_move_costs", operator::switchover::costs_what_a_move_costs),
-    long_scenario("history_tells_each_kind_of_promotion", operator::history::tells_each_kind_of_promotion),
-    long_scenario("reinit_of_a_healthy_standby", operator::reinit::of_a_healthy_standby),
-    long_scenario("reinit_of_a_former_primary", operator::reinit::of_a_former_primary),
-    long_scenario("reinit_of_a_refused_instance", operator::reinit::of_a_refused_instance),
-    long_scenario("reinit_from_a_standby_when_wal_is_gone", operator::reinit::from_a_standby_when_wal_is_gone),
-    long_scenario("reinit_of_a_synchronous_standby", operator::reinit::of_a_synchronous_standby),
-    long_scenario("reinit_of_the_last_synchronous_standby", operator::reinit::of_the_last_synchronous_standby),
-    long_scenario("broken_no_primary", operator::broken::no_primary),
-    long_scenario("broken_nobody_may_be_promoted", operator::broken::nobody_may_be_promoted),
-    long_scenario("broken_diverged_and_refused", operator::broken::diverged_and_refused),
-    long_scenario("broken_diverged_and_running", operator::broken::diverged_and_running),
-    long_scenario("broken_two_nodes_away", operator::broken::two_nodes_away),
-    long_scenario("broken_replay_paused", operator::broken::replay_paused),
-    long_scenario("broken_slot_lost", operator::broken::slot_lost),
-    long_scenario("broken_disk_full", operator::broken::disk_full),
-    long_scenario("broken_pending_restart", operator::broken::pending_restart),
+    scenario("switchover_is_refused", operator::switchover::is_refused),
+    scenario("switchover_twice_at_once", operator::switchover::twice_at_once),
+    scenario("switchover_is_taken_back", operator::switchover::is_taken_back),
+    scenario("switchover_leaves_nothing", operator::switchover::leaves_nothing),
+    scenario("switchover_costs_what_a_move_costs", operator::switchover::costs_what_a_move_costs),
+    scenario("history_tells_each_kind_of_promotion", operator::history::tells_each_kind_of_promotion),
+    scenario("reinit_of_a_healthy_standby", operator::reinit::of_a_healthy_standby),
+    scenario("reinit_of_a_former_primary", operator::reinit::of_a_former_primary),
+    scenario("reinit_of_a_refused_instance", operator::reinit::of_a_refused_instance),
+    scenario("reinit_from_a_standby_when_wal_is_gone", operator::reinit::from_a_standby_when_wal_is_gone),
+    scenario("reinit_of_a_synchronous_standby", operator::reinit::of_a_synchronous_standby),
+    scenario("reinit_of_the_last_synchronous_standby", operator::reinit::of_the_last_synchronous_standby),
+    scenario("broken_no_primary", operator::broken::no_primary),
+    scenario("broken_nobody_may_be_promoted", operator::broken::nobody_may_be_promoted),
+    scenario("broken_diverged_and_refused", operator::broken::diverged_and_refused),
+    scenario("broken_diverged_and_running", operator::broken::diverged_and_running),
+    scenario("broken_two_nodes_away", operator::broken::two_nodes_away),
+    scenario("broken_replay_paused", operator::broken::replay_paused),
+    scenario("broken_slot_lost", operator::broken::slot_lost),
+    scenario("broken_disk_full", operator::broken::disk_full),
+    scenario("broken_pending_restart", operator::broken::pending_restart),
     scenario("broken_leftover_ban", operator::broken::leftover_ban),
-    long_scenario("broken_maintenance_left_on", operator::broken::maintenance_left_on),
-    long_scenario("switchover_left_behind_is_harmless", operator::switchover::left_behind_is_harmless),
-    long_scenario("status_sees_what_pacemaker_does_not", operator::status::sees_what_pacemaker_does_not),
-    long_scenario("pause_and_resume", operator::switchover::pause_and_resume),
-    long_scenario("explain_with_a_standby_in_maintenance", operator::prediction::with_a_standby_in_maintenance),
-    long_scenario("explain_predicts_1", operator::prediction::ten_losses::<1>),
-    long_scenario("explain_predicts_2", operator::prediction::ten_losses::<2>),
-    long_scenario("explain_predicts_3", operator::prediction::ten_losses::<3>),
-    long_scenario("explain_predicts_4", operator::prediction::ten_losses::<4>),
-    long_scenario("explain_predicts_5", operator::prediction::ten_losses::<5>),
+    scenario("broken_maintenance_left_on", operator::broken::maintenance_left_on),
+    scenario("switchover_left_behind_is_harmless", operator::switchover::left_behind_is_harmless),
+    scenario("status_sees_what_pacemaker_does_not", operator::status::sees_what_pacemaker_does_not),
+    scenario("pause_and_resume", operator::switchover::pause_and_resume),
+    scenario("explain_with_a_standby_in_maintenance", operator::prediction::with_a_standby_in_maintenance),
+    scenario("explain_predicts_1", operator::prediction::ten_losses::<1>),
+    scenario("explain_predicts_2", operator::prediction::ten_losses::<2>),
+    scenario("explain_predicts_3", operator::prediction::ten_losses::<3>),
+    scenario("explain_predicts_4", operator::prediction::ten_losses::<4>),
+    scenario("explain_predicts_5", operator::prediction::ten_losses::<5>),
     // Synchronous commits that the agent manages.
     scenario("sync_switched_on_while_rows_are_written", sync::operating::switched_on_while_rows_are_written),
-    long_scenario("sync_standby_stopped_as_planned", sync::standbys::standby_stopped_as_planned),
+    scenario("sync_standby_stopped_as_planned", sync::standbys::standby_stopped_as_planned),
     scenario("sync_last_standby_stopped_as_planned", sync::standbys::last_standby_stopped_as_planned),
-    long_scenario("sync_last_standby_killed", sync::standbys::last_standby_killed),
-    long_scenario("sync_standby_receiver_suspended", sync::standbys::standby_receiver_suspended),
-    long_scenario("sync_strict_waits", sync::standbys::strict_waits),
-    long_scenario("sync_setting_emptied_by_hand", sync::meddling::setting_emptied_by_hand),
-    long_scenario("sync_duplicate_name", sync::meddling::duplicate_name),
-    long_scenario("sync_record_damaged", sync::meddling::record_damaged),
-    long_scenario("sync_record_of_a_fenced_node_wins", sync::meddling::record_of_a_fenced_node_wins),
-    long_scenario("sync_checkpointer_suspended_on_return", sync::interrupted::checkpointer_suspended_on_return),
-    long_scenario("sync_checkpointer_suspended_at_promotion", sync::interrupted::checkpointer_suspended_at_promotion),
-    long_scenario("sync_agent_killed_at_every_step", sync::interrupted::agent_killed_at_every_step),
-    long_scenario("sync_failover_without_cib_write", sync::primary_lost::failover_without_cib_write),
-    long_scenario("sync_degraded_primary_lost", sync::primary_lost::degraded_primary_lost),
-    long_scenario("sync_primary_stopped_while_commits_wait", sync::primary_lost::stopped_while_commits_wait),
-    long_scenario("sync_strict_primary_lost_long_after_its_standbys", sync::primary_lost::lost_long_after_its_standbys),
-    long_scenario("sync_primary_cut", sync::primary_lost::primary_cut),
-    long_scenario("sync_cancelled_wait", sync::primary_lost::cancelled_wait),
-    long_scenario("sync_switchover_ten_times", sync::operating::switchover_ten_times),
-    long_scenario("sync_costs_what_postgresql_costs", sync::cost::costs_what_postgresql_costs),
+    scenario("sync_last_standby_killed", sync::standbys::last_standby_killed),
+    scenario("sync_standby_receiver_suspended", sync::standbys::standby_receiver_suspended),
+    scenario("sync_strict_waits", sync::standbys::strict_waits),
+    scenario("sync_setting_emptied_by_hand", sync::meddling::setting_emptied_by_hand),
+    scenario("sync_duplicate_name", sync::meddling::duplicate_name),
+    scenario("sync_record_damaged", sync::meddling::record_damaged),
+    scenario("sync_record_of_a_fenced_node_wins", sync::meddling::record_of_a_fenced_node_wins),
+    scenario("sync_checkpointer_suspended_on_return", sync::interrupted::checkpointer_suspended_on_return),
+    scenario("sync_checkpointer_suspended_at_promotion", sync::interrupted::checkpointer_suspended_at_promotion),
+    scenario("sync_agent_killed_at_every_step", sync::interrupted::agent_killed_at_every_step),
+    scenario("sync_failover_without_cib_write", sync::primary_lost::failover_without_cib_write),
+    scenario("sync_degraded_primary_lost", sync::primary_lost::degraded_primary_lost),
+    scenario("sync_primary_stopped_while_commits_wait", sync::primary_lost::stopped_while_commits_wait),
+    scenario("sync_strict_primary_lost_long_after_its_standbys", sync::primary_lost::lost_long_after_its_standbys),
+    scenario("sync_primary_cut", sync::primary_lost::primary_cut),
+    scenario("sync_cancelled_wait", sync::primary_lost::cancelled_wait),
+    scenario("sync_switchover_ten_times", sync::operating::switchover_ten_times),
+    scenario("sync_costs_what_postgresql_costs", sync::cost::costs_what_postgresql_costs),
     scenario("package_touches_no_server", versions::package::touches_no_server),
     // Backups.
-    long_scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
+    scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
     // Instances of their own.
     Scenario {
         checksums: false,
-        ..long_scenario("rewind_impossible_is_refused", rewind_impossible::rewind_impossible_is_refused)
+        ..scenario("rewind_impossible_is_refused", rewind_impossible::rewind_impossible_is_refused)
     },
     Scenario {
         checksums: false,
-        ..long_scenario("rewind_impossible_is_cloned", rewind_impossible::rewind_impossible_is_cloned)
+        ..scenario("rewind_impossible_is_cloned", rewind_impossible::rewind_impossible_is_cloned)
     },
     // Clusters of their own.
-    Scenario {
-        clocks: true,
-        ..long_scenario("restart_with_other_clocks", operator::settings::restart_with_other_clocks)
-    },
+    Scenario { clocks: true, ..scenario("restart_with_other_clocks", operator::settings::restart_with_other_clocks) },
     Scenario {
         nodes: Some(names_that_are_prefixes::NODES),
-        long: true,
         ..scenario("names_that_are_prefixes", names_that_are_prefixes::names_that_are_prefixes)
     },
+    Scenario { nodes: Some(sync::five_nodes::NODES), ..scenario("sync_k2_of_three", sync::five_nodes::k2_of_three) },
     Scenario {
         nodes: Some(sync::five_nodes::NODES),
-        ..long_scenario("sync_k2_of_three", sync::five_nodes::k2_of_three)
+        ..scenario("sync_power_loss_of_the_only_holder_pair", sync::five_nodes::power_loss_of_the_only_holder_pair)
     },
     Scenario {
         nodes: Some(sync::five_nodes::NODES),
-        ..long_scenario("sync_power_loss_of_the_only_holder_pair", sync::five_nodes::power_loss_of_the_only_holder_pair)
-    },
-    Scenario {
-        nodes: Some(sync::five_nodes::NODES),
-        ..long_scenario("sync_only_holder_pair_given_up", sync::five_nodes::only_holder_pair_given_up)
+        ..scenario("sync_only_holder_pair_given_up", sync::five_nodes::only_holder_pair_given_up)
     },
     Scenario { example: Some(crmsh_example::EXAMPLE), ..scenario("crmsh_example", crmsh_example::crmsh_example) },
     Scenario {
         example: Some(three_nodes_without_vip::EXAMPLE),
         ..scenario("three_nodes_without_vip", three_nodes_without_vip::three_nodes_without_vip)
     },
+    Scenario { example: Some(three_nodes_without_vip::EXAMPLE), ..scenario("sync_gate", sync::primary_lost::gate) },
     Scenario {
         example: Some(three_nodes_without_vip::EXAMPLE),
-        ..long_scenario("sync_gate", sync::primary_lost::gate)
+        ..scenario("haproxy_follows", operator::monitoring::haproxy_follows)
     },
-    Scenario {
-        example: Some(three_nodes_without_vip::EXAMPLE),
-        ..long_scenario("haproxy_follows", operator::monitoring::haproxy_follows)
-    },
-    Scenario { converts: Some(Contender::Paf), ..long_scenario("convert_from_paf", operator::convert::convert) },
+    Scenario { converts: Some(Contender::Paf), ..scenario("convert_from_paf", operator::convert::convert) },
     Scenario {
         converts: Some(Contender::Shell),
-        ..long_scenario("convert_from_the_shell_agent", operator::convert::convert)
+        ..scenario("convert_from_the_shell_agent", operator::convert::convert)
     },
     Scenario {
         nodes: Some(two_nodes_with_a_quorum_device::NODES),
@@ -388,25 +391,22 @@ pub(crate) const ALL: &[Scenario] = &[
     Scenario {
         nodes: Some(two_nodes_with_a_quorum_device::NODES),
         example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
-        ..long_scenario("sync_two_nodes_device_boots_alone", sync::primary_lost::two_nodes_device_boots_alone)
+        ..scenario("sync_two_nodes_device_boots_alone", sync::primary_lost::two_nodes_device_boots_alone)
     },
     Scenario {
         upgrades: true,
         fresh: true,
-        ..long_scenario("upgrade_and_downgrade", upgrade_and_downgrade::upgrade_and_downgrade)
+        ..scenario("upgrade_and_downgrade", upgrade_and_downgrade::upgrade_and_downgrade)
     },
-    Scenario { upgrades: true, fresh: true, ..long_scenario("sync_upgrade", sync::versions::upgrade) },
+    Scenario { upgrades: true, fresh: true, ..scenario("sync_upgrade", sync::versions::upgrade) },
     Scenario {
         upgrades: true,
         fresh: true,
-        ..long_scenario("sync_monitor_costs_what_it_did", sync::cost::monitor_costs_what_it_did)
+        ..scenario("sync_monitor_costs_what_it_did", sync::cost::monitor_costs_what_it_did)
     },
-    Scenario {
-        fresh: true,
-        ..long_scenario("doctor_in_a_failing_cluster", operator::doctor::doctor_in_a_failing_cluster)
-    },
-    Scenario { fresh: true, ..long_scenario("doctor_cures_the_cluster", operator::doctor::doctor_cures_the_cluster) },
-    Scenario { fresh: true, ..long_scenario("doctor_cures_postgresql", operator::doctor::doctor_cures_postgresql) },
+    Scenario { fresh: true, ..scenario("doctor_in_a_failing_cluster", operator::doctor::doctor_in_a_failing_cluster) },
+    Scenario { fresh: true, ..scenario("doctor_cures_the_cluster", operator::doctor::doctor_cures_the_cluster) },
+    Scenario { fresh: true, ..scenario("doctor_cures_postgresql", operator::doctor::doctor_cures_postgresql) },
     spoiling("minor_upgrade", versions::upgrades::minor, Version::Exactly(versions::upgrades::MINOR[0])),
     Scenario {
         bare: true,

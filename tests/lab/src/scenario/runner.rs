@@ -5,12 +5,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use super::{ALL, Scenario, Version};
+use super::{ALL, SHORT, Scenario, Version};
 use crate::cluster::build::{self, Wish};
 use crate::error::{Error, Result, unexpected};
 use crate::harness::{Lab, evidence, full_strength};
 
-/// Runs the named scenarios, or all; those that are long only when they are named or `short` is not wanted.
+/// Runs the named scenarios, or else the short ones or all.
 pub(crate) fn run(names: &[String], short: bool, wish: &Wish, released: Option<&Path>) -> Result<ExitCode> {
     let chosen = choose(names, short)?;
     let mut failed = 0;
@@ -38,16 +38,16 @@ pub(crate) fn list() {
 }
 
 fn choose(names: &[String], short: bool) -> Result<Vec<Scenario>> {
-    if names.is_empty() {
-        return Ok(ALL.iter().copied().filter(|scenario| !(short && scenario.long)).collect());
+    match names {
+        [] if short => SHORT.iter().copied().map(find).collect(),
+        [] => Ok(ALL.to_vec()),
+        names => names.iter().map(|name| find(name)).collect(),
     }
-    names
-        .iter()
-        .map(|name| {
-            let found = ALL.iter().find(|scenario| scenario.name == name).copied();
-            found.ok_or_else(|| Error::Unexpected(format!("no scenario '{name}'; `lab scenario --list` shows them")))
-        })
-        .collect()
+}
+
+fn find(name: &str) -> Result<Scenario> {
+    let found = ALL.iter().find(|scenario| scenario.name == name).copied();
+    found.ok_or_else(|| Error::Unexpected(format!("no scenario '{name}'; `lab scenario --list` shows them")))
 }
 
 /// Tells the story on a cluster at full strength; what is left of a failure is kept.
@@ -97,4 +97,19 @@ fn told(prepared: Duration, lab: &Lab) -> String {
     let outage = lab.worst_outage().map(|outage| format!(", outage {} ms", outage.as_millis())).unwrap_or_default();
     let remarks: String = lab.remarks().iter().map(|remark| format!("; {remark}")).collect();
     format!(", of them {:.1} s to full strength{outage}{remarks}", prepared.as_secs_f64())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn the_table_of_promises_names_exactly_the_short_scenarios() {
+        let (_, table) = include_str!("../../README.md").split_once("| Promise | Scenario |").unwrap();
+        let cells = table.split("\n\n").next().unwrap().lines().filter_map(|row| row.split('|').nth(2));
+        let named: BTreeSet<_> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+        assert_eq!(named, choose(&[], true).unwrap().iter().map(|scenario| scenario.name).collect());
+    }
 }

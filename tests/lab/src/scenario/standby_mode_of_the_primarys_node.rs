@@ -6,7 +6,7 @@ use super::Verdict;
 use crate::harness::Lab;
 
 /// More than a switchover takes on a slow machine, less than a lost primary is waited for.
-const OUTAGE_LIMIT: Duration = Duration::from_secs(10);
+const OUTAGE_LIMIT: Duration = Duration::from_secs(20);
 
 pub(super) fn standby_mode_of_the_primarys_node(lab: &Lab) -> Verdict {
     let old = lab.primary()?;

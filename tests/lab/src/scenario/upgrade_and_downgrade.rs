@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::Verdict;
-use crate::error::unexpected;
+use crate::error::{Result, unexpected};
 use crate::harness::{Client, Lab};
 use crate::package;
 
@@ -19,9 +19,7 @@ const COMPLAINTS: [&str; 5] =
     ["ignoring the attribute", "ignoring the record", "ignoring '", "is in no known format", "by a newer pgbaton"];
 
 pub(super) fn upgrade_and_downgrade(lab: &Lab) -> Verdict {
-    let (Some(released), Some(current)) = (&lab.plan.install, &lab.upgrade) else {
-        return unexpected("two versions are needed: --install and --released");
-    };
+    let (released, current) = packages(lab)?;
     lab.use_synchronous_commit()?;
     let client = lab.writing_client()?;
 
@@ -33,6 +31,14 @@ pub(super) fn upgrade_and_downgrade(lab: &Lab) -> Verdict {
     report.assert_no_two_writers()?;
     lab.nodes().iter().try_for_each(|node| assert_all_was_read(lab, node))?;
     lab.assert_no_failures()
+}
+
+/// The released package, and the one under test.
+pub(super) fn packages(lab: &Lab) -> Result<(&Path, &Path)> {
+    match (&lab.plan.install, &lab.upgrade) {
+        (Some(released), Some(current)) => Ok((released, current)),
+        _ => unexpected("two versions are needed: --install and --released"),
+    }
 }
 
 /// The first node to get the version is promoted while the others still have the previous one. The old primary rejoins

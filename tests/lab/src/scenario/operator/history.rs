@@ -10,7 +10,7 @@ use crate::harness::operator::assert_says;
 use crate::scenario::Verdict;
 
 const ENTRY_LIMIT: Duration = Duration::from_secs(60);
-const MANUAL: &str = include_str!("../../../../../packaging/man/pgbaton-operations.7");
+const MANUAL: &str = include_str!("../../../../../docs/operations.md");
 
 pub(crate) fn tells_each_kind_of_promotion(lab: &Lab) -> Verdict {
     let (first, second) = (lab.primary()?, lab.a_standby()?);
@@ -46,7 +46,7 @@ pub(crate) fn tells_each_kind_of_promotion(lab: &Lab) -> Verdict {
 /// The manual's alert, with a file in place of the mail.
 fn install_alert(lab: &Lab) -> Verdict {
     let example = |words| {
-        let mut examples = MANUAL.split(".Bd -literal -offset 2n\n").filter_map(|text| text.split_once(".Ed"));
+        let mut examples = MANUAL.split("```sh\n").filter_map(|text| text.split_once("```"));
         examples.find(|(text, _)| text.starts_with(words)).unwrap_or_default().0
     };
     let script = example("#!/bin/sh").replace("mail -s", "cat >>/tmp/mail #");

@@ -9,9 +9,10 @@ use crate::harness::Lab;
 use crate::harness::lab::SCENARIO_CONF;
 use crate::harness::operator::assert_says;
 use crate::scenario::Verdict;
+use crate::wait;
 
-const BOUND: Duration = Duration::from_secs(3);
-const TYPICAL: Duration = Duration::from_millis(150);
+/// As pgbaton-status(7) promises.
+const BOUND: Duration = Duration::from_secs(3).saturating_add(wait::MARGIN);
 
 /// Within a schema's version, fields are only added.
 const STATUS: &str = "schema at seen_from resource summary primary last_promotion_at system_identifier quorum fencing \
@@ -84,13 +85,7 @@ fn assert_fields(object: &Value, paths: &str) -> Verdict {
 
 pub(crate) fn is_quick(lab: &Lab) -> Verdict {
     let here = lab.a_standby()?;
-    // By the node's shell: the lab's way into a node is no part of it.
-    let told =
-        lab.expect(&here, "set -e; TIMEFORMAT=%R; for _ in {0..20}; do time pgbaton status >/dev/null; done", &[0])?;
-    let mut times: Vec<_> = told.lines().flat_map(str::parse).map(Duration::from_secs_f64).collect();
-    times.sort();
-    lab.remark(format!("median {} ms", times[10].as_millis()));
-    if times[10] <= TYPICAL && times[20] <= BOUND { Ok(()) } else { unexpected(format!("status takes {times:?}")) }
+    (0..21).try_for_each(|_| timed(lab, &here, 0).map(drop))
 }
 
 pub(crate) fn answers_whatever_hangs(lab: &Lab) -> Verdict {

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::error::{Result, unexpected};
+use crate::bench::operations;
+use crate::error::unexpected;
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
 use crate::scenario::Verdict;
@@ -132,39 +133,9 @@ pub(crate) fn left_behind_is_harmless(lab: &Lab) -> Verdict {
     if plan.contains("-> Unpromoted") { unexpected(plan) } else { Ok(()) }
 }
 
-/// The two ways take turns, so that each goes in both directions equally often.
+/// Both ways move the primary in both directions, and lose nothing. The outages are only reported.
 pub(crate) fn costs_what_a_move_costs(lab: &Lab) -> Verdict {
-    let [one, other, here] = lab.cast()?;
-    let mut outages = [Vec::new(), Vec::new()];
-    for round in 0..40 {
-        let (to, way) = ([&other, &one][round % 2], round / 2 % 2);
-        let lines =
-            [format!("pgbaton switchover -y --to {to}"), format!("pcs resource move pgsql-clone {to} --promoted")];
-        outages[way].push(outage_of(lab, &here, &lines[way])?.as_secs_f64());
-        lab.assert_primary(to)?;
-    }
-    let [(ours, our_error), (theirs, their_error)] = outages.map(|all| mean_and_error(&all));
-    let (ratio, error) = (ours / theirs, our_error.hypot(their_error) / theirs);
-    let told = format!("mean outage {ours:.2} s, with pcs {theirs:.2} s: {ratio:.3} +/- {error:.3}");
-    lab.remark(told.clone());
-    // Single outages differ by far more than the 5 % that are allowed.
-    if ratio - error <= 1.05 { Ok(()) } else { unexpected(told) }
-}
-
-/// The mean, and its standard error.
-fn mean_and_error(values: &[f64]) -> (f64, f64) {
-    let count: f64 = values.iter().map(|_| 1.0).sum();
-    let mean = values.iter().sum::<f64>() / count;
-    (mean, (values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (count - 1.0) / count).sqrt())
-}
-
-fn outage_of(lab: &Lab, node: &str, line: &str) -> Result<Duration> {
-    let client = lab.writing_client()?;
-    lab.expect(node, &format!("{line} >&2"), &[0])?;
-    client.wait_for_rows(50)?;
-    let report = client.stop()?;
-    report.assert_nothing_lost()?;
-    lab.wait_for_full_strength().map(|()| report.outage())
+    operations::command_against_pcs(lab, 2).map(|ratio| lab.remark(ratio.to_string()))
 }
 
 pub(crate) fn pause_and_resume(lab: &Lab) -> Verdict {

@@ -13,7 +13,7 @@ use crate::wait;
 const RELOAD_LIMIT: Duration = Duration::from_secs(5);
 const SWITCHOVERS: usize = 10;
 /// The first commit of a new primary waits until a standby has connected.
-const FIRST_COMMIT: Duration = Duration::from_millis(1500);
+const FIRST_COMMIT: Duration = Duration::from_millis(1500).saturating_add(wait::MARGIN);
 /// As pgbaton-sync(7) asks: a standby that has reached the old primary just before the address left finds out only by sending.
 const REPORT_OFTEN: &str = "wal_receiver_status_interval = '1s'";
 

@@ -7,9 +7,9 @@ use super::{
     ANY_ONE, ON, SHORT_BOUND, SHORT_TIMEOUT, STRICT, assert_record_written, bring_back, lose_for_now, wait_for_refusal,
 };
 use crate::error::{Result, unexpected};
-use crate::harness::Lab;
 use crate::harness::client::Ticket;
 use crate::harness::sync::Rule;
+use crate::harness::{Client, Lab, Mark};
 use crate::scenario::Verdict;
 use crate::wait::{self, Seen};
 
@@ -80,10 +80,7 @@ pub(crate) fn degraded_primary_lost(lab: &Lab) -> Verdict {
 /// The stopped primary has WAL that no standby has. None of it was acknowledged, so the others go on without it.
 pub(crate) fn stopped_while_commits_wait(lab: &Lab) -> Verdict {
     let [old, standbys @ ..]: &[String; 3] = &lab.cast()?;
-    lab.keep_much_wal()?;
-    lab.use_sync(ANY_ONE, &[STRICT])?;
-    let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
-    standbys.iter().try_for_each(|standby| lab.stop_receiving(standby))?;
+    let (client, mark) = make_commits_wait(lab, standbys)?;
 
     lab.standby_mode(old, true)?;
 
@@ -99,10 +96,7 @@ pub(crate) fn stopped_while_commits_wait(lab: &Lab) -> Verdict {
 /// The standbys are disqualified, yet lack nothing that was acknowledged: commits have waited for them.
 pub(crate) fn lost_long_after_its_standbys(lab: &Lab) -> Verdict {
     let [old, standbys @ ..]: &[String; 3] = &lab.cast()?;
-    lab.keep_much_wal()?;
-    lab.use_sync(ANY_ONE, &[STRICT])?;
-    let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
-    standbys.iter().try_for_each(|standby| lab.stop_receiving(standby))?;
+    let (client, mark) = make_commits_wait(lab, standbys)?;
     for standby in standbys {
         lab.wait_until_logged(&mark, &format!("{standby} is not to be promoted"))?;
     }
@@ -116,6 +110,15 @@ pub(crate) fn lost_long_after_its_standbys(lab: &Lab) -> Verdict {
     lab.wait_for_full_strength()?;
     lab.finish(client)?;
     lab.assert_no_failures()
+}
+
+/// Cuts the standbys off under `sync=strict`, while a client writes.
+fn make_commits_wait(lab: &Lab, standbys: &[String]) -> Result<(Client, Mark)> {
+    lab.keep_much_wal()?;
+    lab.use_sync(ANY_ONE, &[STRICT])?;
+    let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
+    standbys.iter().try_for_each(|standby| lab.stop_receiving(standby))?;
+    Ok((client, mark))
 }
 
 /// The standby's copy of the record is from before the primary went on alone, and would let it be promoted.

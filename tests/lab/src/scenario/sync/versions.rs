@@ -1,5 +1,5 @@
 //! A cluster that the released agent has set up is upgraded and gets `sync`. Then it is downgraded, once with the record left in
-//! place, and once as it should be done.
+//! place, and once as it should be done. A release that knows `sync` has it on before the upgrade, and after the first downgrade.
 
 use std::path::Path;
 
@@ -8,13 +8,15 @@ use crate::error::unexpected;
 use crate::harness::{Client, Lab};
 use crate::package;
 use crate::scenario::Verdict;
-use crate::scenario::upgrade_and_downgrade::assert_all_was_read;
+use crate::scenario::upgrade_and_downgrade::{assert_all_was_read, packages};
 
 pub(crate) fn upgrade(lab: &Lab) -> Verdict {
-    let (Some(released), Some(current)) = (&lab.plan.install, &lab.upgrade) else {
-        return unexpected("two versions are needed: --install and --released");
-    };
+    let (released, current) = packages(lab)?;
+    let knows_sync = lab.run_somewhere(&["pgbaton", "ocf", "meta-data"])?.contains(r#"<parameter name="sync""#);
     lab.keep_much_wal()?;
+    if knows_sync {
+        lab.use_sync(ANY_ONE, &[ON])?;
+    }
     let client = lab.patient_client()?;
 
     install(lab, &client, current)?;
@@ -23,7 +25,12 @@ pub(crate) fn upgrade(lab: &Lab) -> Verdict {
     lab.wait_until_all_in_sync(ANY_ONE)?;
 
     install(lab, &client, released)?;
-    the_record_is_ignored(lab, &client)?;
+    if knows_sync {
+        fail_over(lab, &client)?;
+        lab.wait_until_all_in_sync(ANY_ONE)?;
+    } else {
+        the_record_is_ignored(lab, &client)?;
+    }
     install(lab, &client, current)?;
     lab.wait_until_all_in_sync(ANY_ONE)?;
 
@@ -51,7 +58,7 @@ fn fail_over(lab: &Lab, client: &Client) -> Verdict {
     lab.wait_for_full_strength()
 }
 
-/// By this record only the primary may be promoted. The released agent promotes another node, and leaves the record as it is.
+/// By this record only the primary may be promoted. An agent without `sync` promotes another node, and leaves the record as it is.
 fn the_record_is_ignored(lab: &Lab, client: &Client) -> Verdict {
     let record = record_of_one(lab, &lab.primary()?)?;
     lab.write_sync_record(&record)?;
