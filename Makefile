@@ -8,18 +8,20 @@
 #   make dist             the sources with all libraries, in target/portable/dist; make test-dist builds deb and rpm of them
 #   make cross            binaries for arm64, ppc64le and s390x, tried under an emulator
 #   make test-matrix      that deb on other versions of Debian, Pacemaker and PostgreSQL (needs micromamba); ROWS picks some
-#   make test             all tests, the cluster's included (root, Debian): within an hour on two cores
-#   make test-long        the same with the long scenarios, and random faults on two, three and five nodes: three hours
+#   make test             real servers for every subject, a real cluster for every promise of the README (root, Debian): 25 minutes
+#   make test-long        all tests and scenarios, upgrades from each release, random faults (needs micromamba): some hours
+#   make test-agent       only the tests that need no cluster; tests/agent.mk has the options
 #   make lint             formatting, lints, rustdoc; licences and advisories where cargo-deny is installed; a build with the oldest
 #                         Rust that is supported where rustup has it
-#   make docs             rewrites README's table of parameters and the agent's manual page from src/parameters/table.rs,
-#                         and the commands of pgbaton.8 and the shell completions from src/operator/
+#   make docs             regenerates the references in docs/commands.md and docs/parameters.md, the completions and the manual pages
+#   make man              only the manual pages, from docs/*.md (installs pandoc)
 #   make demo             a switchover and a failover of a real cluster under a writing client
 #   make lab              the same cluster, left up to play with
-#   make lab-scenarios    every scenario of tests/lab (SHORT=1: without the long ones)
+#   make lab-scenarios    every scenario of tests/lab (SHORT=1: those of make test)
+#   make lab-upgrades     upgrades a running cluster from each release, and downgrades it again
 #   make lab-faults       20 random faults of a fixed seed: a short campaign
 #   make campaign         random faults with clients and a checker: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC
-#   make bench            this agent beside two others, in the same cluster (half an hour); EARLIER=COMMIT: and beside that version
+#   make bench            this agent beside two others, in the same cluster; EARLIER=COMMIT: and beside that version
 #                         (SYNC=on: and with sync=on)
 #   make lab-down         removes every trace of the lab, except the cached root image
 
@@ -44,15 +46,10 @@ LAB_OPTIONS ?=
 
 .PHONY: build install lab-deps lab-build lab-check deb lab lab-down demo lab-scenarios bench
 
-# A panic ends the program: nobody looks for the tables of an unwinding, an eighth of it.
-# Nor is it worth loading libgcc_s for the unwinder in every monitor.
-UNWINDING = $(TARGET)/without-unwinding.ld
-# Packed relocations save 85 kB. The binary then needs glibc 2.36; for older machines build there, or with PACKING= .
-PACKING ?= $(shell grep -qs GLIBC_ABI_DT_RELR "$$($(CC) -print-file-name=libc.so.6)" && echo -C link-arg=-Wl,-z,pack-relative-relocs)
+# Without MAKEFLAGS cargo uses all cores, however many jobs make has.
+RELEASE_BUILD = MAKEFLAGS= $(CARGO) build --release --locked
 build: has-cargo
-	@mkdir -p $(TARGET)
-	@echo 'SECTIONS { /DISCARD/ : { *(.eh_frame) *(.gcc_except_table .gcc_except_table.*) } } INSERT AFTER .text;' >$(UNWINDING)
-	$(CARGO) rustc --release --locked --package pgbaton --bin pgbaton -- -l static:-bundle=gcc_eh $(PACKING) -C link-arg=-Wl,--no-eh-frame-hdr,-T,$(abspath $(UNWINDING))
+	$(RELEASE_BUILD) --package pgbaton
 
 # Pacemaker may call the agent at any moment: a name never stands for half a file.
 install:
@@ -79,6 +76,7 @@ install-packaged: install
 	$(INSTALL) -D -m 0644 packaging/logrotate $(DESTDIR)/etc/logrotate.d/$(PACKAGE)
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/libexec/pgbaton packaging/check-removal
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR) README.md $(or $(wildcard $(TARGET)/release/doc/*),$(wildcard THIRD-PARTY))
+	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/docs docs/*.md
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/examples packaging/examples/*
 	$(INSTALL) -D -m 0755 -t $(DOC_DIR)/pcs-examples pcs-examples/*
 
@@ -104,11 +102,20 @@ release-deps: has-cargo lab-deps
 # Programs that the lab needs on the machine itself. None of them brings a service.
 APT_INSTALL = apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends
 lab-deps: lab-check
-	@(command -v mmdebstrap && command -v ip && command -v dh) >/dev/null || \
+	@(command -v mmdebstrap && command -v ip && command -v dh && apt-get indextargets | grep '^Origin: Debian') >/dev/null || \
 		{ $(APT_INSTALL) mmdebstrap iproute2 debhelper debian-archive-keyring; }
 
 lab-build: has-cargo
-	$(CARGO) build --release --locked --package pgbaton-lab
+	$(RELEASE_BUILD) --package pgbaton-lab
+
+# All that a cluster needs. Installing packages keeps at most one core busy, so a build runs beside it.
+.PHONY: lab-ready lab-image
+lab-ready: lab-check has-cargo
+	@$(MAKE) --no-print-directory --jobs=2 lab-deps lab-build
+	@$(MAKE) --no-print-directory --jobs=2 lab-image deb
+
+lab-image:
+	@$(LAB) sandbox -- true
 
 # A package of `make build`'s binary, for machines like this one. The lab's nodes install it.
 PACK = packaging/pack deb "$$(dpkg --print-architecture)"
@@ -117,10 +124,16 @@ deb: build
 	$(PACK) $(TARGET)/release $(DEB_DIR) >/dev/null
 
 .PHONY: test test-long lint
-test: SHORT = 1
-test: test-agent lab-scenarios lab-faults
+test: lab-ready
+	@$(MAKE) --no-print-directory test-agent SHORT=1
+	@$(MAKE) --no-print-directory lab-scenarios SHORT=1
 
-test-long: test-agent lab-scenarios lab-faults
+test-long: lab-ready
+	@command -v micromamba >/dev/null || echo "make: micromamba is missing: the scenarios with other versions of PostgreSQL will fail" >&2
+	@$(MAKE) --no-print-directory test-agent
+	@$(MAKE) --no-print-directory lab-scenarios
+	@$(MAKE) --no-print-directory lab-upgrades RELEASES="$(filter-out $(RELEASED),$(RELEASES))"
+	@$(MAKE) --no-print-directory lab-faults
 	@for nodes in 2 3 5; do $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=drawn NODES=$$nodes SEED=4$$nodes FAULTS=40 MINUTES= || exit 1; done
 
 .PHONY: test-matrix
@@ -130,32 +143,40 @@ test-matrix: packages lab-build deb
 lint: has-cargo
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --locked -- -D warnings
+	$(CARGO) clippy --workspace --test servers --locked -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --package pgbaton --lib --no-deps --document-private-items
-	@if $(CARGO) +$(MSRV) --version >/dev/null 2>&1; then $(CARGO) +$(MSRV) check --workspace --all-targets --locked; fi
+	@if $(CARGO) +$(MSRV) --version >/dev/null 2>&1; then $(CARGO) +$(MSRV) check --workspace --all-targets --locked && \
+		$(CARGO) +$(MSRV) check --workspace --test servers --locked; fi
 	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check licenses bans sources; fi
 
-.PHONY: docs
+.PHONY: docs man
 docs: has-cargo
-	PGBATON_REWRITE_DOCS=1 $(CARGO) test --locked --package pgbaton --test reference
+	PGBATON_REWRITE_DOCS=1 $(CARGO) test --locked --package pgbaton --test manual reference
 	$(CARGO) run --locked --package pgbaton-generate
+	@$(MAKE) --no-print-directory man
 
-lab: lab-deps lab-build deb
+man:
+	@command -v pandoc >/dev/null || { $(APT_INSTALL) pandoc; }
+	packaging/generate/man
+
+lab: lab-ready
 	$(LAB) up --install $(DEB) $(LAB_OPTIONS)
 
 lab-down: lab-build
 	$(LAB) down
 
 # Nothing stays up afterwards, whatever the end was.
-demo: lab-deps lab-build deb
+demo: lab-ready
 	@status=0; $(LAB) demo --install $(DEB) $(LAB_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
 # EARLIER=COMMIT measures that version as well, or SYNC=on this one with sync=on; BENCH_OPTIONS are those of `lab bench`.
 EARLIER_TREE = $(TARGET)/lab/earlier
-bench: lab-deps lab-build deb $(if $(EARLIER),lab-earlier)
+bench: lab-ready $(if $(EARLIER),lab-earlier)
 	$(LAB) bench --install $(DEB) $(if $(EARLIER),--earlier $(EARLIER_TREE)/*.deb) $(if $(filter on,$(SYNC)),--sync) $(BENCH_OPTIONS)
 
 .PHONY: lab-earlier
 lab-earlier:
+	@command -v git >/dev/null || { $(APT_INSTALL) git; }
 	rm -rf $(EARLIER_TREE) && mkdir -p $(EARLIER_TREE)
 	git archive $(EARLIER) | tar --extract --directory $(EARLIER_TREE)
 	$(MAKE) --directory $(EARLIER_TREE) build
@@ -174,23 +195,31 @@ CAMPAIGN_OPTIONS = --agent $(AGENT) --profile $(PROFILE) $(if $(NODES),--nodes $
 	$(if $(SYNC_STANDBYS),--sync-standbys $(SYNC_STANDBYS)) $(if $(SYNC_METHOD),--sync-method $(SYNC_METHOD))
 
 .PHONY: campaign
-campaign: lab-deps lab-build deb
+campaign: lab-ready
 	@status=0; $(LAB) campaign --install $(DEB) $(CAMPAIGN_OPTIONS) || status=$$?; $(LAB) down; exit $$status
 
-# The last fixed state of the formats that nodes exchange (src/cluster/formats.rs): a release, once there is one. A long scenario upgrades a cluster from it
-# and back; only that one needs git's history. It is built once.
-RELEASED = 1f3711a0e99edf11011e85782693ac10e56e0419
+# The commits that clusters may be running, the newest first. The scenarios that upgrade begin with RELEASED; only they need
+# git's history. Each commit is built once, and without LTO, which would take minutes.
+RELEASES = 5096902f17f17606f9c1714178570f84397e8f85 1f3711a0e99edf11011e85782693ac10e56e0419 7e316e0ab39c53f4b74e434fd55429ee673513ea
+RELEASED = $(firstword $(RELEASES))
 RELEASED_TREE = $(TARGET)/lab/released-$(RELEASED)
 UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade sync_upgrade sync_monitor_costs_what_it_did,$(SCENARIOS)),$(if $(SHORT),,yes))
 .PHONY: lab-released
 lab-released:
-	@test -f $(RELEASED_TREE)/*.deb || \
+	@test -f $(RELEASED_TREE)/*.deb || CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
 		$(MAKE) --no-print-directory lab-earlier EARLIER=$(RELEASED) EARLIER_TREE=$(RELEASED_TREE)
 
+.PHONY: lab-upgrades
+lab-upgrades:
+	@for release in $(RELEASES); do \
+		$(MAKE) --no-print-directory lab-scenarios RELEASED=$$release SCENARIOS="upgrade_and_downgrade sync_upgrade" || exit 1; done
+
+# The short ones run with the examples' token, which saves four seconds for each lost node.
 # SCENARIOS="cold_start ..." runs these only; `$(LAB) scenario --list` names them.
-lab-scenarios: lab-deps lab-build deb
+lab-scenarios: lab-ready
 	$(if $(UPGRADES),@$(MAKE) --no-print-directory lab-released)
-	@status=0; $(LAB) scenario --install $(DEB) $(if $(UPGRADES),--released $(RELEASED_TREE)/*.deb) $(if $(SHORT),--short) \
+	@status=0; $(if $(SHORT),LAB_TOKEN=$${LAB_TOKEN:-1000}) \
+		$(LAB) scenario --install $(DEB) $(if $(UPGRADES),--released $(RELEASED_TREE)/*.deb) $(if $(SHORT),--short) \
 		$(LAB_OPTIONS) $(SCENARIOS) || status=$$?; $(LAB) down; exit $$status
 
 # A short campaign of a seed that draws nearly every kind of fault. Results and evidence: target/lab/campaign/pgbaton-12
@@ -208,9 +237,5 @@ lab-check:
 	@grep -qw overlay /proc/filesystems || modprobe overlay 2>/dev/null || { echo "make: this kernel has no overlayfs (modprobe overlay failed)" >&2; exit 1; }
 	@grep -qw cgroup2 /proc/mounts || { echo "make: no cgroup2 file system is mounted: mount one with 'mount -t cgroup2 none DIR'" >&2; exit 1; }
 
-# The agent's own tests, most of them against a real PostgreSQL, in the lab's throw-away system.
-# ONLY=PACKAGE leaves out the tests of the workspace's other packages.
-.PHONY: test-agent
-test-agent: lab-deps lab-build
-	$(if $(ONLY),,$(CARGO) test --locked --package pgbaton-lab)
-	$(CARGO) test --locked --no-fail-fast $(ONLY:%=--package %) --config 'target."cfg(unix)".runner=["$(CURDIR)/$(LAB)","sandbox","--"]'
+# The target test-agent. Packages are made from a copy without tests/.
+-include tests/agent.mk

@@ -47,7 +47,7 @@ check:
 NAME = pgbaton-$(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
 dist:
 	rm -rf /build/dist && mkdir -p /build/dist /tmp/$(NAME)/.cargo
-	cp -r *.toml *.md Cargo.lock LICENSE Makefile ocf packaging pcs-examples src tests /build/vendor /tmp/$(NAME)
+	cp -r *.toml *.md Cargo.lock LICENSE Makefile docs ocf packaging pcs-examples src tests /build/vendor /tmp/$(NAME)
 	sed 's|/build/||' /build/.cargo/config.toml >/tmp/$(NAME)/.cargo/config.toml
 	packaging/release/notices x86_64-unknown-linux-gnu >/tmp/$(NAME)/THIRD-PARTY
 	tar --create --gzip --file /build/dist/$(NAME).tar.gz --directory /tmp --sort=name --mode=u=rwX,go=rX \
