@@ -15,7 +15,7 @@ use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::UNPROVEN;
 use crate::sys::{Deadline, Program, ProgramError};
-use crate::types::{Conninfo, Follow, Gather, sort_by_key, span};
+use crate::types::{Conninfo, Follow, span};
 
 /// The time limit for resolving a host name.
 const LOOKUP: Duration = Duration::from_secs(2);
@@ -47,7 +47,7 @@ impl Answer {
     /// The last value of each column.
     #[must_use]
     pub fn into_pairs(self) -> Pairs {
-        self.0.into_iter().into_map()
+        self.0.into_iter().collect()
     }
 
     /// The values of a column in all rows. Null is empty.
@@ -216,7 +216,7 @@ fn addresses_like(present: &Conninfo, host: &str, deadline: Deadline) -> Vec<Str
     let find = |name: &str| addresses_of(name, deadline.at_most(LOOKUP));
     let (mut addresses, known) = (find(host), find(known.split(',').next().unwrap_or_default()));
     let is_long = |address: &String| address.contains(':');
-    sort_by_key(&mut addresses, |address| known.first().is_some_and(|known| is_long(known) != is_long(address)));
+    addresses.sort_by_key(|address| known.first().is_some_and(|known| is_long(known) != is_long(address)));
     addresses
 }
 

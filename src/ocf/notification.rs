@@ -1,7 +1,9 @@
 //! The variables that describe a transition ("Pacemaker Explained", clone notifications).
 
+use std::collections::BTreeSet;
+
 use super::environment::Environment;
-use crate::types::{Gather, NodeName};
+use crate::types::NodeName;
 
 /// Before or after the operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +74,7 @@ impl Notification {
     pub fn present_at_promotion(&self) -> Vec<NodeName> {
         let running = [&self.active, &self.promoted, &self.unpromoted].into_iter().flatten();
         let staying = running.filter(|node| !self.stop.contains(node));
-        staying.chain(&self.start).cloned().into_set().into_iter().collect()
+        staying.chain(&self.start).cloned().collect::<BTreeSet<_>>().into_iter().collect()
     }
 }
 

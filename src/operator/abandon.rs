@@ -3,9 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use serde_json::json;
+
 use super::error::{Exit, Outcome};
 use super::options::Options;
-use super::output::{Output, Tone, object};
+use super::output::{Output, Tone};
 use crate::instance::Instance;
 use crate::ocf::{Environment, Request};
 use crate::sys::{Deadline, Owner};
@@ -25,7 +27,7 @@ pub struct Arguments {
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let (out, outcome) = (Output::new(options), abandon(&arguments.data)?);
     out.print(Tone::Plain, &outcome);
-    out.json("abandon", object(vec![("outcome", outcome.into())]));
+    out.json("abandon", json!({"outcome": outcome}));
     Ok(Exit::Done)
 }
 

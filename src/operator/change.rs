@@ -20,7 +20,7 @@ const SETTLING: Duration = Duration::from_secs(30);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
 
 /// Asks until there is an answer, or the time is up. A look that fails is tried again.
-pub(super) fn wait_for(time: Duration, is_so: &mut dyn FnMut() -> Result<bool, Error>) -> bool {
+pub(super) fn wait_for(time: Duration, mut is_so: impl FnMut() -> Result<bool, Error>) -> bool {
     let (deadline, mut pace) = (Deadline::after(time), Pace::up_to(BETWEEN_LOOKS));
     while is_so() != Ok(true) {
         if !pace.step(deadline) {
@@ -133,7 +133,7 @@ fn give(context: &Context, node: &NodeName, task: &Task, ahead: u64, wait: Durat
     check(context, &change, Some(node))?;
     change.write(context.options.deadline(5))?;
     let mut reply = None;
-    wait_for(wait, &mut || {
+    wait_for(wait, || {
         reply = last_reply(context, node)?.filter(|(id, _)| *id == order.id()).map(|(_, reply)| reply);
         Ok(reply.is_some())
     });

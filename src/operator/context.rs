@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::error::{Error, Exit};
 use super::options::Options;
-use super::output::{Output, text};
+use super::output::Output;
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, members, scheduler};
 use crate::policy::overview::definition::Definition;
@@ -134,7 +134,7 @@ impl Context {
 
     /// Prints a command's object with the fields that all have, if JSON is wanted.
     pub fn json(&self, command: &str, mut object: Value) {
-        object["seen_from"] = text(self.snapshot.here.as_ref());
+        object["seen_from"] = self.snapshot.here.as_ref().map(ToString::to_string).into();
         object["resource"] = self.definition.resource.as_str().into();
         self.out.json(command, object);
     }

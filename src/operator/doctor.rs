@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::context::Context;
 use super::error::{Exit, Outcome};
 use super::options::Options;
-use super::output::{Output, Tone, object, text};
+use super::output::{Output, Tone};
 use crate::ocf::ADVISED;
 use crate::policy::doctor::checks::{ALL, Check, Report, examine};
 use crate::policy::doctor::sheet::{Finding, Grade};
@@ -89,22 +89,22 @@ fn summary(reports: &[Report]) -> String {
 
 fn json(reports: &[Report]) -> Value {
     let finding = |it: &Finding| {
-        object(vec![
-            ("grade", it.grade.word().into()),
-            ("found", it.found.as_str().into()),
-            ("cure", text(it.cure.as_ref())),
-        ])
+        json!({
+            "grade": it.grade.word(),
+            "found": it.found.as_str(),
+            "cure": it.cure,
+        })
     };
     let check = |Report { check, grade, findings }: &Report| {
-        object(vec![
-            ("id", check.id.into()),
-            ("wanted", check.wanted.into()),
-            ("local", check.is_local.into()),
-            ("grade", grade.word().into()),
-            ("findings", Value::Array(findings.iter().map(finding).collect())),
-        ])
+        json!({
+            "id": check.id,
+            "wanted": check.wanted,
+            "local": check.is_local,
+            "grade": grade.word(),
+            "findings": findings.iter().map(finding).collect::<Value>(),
+        })
     };
-    let count = |grade| Value::from(findings(reports, grade).len());
-    let checks = Value::Array(reports.iter().map(check).collect());
-    object(vec![("errors", count(Grade::Error)), ("warnings", count(Grade::Warning)), ("checks", checks)])
+    let count = |grade| findings(reports, grade).len();
+    let checks: Value = reports.iter().map(check).collect();
+    json!({"errors": count(Grade::Error), "warnings": count(Grade::Warning), "checks": checks})
 }

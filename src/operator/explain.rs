@@ -1,11 +1,11 @@
 //! `pgbaton explain`: what would happen if nodes were lost now, or why there is no primary.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::context::{Context, named};
 use super::error::{Error, Exit, Outcome};
 use super::options::Options;
-use super::output::{Tone, object, text};
+use super::output::Tone;
 use crate::cluster::{members, scheduler};
 use crate::policy::election::correction::Scores;
 use crate::policy::election::rules::Verdict;
@@ -221,30 +221,30 @@ impl Account<'_> {
     }
 
     fn json(&self) -> Value {
-        object(vec![
-            ("if_lost", self.lost.iter().map(NodeName::as_str).collect()),
-            ("quorum", self.quorum.into()),
-            ("primary", text(self.primary())),
-            ("election", self.result().into()),
-            ("plan", self.forecast.plan.iter().map(ToString::to_string).collect()),
-            ("candidates", self.candidates().iter().map(|member| self.candidate(member)).collect()),
-            ("consequences", object(self.consequences().into_iter().map(|(name, it)| (name, it.into())).collect())),
-            ("doubts", self.doubts.clone().into()),
-        ])
+        json!({
+            "if_lost": self.lost.iter().map(NodeName::as_str).collect::<Value>(),
+            "quorum": self.quorum,
+            "primary": self.primary().map(|it| it.to_string()),
+            "election": self.result(),
+            "plan": self.forecast.plan.iter().map(ToString::to_string).collect::<Value>(),
+            "candidates": self.candidates().iter().map(|member| self.candidate(member)).collect::<Value>(),
+            "consequences": Value::from_iter(self.consequences()),
+            "doubts": self.doubts,
+        })
     }
 
     fn candidate(&self, member: &Member) -> Value {
         let (verdict, command) = self.verdict_and_command(member);
         let position = self.election.vote(&member.name).reach().map(|reach| reach.position);
-        object(vec![
-            ("name", member.name.as_str().into()),
-            ("timeline", position.map(|position| position.timeline.0).into()),
-            ("end_of_wal", text(position.map(|position| position.end))),
-            ("lacks_bytes", self.lacks(&member.name).into()),
-            ("unreplayed_bytes", self.overview.unreplayed(&member.name).into()),
-            ("score", member.score.map(Score::number).into()),
-            ("verdict", verdict.into()),
-            ("command", command.into()),
-        ])
+        json!({
+            "name": member.name.as_str(),
+            "timeline": position.map(|position| position.timeline.0),
+            "end_of_wal": position.map(|position| position.end.to_string()),
+            "lacks_bytes": self.lacks(&member.name),
+            "unreplayed_bytes": self.overview.unreplayed(&member.name),
+            "score": member.score.map(Score::number),
+            "verdict": verdict,
+            "command": command,
+        })
     }
 }

@@ -1,13 +1,13 @@
-//! `pgbaton history`: the ledger of promotions.
+//! `pgbaton history`: the promotion history.
 
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::context::Context;
 use super::error::{Exit, Outcome};
 use super::options::Options;
-use super::output::{Tone, object, text};
+use super::output::Tone;
 use crate::cluster::kept;
 use crate::cluster::promotions::{self, Promotions};
 use crate::policy::overview::facts::Source;
@@ -38,27 +38,28 @@ struct Term<'a> {
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let context = Context::to_look(options, options.deadline(3))?;
     let (cib, cluster) = (&context.snapshot.cib, &context.cluster);
-    let ledger = promotions::parse(&cib.property(&promotions::name(cluster)).unwrap_or_default()).map_err(|why| {
+    let history = promotions::parse(&cib.property(&promotions::name(cluster)).unwrap_or_default()).map_err(|why| {
         let remove = promotions::remove_command(cluster);
-        Exit::CannotTell.because(format!("the ledger {why}; upgrade pgbaton on this node, or remove it with: {remove}"))
+        Exit::CannotTell
+            .because(format!("the promotion history {why}; upgrade pgbaton on this node, or remove it with: {remove}"))
     })?;
-    let unlisted = cib.durable(cluster)?.record.filter(|record| ledger.of(record).is_none());
+    let unlisted = cib.durable(cluster)?.record.filter(|record| history.of(record).is_none());
     let until = (context.snapshot.source == Source::Live && unlisted.is_none()).then(|| now().into());
     let kept = kept::of_nodes(cluster, cib);
-    let mut terms = terms(&ledger.entries, until, &kept);
+    let mut terms = terms(&history.entries, until, &kept);
     terms.truncate(arguments.last.unwrap_or(usize::MAX));
-    let remarks = remarks(&ledger, unlisted.as_ref(), context.snapshot.source);
+    let remarks = remarks(&history, unlisted.as_ref(), context.snapshot.source);
     if context.out.is_json {
-        let promotions = terms.iter().map(json).collect();
-        context.json("history", object(vec![("promotions", promotions), ("remarks", remarks.into())]));
+        let promotions: Value = terms.iter().map(json).collect();
+        context.json("history", json!({"promotions": promotions, "remarks": remarks}));
     } else {
-        match ledger.entries.is_empty() {
-            true => context.out.say("The ledger lists no promotion."),
+        match history.entries.is_empty() {
+            true => context.out.say("The promotion history is empty."),
             false => context.out.table("", &TITLES, &terms.iter().map(row).collect::<Vec<_>>()),
         }
         remarks.iter().for_each(|remark| context.out.labelled(Tone::Warning, "! ", remark));
     }
-    Ok(context.shown(if ledger.damaged == 0 { Exit::Done } else { Exit::Attention }))
+    Ok(context.shown(if history.damaged == 0 { Exit::Done } else { Exit::Attention }))
 }
 
 fn terms<'a>(
@@ -75,8 +76,8 @@ fn terms<'a>(
     entries.iter().map(term).collect()
 }
 
-fn remarks(ledger: &Promotions, unlisted: Option<&Record>, source: Source) -> Vec<String> {
-    let (damaged, all) = (ledger.damaged, ledger.damaged + ledger.entries.len());
+fn remarks(history: &Promotions, unlisted: Option<&Record>, source: Source) -> Vec<String> {
+    let (damaged, all) = (history.damaged, history.damaged + history.entries.len());
     let remarks = [
         (damaged > 0)
             .then(|| format!("{damaged} of {all} entries cannot be read; the next promotion drops what is damaged")),
@@ -108,18 +109,18 @@ fn row(Term { entry, lasted, kept_on }: &Term) -> Vec<String> {
 }
 
 fn json(Term { entry, lasted, kept_on }: &Term) -> Value {
-    let ms = |time: Option<Duration>| time.and_then(|time| u64::try_from(time.as_millis()).ok()).into();
-    object(vec![
-        ("timeline", entry.timeline.0.into()),
-        ("primary", entry.node.as_str().into()),
-        ("since", entry.at.to_string().into()),
-        ("for_ms", ms(*lasted)),
-        ("how", entry.how.words().into()),
-        ("fork", entry.fork.to_string().into()),
-        ("previous", text(entry.previous.as_ref())),
-        ("without_primary_ms", ms(entry.without)),
-        ("who", entry.who.clone().into()),
-        ("why", entry.why.clone().into()),
-        ("kept_aside_on", kept_on.iter().map(|node| node.as_str()).collect()),
-    ])
+    let ms = |time: Option<Duration>| time.and_then(|time| u64::try_from(time.as_millis()).ok());
+    json!({
+        "timeline": entry.timeline.0,
+        "primary": entry.node.as_str(),
+        "since": entry.at.to_string(),
+        "for_ms": ms(*lasted),
+        "how": entry.how.words(),
+        "fork": entry.fork.to_string(),
+        "previous": entry.previous.as_ref().map(ToString::to_string),
+        "without_primary_ms": ms(entry.without),
+        "who": entry.who,
+        "why": entry.why,
+        "kept_aside_on": kept_on.iter().map(|node| node.as_str()).collect::<Value>(),
+    })
 }

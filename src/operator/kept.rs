@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::layout::paragraph;
 use super::options::Options;
-use super::output::{Tone, confirm, object, text};
+use super::output::{Tone, confirm};
 use crate::cluster::kept;
 use crate::instance::Instance;
 use crate::instance::rejoin::inventory::{self, Item};
@@ -71,9 +71,9 @@ fn list(context: &Context) -> Exit {
     let unreadable: Vec<_> = lists.iter().filter(|(_, list)| list.is_none()).map(|(node, _)| node).collect();
     let rows: Vec<_> = all().map(|(node, kept)| row(node, kept)).collect();
     if context.out.is_json {
-        let kept = all().map(|(node, kept)| json(Some(node), kept)).collect();
-        let unreadable = unreadable.iter().map(|node| node.as_str()).collect();
-        context.json("kept", object(vec![("kept", kept), ("unreadable", unreadable)]));
+        let kept: Value = all().map(|(node, kept)| json(Some(node), kept)).collect();
+        let unreadable: Value = unreadable.iter().map(|node| node.as_str()).collect();
+        context.json("kept", json!({"kept": kept, "unreadable": unreadable}));
     } else if !rows.is_empty() {
         context.out.table("", &["NODE", "NAME", ">SIZE", "HOLDS", "LOST COMMITS"], &rows);
         context.out.command("\nFor more, on that node: ", &format!("{} kept show NAME", context.program()));
@@ -99,15 +99,15 @@ fn size_of(kept: &KeptAside) -> String {
 }
 
 fn json(node: Option<&NodeName>, kept: &KeptAside) -> Value {
-    object(vec![
-        ("node", text(node)),
-        ("name", kept.name.as_str().into()),
-        ("since", text(kept.since())),
-        ("bytes", kept.bytes.into()),
-        ("timeline", kept.fork().map(|fork| fork.timeline.0).into()),
-        ("fork", text(kept.fork().map(|fork| fork.end))),
-        ("may_hold_lost_commits", kept.has_commits.into()),
-    ])
+    json!({
+        "node": node.map(ToString::to_string),
+        "name": kept.name.as_str(),
+        "since": kept.since().map(|it| it.to_string()),
+        "bytes": kept.bytes,
+        "timeline": kept.fork().map(|fork| fork.timeline.0),
+        "fork": kept.fork().map(|fork| fork.end.to_string()),
+        "may_hold_lost_commits": kept.has_commits,
+    })
 }
 
 fn show(context: &Context, path: Option<&Path>) -> Outcome {
@@ -169,7 +169,7 @@ fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
     if publish(context).is_none() {
         context.out.say("Other nodes list it until the instance here runs in the cluster again.");
     }
-    context.json("kept-remove", object(vec![("path", path.into()), ("bytes", item.summary.bytes.into())]));
+    context.json("kept-remove", json!({"path": path, "bytes": item.summary.bytes}));
     Ok(Exit::Done)
 }
 

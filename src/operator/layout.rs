@@ -6,24 +6,24 @@ pub const WIDTH: usize = 100;
 /// Breaks text at blanks. The first line begins with `label`, and the others are indented as far.
 #[must_use]
 pub fn paragraph(label: &str, text: &str) -> String {
-    fill(label, &mut text.split(' '), "")
+    fill(label, text.split(' '), "")
 }
 
 /// The same for a command, so that a shell still takes it: lines end with a backslash, and never within quotes.
 #[must_use]
 pub fn command(label: &str, text: &str) -> String {
     let mut open = None;
-    let mut words = text.split(|c| {
+    let words = text.split(|c| {
         open = match (open, c) {
             (None, '"' | '\'') => Some(c),
             (open, _) => open.filter(|quote| *quote != c),
         };
         c == ' ' && open.is_none()
     });
-    fill(label, &mut words, " \\")
+    fill(label, words, " \\")
 }
 
-fn fill(label: &str, words: &mut dyn Iterator<Item = &str>, ending: &str) -> String {
+fn fill<'a>(label: &str, mut words: impl Iterator<Item = &'a str>, ending: &str) -> String {
     let mut text = format!("{label}{}", words.next().unwrap_or(""));
     let mut column = text.len();
     for word in words {

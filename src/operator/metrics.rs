@@ -5,12 +5,12 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::Options;
-use super::output::{Tone, object};
+use super::output::Tone;
 use crate::cluster::kept;
 use crate::instance::{Following, Instance, Receiver, Sending};
 use crate::survey::metrics::{Readings, gather};
@@ -55,7 +55,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     if arguments.write.is_none() && !options.json {
         context.out.print(Tone::Plain, text.trim_end());
     }
-    context.json("metrics", object(vec![("metrics", samples.iter().map(json).collect())]));
+    context.json("metrics", json!({"metrics": samples.iter().map(json).collect::<Value>()}));
     Ok(Exit::Done)
 }
 
@@ -128,8 +128,8 @@ fn exposition(resource: &str, samples: &[Sample]) -> String {
 }
 
 fn json(Sample { name, label, value, .. }: &Sample) -> Value {
-    let labels = object(label.iter().map(|(name, value)| (*name, value.as_str().into())).collect());
-    object(vec![("name", format!("pgbaton_{name}").into()), ("labels", labels), ("value", (*value).into())])
+    let labels: Value = label.iter().cloned().collect();
+    json!({"name": format!("pgbaton_{name}"), "labels": labels, "value": value})
 }
 
 /// The directory is usually the exporter's, so no link in it is followed. The exporter reads only `*.prom`.

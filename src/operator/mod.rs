@@ -23,10 +23,11 @@ pub mod switchover;
 
 use clap::error::ErrorKind;
 use clap::{Parser, Subcommand};
+use serde_json::json;
 
 use error::{Exit, Outcome};
 use options::Options;
-use output::{Output, complain, object};
+use output::{Output, complain};
 
 /// The command line.
 #[derive(Debug, Parser)]
@@ -129,8 +130,7 @@ pub fn parse() -> Result<CommandLine, Exit> {
 pub fn run(options: &Options, command: &Command) -> Exit {
     command.run(options).unwrap_or_else(|error| {
         complain(&error.message);
-        let fields = vec![("exit_code", (error.exit as u8).into()), ("message", error.message.into())];
-        Output::new(options).json("error", object(fields));
+        Output::new(options).json("error", json!({"exit_code": error.exit as u8, "message": error.message}));
         error.exit
     })
 }

@@ -87,19 +87,6 @@ impl Output {
     }
 }
 
-/// A JSON object. Unlike `json!`, this adds no serializer to the binary for each type.
-#[must_use]
-pub fn object(fields: Vec<(&str, Value)>) -> Value {
-    let mut object = serde_json::Map::new();
-    object.extend(fields.into_iter().map(|(name, value)| (name.to_owned(), value)));
-    object.into()
-}
-
-/// A value as a JSON string; null if it is unknown.
-pub fn text(value: Option<impl ToString>) -> Value {
-    value.map(|value| value.to_string()).into()
-}
-
 /// Prints an error. It is one line, which is broken only for a terminal.
 pub fn complain(message: &str) {
     let line = for_terminal(&message.replace('\n', " "));
@@ -126,4 +113,16 @@ pub fn confirm(yes: bool, question: &str, word: &str) -> Result<(), Error> {
         Ok(_) if answer.trim() == word => Ok(()),
         _ => Err(Exit::Attention.because("not confirmed; nothing was changed")),
     }
+}
+
+// Kept for users of earlier releases of the library.
+#[doc(hidden)]
+#[must_use]
+pub fn object(fields: Vec<(&str, Value)>) -> Value {
+    Value::from_iter(fields)
+}
+
+#[doc(hidden)]
+pub fn text(value: Option<impl ToString>) -> Value {
+    value.map(|value| value.to_string()).into()
 }

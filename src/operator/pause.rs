@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use serde_json::json;
+
 use super::change::{settled, wait_for};
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
-use super::output::{Tone, confirm, object, text};
+use super::output::{Tone, confirm};
 use crate::cluster::{pause, scheduler};
 use crate::policy::overview::definition::Pause;
 use crate::policy::overview::facts::Silence;
@@ -56,7 +58,7 @@ pub(super) fn pause(options: &Options, arguments: &PauseArguments) -> Outcome {
     out.step("asked Pacemaker to cancel the monitors");
     await_monitors(&context, false)?;
     out.step(&format!("paused {wish}"));
-    context.json("pause", object(vec![("until", text(wish.until)), ("by", wish.by.into())]));
+    context.json("pause", json!({"until": wish.until.map(|it| it.to_string()), "by": wish.by}));
     Ok(Exit::Done)
 }
 
@@ -73,7 +75,7 @@ pub(super) fn resume(options: &Options, arguments: &ResumeArguments) -> Outcome 
     }
     await_monitors(&context, true)?;
     context.out.step(if was_paused { "resumed: the monitors run again" } else { "there is no pause to end" });
-    context.json("resume", object(vec![("was_paused", was_paused.into())]));
+    context.json("resume", json!({"was_paused": was_paused}));
     Ok(Exit::Done)
 }
 
@@ -112,7 +114,7 @@ fn confirm_consequences(context: &Context, yes: bool) -> Result<(), Error> {
 /// Waits until the monitors are cancelled, or run again, and there is a primary.
 fn await_monitors(context: &Context, wanted: bool) -> Result<(), Error> {
     let mut awaited = Some("the cluster does not answer".to_owned());
-    wait_for(WAIT, &mut || {
+    wait_for(WAIT, || {
         awaited = outstanding(&context.again()?, wanted)?;
         Ok(awaited.is_none())
     });

@@ -5,11 +5,13 @@
 
 use std::time::Duration;
 
+use serde_json::json;
+
 use super::change::{self, accept, last_reply};
 use super::context::{Context, named};
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
-use super::output::{Tone, confirm, object};
+use super::output::{Tone, confirm};
 use crate::cluster::{retry, state};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::condition::shows_streaming;
@@ -71,7 +73,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     plan.give_order().map_err(|error| plan.after_release(error))?;
     follow(&plan.context, node, Deadline::after(arguments.wait))?;
     out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", plan.context.program()));
-    plan.context.json("reinit", object(vec![("node", node.as_str().into()), ("from", plan.source().as_str().into())]));
+    plan.context.json("reinit", json!({"node": node.as_str(), "from": plan.source().as_str()}));
     Ok(Exit::Done)
 }
 
@@ -100,7 +102,7 @@ impl Plan {
         others.remove(node);
         context.out.step(&format!("asking {primary} to take {node} out of its synchronous commits"));
         change::order(context, primary, Task::Release(node.clone()), REPLY)?;
-        let is_released = change::wait_for(REPLY / 2, &mut || {
+        let is_released = change::wait_for(REPLY / 2, || {
             let now = context.again()?.glance()?;
             Ok(now.leader().is_some_and(|it| it.name == *primary)
                 && !now.holds_commits(node)

@@ -1,17 +1,18 @@
 //! `pgbaton restart`: restarts servers one by one, in the order of [`crate::policy::change::restarts`].
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::change;
 use super::context::{Context, named};
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
-use super::output::{Tone, confirm, object};
+use super::output::{Tone, confirm};
 use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::overview::facts::Overview;
-use crate::types::{About, Gather, NodeName, Role, Score, Task, listed, span};
+use crate::types::{About, NodeName, Role, Score, Task, listed, span};
 
 /// A standby's monitor, which tells what is still pending, has run within this time.
 const REPORTED: Duration = Duration::from_secs(15);
@@ -57,12 +58,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let left = if arguments.dry_run { Vec::new() } else { still_pending(&context, arguments, !steps.is_empty()) };
     left.iter().for_each(|line| context.out.labelled(Tone::Warning, "! ", line));
     let exit = if left.is_empty() { Exit::Done } else { Exit::Attention };
-    let step = |(node, manner): &Step| object(vec![("node", node.as_str().into()), ("how", how(*manner).into())]);
+    let step = |(node, manner): &Step| json!({"node": node.as_str(), "how": how(*manner)});
     let steps: Value = steps.iter().map(step).collect();
-    context.json(
-        "restart",
-        object(vec![("steps", steps), ("dry_run", arguments.dry_run.into()), ("warnings", left.into())]),
-    );
+    context.json("restart", json!({"steps": steps, "dry_run": arguments.dry_run, "warnings": left}));
     Ok(exit)
 }
 
@@ -154,7 +152,7 @@ fn await_return(context: &Context, before: &Overview, node: &NodeName, wait: Dur
     let is_eligible = |view: &Overview| {
         view.status.member(node.as_str()).and_then(|it| it.score).is_some_and(Score::allows_promotion)
     };
-    let has_returned = change::wait_for(wait, &mut || {
+    let has_returned = change::wait_for(wait, || {
         let now = look(context)?;
         let reached = now.server(node).map(|it| it.replayed.filter(|_| it.delay.is_none()).unwrap_or(it.position.end));
         let counts =
@@ -167,7 +165,7 @@ fn await_return(context: &Context, before: &Overview, node: &NodeName, wait: Dur
 
 /// The error of one step, with what remains and the command that goes on.
 fn stopped(context: &Context, arguments: &Arguments, error: Error, steps: &[Step], done: usize) -> Error {
-    let remaining = listed(steps[done..].iter().map(|(node, _)| node).into_set(), " ");
+    let remaining = listed(steps[done..].iter().map(|(node, _)| node).collect::<BTreeSet<_>>(), " ");
     let options = [(arguments.pending, " --pending"), (arguments.in_place, " --in-place")];
     let options: String = options.iter().filter(|(is_given, _)| *is_given).map(|(_, option)| *option).collect();
     // "Refused" promises that nothing was changed.
@@ -181,7 +179,7 @@ fn stopped(context: &Context, arguments: &Arguments, error: Error, steps: &[Step
 /// What `--pending` could not put into effect.
 fn still_pending(context: &Context, arguments: &Arguments, has_restarted: bool) -> Vec<String> {
     let mut lines = Vec::new();
-    change::wait_for(if has_restarted { REPORTED } else { Duration::ZERO }, &mut || {
+    change::wait_for(if has_restarted { REPORTED } else { Duration::ZERO }, || {
         let (status, abouts) = (context.again()?.glance()?.status, change::abouts(context)?);
         lines.clear();
         for member in

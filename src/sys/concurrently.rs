@@ -2,17 +2,11 @@
 
 /// Runs `beside` on another thread and `here` on this one, and returns when both have.
 pub fn concurrently<A: Send, B>(beside: impl FnOnce() -> A + Send, here: impl FnOnce() -> B) -> (A, B) {
-    let (mut a, mut b) = (None, None);
-    run_both(Box::new(|| a = Some(beside())), Box::new(|| b = Some(here())));
-    a.zip(b).unwrap_or_else(|| unreachable!("the scope ends only when both have returned"))
-}
-
-/// Not generic: the code that starts a thread takes some kilobytes for each type of closure.
-fn run_both(beside: Box<dyn FnOnce() + Send + '_>, here: Box<dyn FnOnce() + '_>) {
     std::thread::scope(|scope| {
-        scope.spawn(beside);
-        here();
-    });
+        let beside = scope.spawn(beside);
+        let here = here();
+        (beside.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), here)
+    })
 }
 
 #[cfg(test)]

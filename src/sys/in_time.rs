@@ -1,22 +1,19 @@
 //! A time limit for work that may block in the kernel.
 
-use std::any::Any;
 use std::io;
-use std::marker::PhantomData;
 use std::sync::mpsc::{self, Receiver};
 
 use super::deadline::Deadline;
 
-type Made = Box<dyn Any + Send>;
-
 /// Work in a thread, which is left behind if nobody waits for it any more.
 #[derive(Debug)]
-pub struct Background<T>(io::Result<Receiver<Made>>, PhantomData<T>);
+pub struct Background<T>(io::Result<Receiver<T>>);
 
 impl<T: Send + 'static> Background<T> {
     /// Starts the work.
     pub fn begin(work: impl FnOnce() -> T + Send + 'static) -> Self {
-        Background(begin(Box::new(move || Box::new(work()))), PhantomData)
+        let (sender, done) = mpsc::channel();
+        Background(std::thread::Builder::new().spawn(move || drop(sender.send(work()))).map(|_| done))
     }
 
     /// Why there is no thread, as when memory is short.
@@ -28,17 +25,11 @@ impl<T: Send + 'static> Background<T> {
     /// The result, if there is one at the deadline.
     #[must_use]
     pub fn wait(self, deadline: Deadline) -> Option<T> {
-        self.0.ok()?.recv_timeout(deadline.remaining()).ok()?.downcast().ok().map(|made| *made)
+        self.0.ok()?.recv_timeout(deadline.remaining()).ok()
     }
 }
 
 /// Runs `work` in a thread, which is left behind if it has no result at the deadline.
 pub fn in_time<T: Send + 'static>(deadline: Deadline, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     Background::begin(work).wait(deadline)
-}
-
-/// Not generic, so that the code for the thread and its channel is in the binary only once.
-fn begin(work: Box<dyn FnOnce() -> Made + Send>) -> io::Result<Receiver<Made>> {
-    let (sender, done) = mpsc::channel();
-    std::thread::Builder::new().spawn(move || drop(sender.send(work()))).map(|_| done)
 }

@@ -10,7 +10,6 @@ mod identity;
 mod in_time;
 mod interrupt;
 mod journal;
-mod json;
 mod log_file;
 mod memo;
 mod memory_file;
@@ -34,7 +33,6 @@ pub use identity::{IdentityError, Owner, runs_as};
 pub use in_time::{Background, in_time};
 pub use interrupt::Interrupts;
 pub use journal::{flush_log, start_log};
-pub use json::read_object;
 pub use log_file::{cut_log_file, open_log_file};
 pub use memo::Memo;
 pub use memory_file::MemoryFile;
@@ -47,3 +45,9 @@ pub use small_file::read_text;
 pub use terminal::for_terminal;
 pub use utc::now;
 pub use volume::{sync_filesystem_of, sync_reports_errors};
+
+// Kept for users of earlier releases of the library.
+#[doc(hidden)]
+pub fn read_object<T: serde::de::DeserializeOwned>(text: &str) -> serde_json::Result<T> {
+    serde_json::from_str::<serde_json::Map<_, _>>(text).and_then(|_| serde_json::from_str(text))
+}

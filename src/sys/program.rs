@@ -121,7 +121,7 @@ impl Program {
         let mut command = self.away_from_terminal();
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = command.spawn().map_err(|cause| self.not_started(cause))?;
-        Ok(Running::watch(self.to_string(), child, Box::new(collect)))
+        Ok(Running::watch(self.to_string(), child, collect))
     }
 
     /// Runs the program to its end, whatever its exit status.
@@ -141,7 +141,7 @@ impl Program {
         let mut command = self.away_from_terminal();
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         let child = command.spawn().map_err(|cause| self.not_started(cause))?;
-        let collect = Box::new(move |child| collect_until(child, words));
+        let collect = move |child| collect_until(child, words);
         Running::watch(self.to_string(), child, collect).wait(deadline)
     }
 
@@ -162,7 +162,7 @@ impl Program {
         let mut command = self.away_from_terminal();
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
         let child = command.spawn().map_err(|cause| self.not_started(cause))?;
-        let output = Running::watch(self.to_string(), child, Box::new(collect_last_line)).wait(deadline)?;
+        let output = Running::watch(self.to_string(), child, collect_last_line).wait(deadline)?;
         Ok(output.stdout)
     }
 
@@ -185,11 +185,13 @@ pub struct Running {
     end: Background<io::Result<Output>>,
 }
 
-/// Reads a program's output, then reaps it.
-type Collect = Box<dyn FnOnce(Child) -> io::Result<Output> + Send>;
-
 impl Running {
-    fn watch(program: String, child: Child, collect: Collect) -> Self {
+    /// `collect` reads the program's output, then reaps it.
+    fn watch(
+        program: String,
+        child: Child,
+        collect: impl FnOnce(Child) -> io::Result<Output> + Send + 'static,
+    ) -> Self {
         let pid = child.id();
         let end = Background::begin(move || collect(child));
         if end.failure().is_some() {

@@ -1,6 +1,5 @@
 //! File access as the instance's system user: root must never follow a link in a directory that root does not own.
 
-use std::any::Any;
 use std::io;
 use std::sync::mpsc;
 
@@ -21,9 +20,6 @@ pub enum AsOwnerError {
     Timeout,
 }
 
-/// The result of some work, with its type erased.
-type Made = Box<dyn Any + Send>;
-
 /// Runs `work` in a thread with the rights of the instance's system user. A file system that hangs blocks that thread
 /// and its process, which nobody waits for ([`crate::sys::apart`]), but not the caller.
 pub(in crate::instance) fn run<T: Send + 'static>(
@@ -31,17 +27,6 @@ pub(in crate::instance) fn run<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
     deadline: Deadline,
 ) -> Result<T, AsOwnerError> {
-    let work = move || work().map(|made| Box::new(made) as Made);
-    let made = made_by_owner(instance, Box::new(work), deadline)?.downcast();
-    made.map(|made| *made).map_err(|_| AsOwnerError::Failed(io::ErrorKind::InvalidData.into()))
-}
-
-/// Not generic, so that the code for the thread and its channel is in the binary only once.
-fn made_by_owner(
-    instance: &Instance,
-    work: Box<dyn FnOnce() -> io::Result<Made> + Send>,
-    deadline: Deadline,
-) -> Result<Made, AsOwnerError> {
     let (sender, done) = mpsc::channel();
     let work = move |became: io::Result<()>| drop(sender.send(became.and_then(|()| work())));
     instance.owner()?.spawn_thread(Box::new(work)).map_err(AsOwnerError::Failed)?;

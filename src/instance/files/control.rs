@@ -4,7 +4,7 @@ use crate::instance::Instance;
 use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::settings::Settings;
 use crate::sys::{Deadline, IdentityError, Program, ProgramError};
-use crate::types::{ControlState, Gather, Lsn, Position, Role, SystemId, Timeline};
+use crate::types::{ControlState, Lsn, Position, Role, SystemId, Timeline};
 
 /// The part of the control file that matters here.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -143,7 +143,7 @@ fn sizes(text: &str) -> Settings {
         let key = format!("{} setting:", name.replace("transaction", "xact"));
         text.lines().find_map(|line| line.strip_prefix(&key)).map(|value| value.trim().to_owned())
     };
-    SIZES.iter().filter_map(|name| Some(((*name).to_owned(), value(name)?))).into_map()
+    SIZES.iter().filter_map(|name| Some(((*name).to_owned(), value(name)?))).collect()
 }
 
 /// Reads the control file of the instance, which may be running.

@@ -1,5 +1,6 @@
 //! What a rejoin leaves in and beside the data directory, as far as the layers below it must recognize that.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -7,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use super::io::beside;
-use crate::types::Gather;
 
 /// Distinguishes an instance from a later one at the same path, by a directory that PostgreSQL creates once and no
 /// rewind recreates. Its inode number may be reused, so its creation time is included where the file system records it.
@@ -42,7 +42,7 @@ pub(in crate::instance) fn is_name(name: &str) -> bool {
 /// The sorted names in a directory; empty if it cannot be read.
 pub(in crate::instance) fn entries(directory: &Path) -> Vec<OsString> {
     let names = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.file_name());
-    names.into_set().into_iter().collect()
+    names.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// The first entry of a directory that matches, for messages.

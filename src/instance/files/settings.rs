@@ -7,7 +7,6 @@ use super::{as_owner, words};
 use crate::instance::Instance;
 use crate::policy::settings::Settings;
 use crate::sys::{Deadline, IdentityError, Program, ProgramError, Running};
-use crate::types::Gather;
 
 /// The size limit for reading `pg_hba.conf`.
 const LONGEST_HBA: u64 = 1 << 20;
@@ -104,5 +103,5 @@ fn read_in(
         let value = running.finish(deadline).map_err(|cause| SettingsError::Read { name: name.clone(), cause })?;
         Ok((name, value.trim_end_matches('\n').to_owned()))
     });
-    answers.collect::<Result<Vec<_>, SettingsError>>().map(|pairs| pairs.into_iter().into_map())
+    answers.collect()
 }

@@ -1,5 +1,6 @@
 //! Whether server processes make progress, judged by their counters in `/proc`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -9,7 +10,7 @@ use crate::instance::Instance;
 use crate::instance::files::pidfile;
 use crate::policy::lifecycle::progress::{Work, Works, has_worked, note_waits};
 use crate::sys::{ms_since_boot, read_text};
-use crate::types::{Gather, PostmasterStatus};
+use crate::types::PostmasterStatus;
 
 /// The interval between two samples.
 pub(in crate::instance) const STEP: Duration = Duration::from_millis(200);
@@ -74,8 +75,8 @@ impl Whom {
             Whom::These(pids) => pids.clone(),
             Whom::Titled(instance, titles) => titled(instance, titles),
         };
-        let all = pids.iter().flat_map(|pid| family(*pid)).into_set();
-        all.into_iter().filter_map(|pid| Some((pid, work(pid)?))).into_map()
+        let all: BTreeSet<_> = pids.iter().flat_map(|pid| family(*pid)).collect();
+        all.into_iter().filter_map(|pid| Some((pid, work(pid)?))).collect()
     }
 }
 

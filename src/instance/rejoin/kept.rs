@@ -1,6 +1,7 @@
 //! The kept-aside directories of an instance: naming, listing and removing them. [`crate::policy::rejoin::retention`]
 //! decides which ones are removed.
 
+use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -12,7 +13,7 @@ use super::readme::{FIRST_LINE, LIST, NO_COMMIT, NUMBER, ON_REQUEST, SPARE, text
 use crate::instance::files::io::beside;
 use crate::policy::rejoin::retention;
 use crate::sys::now;
-use crate::types::{Gather, Lsn, Moment, Timeline, sort_by_key};
+use crate::types::{Lsn, Moment, Timeline};
 
 /// The name of a new kept directory, made of the time, the timeline and the LSN of the fork. If that is taken, by a
 /// rejoin within the same second or under a clock that was set back, it is that of the next free second.
@@ -62,7 +63,7 @@ impl Kept {
     pub(super) fn remove(&self) -> io::Result<()> {
         let directory = self.directory();
         // Somebody may have copied the directory back, with links to the same external directories.
-        let used = links(&self.data).iter().filter_map(|link| fs::canonicalize(link).ok()).into_set();
+        let used: BTreeSet<_> = links(&self.data).iter().filter_map(|link| fs::canonicalize(link).ok()).collect();
         for outside in moved_with(&self.data, &self.path) {
             if !fs::canonicalize(&outside).is_ok_and(|place| used.contains(&place)) {
                 fs::remove_dir_all(outside)?;
@@ -83,7 +84,7 @@ pub(super) fn all_kept(data: &Path) -> Vec<Kept> {
     homes.extend(Some(resolve(data)).filter(|home| home != data));
     let mut all: Vec<_> = homes.iter().flat_map(|home| kept_beside(home)).collect();
     // The names begin with the time.
-    sort_by_key(&mut all, |kept| (kept.number, kept.path.file_name().map(ToOwned::to_owned)));
+    all.sort_by_key(|kept| (kept.number, kept.path.file_name().map(ToOwned::to_owned)));
     all
 }
 

@@ -18,7 +18,6 @@ use crate::instance::files::layout::{identity, marker_path};
 use crate::policy::rejoin::standing::Trouble;
 use crate::policy::rejoin::traces::{self, Control, Label, Origin, Traces};
 use crate::policy::rejoin::version::Version;
-use crate::sys::read_object;
 use crate::types::{History, Lsn, NodeName, Rejoin};
 
 fn first_version() -> u64 {
@@ -240,7 +239,9 @@ impl Marker {
             return Ok(None);
         }
         let text = read_up_to(&path, LONGEST)?;
-        let version = match read_object(&text) {
+        let version = match serde_json::from_str(&text) {
+            // serde would take an array for the fields in their order.
+            _ if text.trim_start().starts_with('[') => Version::Newer(None),
             Ok(Header { version }) => Version::of(version),
             Err(error) if error.is_data() => Version::Newer(None),
             Err(error) => return Err(error.into()),
@@ -248,7 +249,7 @@ impl Marker {
         if let Some(why) = version.refusal() {
             return Err(io::Error::other(why));
         }
-        let marker: Marker = read_object(&text)?;
+        let marker: Marker = serde_json::from_str(&text)?;
         let touched = version.is_touched(marker.touched, (marker.task, marker.phase) == (Task::Rewind, Phase::Planned));
         Ok(Some(Marker { touched, ..marker }.without_unused_name(data)))
     }

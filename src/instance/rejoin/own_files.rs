@@ -18,7 +18,6 @@ use super::readme::is_list;
 use crate::instance::LOST_AND_FOUND;
 use crate::instance::files::io::{beside, in_place_of, read_small, remove_file, sync_directory};
 use crate::instance::files::layout::{self, ABANDONED};
-use crate::types::Gather;
 
 /// What PostgreSQL makes at the top of a data directory (storage.sgml, "Database File Layout"; the files of backups are
 /// those of xlogrecovery.h), from version 12 to [`LAST`].
@@ -79,7 +78,7 @@ const LARGE: u64 = 1 << 20;
 /// # Errors
 /// When a directory cannot be read, with its path.
 pub(super) fn list(data: &Path) -> Result<Vec<PathBuf>, String> {
-    let led_to = links(data).iter().filter_map(|link| fs::canonicalize(link).ok()).into_set();
+    let led_to: BTreeSet<_> = links(data).iter().filter_map(|link| fs::canonicalize(link).ok()).collect();
     let mut found = Vec::new();
     list_below(data, Path::new(""), &led_to, &mut found)?;
     Ok(found)
@@ -272,7 +271,7 @@ pub(super) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path) -> io::Resul
 /// # Errors
 /// When a directory cannot be read.
 pub(super) fn that_came_along(own: &[PathBuf], data: &Path) -> Result<Vec<PathBuf>, String> {
-    let own: BTreeSet<&Path> = own.iter().map(PathBuf::as_path).into_set();
+    let own: BTreeSet<&Path> = own.iter().map(PathBuf::as_path).collect();
     let is_needed = |name: &Path| name.to_str().is_some_and(|text| NEEDED.contains(&text));
     let all = list(data)?;
     let came = all.into_iter().filter(|name| !own.contains(name.as_path()) && !is_needed(name));

@@ -17,7 +17,7 @@ use super::{own_files, shape};
 use crate::instance::files::io::{beside, in_place_of, sync_directory, sync_parent};
 use crate::instance::wal::segments::{is_written, parse_segment_name};
 use crate::instance::wal::unarchived;
-use crate::types::{Gather, History, Lsn, Timeline};
+use crate::types::{History, Lsn, Timeline};
 
 /// What the recovery has overwritten is kept below this name.
 const BEFORE_RECOVERY: &str = "before-recovery";
@@ -232,7 +232,7 @@ pub(super) fn numbers(wal: &Path, segment_size: u64) -> io::Result<BTreeSet<u64>
         let (_, number) = parse_segment_name(&name, segment_size)?;
         is_written(&wal.join(name), number, segment_size).then_some(number)
     };
-    Ok(names(wal)?.into_iter().filter_map(written).into_set())
+    Ok(names(wal)?.into_iter().filter_map(written).collect())
 }
 
 fn wanted(data: &Path, first: u64, segment_size: u64) -> io::Result<Vec<String>> {

@@ -14,7 +14,6 @@ use std::path::{Path, PathBuf};
 use super::paths::{is_there, names};
 use super::tablespaces::{missing, refuse_missing_tablespace};
 use crate::instance::files::io::sync_directory;
-use crate::types::Gather;
 
 const NAME: &str = "shape";
 
@@ -70,7 +69,7 @@ fn parse(text: &str) -> io::Result<Shape> {
         Some((path.into(), size.parse().ok()?))
     };
     let lines: Option<Vec<_>> = text.lines().map(line).collect();
-    lines.map(|lines| lines.into_iter().into_map()).ok_or_else(|| io::ErrorKind::InvalidData.into())
+    lines.map(BTreeMap::from_iter).ok_or_else(|| io::ErrorKind::InvalidData.into())
 }
 
 fn of(data: &Path) -> io::Result<Shape> {

@@ -20,7 +20,7 @@ use crate::instance::process::processes;
 use crate::policy::login::address::Place;
 use crate::policy::settings::Settings;
 use crate::sys::Deadline;
-use crate::types::{Gather, Role};
+use crate::types::Role;
 
 /// The time allowed for the server's first reply after a failed connection, even if the deadline has passed.
 const FIRST_REPLY: Duration = Duration::from_millis(500);
@@ -135,7 +135,7 @@ impl Session {
     pub fn settings(&self, names: &[&'static str], deadline: Deadline) -> Result<Settings, SqlError> {
         let sql = format!("select name, setting from pg_settings where name in ('{}')", names.join("', '"));
         let pair = |row: &Row| Some((row.get("name")?, row.get("setting")?));
-        Ok(self.query(&sql, deadline)?.iter().filter_map(pair).into_map())
+        Ok(self.query(&sql, deadline)?.iter().filter_map(pair).collect())
     }
 
     /// Whether the role may change these settings by `ALTER SYSTEM`, and reload. The names need no quoting.

@@ -12,7 +12,7 @@ use super::session::Session;
 use crate::policy::slots::plan::BOUNDED_FROM;
 use crate::policy::slots::view::Checkpoint;
 use crate::sys::{Deadline, Pace};
-use crate::types::{Gather, Lsn, Slot, SlotName};
+use crate::types::{Lsn, Slot, SlotName};
 
 /// One query for all facts, including those that version 12 lacks: `max_slot_wal_keep_size` and `wal_status` came with
 /// 13, `synchronized_standby_slots` and `invalidation_reason` with 17, the reason `idle_timeout` with 18. Every role
@@ -180,7 +180,7 @@ fn checkpoint(row: &Row) -> Option<Checkpoint> {
 /// Parses a list of slot names, which may be quoted.
 fn listed(text: &str) -> BTreeSet<String> {
     let names = text.split(',').map(|name| name.trim().trim_matches('"'));
-    names.filter(|name| !name.is_empty()).map(str::to_owned).into_set()
+    names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
 
 fn slot(row: &Row) -> Option<Slot> {

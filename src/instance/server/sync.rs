@@ -16,7 +16,7 @@ use crate::instance::files::standby_names::{KEPT, NAMES, NOTHING_KEPT, OWN_NAMES
 use crate::instance::process::procfs::{is_asleep_without_hangup, is_suspended, title};
 use crate::policy::sync::sending::{Look, Sender};
 use crate::sys::{Deadline, Pace};
-use crate::types::{Gather, Lsn, SenderState, StandbyNames};
+use crate::types::{Lsn, SenderState, StandbyNames};
 
 /// A waiter is identified by its process, transaction and statement. There is a lock called `SyncRep`, too.
 const LOOK: &str = "select case when not pg_is_in_recovery() then pg_current_wal_flush_lsn() end as wal_end, \
@@ -72,7 +72,7 @@ pub fn look(instance: &Instance, session: Option<&Session>, deadline: Deadline) 
         is_managed: first.is_true("is_managed"),
         awaits_replay: false,
         senders: rows.iter().filter_map(sender).collect(),
-        waiters: waiters.map(|id| (id.to_owned(), awaited_position(id))).into_map(),
+        waiters: waiters.map(|id| (id.to_owned(), awaited_position(id))).collect(),
     })
 }
 

@@ -21,7 +21,7 @@ use crate::instance::files::auto_conf;
 use crate::instance::files::io::{beside, read_up_to, sync_parent};
 use crate::instance::process::processes;
 use crate::policy::election::catch_up::{added, lines, without};
-use crate::sys::{Deadline, IdentityError, Pace, Program, ProgramError, read_object, replace_atomically, write_new};
+use crate::sys::{Deadline, IdentityError, Pace, Program, ProgramError, replace_atomically, write_new};
 use crate::types::Conninfo;
 
 /// A marker holds `postgresql.auto.conf`, with all quotes escaped.
@@ -205,8 +205,10 @@ fn lock(path: &Path) -> io::Result<Option<Flock<File>>> {
 /// Removes the lines that the marker names. A missing line was already removed, or has been set again by somebody else.
 fn restore(data: &Path) -> io::Result<()> {
     let invalid = || io::Error::from(ErrorKind::InvalidData);
-    let marker: Marker = read_object(&read_up_to(&marker_path(data), LONGEST_MARKER)?).map_err(|_| invalid())?;
-    if marker.version != VERSION {
+    let text = read_up_to(&marker_path(data), LONGEST_MARKER)?;
+    let marker: Marker = serde_json::from_str(&text).map_err(|_| invalid())?;
+    // serde also takes an array for the fields in their order.
+    if marker.version != VERSION || text.trim_start().starts_with('[') {
         return Err(invalid());
     }
     let settings = auto_conf::read(data)?;
@@ -256,7 +258,8 @@ mod tests {
     #[test]
     fn a_marker_of_another_version_is_not_guessed_at() {
         let (_home, data) = directory("a = 1\n");
-        for text in ["", "{\"version\": 2, \"before\": \"\", \"text\": \"a = 1\\n\"}", "{\"version\": 1}", "x"] {
+        let array = r#"[1, "", "a = 1\n"]"#;
+        for text in ["", "{\"version\": 2, \"before\": \"\", \"text\": \"a = 1\\n\"}", "{\"version\": 1}", "x", array] {
             fs::write(marker_path(&data), text).unwrap();
             assert_eq!(restore(&data).unwrap_err().kind(), ErrorKind::InvalidData, "{text}");
         }

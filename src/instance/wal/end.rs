@@ -22,7 +22,7 @@ use super::records::{Pages, content_at, end_of_records, first_record};
 use super::segments::{name_of_segment, parse_segment_name};
 use super::timelines::{leads_on_from, read_history};
 use crate::instance::files::control::ControlData;
-use crate::types::{Gather, History, Lsn, Position, Timeline};
+use crate::types::{History, Lsn, Position, Timeline};
 
 /// Where a recovery of this instance would begin, or a point that it has already reached.
 #[derive(Clone, Copy, Debug)]
@@ -123,7 +123,7 @@ fn segments(pg_wal: &Path, segment_size: u64) -> io::Result<Segments> {
 /// The timelines that recovery may reach, newest first.
 fn timelines(pg_wal: &Path, segments: &Segments, begin: Begin, segment_size: u64) -> Vec<Timeline> {
     let first = begin.at.segment_at(segment_size.max(PAGE));
-    let found: BTreeSet<_> = segments.range(first..).flat_map(|(_, timelines)| timelines.iter().copied()).into_set();
+    let found: BTreeSet<_> = segments.range(first..).flat_map(|(_, timelines)| timelines.iter().copied()).collect();
     let may_be_read =
         |timeline: &Timeline| *timeline >= begin.timeline && leads_on_from(pg_wal, *timeline, begin.replayed);
     found.into_iter().rev().filter(may_be_read).collect()

@@ -19,7 +19,7 @@ use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::control::ControlData;
 use crate::sys::Deadline;
-use crate::types::{History, Lsn, Position, Stretch, Timeline, sort_by_key};
+use crate::types::{History, Lsn, Position, Stretch, Timeline};
 
 /// Removes the misleading history files and returns their paths. The server fetches again any that it needs.
 ///
@@ -75,7 +75,7 @@ fn unchanged_for(path: &Path) -> Option<Duration> {
 fn histories(pg_wal: &Path) -> io::Result<Vec<(Timeline, String)>> {
     let names = fs::read_dir(pg_wal)?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
     let mut found: Vec<_> = names.filter_map(|name| Some((Timeline(number_of(&name)?), name))).collect();
-    sort_by_key(&mut found, |(timeline, _)| std::cmp::Reverse(*timeline));
+    found.sort_by_key(|(timeline, _)| std::cmp::Reverse(*timeline));
     Ok(found)
 }
 

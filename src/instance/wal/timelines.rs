@@ -1,5 +1,6 @@
 //! The timelines of an instance and their history.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -9,7 +10,7 @@ use crate::instance::files::control::{ControlData, ControlError};
 use crate::instance::files::io::read_up_to;
 use crate::policy::rejoin::standing::OwnWal;
 use crate::sys::{Deadline, IdentityError, Program, ProgramError};
-use crate::types::{Gather, History, Lsn, ParsePositionError, Position, PromotionId, Stretch, Timeline, stable_hash};
+use crate::types::{History, Lsn, ParsePositionError, Position, PromotionId, Stretch, Timeline, stable_hash};
 
 /// A history file has some 50 bytes for each promotion.
 const LONGEST_HISTORY: u64 = 1 << 20;
@@ -163,7 +164,7 @@ pub fn youngest_timeline(instance: &Instance, control: &ControlData) -> Timeline
     let names = names.filter_map(|entry| entry.file_name().into_string().ok());
     let first = control.redo.segment_at(control.segment_size);
     let segments = names.filter_map(|name| parse_segment_name(&name, control.segment_size));
-    let found = segments.filter(|(_, number)| *number >= first).map(|(timeline, _)| timeline).into_set();
+    let found: BTreeSet<_> = segments.filter(|(_, number)| *number >= first).map(|(timeline, _)| timeline).collect();
     let youngest = found.into_iter().rev().find(|found| leads_on_from(&pg_wal, *found, control.min_recovery));
     youngest.unwrap_or(control.timeline).max(control.timeline)
 }

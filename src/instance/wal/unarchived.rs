@@ -6,6 +6,7 @@
 //! segment in `pg_wal`, so recovery and standbys can still read it. The server removes such a link but never recycles
 //! its target (`RemoveXlogFile` in xlog.c), as it would with a hard link.
 
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, Metadata, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, symlink};
@@ -22,7 +23,6 @@ use crate::instance::files::layout::marker_path;
 use crate::instance::files::{data_directory, settings, signal_file};
 use crate::policy::rejoin::unarchived::command_for;
 use crate::sys::{Deadline, ProgramError};
-use crate::types::{Gather, sort_by_key};
 
 pub(in crate::instance) const ASIDE: &str = "unarchived";
 const STATUS: &str = "archive_status";
@@ -104,7 +104,7 @@ pub(in crate::instance) fn archive_unarchived(instance: &Instance) -> io::Result
         let (command, mut failures) = (archive_command(instance)?, Vec::new());
         let mut names = names(&aside).map_err(|e| e.to_string())?;
         // An archive that refuses some files may accept others, so those with the fewest failures come first.
-        sort_by_key(&mut names, |name| fs::metadata(status(&aside, name, "ready")).map_or(0, |status| status.len()));
+        names.sort_by_cached_key(|name| fs::metadata(status(&aside, name, "ready")).map_or(0, |status| status.len()));
         for name in names.iter().take_while(|_| is_standby()) {
             if let Err(why) = archive(instance, &command, &pg_wal, name) {
                 let _ = count_failure(&status(&aside, name, "ready"));
@@ -174,7 +174,7 @@ fn is_wal(name: &str) -> bool {
 /// The names of WAL files in a directory, the oldest first.
 fn names(directory: &Path) -> io::Result<Vec<String>> {
     let names = fs::read_dir(directory)?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-    Ok(names.filter(|name| is_wal(name)).into_set().into_iter().collect())
+    Ok(names.filter(|name| is_wal(name)).collect::<BTreeSet<_>>().into_iter().collect())
 }
 
 /// The files that a primary's archiver would archive. Placeholder history files are handled elsewhere.
@@ -270,7 +270,7 @@ fn set_aside(pg_wal: &Path) -> io::Result<usize> {
 fn drop_shared(pg_wal: &Path) -> io::Result<()> {
     let mut dropped = 0;
     let files = fs::read_dir(pg_wal)?.filter_map(|entry| entry.ok()?.metadata().ok());
-    let in_use = files.filter(Metadata::is_file).map(|file| file.ino()).into_set();
+    let in_use: BTreeSet<_> = files.filter(Metadata::is_file).map(|file| file.ino()).collect();
     let aside = pg_wal.join(ASIDE);
     for name in names(&aside)?.iter().filter(|name| !name.ends_with(".history")) {
         if fs::symlink_metadata(aside.join(name)).is_ok_and(|file| in_use.contains(&file.ino())) {

@@ -3,9 +3,11 @@
 mod resource;
 mod script;
 
+use serde_json::{Value, json};
+
 use super::error::{Error, Exit, Outcome};
 use super::options::Options;
-use super::output::{Output, Tone, object, text};
+use super::output::{Output, Tone};
 use crate::cluster::scheduler;
 use crate::policy::overview::facts::Source;
 use crate::policy::overview::pacemaker::Presence;
@@ -31,14 +33,14 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     if !out.is_json {
         out.print(Tone::Plain, script.trim_end());
     }
-    let parameters = resource.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str().into()));
-    let fields = vec![
-        ("seen_from", text(snapshot.here.as_ref())),
-        ("resource", resource.definition.resource.as_str().into()),
-        ("parameters", object(parameters.collect())),
-        ("script", script.into()),
-    ];
-    out.json("convert", object(fields));
+    let parameters: Value = resource.parameters.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+    let fields = json!({
+        "seen_from": snapshot.here.as_ref().map(ToString::to_string),
+        "resource": resource.definition.resource.as_str(),
+        "parameters": parameters,
+        "script": script,
+    });
+    out.json("convert", fields);
     Ok(Exit::Done)
 }
 

@@ -6,11 +6,11 @@ mod http;
 use std::io::{self, Write};
 use std::path::PathBuf;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::error::{Exit, Outcome};
 use super::options::Options;
-use super::output::{Output, Tone, object, text};
+use super::output::{Output, Tone};
 use crate::instance::listener::Socket;
 use crate::policy::health::{Facts, Health, Wanted, judge};
 use crate::survey::health::gather;
@@ -115,12 +115,12 @@ impl Check {
     }
 
     fn json(&self) -> Value {
-        object(vec![
-            ("ok", self.passes().into()),
-            ("reason", self.reason.as_str().into()),
-            ("role", text(self.facts.as_ref().map(|facts| facts.role))),
-            ("lag_bytes", self.facts.as_ref().and_then(|facts| facts.lag.clone()?.ok()).into()),
-        ])
+        json!({
+            "ok": self.passes(),
+            "reason": self.reason.as_str(),
+            "role": self.facts.as_ref().map(|facts| facts.role.to_string()),
+            "lag_bytes": self.facts.as_ref().and_then(|facts| facts.lag.clone()?.ok()),
+        })
     }
 
     /// Only `ready` ends a `maint`, which would hide that the server has gone down since.

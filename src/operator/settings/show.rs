@@ -1,12 +1,12 @@
 //! The shared settings, and what each node has made of them.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::cluster::scheduler;
 use crate::operator::change;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, Outcome};
-use crate::operator::output::{Tone, object};
+use crate::operator::output::Tone;
 use crate::policy::change::effect::Effect;
 use crate::policy::overview::facts::Source;
 use crate::survey::overview;
@@ -49,19 +49,19 @@ pub(super) fn nodes(context: &Context, settings: &SharedSettings, effects: &Effe
             &in_words(effect),
         );
         (exit, is_pending) = (if is_well { exit } else { Exit::Attention }, is_pending || !pending.is_empty());
-        objects.push(object(vec![
-            ("node", node.as_str().into()),
-            ("state", effect.word().into()),
-            ("refusal", refusal.into()),
-            ("pending_restart", pending.into()),
-            ("overridden", overridden.into()),
-        ]));
+        objects.push(json!({
+            "node": node.as_str(),
+            "state": effect.word(),
+            "refusal": refusal,
+            "pending_restart": pending,
+            "overridden": overridden,
+        }));
     }
     if is_pending {
         context.out.command("next: ", &format!("{} restart --pending", context.program()));
     }
-    let values = object(settings.values().iter().map(|(name, value)| (name.as_str(), value.as_str().into())).collect());
-    context.json("settings", object(vec![("settings", values), ("nodes", Value::Array(objects))]));
+    let values = settings.values();
+    context.json("settings", json!({"settings": values, "nodes": objects}));
     exit
 }
 
@@ -99,12 +99,10 @@ pub(super) fn differences(context: &Context, settings: &SharedSettings) -> Outco
             let has = answers.iter().find(|(asked, _)| asked == node).and_then(|(_, it)| it.as_ref().ok()?.text(name));
             let cells = [Some(name.as_str()), Some(value), Some(node.as_str()), has, Some(why)];
             rows.push(cells.map(|cell| cell.unwrap_or("?").to_owned()).to_vec());
-            objects.push(object(
-                ["name", "shared", "node", "running", "why"].into_iter().zip(cells.map(Value::from)).collect(),
-            ));
+            objects.push(Value::from_iter(["name", "shared", "node", "running", "why"].into_iter().zip(cells)));
         }
     }
-    context.json("settings-diff", object(vec![("differences", Value::Array(objects))]));
+    context.json("settings-diff", json!({"differences": objects}));
     if rows.is_empty() {
         context.out.say("All shared settings are in effect on all running servers.");
         return Ok(Exit::Done);

@@ -82,7 +82,7 @@ fn plan(context: &Context, old: &str, new: &str) -> Result<Change, Error> {
 fn replace(context: &Context, old: &str, new: &SharedSettings) -> Result<Effects, Error> {
     plan(context, old, &new.to_string())?.write(context.options.deadline(5))?;
     let effects = || show::effects(&context.again()?, new);
-    change::wait_for(ANSWERS, &mut || Ok(have_all_answered(&effects()?)));
+    change::wait_for(ANSWERS, || Ok(have_all_answered(&effects()?)));
     // The next command must find the primary promoted again.
     let _ = change::settled(context);
     effects()

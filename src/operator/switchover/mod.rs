@@ -5,11 +5,13 @@ mod progress;
 
 use std::time::Duration;
 
+use serde_json::json;
+
 use super::change::settled;
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
-use super::output::{confirm, object};
+use super::output::confirm;
 use crate::types::NodeName;
 use plan::Plan;
 
@@ -62,9 +64,8 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         }
         progress::carry_out(&context, &plan, arguments.reason.as_deref(), arguments.wait)?;
     }
-    let (from, to) = (plan.from.as_str().into(), plan.to.as_str().into());
-    let fields = vec![("from", from), ("to", to), ("dry_run", arguments.dry_run.into()), ("warnings", warnings.into())];
-    context.json("switchover", object(fields));
+    let (from, to) = (plan.from.as_str(), plan.to.as_str());
+    context.json("switchover", json!({"from": from, "to": to, "dry_run": arguments.dry_run, "warnings": warnings}));
     Ok(Exit::Done)
 }
 

@@ -1,5 +1,6 @@
 //! Everything before the first change: the target, Pacemaker's plan, and what the clients would notice.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::cluster::preference::Preference;
@@ -13,7 +14,7 @@ use crate::policy::overview::pacemaker::{Planned, in_words};
 use crate::policy::overview::switchover::{best, objection, origin, surprise};
 use crate::survey::overview::ask;
 use crate::sys::now;
-use crate::types::{Gather, Moment, NodeName, Role, Score, size};
+use crate::types::{Moment, NodeName, Role, Score, size};
 
 /// A switchover that nothing speaks against.
 pub(super) struct Plan {
@@ -46,7 +47,7 @@ impl Plan {
     fn if_it_lasts(self, context: &Context) -> Result<Self, Error> {
         let asked = self.preference.in_copy(&context.snapshot.cib, true);
         let after = self.preference.in_copy(&scheduler::outcome(&asked, context.options.deadline(5))?, false);
-        let scores = [(self.to.clone(), Score::PRIMARY), (self.from.clone(), Score::of_rank(0))].into_iter().into_map();
+        let scores = BTreeMap::from([(self.to.clone(), Score::PRIMARY), (self.from.clone(), Score::of_rank(0))]);
         let next = context.plan_of(&scheduler::supposing(&after, &context.cluster, &scores, true))?;
         let is_ours = |step: &&Planned| step.resource == context.definition.resource;
         match next.iter().filter(is_ours).find(|step| step.ends_promoted && step.node != self.to.as_str()) {

@@ -136,7 +136,7 @@ impl Run<'_> {
         }
     }
 
-    /// Returns how long there was no primary, if the ledger has it.
+    /// Returns how long there was no primary, if the promotion history has it.
     fn await_old_primary(&mut self) -> Result<Option<Duration>, Error> {
         let Plan { from, to, .. } = self.plan;
         loop {

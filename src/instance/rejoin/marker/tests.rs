@@ -203,3 +203,13 @@ fn another_directory_in_the_place_of_a_half_rewound_one_is_told_apart() {
     fs::create_dir_all(data.join("global")).unwrap();
     assert_eq!(find(), [Found::Another, Found::Same, Found::Another, Found::Same, Found::Same, Found::Same]);
 }
+
+#[test]
+fn an_array_is_refused_as_an_unknown_version() {
+    let home = tempfile::tempdir().unwrap();
+    let data = home.path().join("main");
+    for text in ["[]", " [1]"] {
+        fs::write(marker_path(&data), text).unwrap();
+        assert_eq!(Marker::read(&data).unwrap_err().to_string(), Version::Newer(None).refusal().unwrap());
+    }
+}

@@ -1,5 +1,6 @@
 //! Whether all the WAL that the rewound instance must replay still exists: here, on the source, or in the archive.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
@@ -11,7 +12,7 @@ use crate::instance::wal::archive;
 use crate::instance::wal::segments::{name_of_segment, parse_segment_name};
 use crate::policy::rejoin::attempt::first_gap;
 use crate::policy::rejoin::failure::RewindError;
-use crate::types::{Gather, Lsn, Timeline};
+use crate::types::{Lsn, Timeline};
 
 /// The WAL at which recovery would stop after the rewind: the source lacks it, and so does `wal` below the segment
 /// `before`.
@@ -20,7 +21,7 @@ fn find_gap(rewind: &Rewind<'_>, way: Replay, wal: &Path, before: u64) -> Result
     let Some(names) = rewind.wal_of_source() else { return Ok(None) };
     let theirs = names.lines().filter_map(|name| parse_segment_name(name, size));
     let youngest = theirs.clone().map(|(timeline, _)| timeline).max();
-    let theirs = theirs.map(|(_, number)| number).into_set();
+    let theirs: BTreeSet<_> = theirs.map(|(_, number)| number).collect();
     let mut ours = own_wal::numbers(wal, size).map_err(|e| format!("cannot list the WAL: {e}"))?;
     ours.retain(|number| *number < before);
     let gap = first_gap(way.redo.segment_at(size), &ours, &theirs).zip(youngest);
