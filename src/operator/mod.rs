@@ -115,14 +115,21 @@ impl Command {
 pub fn parse() -> Result<CommandLine, Exit> {
     CommandLine::try_parse().map_err(|error| {
         if error.use_stderr() && error.kind() != ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
-            let text = error.to_string();
-            let cause = text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
-            complain(&format!("{}; see --help", cause.split_whitespace().collect::<Vec<_>>().join(" ")));
+            complain(&usage_error(&error));
         } else {
             let _ = error.print();
         }
         if error.use_stderr() { Exit::Usage } else { Exit::Done }
     })
+}
+
+/// clap's cause and its suggestions in one line, without the usage.
+fn usage_error(error: &clap::Error) -> String {
+    let text = error.to_string();
+    let cause = text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
+    let cause = cause.split_whitespace().collect::<Vec<_>>().join(" ");
+    let tips = text.lines().filter_map(|line| line.trim().strip_prefix("tip: "));
+    [cause.as_str()].into_iter().chain(tips).chain(["see --help"]).collect::<Vec<_>>().join("; ")
 }
 
 /// Runs a command, and prints its error if it has one.
@@ -133,4 +140,17 @@ pub fn run(options: &Options, command: &Command) -> Exit {
         Output::new(options).json("error", json!({"exit_code": error.exit as u8, "message": error.message}));
         error.exit
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_typo_gets_a_suggestion_in_the_same_line() {
+        for (line, meant) in [("pgbaton staus", "'status'"), ("pgbaton status --jsno", "'--json'")] {
+            let message = usage_error(&CommandLine::try_parse_from(line.split(' ')).unwrap_err());
+            assert!(message.ends_with(&format!("{meant}; see --help")) && !message.contains('\n'), "{message}");
+        }
+    }
 }

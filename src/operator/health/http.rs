@@ -32,7 +32,7 @@ pub(super) struct Request {
 }
 
 /// The request line. The headers are read too: closing a socket with unread data resets it, and the answer may be lost.
-pub(super) fn read(input: &mut dyn BufRead) -> Result<String, Status> {
+pub(super) fn read(input: &mut impl BufRead) -> Result<String, Status> {
     let (mut input, mut head) = (input.take(LIMIT), Vec::new());
     while !head.ends_with(b"\n\r\n") && !head.ends_with(b"\n\n") {
         if input.read_until(b'\n', &mut head).unwrap_or(0) == 0 {
@@ -44,9 +44,8 @@ pub(super) fn read(input: &mut dyn BufRead) -> Result<String, Status> {
 
 /// Adds what a request line asks for to what the command line has `given`.
 pub(super) fn parse(line: &str, given: Wanted) -> Result<Request, Status> {
-    let [method, target, "HTTP/1.0" | "HTTP/1.1"] = line.split(' ').collect::<Vec<_>>()[..] else {
-        return Err(MALFORMED);
-    };
+    let head = format!("{line}\r\n\r\n");
+    let (method, target) = method_and_target(&head).ok_or(MALFORMED)?;
     if !matches!(method, "GET" | "HEAD" | "OPTIONS") {
         return Err(NOT_ALLOWED);
     }
@@ -56,6 +55,19 @@ pub(super) fn parse(line: &str, given: Wanted) -> Result<Request, Status> {
         path => Some(query.split_terminator('&').try_fold(by_path(path, given)?, narrow)?),
     };
     Ok(Request { wanted, wants_body: method == "GET" })
+}
+
+/// The headers are left out of `head`, so that none can make a check fail.
+fn method_and_target(head: &str) -> Option<(&str, &str)> {
+    let mut request = httparse::Request::new(&mut []);
+    if request.parse(head.as_bytes()).is_ok() {
+        return request.method.zip(request.path);
+    }
+    // A check that is written by hand may have an empty target or a stray character, which `httparse` refuses.
+    match head.lines().next()?.split(' ').collect::<Vec<_>>()[..] {
+        [method, target, "HTTP/1.0" | "HTTP/1.1"] => Some((method, target)),
+        _ => None,
+    }
 }
 
 fn by_path(path: &str, given: Wanted) -> Result<Wanted, Status> {
@@ -122,9 +134,19 @@ mod tests {
     }
 
     #[test]
+    fn the_root_and_an_empty_target_ask_for_the_primary() {
+        let wanted = Some(Wanted { role: Some(Role::Primary), ..Wanted::default() });
+        for line in ["OPTIONS / HTTP/1.0", "OPTIONS  HTTP/1.0"] {
+            assert_eq!(parse(line, Wanted::default()), Ok(Request { wanted, wants_body: false }), "{line}");
+        }
+    }
+
+    #[test]
     fn what_is_not_understood_is_refused() {
         for (line, status) in [
             ("", MALFORMED),
+            ("GET /", MALFORMED),
+            ("GET /\t HTTP/1.0", NOT_FOUND),
             ("PRI * HTTP/2.0", MALFORMED),
             ("POST /switchover HTTP/1.1", NOT_ALLOWED),
             ("GET /../primary HTTP/1.1", NOT_FOUND),
