@@ -1,8 +1,8 @@
 //! `postgresql.auto.conf`, written without the server's help. The caller runs as the instance's system user.
 
-use std::fs;
-use std::io::{self, ErrorKind};
-use std::os::unix::fs::MetadataExt;
+use std::fs::{self, OpenOptions};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
 use super::io::{beside, read_up_to, replace};
@@ -31,4 +31,11 @@ pub(in crate::instance) fn write(data: &Path, text: &str) -> io::Result<()> {
     let path = data.join(NAME);
     let mode = fs::symlink_metadata(&path).map_or(0o600, |found| found.mode() & 0o777);
     replace(&path, &beside(&path, ".catchup"), mode, text.as_bytes())
+}
+
+/// Appends a line in place, while no server runs. A missing file is created with `mode`, less the umask.
+pub(in crate::instance) fn append(data: &Path, line: &str, mode: u32) -> io::Result<()> {
+    let mut file = OpenOptions::new().append(true).create(true).mode(mode).open(data.join(NAME))?;
+    writeln!(file, "{line}")?;
+    file.sync_all()
 }

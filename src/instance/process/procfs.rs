@@ -40,28 +40,43 @@ pub(in crate::instance) fn is_client(title: &str) -> bool {
 /// The states of a process that has ended.
 const ENDED: [char; 3] = ['Z', 'X', 'x'];
 
-pub(super) fn is_alive(process: &Path) -> bool {
-    state(process).is_some_and(|state| !ENDED.contains(&state))
+/// What is needed of `/proc/PID/stat`. Times are in clock ticks.
+pub(super) struct Stat {
+    pub(super) state: char,
+    /// The CPU time of the process and of the children that it has reaped.
+    pub(super) ticks: u64,
+    began: u64,
+}
+
+impl Stat {
+    /// `None` if the process has ended.
+    pub(super) fn of_live(pid: i32) -> Option<Stat> {
+        Stat::parse(&read_text(format!("/proc/{pid}/stat")).ok()?).filter(|stat| !ENDED.contains(&stat.state))
+    }
+
+    /// The command may contain anything. After its closing parenthesis comes the state, the third field of proc(5).
+    fn parse(text: &str) -> Option<Stat> {
+        let fields: Vec<_> = text.rsplit_once(')')?.1.split_whitespace().collect();
+        Some(Stat {
+            state: fields.first()?.chars().next()?,
+            ticks: fields.get(11..15)?.iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum(),
+            began: fields.get(19)?.parse().ok()?,
+        })
+    }
+}
+
+pub(super) fn is_alive(pid: i32) -> bool {
+    Stat::of_live(pid).is_some()
 }
 
 /// The start time of a live process, in clock ticks since boot. Together with the process id it is unique.
 pub(super) fn begin_of_live(pid: i32) -> Option<u64> {
-    let stat = read_text(format!("/proc/{pid}/stat")).ok()?;
-    let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
-    fields.next().filter(|state| !state.starts_with(ENDED))?;
-    fields.nth(18)?.parse().ok()
-}
-
-/// The state is the first field after the command's closing parenthesis (proc(5)).
-fn state(process: &Path) -> Option<char> {
-    let stat = read_text(process.join("stat")).ok()?;
-    let (_, rest) = stat.rsplit_once(')')?;
-    rest.trim_start().chars().next()
+    Stat::of_live(pid).map(|stat| stat.began)
 }
 
 /// Whether the process was stopped by SIGSTOP or a debugger. It then reacts only to SIGKILL.
 pub(in crate::instance) fn is_suspended(pid: i32) -> bool {
-    matches!(state(Path::new(&format!("/proc/{pid}"))), Some('T' | 't'))
+    Stat::of_live(pid).is_some_and(|stat| matches!(stat.state, 'T' | 't'))
 }
 
 /// Whether the process sleeps and has no SIGHUP pending, which is the lowest bit of both masks (proc(5)).
@@ -101,6 +116,12 @@ mod tests {
         ] {
             assert_eq!(is_waiting_login(title), waits, "{title}");
         }
+    }
+
+    #[test]
+    fn the_fields_of_stat_are_counted_from_the_end_of_the_command() {
+        let stat = Stat::parse("1 (a) Z (b) D 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23\n").unwrap();
+        assert_eq!((stat.state, stat.ticks, stat.began), ('D', 14 + 15 + 16 + 17, 22));
     }
 
     #[test]

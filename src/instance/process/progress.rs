@@ -1,11 +1,10 @@
 //! Whether server processes make progress, judged by their counters in `/proc`.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::processes;
-use super::procfs::{begin_of_live, is_alive, is_client, is_suspended, postmaster_among, title};
+use super::procfs::{Stat, begin_of_live, is_client, is_suspended, postmaster_among, title};
 use crate::instance::Instance;
 use crate::instance::files::pidfile;
 use crate::policy::lifecycle::progress::{Work, Works, has_worked, note_waits};
@@ -243,12 +242,8 @@ fn age_of(pid: i32) -> Option<Duration> {
 /// The counters of a process; `None` when it is gone. At the end of a large checkpoint a process may wait for the disk
 /// for minutes without reading or writing, but it is woken for each finished page.
 fn work(pid: i32) -> Option<Work> {
-    if !is_alive(Path::new(&format!("/proc/{pid}"))) {
-        return None;
-    }
-    let fields = stat(pid)?;
-    let ticks = fields.get(11..15)?.iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum();
-    let waits_for_disk = fields.first().is_some_and(|state| state == "D");
+    let Stat { state, ticks, .. } = Stat::of_live(pid)?;
+    let waits_for_disk = state == 'D';
     Some(Work { bytes: bytes(pid), ticks, waits: if waits_for_disk { waits(pid) } else { None } })
 }
 
@@ -256,13 +251,6 @@ fn work(pid: i32) -> Option<Work> {
 fn waits(pid: i32) -> Option<u64> {
     let status = read_text(format!("/proc/{pid}/status")).ok()?;
     status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))?.trim().parse().ok()
-}
-
-/// The fields that follow the command: the first is the state, the third of proc(5).
-fn stat(pid: i32) -> Option<Vec<String>> {
-    let stat = read_text(format!("/proc/{pid}/stat")).ok()?;
-    let (_, rest) = stat.rsplit_once(')')?;
-    Some(rest.split_whitespace().map(str::to_owned).collect())
 }
 
 /// The bytes that went through read and write calls, cached pages included. A kernel without I/O accounting has no such

@@ -59,7 +59,7 @@ impl Processes {
     /// Whether this process is alive and one of the server's. A zombie is not: it holds nothing.
     pub(in crate::instance) fn is_server(&self, pid: i32) -> bool {
         let process = PathBuf::from(format!("/proc/{pid}"));
-        is_postgres(&process) && is_alive(&process) && self.is_owners(pid) && self.works_here(&process)
+        is_postgres(&process) && is_alive(pid) && self.is_owners(pid) && self.works_here(&process)
     }
 
     /// Like [`Processes::is_server`] for the process that `postmaster.pid` names, but cached: an action asks often, and
@@ -76,7 +76,7 @@ impl Processes {
     /// Whether this process is alive and belongs to the server of another data directory.
     pub(in crate::instance) fn is_strangers(&self, pid: i32) -> bool {
         let process = PathBuf::from(format!("/proc/{pid}"));
-        is_postgres(&process) && is_alive(&process) && !(self.is_owners(pid) && self.works_here(&process))
+        is_postgres(&process) && is_alive(pid) && !(self.is_owners(pid) && self.works_here(&process))
     }
 
     /// Every live server process of the data directory.

@@ -12,9 +12,9 @@ use super::marker::{Marker, Task};
 use super::passfile::{REPLICATION, for_replication_only};
 use super::paths::resolve;
 use crate::instance::Instance;
-use crate::instance::files::data_directory;
 use crate::instance::files::io::beside;
 use crate::instance::files::settings::{self, SettingsError};
+use crate::instance::files::{auto_conf, data_directory};
 use crate::instance::process::environment;
 use crate::policy::follow::wanted;
 use crate::sys::{Deadline, Owner, Program};
@@ -314,9 +314,7 @@ fn service_of(conninfo: &Conninfo) -> String {
 
 /// Appends `primary_conninfo` to `postgresql.auto.conf`, where the last setting wins.
 fn append_conninfo(conninfo: &Conninfo, data: &Path) -> io::Result<()> {
-    let mut file = OpenOptions::new().append(true).create(true).open(data.join("postgresql.auto.conf"))?;
-    writeln!(file, "{}", conninfo.as_setting())?;
-    file.sync_all()
+    auto_conf::append(data, &conninfo.as_setting(), 0o666)
 }
 
 fn own_conninfo(present: &Conninfo, instance: &Instance, marker: &Marker) -> Conninfo {

@@ -14,6 +14,7 @@ use std::{fs, io};
 use super::end::{Begin, end_of_files};
 use super::page::Kind;
 use super::placeholder::{is_placeholder, number_of};
+use super::segments::file_names;
 use super::timelines::read_history;
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
@@ -73,7 +74,7 @@ fn unchanged_for(path: &Path) -> Option<Duration> {
 
 /// The history files, newest timeline first.
 fn histories(pg_wal: &Path) -> io::Result<Vec<(Timeline, String)>> {
-    let names = fs::read_dir(pg_wal)?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+    let names = file_names(pg_wal)?.into_iter();
     let mut found: Vec<_> = names.filter_map(|name| Some((Timeline(number_of(&name)?), name))).collect();
     found.sort_by_key(|(timeline, _)| std::cmp::Reverse(*timeline));
     Ok(found)

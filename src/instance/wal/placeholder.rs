@@ -13,6 +13,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
+use super::segments::file_names;
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::read_small;
@@ -41,7 +42,7 @@ pub fn write(instance: &Instance, timelines: &[Timeline], deadline: Deadline) ->
 /// When the directory cannot be read.
 pub fn history_files(instance: &Instance) -> io::Result<Vec<HistoryFile>> {
     let wal = instance.data_directory().join("pg_wal");
-    let names = fs::read_dir(&wal)?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
+    let names = file_names(&wal)?.into_iter();
     Ok(names.filter_map(|name| Some(history_file(&wal, &name, number_of(&name)?))).collect())
 }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::end::{Begin, end_of_files};
 use super::page::Kind;
-use super::segments::parse_segment_name;
+use super::segments::{parse_segment_name, segments_in};
 use super::timelines::{self, read_history};
 use crate::instance::Instance;
 use crate::instance::files::as_owner;
@@ -104,8 +104,7 @@ fn segment_in(title: &str, segment_size: u64) -> Option<Lsn> {
 /// The newest timeline that has the segment in which the WAL ends. A timeline without a history file is ignored: it is
 /// an abandoned one that came from an archive.
 pub(in crate::instance) fn timeline_of_segment(pg_wal: &Path, end: Lsn, segment_size: u64) -> Option<Timeline> {
-    let names = std::fs::read_dir(pg_wal).ok()?.flatten().filter_map(|entry| entry.file_name().into_string().ok());
-    let segments = names.filter_map(|name| parse_segment_name(&name, segment_size));
+    let segments = segments_in(pg_wal, segment_size);
     let wanted = end.segment(segment_size);
     let there = segments.filter(|(_, number)| *number == wanted).map(|(timeline, _)| timeline);
     there.filter(|timeline| read_history(pg_wal, *timeline).is_ok()).max()

@@ -1,10 +1,20 @@
 //! WAL segment files: their names, and whether one has been written.
 
-use std::fs::File;
-use std::io::{ErrorKind, Read};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
 use crate::types::{Lsn, Timeline};
+
+/// The names in a directory of WAL files, in no order. An entry that cannot be read is left out.
+pub(super) fn file_names(directory: &Path) -> io::Result<Vec<String>> {
+    Ok(fs::read_dir(directory)?.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect())
+}
+
+/// The timeline and the number of each segment that can be listed.
+pub(super) fn segments_in(pg_wal: &Path, segment_size: u64) -> impl Iterator<Item = (Timeline, u64)> {
+    file_names(pg_wal).into_iter().flatten().filter_map(move |name| parse_segment_name(&name, segment_size))
+}
 
 /// The name of the segment that holds the record which begins at `begin`.
 pub(super) fn segment_name(timeline: Timeline, begin: Lsn, segment_size: u64) -> Option<String> {
@@ -43,8 +53,6 @@ pub(in crate::instance) fn is_written(path: &Path, number: u64, segment_size: u6
 
 #[cfg(test)]
 mod tests {
-    use std::fs;
-
     use super::*;
 
     const MB16: u64 = 16 << 20;

@@ -1,10 +1,9 @@
 //! The timelines of an instance and their history.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::segments::{parse_segment_name, segment_name};
+use super::segments::{parse_segment_name, segment_name, segments_in};
 use crate::instance::Instance;
 use crate::instance::files::control::{ControlData, ControlError};
 use crate::instance::files::io::read_up_to;
@@ -160,10 +159,8 @@ pub(in crate::instance) fn waldump_record(
 #[must_use]
 pub fn youngest_timeline(instance: &Instance, control: &ControlData) -> Timeline {
     let pg_wal = instance.data_directory().join("pg_wal");
-    let names = fs::read_dir(&pg_wal).into_iter().flatten().flatten();
-    let names = names.filter_map(|entry| entry.file_name().into_string().ok());
     let first = control.redo.segment_at(control.segment_size);
-    let segments = names.filter_map(|name| parse_segment_name(&name, control.segment_size));
+    let segments = segments_in(&pg_wal, control.segment_size);
     let found: BTreeSet<_> = segments.filter(|(_, number)| *number >= first).map(|(timeline, _)| timeline).collect();
     let youngest = found.into_iter().rev().find(|found| leads_on_from(&pg_wal, *found, control.min_recovery));
     youngest.unwrap_or(control.timeline).max(control.timeline)

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use super::archive::as_server_would;
 use super::placeholder::is_placeholder;
-use super::segments::{is_written, parse_segment_name};
+use super::segments::{file_names, is_written, parse_segment_name};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::{in_place_of, read_small, remove_file, replace, sync_directory};
@@ -173,8 +173,10 @@ fn is_wal(name: &str) -> bool {
 
 /// The names of WAL files in a directory, the oldest first.
 fn names(directory: &Path) -> io::Result<Vec<String>> {
-    let names = fs::read_dir(directory)?.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-    Ok(names.filter(|name| is_wal(name)).collect::<BTreeSet<_>>().into_iter().collect())
+    let mut names = file_names(directory)?;
+    names.retain(|name| is_wal(name));
+    names.sort();
+    Ok(names)
 }
 
 /// The files that a primary's archiver would archive. Placeholder history files are handled elsewhere.

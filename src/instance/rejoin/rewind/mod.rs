@@ -18,9 +18,7 @@ mod preserve;
 mod program;
 mod recovery;
 
-use std::fs::OpenOptions;
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
@@ -31,7 +29,7 @@ use super::marker::{Marker, Phase};
 use super::tablespaces::refuse_missing_tablespace;
 use super::{control_file, own_wal, shape};
 use crate::instance::files::layout::identity;
-use crate::instance::files::{settings, signal_file};
+use crate::instance::files::{auto_conf, settings, signal_file};
 use crate::instance::server::standbys::WRITE_A_RECORD;
 use crate::instance::wal::timelines;
 use crate::policy::rejoin::failure::RewindError;
@@ -176,10 +174,7 @@ fn leave_slot(rewind: &Rewind<'_>) -> io::Result<()> {
     if name.is_none_or(|name| SlotName::recognized(&name).is_none()) {
         return Ok(());
     }
-    let path = rewind.instance.data_directory().join("postgresql.auto.conf");
-    let mut file = OpenOptions::new().append(true).create(true).mode(0o600).open(path)?;
-    writeln!(file, "primary_slot_name = ''")?;
-    file.sync_all()
+    auto_conf::append(rewind.instance.data_directory(), "primary_slot_name = ''", 0o600)
 }
 
 fn make_standby(rewind: &Rewind<'_>) -> Result<(), RewindError> {
