@@ -77,20 +77,21 @@ mod tests {
         assert_eq!(moves(&of(service), &of(scope)).len(), 2);
     }
 
-    /// On a machine whose control groups this test may write.
+    /// Run from a login, there is no service to move the process to, and it stays.
     #[test]
+    #[ignore = "needs root and writable control groups"]
     fn a_process_leaves_the_scope_of_its_login() {
         let root = ["/sys/fs/cgroup/unified", "/sys/fs/cgroup"].into_iter().map(Path::new).find(|root| root.is_dir());
         let is_in_session = fs::read_to_string("/proc/self/cgroup").unwrap().contains(SESSIONS);
-        let scope = root.map(|root| root.join(format!("user.slice/pgbaton-{}.scope", std::process::id())));
-        let Some(scope) = scope.filter(|scope| !is_in_session && fs::create_dir_all(scope).is_ok()) else { return };
+        let scope = root.unwrap().join(format!("user.slice/pgbaton-{}.scope", std::process::id()));
+        fs::create_dir_all(&scope).unwrap();
         let mut child = std::process::Command::new("sleep").arg("60").spawn().unwrap();
         let pid = i32::try_from(child.id()).unwrap();
         enter(&scope, pid).unwrap();
         let group = || fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap();
         assert!(group().contains(SESSIONS), "{}", group());
-        assert!(take_out_of_sessions(&[pid]).unwrap());
-        assert!(!group().contains(SESSIONS), "{}", group());
+        assert_eq!(take_out_of_sessions(&[pid]).unwrap(), !is_in_session);
+        assert_eq!(group().contains(SESSIONS), is_in_session, "{}", group());
         assert!(!take_out_of_sessions(&[pid]).unwrap());
         child.kill().unwrap();
         child.wait().unwrap();

@@ -86,13 +86,10 @@ mod tests {
 
     #[test]
     fn a_pace_ends_with_its_deadline() {
-        let deadline = Deadline::after(Duration::from_millis(30));
         let mut pace = Pace::up_to(Duration::from_secs(60));
-        let mut steps = 0;
-        while pace.step(deadline) {
-            steps += 1;
-        }
-        assert!(steps >= 1, "not one step in 30 ms");
+        assert!(pace.step(Deadline::after(Duration::from_secs(60))));
+        let deadline = Deadline::after(Duration::from_millis(30));
+        while pace.step(deadline) {}
         assert!(deadline.has_passed());
     }
 }

@@ -105,6 +105,7 @@ mod tests {
 
     /// On Ubuntu the group `syslog` may write in `/var/log`.
     #[test]
+    #[ignore = "needs root"]
     fn the_directory_may_be_a_link_of_roots_and_of_nobody_else() {
         let home = tempfile::tempdir().unwrap();
         let (directory, elsewhere) = (home.path().join("pgbaton"), home.path().join("logrotate.d"));

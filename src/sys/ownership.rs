@@ -90,17 +90,14 @@ mod tests {
         assert_eq!(Ownership::of(Path::new("")), Ownership::of(Path::new(".")));
     }
 
-    /// The process's own user has made it, and `/` is root's.
     #[test]
+    #[ignore = "needs root"]
     fn a_link_to_what_is_anothers_is_believed_if_it_is_roots() {
         let home = tempfile::tempdir().unwrap();
         let link = home.path().join("link");
         symlink("/", &link).unwrap();
-        let is_root = fs::symlink_metadata(&link).unwrap().uid() == 0;
-        assert_eq!(Ownership::of(&link), if is_root { Ownership::Of(0) } else { Ownership::Misled });
-        if is_root {
-            std::os::unix::fs::lchown(&link, Some(1), None).unwrap();
-            assert_eq!(Ownership::of(&link), Ownership::Misled);
-        }
+        assert_eq!(Ownership::of(&link), Ownership::Of(0));
+        std::os::unix::fs::lchown(&link, Some(1), None).unwrap();
+        assert_eq!(Ownership::of(&link), Ownership::Misled);
     }
 }

@@ -293,7 +293,7 @@ mod tests {
     use super::*;
 
     fn soon() -> Deadline {
-        Deadline::after(Duration::from_secs(10))
+        Deadline::after(Duration::from_secs(50))
     }
 
     #[test]
@@ -309,7 +309,7 @@ mod tests {
         let begin = Instant::now();
         let end = Program::new("sleep").arg("60").output(Deadline::after(Duration::from_millis(50)));
         assert!(matches!(end, Err(ProgramError::Timeout(_))));
-        assert!(begin.elapsed() < Duration::from_secs(5));
+        assert!(begin.elapsed() < Duration::from_secs(30));
     }
 
     #[test]

@@ -263,25 +263,30 @@ fn bytes(pid: i32) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use std::process::Command;
+    use std::io::Read;
+    use std::process::{Command, Stdio};
 
     use super::*;
 
     #[test]
     fn a_process_that_sleeps_does_nothing_and_its_program_is_seen() {
-        let script = "read -r line; dd if=/dev/zero of=/dev/null bs=8k count=2 2>/dev/null; exec sleep 60";
+        let script = "echo; read -r line; dd if=/dev/zero of=/dev/null bs=8k count=2 2>/dev/null; echo; exec sleep 60";
         let mut shell = Command::new("sh");
-        let mut shell = shell.args(["-c", script]).stdin(std::process::Stdio::piped()).spawn().unwrap();
+        let mut shell = shell.args(["-c", script]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let pid = i32::try_from(shell.id()).unwrap();
+        let mut output = shell.stdout.take().unwrap();
+        output.read_exact(&mut [0]).unwrap();
+        while Stat::of_live(pid).unwrap().state != 'S' {
+            std::thread::sleep(STEP / 4);
+        }
         let mut watch = Watch::over(Whom::These(vec![pid]));
         std::thread::sleep(STEP * 3);
         assert!(watch.idle_for() >= STEP * 3);
         drop(shell.stdin.take());
-        let begin = Instant::now();
-        while watch.idle_for() >= STEP * 3 {
-            assert!(begin.elapsed() < Duration::from_secs(10), "the work is not seen");
-            std::thread::sleep(STEP / 4);
-        }
+        output.read_exact(&mut [0]).unwrap();
+        std::thread::sleep(STEP);
+        assert!(watch.has_worked());
+        assert!(watch.idle_for() + STEP * 3 <= watch.begun.elapsed());
         assert!(children(pid).is_empty());
         assert!(age_of(pid).is_some_and(|age| age >= STEP && age < Duration::from_secs(60)), "{:?}", age_of(pid));
         shell.kill().unwrap();

@@ -152,7 +152,8 @@ fn unless_gone(error: io::Error) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::process::Command;
+    use std::io::Read;
+    use std::process::{Command, Stdio};
 
     use super::*;
 
@@ -180,8 +181,12 @@ mod tests {
     fn a_server_process_gets_its_signal() {
         let here = tempfile::tempdir().unwrap();
         let program = here.path().join("postgres");
-        fs::copy("/bin/sleep", &program).unwrap();
-        let mut server = Command::new(&program).arg("60").current_dir(here.path()).spawn().unwrap();
+        // Were it written by this process, a child of another test could inherit it and make it a busy text file.
+        assert!(Command::new("cp").arg("/bin/sh").arg(&program).status().unwrap().success());
+        let mut command = Command::new(&program);
+        command.args(["-c", "echo; read -r line; exit 0"]).current_dir(here.path());
+        let mut server = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        server.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
         Processes::of(here.path(), "postgres").send(i32::try_from(server.id()).unwrap(), Signal::SIGKILL);
         assert!(!server.wait().unwrap().success());
     }

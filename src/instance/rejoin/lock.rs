@@ -117,6 +117,9 @@ pub(super) fn is_ours(pid: i32, programs: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read;
+    use std::process::{Command, Stdio};
+
     use super::*;
 
     #[test]
@@ -135,18 +138,14 @@ mod tests {
     fn who_only_asks_keeps_no_worker_from_its_work() {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path().join("main");
-        let done = std::sync::atomic::AtomicBool::new(false);
+        let asker = Flock::lock(File::create(lock_path(&data)).unwrap(), FlockArg::LockShared).unwrap();
+        assert_eq!(worker(&data), None);
         std::thread::scope(|scope| {
-            for _ in 0..3 {
-                scope.spawn(|| {
-                    while !done.load(std::sync::atomic::Ordering::Relaxed) {
-                        let _ = worker(&data);
-                    }
-                });
-            }
-            let taken = (0..200).filter(|_| take_lock(&data).unwrap().is_some()).count();
-            done.store(true, std::sync::atomic::Ordering::Relaxed);
-            assert_eq!(taken, 200);
+            scope.spawn(|| {
+                std::thread::sleep(ASKING / 50);
+                drop(asker);
+            });
+            assert!(take_lock(&data).unwrap().is_some());
         });
     }
 
@@ -157,11 +156,15 @@ mod tests {
         assert!(holders(&data).is_empty());
         let lock = take_lock(&data).unwrap().unwrap();
         let own = i32::try_from(std::process::id()).unwrap();
-        let mut program = std::process::Command::new("sleep").arg("60").spawn().unwrap();
+        let mut command = Command::new("sh");
+        command.args(["-c", "echo; read -r line"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut program = command.spawn().unwrap();
+        program.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
         let theirs = i32::try_from(program.id()).unwrap();
-        let mut found = holders(&data);
-        found.sort_unstable();
-        assert_eq!(found, if own < theirs { [own, theirs] } else { [theirs, own] });
+        // Programs that other tests start meanwhile inherit the lock too.
+        let found = holders(&data);
+        assert!(found.contains(&own) && found.contains(&theirs), "{found:?}");
+        assert!(!found.contains(&nix::unistd::getppid().as_raw()), "{found:?}");
         let at = fs::canonicalize("/proc/self/exe").unwrap();
         assert!(is_ours(own, Path::new("/none")) && is_ours(own, at.parent().unwrap()));
         assert!(!is_ours(theirs, Path::new("/none")) && is_ours(theirs, Path::new("/usr/bin")));

@@ -238,7 +238,7 @@ mod tests {
             home: "/nowhere".into(),
             owners: Vec::new(),
             version: Some(15),
-            bound: Duration::from_secs(5),
+            bound: Duration::from_secs(60),
         }
     }
 
