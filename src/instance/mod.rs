@@ -24,13 +24,12 @@ pub use process::progress::Watch;
 pub use process::shutdown::{Decoding, EndError, Ending};
 pub use server::archiver::Archiving;
 pub use server::error::SqlError;
-pub use server::following::Following;
 pub use server::observe::Observation;
 pub use server::session::Session;
 pub use server::slots::SlotFacts;
 pub use server::standbys::{Receiver, Sending};
 pub use server::temporary_upstream::{TemporaryUpstream, TemporaryUpstreamError};
-pub use server::upstream::Upstream;
+pub use server::upstream::{Following, Upstream};
 pub use wal::timelines::WalError;
 
 use std::path::{Path, PathBuf};

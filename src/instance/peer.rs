@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::Instance;
 use super::files::as_owner;
 use super::process::environment;
-use super::rejoin::{passfile, source};
+use super::rejoin::source;
 use super::server::{connect, upstream};
 use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
@@ -161,7 +161,7 @@ impl Route {
 
     fn psql(&self, instance: &Instance, kind: &str, deadline: Deadline) -> Result<Program, String> {
         let owner = instance.owner().map_err(|e| e.to_string())?;
-        let database = if kind == PHYSICAL { passfile::REPLICATION } else { &instance.parameters.pgdatabase };
+        let database = if kind == PHYSICAL { source::REPLICATION } else { &instance.parameters.pgdatabase };
         // Not under the node's name, or it would be taken for the standby.
         let to = self.0.without_secrets().with("application_name", "pgbaton").with("options", SETTINGS);
         let to = to.with("replication", kind).with("dbname", database).with("connect_timeout", "10");
@@ -170,7 +170,7 @@ impl Route {
         let psql = environment::as_server(instance, Program::new(instance.program("psql")).owned_by(&owner));
         let psql = psql.args(["-XAtqwx0", "-F", "\x1f", "-d", to.expose()]);
         let (database, user, home) = (database.to_owned(), owner.name().to_owned(), owner.home().to_owned());
-        let find = move || Ok(passfile::for_replication_only(&to, &database, &user, &home));
+        let find = move || Ok(source::password_for_replication_only(&to, &database, &user, &home));
         let password =
             self.0.get("password").map(str::to_owned).or_else(|| as_owner::run(instance, find, deadline).ok()?);
         Ok(password.into_iter().fold(psql, |psql, password| psql.variable("PGPASSWORD", password)))

@@ -87,7 +87,7 @@ fn texts(long: &str, short: &str) -> String {
 mod tests {
     use super::*;
 
-    /// The values of an attribute in all elements with this tag. The schemas are checked in `tests/packaging.rs`.
+    /// The values of an attribute in all elements with this tag. The tests of the packaging check the schemas.
     fn values(xml: &str, tag: &str, attribute: &str) -> Vec<String> {
         let options = roxmltree::ParsingOptions { allow_dtd: true, ..Default::default() };
         let document = roxmltree::Document::parse_with_options(xml, options).unwrap();

@@ -1,10 +1,10 @@
-//! One call of the agent: the action and its environment.
+//! One call of the agent: its environment, and what that says about the action and the transition ("Pacemaker
+//! Explained", clone notifications).
 
+use std::collections::{BTreeSet, HashMap};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::environment::Environment;
-use super::notification::Notification;
 use crate::parameters::Parameters;
 use crate::types::{NodeName, ParseNodeNameError, is_true};
 
@@ -114,8 +114,136 @@ fn feature_set(environment: &Environment) -> Option<(u32, u32)> {
     numbers.next()?.zip(numbers.next()?)
 }
 
+/// The variables that the agent was called with.
+#[derive(Clone, Debug, Default)]
+pub struct Environment(HashMap<String, String>);
+
+impl Environment {
+    /// The process's environment. Bytes that are not valid UTF-8 are replaced.
+    #[must_use]
+    pub fn of_this_process() -> Self {
+        let lossy = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
+        Environment(std::env::vars_os().map(|(name, value)| (lossy(name), lossy(value))).collect())
+    }
+
+    /// A variable that is set and not blank: Pacemaker passes an empty list as one blank.
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
+    }
+
+    /// A meta attribute, `OCF_RESKEY_CRM_meta_<name>`.
+    #[must_use]
+    pub fn meta(&self, name: &str) -> Option<&str> {
+        self.get(&format!("OCF_RESKEY_CRM_meta_{name}"))
+    }
+}
+
+impl<const N: usize> From<[(&str, &str); N]> for Environment {
+    fn from(variables: [(&str, &str); N]) -> Self {
+        Environment(variables.into_iter().map(|(n, v)| (n.to_owned(), v.to_owned())).collect())
+    }
+}
+
+/// Before or after the operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Moment {
+    /// Before.
+    Pre,
+    /// After.
+    Post,
+}
+
+/// The operation that a notification is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operation {
+    /// Instances start.
+    Start,
+    /// Instances stop.
+    Stop,
+    /// An instance is promoted.
+    Promote,
+    /// An instance is demoted.
+    Demote,
+}
+
+/// What Pacemaker plans. The lists describe the cluster *before* the transition.
+///
+/// The lists are complete only in `notify` actions. Other actions get them too, but that is not guaranteed: if a node is
+/// fenced in the same transition, their list of stops contains only that node. (Seen with Pacemaker 2.1.5:
+/// `pe__order_notifs_after_fencing` collects what it knows so far, and an action keeps the first list that it gets.)
+#[derive(Clone, Debug, Default)]
+pub struct Notification {
+    /// What a `notify` action announces.
+    pub event: Option<(Moment, Operation)>,
+    /// Nodes with a running unpromoted instance, or in older versions all nodes with a running instance.
+    pub active: Vec<NodeName>,
+    /// Nodes with a promoted instance.
+    pub promoted: Vec<NodeName>,
+    /// Nodes with an unpromoted instance.
+    pub unpromoted: Vec<NodeName>,
+    /// Nodes on which an instance is started.
+    pub start: Vec<NodeName>,
+    /// Nodes on which an instance is stopped.
+    pub stop: Vec<NodeName>,
+    /// Nodes on which an instance is promoted.
+    pub promote: Vec<NodeName>,
+    /// Nodes on which an instance is demoted.
+    pub demote: Vec<NodeName>,
+}
+
+impl Notification {
+    pub(super) fn read(environment: &Environment) -> Self {
+        let list = |name: &str| environment.meta(&format!("notify_{name}_uname")).map(nodes);
+        let either = |new, old| list(new).or_else(|| list(old)).unwrap_or_default();
+        Notification {
+            event: moment(environment).zip(operation(environment)),
+            active: list("active").unwrap_or_default(),
+            promoted: either("promoted", "master"),
+            unpromoted: either("unpromoted", "slave"),
+            start: list("start").unwrap_or_default(),
+            stop: list("stop").unwrap_or_default(),
+            promote: list("promote").unwrap_or_default(),
+            demote: list("demote").unwrap_or_default(),
+        }
+    }
+
+    /// The nodes whose instance runs when the planned promotion comes: those that run now or are
+    /// started in this transition, except those that it stops and does not restart.
+    #[must_use]
+    pub fn present_at_promotion(&self) -> Vec<NodeName> {
+        let running = [&self.active, &self.promoted, &self.unpromoted].into_iter().flatten();
+        let staying = running.filter(|node| !self.stop.contains(node));
+        staying.chain(&self.start).cloned().collect::<BTreeSet<_>>().into_iter().collect()
+    }
+}
+
+fn moment(environment: &Environment) -> Option<Moment> {
+    match environment.meta("notify_type")? {
+        "pre" => Some(Moment::Pre),
+        "post" => Some(Moment::Post),
+        _ => None,
+    }
+}
+
+fn operation(environment: &Environment) -> Option<Operation> {
+    match environment.meta("notify_operation")? {
+        "start" => Some(Operation::Start),
+        "stop" => Some(Operation::Stop),
+        "promote" => Some(Operation::Promote),
+        "demote" => Some(Operation::Demote),
+        _ => None,
+    }
+}
+
+/// Parses a list of nodes, skipping words that are not valid node names.
+fn nodes(list: &str) -> Vec<NodeName> {
+    list.split_whitespace().filter_map(|word| word.parse().ok()).collect()
+}
+
 #[cfg(test)]
 mod tests {
+
     use super::*;
     use crate::ocf::Action;
 
@@ -186,5 +314,33 @@ mod tests {
         for name in ["../../etc/passwd", "a/b", "a b", "a\nb"] {
             assert!(Request::read(&Environment::from([("OCF_RESOURCE_INSTANCE", name)])).is_err());
         }
+    }
+
+    fn named(names: &[&str]) -> Vec<NodeName> {
+        names.iter().map(|name| name.parse().unwrap()).collect()
+    }
+
+    #[test]
+    fn who_is_present_when_the_primary_is_restarted() {
+        let notification = Notification::read(&Environment::from([
+            ("OCF_RESKEY_CRM_meta_notify_type", "pre"),
+            ("OCF_RESKEY_CRM_meta_notify_operation", "promote"),
+            ("OCF_RESKEY_CRM_meta_notify_active_uname", "srv1 srv2 srv3"),
+            ("OCF_RESKEY_CRM_meta_notify_master_uname", "srv1"),
+            ("OCF_RESKEY_CRM_meta_notify_stop_uname", "srv1 srv3"),
+            ("OCF_RESKEY_CRM_meta_notify_start_uname", "srv1"),
+        ]));
+        assert_eq!(notification.event, Some((Moment::Pre, Operation::Promote)));
+        assert_eq!(notification.promoted, named(&["srv1"]));
+        assert_eq!(notification.present_at_promotion(), named(&["srv1", "srv2"]));
+    }
+
+    #[test]
+    fn an_empty_list_is_one_blank() {
+        let given = Notification::read(&Environment::from([
+            ("OCF_RESKEY_CRM_meta_notify_active_uname", "srv1"),
+            ("OCF_RESKEY_CRM_meta_notify_stop_uname", " "),
+        ]));
+        assert_eq!(given.stop, named(&[]));
     }
 }

@@ -16,7 +16,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Pid, fork, getpid, getppid, setsid};
 
-use super::deadline::{Deadline, Pace};
+use super::clock::{Deadline, Pace};
 
 /// How long a child that has answered may take to exit. One that hangs is left to init.
 const ENDS: Duration = Duration::from_millis(100);

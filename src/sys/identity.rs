@@ -14,8 +14,8 @@ use nix::unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid};
 use super::ownership::Ownership;
 use super::small_file::read_text;
 
-use super::deadline::Deadline;
-use super::in_time::in_time;
+use super::clock::Deadline;
+use super::threads::in_time;
 
 /// The operating system user that owns the instance, with all its groups: a server with a TLS key
 /// readable by Debian's group `ssl-cert` does not start without them.

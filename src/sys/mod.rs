@@ -3,48 +3,38 @@
 mod apart;
 mod atomic;
 mod cgroup;
-mod concurrently;
-mod deadline;
-mod detached;
+mod clock;
+mod filesystems;
 mod identity;
-mod in_time;
-mod interrupt;
 mod journal;
 mod log_file;
-mod memo;
 mod memory_file;
-mod mounts;
 mod ownership;
-mod process_handle;
 mod program;
 mod remarks;
+mod signals;
 mod small_file;
 mod terminal;
-mod utc;
-mod volume;
+mod threads;
 
 pub use apart::{apart, exit};
 pub(crate) use atomic::{replace_atomically, write_new};
 pub use cgroup::take_out_of_sessions;
-pub use concurrently::concurrently;
-pub use deadline::{Deadline, Pace, ms_since_boot, since_boot};
-pub use detached::detach;
+pub use clock::{Deadline, Pace, ms_since_boot, now, since_boot};
+pub use filesystems::{
+    has_mount_point, is_mount_point, is_on_another_server, served_below, sync_filesystem_of, sync_reports_errors,
+};
 pub use identity::{IdentityError, Owner, runs_as};
-pub use in_time::{Background, in_time};
-pub use interrupt::Interrupts;
 pub use journal::{flush_log, start_log};
 pub use log_file::{cut_log_file, open_log_file};
-pub use memo::Memo;
 pub use memory_file::MemoryFile;
-pub use mounts::{has_mount_point, is_mount_point, is_on_another_server, served_below};
 pub use ownership::Ownership;
-pub use process_handle::ProcessHandle;
-pub use program::{Output, Program, ProgramError, Running};
+pub use program::{Output, Program, ProgramError, Running, detach};
 pub use remarks::Remarks;
-pub use small_file::read_text;
+pub use signals::{Interrupts, ProcessHandle};
+pub use small_file::{Memo, read_text};
 pub use terminal::for_terminal;
-pub use utc::now;
-pub use volume::{sync_filesystem_of, sync_reports_errors};
+pub use threads::{Background, concurrently, in_time};
 
 // Kept for users of earlier releases of the library.
 #[doc(hidden)]

@@ -1,11 +1,17 @@
-//! `postgresql.auto.conf`, written without the server's help. The caller runs as the instance's system user.
+//! `postgresql.auto.conf`, edited without the server's help. The last line for a setting is the one that counts.
+//!
+//! A function that takes the data directory must be called as the instance's system user.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
+use super::as_owner::{self, AsOwnerError};
 use super::io::{beside, read_up_to, replace};
+use crate::instance::Instance;
+use crate::sys::Deadline;
+use crate::types::{StandbyNames, quoted};
 
 /// The file's name in the data directory.
 pub(in crate::instance) const NAME: &str = "postgresql.auto.conf";
@@ -38,4 +44,92 @@ pub(in crate::instance) fn append(data: &Path, line: &str, mode: u32) -> io::Res
     let mut file = OpenOptions::new().append(true).create(true).mode(mode).open(data.join(NAME))?;
     writeln!(file, "{line}")?;
     file.sync_all()
+}
+
+/// PostgreSQL's setting.
+pub(in crate::instance) const NAMES: &str = "synchronous_standby_names";
+
+/// The custom setting that marks the value of [`NAMES`] as the agent's. It is [`NOTHING_KEPT`], or [`KEPT`] followed by the
+/// value that the administrator had in this file.
+pub(in crate::instance) const OWN_NAMES: &str = "pgbaton.own_standby_names";
+pub(in crate::instance) const KEPT: &str = "was ";
+pub(in crate::instance) const NOTHING_KEPT: &str = "unset";
+
+/// Sets `synchronous_standby_names` for a server that cannot be told by SQL. Nothing can show that such a server has
+/// read a change, so it has to be restarted. Returns whether the running server was started with this value already.
+///
+/// # Errors
+/// When the file cannot be read or written.
+pub fn write_standby_names(
+    instance: &Instance,
+    names: &StandbyNames,
+    deadline: Deadline,
+) -> Result<bool, AsOwnerError> {
+    let (data, names) = (instance.data_directory().to_owned(), names.to_string());
+    as_owner::run(instance, move || write_names_in(&data, &names), deadline)
+}
+
+fn write_names_in(data: &Path, names: &str) -> io::Result<bool> {
+    let before = read(data)?;
+    let after = with_names(&before, names);
+    if after != before {
+        return write(data, &after).map(|()| false);
+    }
+    // The postmaster writes this file when it starts.
+    let modified = |name: &str| fs::symlink_metadata(data.join(name))?.modified();
+    Ok(modified(NAME)? < modified("postmaster.opts")?)
+}
+
+fn with_names(text: &str, names: &str) -> String {
+    let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+    let (present, wanted) = (last_value(text, NAMES), quoted(names));
+    if last_value(text, OWN_NAMES).is_none() {
+        let kept = present.map_or(NOTHING_KEPT.to_owned(), |own| format!("{KEPT}{}", unwrapped(own)));
+        lines.push(format!("{OWN_NAMES} = '{kept}'"));
+    } else if present == Some(wanted.as_str()) {
+        return text.to_owned();
+    }
+    lines.push(format!("{NAMES} = {wanted}\n"));
+    lines.join("\n")
+}
+
+fn last_value<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    let pairs = text.lines().filter_map(|line| line.split_once('='));
+    pairs.filter(|(key, _)| key.trim().eq_ignore_ascii_case(name)).map(|(_, value)| value.trim()).next_back()
+}
+
+/// What is between the quotes, still escaped; or the bare word.
+fn unwrapped(value: &str) -> &str {
+    let Some(inner) = value.strip_prefix('\'') else { return value.split([' ', '\t', '#']).next().unwrap_or_default() };
+    let mut characters = inner.char_indices().peekable();
+    while let Some((at, character)) = characters.next() {
+        match character {
+            '\\' => drop(characters.next()),
+            '\'' if characters.next_if(|(_, next)| *next == '\'').is_none() => return &inner[..at],
+            _ => {}
+        }
+    }
+    ""
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_administrators_value_is_kept_once() {
+        for (before, kept) in [
+            ("a = 1", "'unset'"),
+            ("synchronous_standby_names = 'x'\nsynchronous_standby_names='it''s, b' # don't\n", "'was it''s, b'"),
+            ("synchronous_standby_names = b# c\n", "'was b'"),
+            ("pgbaton.own_standby_names = 'was c'\nsynchronous_standby_names = ''\n", "'was c'"),
+        ] {
+            let after = with_names(before, "ANY 1 (\"a\")");
+            assert_eq!(
+                (last_value(&after, OWN_NAMES), last_value(&after, NAMES)),
+                (Some(kept), Some("'ANY 1 (\"a\")'"))
+            );
+            assert_eq!(with_names(&after, "ANY 1 (\"a\")"), after);
+        }
+    }
 }

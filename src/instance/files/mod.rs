@@ -1,7 +1,7 @@
 //! The files in and beside the data directory.
 
 pub mod as_owner;
-pub(in crate::instance) mod auto_conf;
+pub mod auto_conf;
 pub mod control;
 pub mod data_directory;
 pub mod io;
@@ -11,6 +11,12 @@ pub mod promise;
 pub mod settings;
 pub mod shared_settings;
 pub mod signal_file;
-pub mod standby_names;
 pub mod volume;
-pub mod words;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::settings as words;
+#[doc(hidden)]
+pub mod standby_names {
+    pub use crate::instance::files::auto_conf::write_standby_names as write;
+}

@@ -1,9 +1,9 @@
-//! The settings that the instance would start with.
+//! The settings that the instance would start with, from its configuration files and `start_opts`.
 
 use std::path::{Path, PathBuf};
 
+use super::as_owner;
 use super::io::read_up_to;
-use super::{as_owner, words};
 use crate::instance::Instance;
 use crate::policy::settings::Settings;
 use crate::sys::{Deadline, IdentityError, Program, ProgramError, Running};
@@ -80,7 +80,7 @@ pub(in crate::instance) fn config_file(options: &[String]) -> Option<PathBuf> {
 /// The program that prints one setting.
 pub(super) fn question(instance: &Instance, pgdata: &Path, name: &str) -> Result<Program, SettingsError> {
     let program = Program::new(instance.program("postgres")).owned_by(&instance.owner()?);
-    let options = words::split(&instance.parameters.start_opts).ok_or(SettingsError::Options)?;
+    let options = split_words(&instance.parameters.start_opts).ok_or(SettingsError::Options)?;
     Ok(program.args(["-C", name, "-D"]).arg(pgdata).args(&options))
 }
 
@@ -104,4 +104,63 @@ fn read_in(
         Ok((name, value.trim_end_matches('\n').to_owned()))
     });
     answers.collect()
+}
+
+/// Splits at blanks; single and double quotes group, a backslash takes the next character literally.
+/// Nothing is expanded. `None` when a quote is not closed.
+pub(in crate::instance) fn split_words(text: &str) -> Option<Vec<String>> {
+    let mut words = Vec::new();
+    let mut word: Option<String> = None;
+    let mut quote: Option<char> = None;
+    let mut chars = text.chars();
+    while let Some(c) = chars.next() {
+        match (quote, c) {
+            (Some(open), c) if c == open => quote = None,
+            (Some('\''), c) => word.get_or_insert_default().push(c),
+            (_, '\\') => word.get_or_insert_default().push(chars.next()?),
+            (Some(_), c) => word.get_or_insert_default().push(c),
+            (None, '\'' | '"') => {
+                quote = Some(c);
+                word.get_or_insert_default();
+            }
+            (None, c) if c.is_whitespace() => words.extend(word.take()),
+            (None, c) => word.get_or_insert_default().push(c),
+        }
+    }
+    words.extend(word);
+    quote.is_none().then_some(words)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn options_as_people_write_them() {
+        let words = |text| split_words(text).unwrap();
+        assert_eq!(words(""), [""; 0]);
+        assert_eq!(words(" -c  config_file=/etc/pg.conf "), ["-c", "config_file=/etc/pg.conf"]);
+        assert_eq!(words("-c 'a b=\"c\"' -c \"d\\\"e\" ''"), ["-c", "a b=\"c\"", "-c", "d\"e", ""]);
+    }
+
+    #[test]
+    fn nothing_is_expanded() {
+        assert_eq!(split_words("$(id) `id`;id|id&").unwrap(), ["$(id)", "`id`;id|id&"]);
+    }
+
+    #[test]
+    fn an_open_quote_is_no_list_of_words() {
+        for text in ["'a", "\"a", "a\\"] {
+            assert_eq!(split_words(text), None, "{text}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn nonsense_never_panics(text in ".*") {
+            let _ = split_words(&text);
+        }
+    }
 }

@@ -9,8 +9,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::io::{beside, read_up_to, remove_file, replace};
-use super::settings;
-use super::{as_owner, words};
+use super::{as_owner, settings};
 use crate::instance::Instance;
 use crate::sys::Deadline;
 use crate::types::{SharedSettings, quoted};
@@ -112,7 +111,7 @@ fn text_of(settings: &SharedSettings) -> String {
 }
 
 fn main_file(instance: &Instance) -> PathBuf {
-    let options = words::split(&instance.parameters.start_opts).unwrap_or_default();
+    let options = settings::split_words(&instance.parameters.start_opts).unwrap_or_default();
     settings::config_file(&options).unwrap_or_else(|| instance.parameters.pgdata.join("postgresql.conf"))
 }
 

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::instance::Instance;
+use crate::instance::files::as_owner;
 use crate::instance::files::io::read_small;
-use crate::instance::files::settings::config_file;
-use crate::instance::files::{as_owner, words};
+use crate::instance::files::settings::{self, config_file};
 use crate::sys::{Deadline, Program};
 
 /// Debian's fallback for a server without its own file.
@@ -19,7 +19,7 @@ const READING: Duration = Duration::from_secs(1);
 
 /// Adds the server's variables to a program. The file is read as the instance's system user, who may own it.
 pub(in crate::instance) fn as_server(instance: &Instance, program: Program) -> Program {
-    let options = words::split(&instance.parameters.start_opts).unwrap_or_default();
+    let options = settings::split_words(&instance.parameters.start_opts).unwrap_or_default();
     let Some(own) = config_file(&options).map(|config| config.with_file_name("environment")) else {
         return program;
     };
@@ -88,7 +88,8 @@ mod tests {
 
     #[test]
     fn the_file_is_beside_the_last_configuration_file() {
-        let found = |text: &str| config_file(&words::split(text).unwrap()).map(|path| path.display().to_string());
+        let found =
+            |text: &str| config_file(&settings::split_words(text).unwrap()).map(|path| path.display().to_string());
         assert_eq!(
             found("-c config_file=/a/b.conf --config_file=/c/d.conf -c port=5433").as_deref(),
             Some("/c/d.conf")

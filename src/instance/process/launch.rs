@@ -1,16 +1,17 @@
-//! Starting the server process.
+//! Starting the server process, and clearing what would keep it from starting.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::DirBuilderExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus, Stdio};
 use std::time::Duration;
 
-use super::environment;
+use super::{environment, processes};
 use crate::instance::Instance;
 use crate::instance::files::io::read_small;
-use crate::instance::files::{as_owner, data_directory, settings, words};
+use crate::instance::files::signal_file::{SignalFileError, in_data_directory};
+use crate::instance::files::{as_owner, data_directory, pidfile, settings};
 use crate::policy::settings::without_targets;
 use crate::sys::{Deadline, IdentityError, Program, ProgramError, cut_log_file, detach, open_log_file};
 
@@ -124,7 +125,7 @@ pub(in crate::instance) fn make_statistics_directory(instance: &Instance) {
 pub fn spawn(instance: &Instance, options: &[String]) -> Result<Launched, LaunchError> {
     let owner = instance.owner()?;
     make_statistics_directory(instance);
-    let configured = words::split(&instance.parameters.start_opts).ok_or(LaunchError::Options)?;
+    let configured = settings::split_words(&instance.parameters.start_opts).ok_or(LaunchError::Options)?;
     let io = |cause| log_error(instance, cause);
     let log = open_log(instance).map_err(io)?;
     let log_begin = log.metadata().map_err(io)?.len();
@@ -169,4 +170,34 @@ pub fn cut_log(instance: &Instance) {
 
 pub(in crate::instance) fn open_log(instance: &Instance) -> io::Result<File> {
     open_log_file(&instance.log_file)
+}
+
+/// Removes the `postmaster.pid` of a server that is gone; the caller has found no server process. PostgreSQL overwrites
+/// a file whose process is gone, but refuses to start when the same user has a process with that id (`CreateLockFile`).
+/// That may be another program after a reboot, a thread of the agent, or a postmaster that was killed and not yet
+/// reaped.
+///
+/// # Errors
+/// When the file is in the way and cannot be removed.
+pub fn remove_stale_pid_file(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
+    let Some(pid) = pidfile::read(instance).and_then(|file| file.pid) else { return Ok(()) };
+    if processes::is_running(instance) {
+        return Ok(());
+    }
+    log::info!("removing postmaster.pid: process {pid} is not a server of {}", instance.data_directory().display());
+    let socket_lock = stale_socket_lock(instance);
+    let remove = |directory: &Path| {
+        socket_lock.map_or(Ok(()), fs::remove_file)?;
+        fs::remove_file(directory.join("postmaster.pid"))
+    };
+    in_data_directory(instance, "postmaster.pid", remove, deadline)
+}
+
+/// The dead server's socket lock file, recognized by this data directory in line 2.
+fn stale_socket_lock(instance: &Instance) -> Option<PathBuf> {
+    let file = pidfile::read(instance)?;
+    let lock = file.socket_directory?.join(format!(".s.PGSQL.{}.lock", file.port?));
+    let text = read_small(&lock).ok()?;
+    let ours = text.lines().nth(1).is_some_and(|line| Path::new(line) == instance.data_directory());
+    ours.then_some(lock)
 }

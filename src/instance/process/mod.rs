@@ -3,11 +3,16 @@
 pub mod environment;
 pub mod launch;
 pub mod mandate;
-pub mod options;
-pub mod pg_ctl;
 pub mod processes;
 pub mod procfs;
 pub mod progress;
 pub mod scanner;
 pub mod shutdown;
-pub mod stale_pid;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::{processes as options, processes as pg_ctl};
+#[doc(hidden)]
+pub mod stale_pid {
+    pub use crate::instance::process::launch::remove_stale_pid_file as remove;
+}

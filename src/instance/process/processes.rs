@@ -1,5 +1,6 @@
-//! The processes of the instance: finding them, and terminating one.
+//! The processes of the running instance: finding them, the options they were started with, and signalling them.
 
+use std::fs;
 use std::sync::PoisonError;
 
 use nix::sys::signal::Signal;
@@ -8,7 +9,9 @@ use super::procfs::{is_waiting_login, postmaster_among, title};
 use super::scanner::Processes;
 use crate::instance::Instance;
 use crate::instance::files::pidfile::read;
-use crate::sys::take_out_of_sessions;
+use crate::policy::lifecycle::overrides::Override;
+use crate::sys::{Deadline, Program, take_out_of_sessions};
+use crate::types::{Failure, Timeline};
 
 /// The server processes of the data directory. Resolving its path takes 30 system calls, so that is repeated only when
 /// the directory or its owner has changed.
@@ -86,4 +89,33 @@ pub fn is_upgraded(instance: &Instance, pid: i32) -> bool {
 /// Whether a login waits for a lock. If so, the server is alive even though it does not answer.
 pub(in crate::instance) fn login_waits_for_lock(instance: &Instance) -> bool {
     of(instance).all().iter().any(|pid| is_waiting_login(&title(*pid)))
+}
+
+/// The configuration overrides that the server runs with; `None` also when no postmaster is alive.
+#[must_use]
+pub fn overrides(instance: &Instance) -> Option<Override> {
+    Override::of(&arguments(instance)?)
+}
+
+/// Whether the running server is pinned to this timeline instead of following the latest.
+#[must_use]
+pub fn keeps_to(instance: &Instance, timeline: Timeline) -> bool {
+    let option = format!("recovery_target_timeline={timeline}");
+    arguments(instance).is_some_and(|arguments| arguments.contains(&option))
+}
+
+pub(in crate::instance) fn arguments(instance: &Instance) -> Option<Vec<String>> {
+    let line = fs::read(format!("/proc/{}/cmdline", postmaster(instance)?)).ok()?;
+    Some(line.split(|byte| *byte == 0).map(|argument| String::from_utf8_lossy(argument).into_owned()).collect())
+}
+
+/// Requests a promotion, without waiting for it.
+///
+/// # Errors
+/// When `pg_ctl` cannot be run or refuses.
+pub fn promote(instance: &Instance, deadline: Deadline) -> Result<(), Failure> {
+    let owner = instance.owner().map_err(Failure::of)?;
+    let program = Program::new(instance.program("pg_ctl")).owned_by(&owner);
+    let program = program.args(["promote", "--no-wait", "--silent", "-D"]).arg(instance.data_directory());
+    program.run(deadline).map(drop).map_err(|e| Failure::generic(format!("cannot promote: {e}")))
 }

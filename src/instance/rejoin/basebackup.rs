@@ -15,18 +15,17 @@ use nix::unistd::{AccessFlags, access};
 use super::abandon::keep_from_start;
 use super::hold::Hold;
 use super::keep_aside::own_files_in;
-use super::kept::{self, remove_oldest};
+use super::kept::{self, SPARE, remove_oldest};
 use super::lock::Lock;
 use super::marker::{Marker, Phase};
 use super::outside::{self, Move, Outside};
 use super::paths::{self, resolve};
-use super::readme::{self, SPARE};
 use super::source::Source;
 use super::staging::{self, Staging};
-use super::{own_files, space, tablespaces};
+use super::{own_files, tablespaces};
 use crate::instance::Instance;
 use crate::instance::files::io::sync_directory;
-use crate::instance::files::{control, layout, settings, signal_file};
+use crate::instance::files::{control, layout, settings, signal_file, volume};
 use crate::instance::wal::unarchived;
 use crate::policy::rejoin::placing::{NewSite, Next, refusal_of_new};
 use crate::sys::{Deadline, Owner};
@@ -201,14 +200,14 @@ impl Clone<'_> {
         let listed = self.ask("select coalesce(string_agg(oid::text, ' '), '') from pg_tablespace");
         let is_copied = |oid: &str| listed.as_ref().is_ok_and(|listed| listed.split(' ').any(|listed| listed == oid));
         for (oid, place) in spaces.iter().filter(|(oid, _)| is_copied(oid)) {
-            space::require_space(place, size(&format!("select pg_tablespace_size({oid}::oid)"), place))?;
+            volume::require_space(place, size(&format!("select pg_tablespace_size({oid}::oid)"), place))?;
         }
         let inside = match spaces.is_empty() {
             true => "select coalesce(sum(pg_database_size(oid)), 0) from pg_database where datallowconn",
             false => "select pg_tablespace_size('pg_default') + pg_tablespace_size('pg_global')",
         };
         let data = self.instance.data_directory();
-        space::require_space(data, size(inside, &data.join("base")))
+        volume::require_space(data, size(inside, &data.join("base")))
     }
 
     fn ask(&self, sql: &str) -> Result<String, String> {
@@ -317,7 +316,7 @@ impl Clone<'_> {
                 fs::remove_file(copy.join(&name)).map_err(|e| format!("{failed}: {}: {e}", name.display()))?;
             }
             own_files::bring(&own, &from, copy).map_err(|e| format!("{failed}: {e}"))?;
-            readme::restore_own_list(copy).map_err(|e| format!("{failed}: {e}"))?;
+            kept::restore_own_list(copy).map_err(|e| format!("{failed}: {e}"))?;
         }
         let named = match (&marker.host, &marker.kept) {
             (Some(_), _) => self.source.name_primary(copy),
@@ -356,7 +355,7 @@ fn list(marker: &Marker, home: &Path, left: usize) -> String {
         }
         None => format!("The whole data directory of {node}."),
     };
-    let stays = if marker.requested { format!("{}\n", readme::ON_REQUEST) } else { String::new() };
+    let stays = if marker.requested { format!("{}\n", kept::ON_REQUEST) } else { String::new() };
     format!("{spare}{stays}Why: {why}\n{what}\nWAL files not archived yet: {left}")
 }
 

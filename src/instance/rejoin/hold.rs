@@ -20,7 +20,7 @@ use super::source::Source;
 use crate::instance::Instance;
 use crate::instance::process::{processes, progress};
 use crate::instance::server::error::SqlError;
-use crate::instance::server::{connect, following};
+use crate::instance::server::{connect, upstream};
 use crate::instance::wal::segments::parse_segment_name;
 use crate::policy::slots::plan::REJOIN_PREFIX;
 use crate::sys::{Deadline, Owner, Pace};
@@ -148,7 +148,7 @@ fn is_caught_up(instance: &Instance) -> bool {
     }
     let deadline = Deadline::after(Duration::from_secs(5));
     let following =
-        connect::connect(instance, deadline).and_then(|session| following::status(&session, None, deadline));
+        connect::connect(instance, deadline).and_then(|session| upstream::following(&session, None, deadline));
     match following {
         Ok(now) if now.streams => {
             now.primary_end.zip(now.received).is_some_and(|(end, at)| end.bytes_beyond(at) < NEAR)

@@ -3,10 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::kept::{self, Kept};
+use super::kept::{self, Kept, LIST, text_of_list};
 use super::marker::Marker;
 use super::paths::{names, resolve};
-use super::readme::{LIST, text_of};
 use super::supervisor::{Rejoining, rejoining};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
@@ -61,7 +60,7 @@ fn item(kept: Kept, counting: Deadline) -> Item {
     let name = kept::suffix(&kept.data, &kept.path).unwrap_or_default().replacen(".kept-", "", 1);
     let outside = kept::moved_with(&kept.data, &kept.path);
     let bytes = size([outside.clone(), vec![kept.path.clone()]].concat(), counting);
-    let readme = text_of(&kept.path.join(LIST)).unwrap_or_default();
+    let readme = text_of_list(&kept.path.join(LIST)).unwrap_or_default();
     Item { summary: KeptAside { name, bytes, has_commits: kept.has_commits }, readme, outside, kept }
 }
 

@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 use super::kept::write_list;
 use super::own_files::{self, copy_durably};
 use super::paths::is_there;
-use super::space::require_space_beside;
 use crate::instance::files::io::{beside, sync_directory, sync_parent};
+use crate::instance::files::volume::require_space_beside;
 
 /// The node's own files, and the list of them.
 const CONFIG: &str = "config";

@@ -16,13 +16,10 @@ pub mod marker;
 pub mod outside;
 pub mod own_files;
 pub mod own_wal;
-pub mod passfile;
 mod paths;
-mod readme;
 pub mod rewind;
 pub mod shape;
 pub mod source;
-mod space;
 pub mod staging;
 pub mod supervisor;
 mod tablespaces;
@@ -31,3 +28,7 @@ pub mod worker;
 
 pub use marker::{Found, Marker, Phase, Task};
 pub use worker::work;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::source as passfile;

@@ -9,9 +9,8 @@ use std::{fs, io};
 use nix::unistd::{AccessFlags, access};
 use serde::{Deserialize, Serialize};
 
-use super::kept::{suffix, write_list};
+use super::kept::{LIST, restore_own_list, spare_own_list, suffix, write_list};
 use super::paths::{is_there, links};
-use super::readme::{LIST, restore_own_list, spare_own_list};
 use super::tablespaces::foreign_entry;
 use crate::instance::files::io::{beside, sync_parent};
 use crate::instance::files::layout;

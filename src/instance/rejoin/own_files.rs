@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::geteuid;
 
+use super::kept::is_list;
 use super::paths::links;
-use super::readme::is_list;
 use crate::instance::LOST_AND_FOUND;
 use crate::instance::files::io::{beside, in_place_of, read_small, remove_file, sync_directory};
 use crate::instance::files::layout::{self, ABANDONED};

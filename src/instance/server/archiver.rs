@@ -2,7 +2,7 @@
 
 use super::error::SqlError;
 use super::session::Session;
-use crate::instance::wal::placeholder::number_of;
+use crate::instance::wal::history_files::number_of;
 use crate::policy::election::placeholders::Last;
 use crate::sys::Deadline;
 

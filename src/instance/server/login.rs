@@ -4,15 +4,16 @@
 //! so does reading that user's password file.
 
 use std::error::Error;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{TcpStream, ToSocketAddrs};
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use postgres::{Client, Config, NoTls};
 
 use super::error::SqlError;
-use super::first_reply::ask;
 use crate::policy::login::passfile::{Wanted, password};
 use crate::policy::login::refusal::{Meaning, meaning};
 
@@ -20,7 +21,7 @@ use crate::policy::login::refusal::{Meaning, meaning};
 const PASSWORD_FILE: &str = ".pgpass";
 
 /// The size limit for the password file.
-const LIMIT: u64 = 1 << 20;
+const LONGEST_PASSWORD_FILE: u64 = 1 << 20;
 
 /// Session settings that override those of the role or database, which could block a query or change its result. Every
 /// role may set them.
@@ -156,7 +157,7 @@ impl Login {
 
     /// The first reply of a server that gave no connection. Any reply shows that it is alive.
     pub(super) fn first_reply(&self, bound: Duration) -> Option<String> {
-        ask(&self.host, self.port, name(&self.user), name(&self.database), bound).ok().flatten()
+        ask_first_reply(&self.host, self.port, name(&self.user), name(&self.database), bound).ok().flatten()
     }
 }
 
@@ -181,7 +182,7 @@ pub(in crate::instance) fn read_private(path: &Path) -> Result<String, String> {
         return Err("is ignored because group or others can access it: chmod 0600".to_owned());
     }
     let mut text = Vec::new();
-    let read = open(path).and_then(|file| file.take(LIMIT).read_to_end(&mut text));
+    let read = open(path).and_then(|file| file.take(LONGEST_PASSWORD_FILE).read_to_end(&mut text));
     read.map_err(|e| format!("cannot be read: {e}"))?;
     Ok(String::from_utf8_lossy(&text).into_owned())
 }
@@ -209,10 +210,89 @@ fn in_words(error: &postgres::Error) -> String {
     }
 }
 
+/// Version 3.0 of the protocol.
+const PROTOCOL: u32 = 196_608;
+
+/// The size limit for an error message.
+const LONGEST_REPLY: u64 = 2_000;
+
+/// Describes the first reply if it shows that the server is alive and this login cannot proceed. `None` if it can.
+///
+/// A login can get stuck although the server is healthy: its authentication waits for a directory service, or it cannot
+/// fork another process. The first reply distinguishes such a server from a hung one, which sends nothing. See "Message
+/// Flow: Start-up" in PostgreSQL's documentation, and `report_fork_failure_to_client` in `postmaster.c` for the error
+/// without a length.
+fn ask_first_reply(host: &str, port: u16, user: &str, database: &str, bound: Duration) -> io::Result<Option<String>> {
+    let packet = start_up(user, database);
+    if host.starts_with('/') {
+        let stream = UnixStream::connect(Path::new(host).join(format!(".s.PGSQL.{port}")))?;
+        stream.set_read_timeout(Some(bound))?;
+        return listen(stream, &packet);
+    }
+    let address = (host, port).to_socket_addrs()?.next().ok_or(io::ErrorKind::NotFound)?;
+    let stream = TcpStream::connect_timeout(&address, bound)?;
+    stream.set_read_timeout(Some(bound))?;
+    listen(stream, &packet)
+}
+
+fn start_up(user: &str, database: &str) -> Vec<u8> {
+    let mut body = PROTOCOL.to_be_bytes().to_vec();
+    for text in ["user", user, "database", database, ""] {
+        body.extend_from_slice(text.as_bytes());
+        body.push(0);
+    }
+    let length = u32::try_from(body.len() + 4).unwrap_or(u32::MAX);
+    [&length.to_be_bytes()[..], &body].concat()
+}
+
+fn listen(mut stream: impl Read + Write, packet: &[u8]) -> io::Result<Option<String>> {
+    stream.write_all(packet)?;
+    let mut kind = [0];
+    stream.read_exact(&mut kind)?;
+    match kind {
+        [b'R'] => {
+            let mut rest = [0; 8];
+            stream.read_exact(&mut rest)?;
+            Ok(authentication_request(&rest))
+        }
+        [b'E'] => {
+            let mut rest = Vec::new();
+            // The server closes the connection after an error; if it does not, the message has still arrived.
+            let _ = stream.take(LONGEST_REPLY).read_to_end(&mut rest);
+            Ok(complaint(&rest))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// The message type is followed by the length and the requested method; 0 means none.
+fn authentication_request(rest: &[u8; 8]) -> Option<String> {
+    let method = rest.get(4..)?;
+    (method != [0; 4]).then(|| "it requests an authentication that never completes".to_owned())
+}
+
+/// Reads an error in either form: bare text, or a length and fields. "Starting" and "stopping" are not refusals.
+fn complaint(rest: &[u8]) -> Option<String> {
+    let fields = match rest {
+        [0, _, _, _, fields @ ..] => fields,
+        text => return Some(printable(text.split(|byte| *byte == 0).next().unwrap_or_default())),
+    };
+    let field = |name: u8| fields.split(|byte| *byte == 0).find(|field| field.first() == Some(&name));
+    if field(b'C').is_some_and(|code| code.starts_with(b"C57P")) {
+        return None;
+    }
+    field(b'M').map(|message| printable(&message[1..]))
+}
+
+fn printable(text: &[u8]) -> String {
+    String::from_utf8_lossy(text).trim().chars().filter(|c| !c.is_control()).take(300).collect()
+}
+
 #[cfg(test)]
 mod tests {
-    use std::io::{Read, Write};
     use std::net::TcpListener;
+
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -356,5 +436,35 @@ mod tests {
         assert_eq!(name(&"x".repeat(70)).len(), 63);
         assert_eq!(name(&"ä".repeat(40)).len(), 62);
         assert_eq!(name("agent"), "agent");
+    }
+
+    #[test]
+    fn an_error_of_either_form_is_read() {
+        let fork = b"could not fork new process for connection: Resource temporarily unavailable\n\0";
+        assert_eq!(
+            complaint(fork).as_deref(),
+            Some("could not fork new process for connection: Resource temporarily unavailable")
+        );
+        assert_eq!(complaint(b"\0\0\0\x20SFATAL\0C53300\0Mtoo many\0\0").as_deref(), Some("too many"));
+        assert_eq!(complaint(b"\0\0\0\x20SFATAL\0C57P03\0Mstarting\0\0"), None);
+        assert_eq!(complaint(b"\0\0\0\x20SFATAL\0"), None);
+    }
+
+    #[test]
+    fn a_wish_is_one_when_it_is_not_granted_already() {
+        assert!(authentication_request(b"\0\0\0\x08\0\0\0\x03").is_some());
+        assert!(authentication_request(b"\0\0\0\x08\0\0\0\0").is_none());
+    }
+
+    #[test]
+    fn the_start_up_packet() {
+        assert_eq!(start_up("a", "b"), b"\0\0\0\x1b\0\x03\0\0user\0a\0database\0b\0\0");
+    }
+
+    proptest! {
+        #[test]
+        fn nonsense_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..60)) {
+            let _ = complaint(&bytes);
+        }
     }
 }

@@ -1,22 +1,25 @@
 //! The running server, asked by SQL.
 
 pub mod archiver;
-pub mod conflict;
+pub mod configuration;
 pub mod connect;
 pub mod error;
 pub mod failover_slots;
-pub mod first_reply;
-pub mod following;
-pub mod loaded;
 pub mod login;
 pub mod observe;
 pub mod replay;
 pub mod row;
 pub mod session;
-pub mod sizes;
 pub mod slots;
 pub mod standbys;
-mod statements;
 pub mod sync;
 pub mod temporary_upstream;
 pub mod upstream;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::{configuration as loaded, configuration as sizes, login as first_reply, replay as conflict};
+#[doc(hidden)]
+pub mod following {
+    pub use crate::instance::server::upstream::{Following, following as status, recovery_from_archive};
+}

@@ -1,11 +1,14 @@
-//! The replay of a running standby: whether it advances, where it would stop, and resuming it.
+//! The replay of a running standby: whether it advances, what holds it up, where it would stop, and resuming it.
+
+use nix::sys::signal::Signal;
 
 use super::error::SqlError;
 use super::session::Session;
 use crate::instance::Instance;
 use crate::instance::files::settings;
-use crate::instance::process::options::arguments;
-use crate::instance::process::progress::{STEP, recovery_is_suspended, titled, watch_startup};
+use crate::instance::process::processes::{self, arguments};
+use crate::instance::process::procfs::{is_client, title};
+use crate::instance::process::progress::{self, STEP, recovery_is_suspended, titled, watch_startup};
 use crate::policy::settings::{RECOVERY_TARGETS, is_without_targets, recovery_target};
 use crate::sys::{Deadline, Pace};
 
@@ -47,4 +50,35 @@ pub fn is_replaying(instance: &Instance, session: Option<&Session>, deadline: De
 /// When the role may not.
 pub fn resume(session: &Session, deadline: Deadline) -> Result<(), SqlError> {
     session.query("select pg_wal_replay_resume()", deadline).map(drop)
+}
+
+/// Whether replay waits for a query. The title is then `startup recovering 000000010000000000000005 waiting`; a wait
+/// for WAL shows as `startup waiting for 0000..`.
+///
+/// WAL that would take rows or a lock away from a query is held back for `max_standby_streaming_delay`: 30 s, or as
+/// long as the query runs. A promotion request does not change that (`GetStandbyLimitTime` in standby.c).
+#[must_use]
+pub fn replay_waits_for_clients(instance: &Instance) -> bool {
+    progress::titled(instance, &["startup"]).into_iter().any(|pid| title(pid).ends_with(" waiting"))
+}
+
+/// If replay waits for a client, terminates all clients but this session and returns their number. PostgreSQL names the
+/// blocking client only for some conflicts.
+///
+/// # Errors
+/// When the session does not answer.
+pub fn terminate_blocking_clients(
+    instance: &Instance,
+    session: Option<&Session>,
+    deadline: Deadline,
+) -> Result<usize, SqlError> {
+    if !replay_waits_for_clients(instance) {
+        return Ok(0);
+    }
+    let own = session.map(|session| session.backend_and_role(deadline)).transpose()?.map(|(pid, _)| pid);
+    let processes = processes::of(instance);
+    let is_in_the_way = |pid: &i32| Some(*pid) != own && is_client(&title(*pid));
+    let clients: Vec<_> = processes.all().into_iter().filter(is_in_the_way).collect();
+    clients.iter().for_each(|pid| processes.send(*pid, Signal::SIGTERM));
+    Ok(clients.len())
 }

@@ -5,14 +5,14 @@
 
 use std::time::Duration;
 
+use super::connect;
 use super::error::SqlError;
 use super::row::Row;
 use super::session::Session;
 use super::standbys::WRITE_A_RECORD;
-use super::statements;
 use super::upstream::literal;
 use crate::instance::Instance;
-use crate::instance::files::standby_names::{KEPT, NAMES, NOTHING_KEPT, OWN_NAMES};
+use crate::instance::files::auto_conf::{KEPT, NAMES, NOTHING_KEPT, OWN_NAMES};
 use crate::instance::process::procfs::{is_asleep_without_hangup, is_suspended, title};
 use crate::policy::sync::sending::{Look, Sender};
 use crate::sys::{Deadline, Pace};
@@ -92,7 +92,7 @@ pub fn is_managed(session: &Session, deadline: Deadline) -> Result<bool, SqlErro
 pub fn set(instance: &Instance, names: &StandbyNames, deadline: Deadline) -> Result<(), SetError> {
     let (keep, alter) =
         (alter(OWN_NAMES, Some(&kept_value(instance, deadline)?)), alter(NAMES, Some(&names.to_string())));
-    statements::run(instance, &[INTRODUCE, &keep, &alter, RELOAD], deadline)?;
+    connect::run_statements(instance, &[INTRODUCE, &keep, &alter, RELOAD], deadline)?;
     await_effect(instance, |look| look.setting().as_ref() == Some(names), deadline)
 }
 
@@ -102,7 +102,7 @@ pub fn set(instance: &Instance, names: &StandbyNames, deadline: Deadline) -> Res
 /// # Errors
 /// When the server refuses.
 pub fn rewrite(instance: &Instance, names: &StandbyNames, deadline: Deadline) -> Result<(), SqlError> {
-    statements::run(instance, &[&alter(NAMES, Some(&names.to_string()))], deadline).map(drop)
+    connect::run_statements(instance, &[&alter(NAMES, Some(&names.to_string()))], deadline).map(drop)
 }
 
 /// Puts the administrator's own setting back. The mark goes last, so that a killed action is repeated.
@@ -111,7 +111,7 @@ pub fn rewrite(instance: &Instance, names: &StandbyNames, deadline: Deadline) ->
 /// When the server refuses, or does not take the value.
 pub fn restore(instance: &Instance, deadline: Deadline) -> Result<(), SetError> {
     let own = alter(NAMES, kept_value(instance, deadline)?.strip_prefix(KEPT));
-    statements::run(instance, &[&own, INTRODUCE, &alter(OWN_NAMES, None), RELOAD], deadline)?;
+    connect::run_statements(instance, &[&own, INTRODUCE, &alter(OWN_NAMES, None), RELOAD], deadline)?;
     await_effect(instance, |look| !look.is_managed, deadline)
 }
 
@@ -121,7 +121,7 @@ pub fn restore(instance: &Instance, deadline: Deadline) -> Result<(), SetError> 
 /// # Errors
 /// When the server does not answer.
 pub fn write_barrier(instance: &Instance, deadline: Deadline) -> Result<Look, SqlError> {
-    statements::run(instance, &[WRITE_A_RECORD], deadline)?;
+    connect::run_statements(instance, &[WRITE_A_RECORD], deadline)?;
     look(instance, None, deadline)
 }
 
@@ -136,7 +136,7 @@ pub fn await_checkpointer(instance: &Instance, deadline: Deadline) -> Result<boo
          from pg_stat_get_activity(null) where backend_type = 'checkpointer'";
     let (mut pace, mut rested) = (Pace::up_to(Duration::from_millis(100)), false);
     loop {
-        let row = statements::run(instance, &[SQL], deadline.at_least(RELOADING / 4))?.pop();
+        let row = connect::run_statements(instance, &[SQL], deadline.at_least(RELOADING / 4))?.pop();
         let (pid, rests) = row.map_or((None, false), |row| (row.get("pid"), row.is_true("rests")));
         let rests = rests && pid.is_some_and(is_asleep_without_hangup);
         if rests && rested {
@@ -195,11 +195,11 @@ pub fn surroundings(session: &Session, deadline: Deadline) -> Result<Surrounding
 }
 
 fn query(instance: &Instance, session: Option<&Session>, sql: &str, deadline: Deadline) -> Result<Vec<Row>, SqlError> {
-    session.map_or_else(|| statements::run(instance, &[sql], deadline), |session| session.query(sql, deadline))
+    session.map_or_else(|| connect::run_statements(instance, &[sql], deadline), |session| session.query(sql, deadline))
 }
 
 fn kept_value(instance: &Instance, deadline: Deadline) -> Result<String, SqlError> {
-    let row = statements::run(instance, &[KEPT_VALUE], deadline)?.pop();
+    let row = connect::run_statements(instance, &[KEPT_VALUE], deadline)?.pop();
     let row = row.ok_or_else(|| SqlError::Broken(format!("the server does not show {NAMES}")))?;
     Ok(match (row.text("kept").filter(|kept| !kept.is_empty()), row.text("setting")) {
         (Some(kept), _) => kept.to_owned(),

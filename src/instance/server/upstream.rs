@@ -1,12 +1,13 @@
-//! The server that a standby streams from, and how to change it.
+//! The server that a standby streams from: which it is, how well the standby follows it, and how to change it.
 
 use super::error::SqlError;
 use super::row::Row;
 use super::session::Session;
 use crate::instance::Instance;
 use crate::instance::files::settings::{self, SettingsError};
+use crate::policy::rejoin::archive::Look;
 use crate::sys::Deadline;
-use crate::types::{Conninfo, ConninfoError, NodeName, quoted};
+use crate::types::{Conninfo, ConninfoError, Lsn, NodeName, Timeline, quoted};
 
 /// Turns off everything that would show a statement's text in the server's log or statistics. Setting these takes a
 /// superuser or a grant.
@@ -32,7 +33,7 @@ pub struct Upstream {
 /// The condition that the WAL receiver streams. `pg_stat_wal_receiver` shows the last state reported, so a receiver
 /// that is suspended or waits for a disk appears to stream forever. A healthy one disconnects from a primary that is
 /// silent for `wal_receiver_timeout`.
-pub(super) const STREAMS: &str = "status = 'streaming' and (current_setting('wal_receiver_timeout')::interval = '0' or \
+const STREAMS: &str = "status = 'streaming' and (current_setting('wal_receiver_timeout')::interval = '0' or \
      coalesce(now() - last_msg_receipt_time < current_setting('wal_receiver_timeout')::interval + interval '30s', true))";
 
 /// The `primary_conninfo` of a server that cannot be asked.
@@ -106,7 +107,7 @@ pub fn set_primary_conninfo(session: &Session, conninfo: &Conninfo, deadline: De
 }
 
 /// The condition that this server has a WAL sender for the node.
-pub(super) fn sends_to(node: &NodeName) -> String {
+fn sends_to(node: &NodeName) -> String {
     format!("exists (select from pg_stat_replication where application_name = {})", literal(node.application_name()))
 }
 
@@ -115,8 +116,92 @@ pub(super) fn literal(text: &str) -> String {
     format!("E{}", quoted(text))
 }
 
+/// Statistics are read only where an archiver runs: before version 15, that waits for a file to be written.
+const FOLLOWING_COLUMNS: &str = "pg_is_wal_replay_paused() as paused, \
+     pg_last_wal_receive_lsn() as received, pg_last_wal_replay_lsn() as replayed, \
+     (select latest_end_lsn from pg_stat_wal_receiver) as primary_end, \
+     (select received_tli from pg_stat_wal_receiver) as timeline, \
+     (select last_failed_wal like '%.history' and last_failed_time > coalesce(last_archived_time, '-infinity') \
+     from pg_stat_archiver where current_setting('archive_mode') = 'always') as fails_with_history";
+
+/// `restore_command` is a setting since version 12.
+const ARCHIVE_QUERY: &str = "select coalesce(current_setting('restore_command', true), '') <> '' as has_command, \
+     pg_is_wal_replay_paused() as paused, pg_last_wal_replay_lsn() as replayed";
+
+/// What a standby reports about receiving and replaying WAL.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Following {
+    /// Its WAL receiver streams.
+    pub streams: bool,
+    /// It streams from its own server. That happens when pg_hba.conf allows it and the upstream address is still on
+    /// this node; it appears to stream and receives nothing.
+    pub from_itself: bool,
+    /// Its replay is paused.
+    pub paused: bool,
+    /// What it has received, and flushed to disk.
+    pub received: Option<Lsn>,
+    /// What it has replayed.
+    pub replayed: Option<Lsn>,
+    /// The end of the primary's WAL, as of the primary's last message.
+    pub primary_end: Option<Lsn>,
+    /// The timeline that it receives.
+    pub timeline: Option<Timeline>,
+    /// Its archiver fails with a history file.
+    pub fails_with_history: bool,
+}
+
+impl Following {
+    /// The bytes of its upstream's WAL that it has not replayed. Only a standby that streams knows.
+    #[must_use]
+    pub fn lag(&self) -> Option<u64> {
+        // An upstream that has had nothing to send has not reported its end yet.
+        let end = self.primary_end.max(self.received).filter(|_| self.streams && !self.from_itself)?;
+        Some(end.bytes_beyond(self.replayed?))
+    }
+}
+
+/// Whether this standby has an archive, and how far it has replayed: 0/0 if it has replayed nothing yet.
+///
+/// # Errors
+/// When the server does not answer.
+pub fn recovery_from_archive(session: &Session, deadline: Deadline) -> Result<Look, SqlError> {
+    let row = session.row(ARCHIVE_QUERY, deadline)?;
+    let row = row.ok_or_else(|| SqlError::Broken("the standby did not report its archive recovery".to_owned()))?;
+    Ok(Look {
+        has_command: row.is_true("has_command"),
+        is_paused: row.is_true("paused"),
+        replayed: row.get("replayed").unwrap_or(Lsn(0)),
+    })
+}
+
+/// Queries the standby's replication state. Without this node's name, streaming from itself is not detected.
+///
+/// # Errors
+/// When the server does not answer.
+pub fn following(session: &Session, own: Option<&NodeName>, deadline: Deadline) -> Result<Following, SqlError> {
+    let sends_to_itself = own.map_or_else(|| "false".to_owned(), sends_to);
+    let sql = format!(
+        "select exists (select from pg_stat_wal_receiver where {STREAMS}) as streams, {FOLLOWING_COLUMNS}, \
+         {sends_to_itself} as sends_to_itself"
+    );
+    let row = session.row(&sql, deadline)?;
+    let row = row.ok_or_else(|| SqlError::Broken("the standby did not report its replication state".to_owned()))?;
+    let streams = row.is_true("streams");
+    Ok(Following {
+        streams,
+        from_itself: streams && row.is_true("sends_to_itself"),
+        paused: row.is_true("paused"),
+        received: row.get("received"),
+        replayed: row.get("replayed"),
+        primary_end: row.get("primary_end"),
+        timeline: row.get("timeline"),
+        fails_with_history: row.is_true("fails_with_history"),
+    })
+}
+
 #[cfg(test)]
 mod tests {
+
     use super::*;
 
     #[test]

@@ -1,9 +1,13 @@
-//! The WAL archive, reached through the commands in the server's configuration.
+//! The WAL archive: reading it through the commands in the server's configuration, and keeping a partial segment from
+//! blocking it.
 
+use std::fs;
 use std::time::Duration;
 
+use super::history_files;
 use super::segments::segment_name;
 use crate::instance::Instance;
+use crate::instance::files::as_owner::AsOwnerError;
 use crate::instance::files::{control, settings};
 use crate::instance::process::environment;
 use crate::policy::rejoin::unarchived::command_for;
@@ -54,4 +58,25 @@ fn restore(instance: &Instance, owner: &Owner, name: &str, afterwards: &str, lon
         log::warn!("restore_command did not deliver {name}: {error}");
     }
     restored.is_ok()
+}
+
+/// The names of the partial segments that wait to be archived.
+///
+/// A promotion archives the last segment of a timeline as `<segment>.partial` (`CleanupAfterArchiveRecovery` in xlog.c).
+/// If the new primary is lost at once, the next is promoted from the same segment and has a different file with the
+/// same name. An archive that never overwrites refuses it forever, which blocks all later WAL. No recovery reads such a
+/// file: the first segment of the new timeline has all its contents.
+#[must_use]
+pub fn ready_partials(instance: &Instance) -> Vec<String> {
+    let entries = fs::read_dir(instance.data_directory().join("pg_wal/archive_status")).into_iter().flatten().flatten();
+    let names = entries.filter_map(|entry| Some(entry.file_name().to_str()?.strip_suffix(".ready")?.to_owned()));
+    names.filter(|name| name.ends_with(".partial")).collect()
+}
+
+/// Marks a partial segment as archived, so that the archiver skips it.
+///
+/// # Errors
+/// When that cannot be written.
+pub fn leave_partial_to_archive(instance: &Instance, name: &str, deadline: Deadline) -> Result<(), AsOwnerError> {
+    history_files::rename_status(instance, name, "ready", "done", deadline)
 }

@@ -17,8 +17,7 @@ use std::rc::Rc;
 
 use nix::libc;
 
-use super::page::{Kind, PAGE, Page};
-use super::records::{Pages, content_at, end_of_records, first_record};
+use super::records::{Kind, PAGE, Page, Pages, content_at, end_of_records, first_record};
 use super::segments::{name_of_segment, parse_segment_name};
 use super::timelines::{leads_on_from, read_history};
 use crate::instance::files::control::ControlData;

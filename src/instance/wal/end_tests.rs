@@ -1,9 +1,8 @@
 //! Made-up WAL: a writer that follows PostgreSQL's format, and what a crash, a recycling or a fork makes of its files.
 
-use super::super::crc32c::crc32c;
 use super::super::gap::{Unreplayed, break_in};
-use super::super::page::{LONG_PAGE_HEADER, PAGE_HEADER};
 use super::*;
+use crate::instance::wal::records::{LONG_PAGE_HEADER, PAGE_HEADER, crc32c};
 use crate::types::SystemId;
 use tempfile::TempDir;
 

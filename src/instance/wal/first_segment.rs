@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use super::end::{Begin, first_segment_in_part};
-use super::page::Kind;
+use super::records::Kind;
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::control::ControlData;

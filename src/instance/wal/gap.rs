@@ -9,9 +9,8 @@ use std::path::Path;
 use std::rc::Rc;
 
 use super::end::with_files;
-use super::page::{Kind, PAGE, Page};
 use super::reach;
-use super::records::{Pages, end_of_records, first_record};
+use super::records::{Kind, PAGE, Page, Pages, end_of_records, first_record};
 use super::timelines::{self, read_history};
 use crate::instance::Instance;
 use crate::instance::files::as_owner;

@@ -1,16 +1,23 @@
 //! The WAL on disk.
 
 pub mod archive;
-pub mod crc32c;
 pub mod end;
 pub mod first_segment;
 pub mod gap;
-pub mod misleading;
-pub mod page;
-pub mod partial;
-pub mod placeholder;
+pub mod history_files;
 pub mod reach;
 pub mod records;
 pub mod segments;
 pub mod timelines;
 pub mod unarchived;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::{archive as partial, history_files as misleading, records as page, records as crc32c};
+#[doc(hidden)]
+pub mod placeholder {
+    pub use crate::instance::wal::history_files::{
+        archive_history, leave_history_to_archive, list as history_files, remove_archived_mark, set_history_aside,
+        write_placeholders as write,
+    };
+}

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::end::{Begin, end_of_files};
-use super::page::Kind;
+use super::records::Kind;
 use super::segments::{parse_segment_name, segments_in};
 use super::timelines::{self, read_history};
 use crate::instance::Instance;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::segments::{parse_segment_name, segment_name, segments_in};
+use super::segments::{segment_name, segments_in};
 use crate::instance::Instance;
 use crate::instance::files::control::{ControlData, ControlError};
 use crate::instance::files::io::read_up_to;
@@ -204,6 +204,7 @@ pub(super) fn leads_on_from(pg_wal: &Path, timeline: Timeline, replayed: Option<
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::instance::wal::segments::parse_segment_name;
     use proptest::prelude::*;
 
     fn line(begin: &str, length: u64, description: &str) -> String {

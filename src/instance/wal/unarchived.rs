@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::archive::as_server_would;
-use super::placeholder::is_placeholder;
+use super::history_files::is_placeholder;
 use super::segments::{file_names, is_written, parse_segment_name};
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};

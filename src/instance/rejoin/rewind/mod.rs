@@ -13,7 +13,6 @@
 
 mod checks;
 mod context;
-mod missing_wal;
 mod preserve;
 mod program;
 mod recovery;
@@ -36,13 +35,12 @@ use crate::policy::rejoin::failure::RewindError;
 use crate::sys::{Deadline, Pace};
 use crate::types::{SlotName, Timeline};
 use checks::{
-    refuse_break, refuse_encrypted, refuse_foreign_directories, refuse_foreign_in_tablespaces, refuse_other_fork,
-    refuse_same_timeline, refuse_unfit_source, refuse_unreadable_files, refuse_unreadable_source,
+    Replay, refuse_break, refuse_encrypted, refuse_foreign_directories, refuse_foreign_in_tablespaces, refuse_gap,
+    refuse_other_fork, refuse_same_timeline, refuse_unfit_source, refuse_unreadable_files, refuse_unreadable_source,
     refuse_without_checksums, remove_wal_caches,
 };
 pub(super) use context::Rewind;
 use context::SHORT;
-use missing_wal::{Replay, refuse_gap};
 use preserve::{fill_in, keep_from_earlier_fork, keep_unarchived, preserve, return_unarchived};
 use program::{plan_by_dry_run, rewind_durably};
 use recovery::{has_more_than_replayed, recover_alone, save_before_recovery};

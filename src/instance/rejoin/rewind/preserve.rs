@@ -3,16 +3,14 @@
 use std::io::{self};
 use std::path::Path;
 
-use super::checks::{refuse_other_fork, require_space_for_wal};
+use super::checks::{Replay, refuse_gap_at_first, refuse_other_fork, require_space_for_wal};
 use super::context::{LONG, Rewind, SHORT, unreadable_history};
-use super::missing_wal::{Replay, refuse_gap_at_first};
 use super::program::Plan;
 use crate::instance::files::control::ControlData;
-use crate::instance::rejoin::kept::new_name;
+use crate::instance::files::volume::require_space;
+use crate::instance::rejoin::kept::{NO_COMMIT, add_commits_to_list, new_name};
 use crate::instance::rejoin::marker::{Marker, Phase};
 use crate::instance::rejoin::own_wal;
-use crate::instance::rejoin::readme::{NO_COMMIT, add_commits_to_list};
-use crate::instance::rejoin::space::require_space;
 use crate::instance::wal::segments::name_of_segment;
 use crate::instance::wal::{archive, reach, timelines, unarchived};
 use crate::policy::rejoin::failure::RewindError;

@@ -5,9 +5,9 @@ use std::fs;
 use super::context::{LONG, Rewind, SHORT};
 use crate::instance::files::control::ControlData;
 use crate::instance::files::signal_file::{self, RECOVERY_SIGNAL};
-use crate::instance::files::{data_directory, words};
+use crate::instance::files::{data_directory, settings};
+use crate::instance::process::environment;
 use crate::instance::process::launch::{self, REWINDABLE};
-use crate::instance::process::{environment, stale_pid};
 use crate::instance::rejoin::marker::{Marker, Phase};
 use crate::instance::rejoin::own_wal;
 use crate::instance::wal::reach;
@@ -53,10 +53,10 @@ pub(super) fn recover_alone(rewind: &Rewind<'_>) -> Result<(), String> {
     for name in ["standby.signal", RECOVERY_SIGNAL] {
         let _ = fs::remove_file(instance.data_directory().join(name));
     }
-    stale_pid::remove(instance, Deadline::after(SHORT)).map_err(|e| e.to_string())?;
+    launch::remove_stale_pid_file(instance, Deadline::after(SHORT)).map_err(|e| e.to_string())?;
     launch::make_statistics_directory(instance);
-    let options =
-        words::split(&instance.parameters.start_opts).ok_or("parameter start_opts has an unclosed quote; close it")?;
+    let options = settings::split_words(&instance.parameters.start_opts)
+        .ok_or("parameter start_opts has an unclosed quote; close it")?;
     let program = Program::new(instance.program("postgres")).owned_by(&rewind.owner);
     let program = program.arg("--single").arg("-D").arg(&instance.parameters.pgdata);
     let has_option = data_directory::major_version(instance).is_some_and(|major| major >= 14);

@@ -1,14 +1,20 @@
-//! A process pinned by a file descriptor. Its id may be reused, but the descriptor never refers to another process.
+//! Signals: sending one to the right process, and holding back those that ask a command to end until it has cleaned up.
 
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::time::Duration;
 
 use nix::libc;
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::Pid;
+
+use super::clock::{Deadline, Pace};
 
 /// One process, alive or not. Whatever is learned about its id while this handle exists applies to the process that
 /// gets the signals, if it was still alive then.
+///
+/// It is pinned by a file descriptor. Its id may be reused, but the descriptor never refers to another process.
 #[derive(Debug)]
 pub struct ProcessHandle {
     pid: i32,
@@ -55,6 +61,45 @@ impl ProcessHandle {
         };
         if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
     }
+}
+
+/// While this exists, Ctrl-C, a hangup and SIGTERM are only noted. Programs that are started meanwhile inherit the
+/// mask, so the terminal does not kill them halfway either.
+#[derive(Debug)]
+pub struct Interrupts(SignalFd);
+
+impl Interrupts {
+    /// Begins to note them. No other thread may be running.
+    ///
+    /// # Errors
+    /// When descriptors are short.
+    pub fn hold() -> io::Result<Self> {
+        let held = Interrupts(SignalFd::with_flags(&signals(), SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)?);
+        signals().thread_block()?;
+        Ok(held)
+    }
+
+    /// Waits for one, and returns whether it has come since the last call.
+    #[must_use]
+    pub fn comes_before(&self, deadline: Deadline) -> bool {
+        let mut pace = Pace::up_to(Duration::from_millis(50));
+        while !matches!(self.0.read_signal(), Ok(Some(_))) {
+            if !pace.step(deadline) {
+                return false;
+            }
+        }
+        true
+    }
+}
+
+impl Drop for Interrupts {
+    fn drop(&mut self) {
+        let _ = signals().thread_unblock();
+    }
+}
+
+fn signals() -> SigSet {
+    Signal::SIGINT | Signal::SIGTERM | Signal::SIGHUP
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
-//! Bounded waiting.
+//! Clocks and bounded waiting. No election depends on the time of day, and none compares the clocks of two nodes.
 
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use nix::time::{ClockId, clock_gettime};
 
@@ -78,6 +78,12 @@ pub fn since_boot() -> Duration {
 #[must_use]
 pub fn ms_since_boot() -> u64 {
     u64::try_from(since_boot().as_millis()).unwrap_or(u64::MAX)
+}
+
+/// The time since the Unix epoch.
+#[must_use]
+pub fn now() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 #[cfg(test)]

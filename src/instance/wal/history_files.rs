@@ -1,26 +1,145 @@
-//! History files in `pg_wal` that lead an instance away from its own timeline.
+//! The history files that the agent puts into `pg_wal` or takes out: placeholders, and misleading ones.
+//!
+//! A placeholder keeps PostgreSQL from reusing a timeline number. Placeholders stay on the new primary: a standby that
+//! follows it fetches the history of every number in between (`WalRcvFetchTimeLineHistoryFiles` in walreceiver.c).
+//!
+//! A promotion archives only its own history file, so the agent has the placeholders archived:
+//! [`crate::policy::election::placeholders`] decides when. An empty file in `archive_status` marks a file for archiving
+//! (pgarch.c).
 //!
 //! A server targets the newest timeline that has a history file (`findNewestTimeLine` in timeline.c). If its own WAL is
 //! not part of that history, it exits ("requested timeline is not a child of this server's history") or first replays
-//! its own WAL beyond the fork. Such files are left by a promotion that did not happen ([`super::placeholder`]), or
-//! come from a primary that has since been abandoned: the WAL receiver fetches them before it learns whether it may
-//! stream.
+//! its own WAL beyond the fork. So a start removes such misleading files. They are the placeholders of a promotion that
+//! did not happen, or come from a primary that has since been abandoned: the WAL receiver fetches them before it learns
+//! whether it may stream.
 
-use std::os::unix::fs::MetadataExt;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
-use std::{fs, io};
 
 use super::end::{Begin, end_of_files};
-use super::page::Kind;
-use super::placeholder::{is_placeholder, number_of};
+use super::records::Kind;
 use super::segments::file_names;
 use super::timelines::read_history;
 use crate::instance::Instance;
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::control::ControlData;
+use crate::instance::files::io::read_small;
+use crate::policy::election::placeholders::{HistoryFile, Status};
 use crate::sys::Deadline;
 use crate::types::{History, Lsn, Position, Stretch, Timeline};
+
+/// The placeholder's only line. The fork that it names lies before all WAL, so no recovery follows it.
+const TEXT: &str = "1\t0/1\tnumber kept free by pgbaton\n";
+
+/// Writes placeholders, so that PostgreSQL considers these timelines used.
+///
+/// # Errors
+/// When a file cannot be made.
+pub fn write_placeholders(instance: &Instance, timelines: &[Timeline], deadline: Deadline) -> Result<(), AsOwnerError> {
+    if timelines.is_empty() {
+        return Ok(());
+    }
+    let (wal, timelines) = (instance.data_directory().join("pg_wal"), timelines.to_vec());
+    as_owner::run(
+        instance,
+        move || timelines.iter().try_for_each(|timeline| write_placeholder(&wal, *timeline)),
+        deadline,
+    )
+}
+
+/// The history files in `pg_wal`.
+///
+/// # Errors
+/// When the directory cannot be read.
+pub fn list(instance: &Instance) -> io::Result<Vec<HistoryFile>> {
+    let wal = instance.data_directory().join("pg_wal");
+    let names = file_names(&wal)?.into_iter();
+    Ok(names.filter_map(|name| Some(history_file(&wal, &name, number_of(&name)?))).collect())
+}
+
+/// Marks a history file for archiving.
+///
+/// # Errors
+/// When that cannot be written.
+pub fn archive_history(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
+    let status = instance.data_directory().join("pg_wal/archive_status");
+    let name = move |what: &str| status.join(format!("{number:08X}.history.{what}"));
+    let make = move || match fs::rename(name("aside"), name("ready")) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            OpenOptions::new().write(true).create_new(true).mode(0o600).open(name("ready")).map(drop)
+        }
+        renamed => renamed,
+    };
+    as_owner::run(instance, make, deadline)
+}
+
+/// Removes the mark that says this history file is archived.
+///
+/// # Errors
+/// When that cannot be written.
+pub fn remove_archived_mark(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
+    let status = instance.data_directory().join(format!("pg_wal/archive_status/{number:08X}.history.done"));
+    as_owner::run(instance, move || fs::remove_file(status), deadline)
+}
+
+/// Hides a history file from the archiver for a while. The archiver looks only for names that end in `.ready`
+/// (pgarch.c).
+///
+/// # Errors
+/// When that cannot be written.
+pub fn set_history_aside(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
+    rename_status(instance, &Timeline(number).history_file(), "ready", "aside", deadline)
+}
+
+/// Marks a hidden history file as archived, so that the archiver skips it.
+///
+/// # Errors
+/// When that cannot be written.
+pub fn leave_history_to_archive(instance: &Instance, number: u32, deadline: Deadline) -> Result<(), AsOwnerError> {
+    rename_status(instance, &Timeline(number).history_file(), "aside", "done", deadline)
+}
+
+pub(super) fn rename_status(
+    instance: &Instance,
+    name: &str,
+    from: &str,
+    to: &str,
+    deadline: Deadline,
+) -> Result<(), AsOwnerError> {
+    let status = instance.data_directory().join("pg_wal/archive_status");
+    let [from, to] = [from, to].map(|what| status.join(format!("{name}.{what}")));
+    as_owner::run(instance, move || fs::rename(&from, &to), deadline)
+}
+
+pub(in crate::instance) fn number_of(name: &str) -> Option<u32> {
+    let number = name.strip_suffix(".history").filter(|number| number.len() == 8)?;
+    u32::from_str_radix(number, 16).ok()
+}
+
+fn history_file(wal: &Path, name: &str, number: u32) -> HistoryFile {
+    let has = |what: &str| wal.join("archive_status").join(format!("{name}.{what}")).exists();
+    let known = [("done", Status::Done), ("ready", Status::Ready), ("aside", Status::Aside)];
+    let status = known.into_iter().find(|(what, _)| has(what)).map_or(Status::Unknown, |(_, status)| status);
+    HistoryFile { number, is_placeholder: is_placeholder(&wal.join(name)), status }
+}
+
+/// Whether a history file is a placeholder, possibly half-written.
+pub(super) fn is_placeholder(path: &Path) -> bool {
+    read_small(path).is_ok_and(|text| TEXT.starts_with(&text))
+}
+
+fn write_placeholder(wal: &Path, timeline: Timeline) -> io::Result<()> {
+    let path = wal.join(timeline.history_file());
+    match OpenOptions::new().write(true).create_new(true).mode(0o600).open(path) {
+        Ok(mut file) => file.write_all(TEXT.as_bytes()),
+        // A real history file serves as well.
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        Err(error) => Err(error),
+    }
+}
 
 /// Removes the misleading history files and returns their paths. The server fetches again any that it needs.
 ///
@@ -101,7 +220,6 @@ fn misleading(pg_wal: &Path, begin: Begin, kind: Kind) -> io::Result<Vec<PathBuf
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::instance::wal::placeholder::write_one;
 
     const KIND: Kind = Kind { segment_size: 16 << 20, system: None };
 
@@ -119,7 +237,7 @@ mod tests {
         write(2, "1\t0/5000000\tno recovery target specified\n");
         assert_eq!((found(1, 0x500_0000), found(1, 0x500_0001), found(2, 0x600_0000)), (vec![], vec![2], vec![]));
         // Placeholders for a promotion that did not happen, the last one half-written.
-        write_one(wal.path(), Timeline(3)).unwrap();
+        write_placeholder(wal.path(), Timeline(3)).unwrap();
         write(4, "1\t0");
         assert_eq!(
             (found(1, 0x500_0000), found(2, 0x600_0000), found(3, 0x600_0000)),

@@ -1,0 +1,300 @@
+//! `pgbaton settings`: PostgreSQL's settings for all nodes, which are stored in the parameter `settings`.
+
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::process::{self, Command};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::change;
+use super::context::Context;
+use super::error::{Error, Exit, Outcome};
+use super::options::Options;
+use super::output::{Tone, confirm};
+use crate::cluster::parameter::Change;
+use crate::cluster::scheduler;
+use crate::instance::files::shared_settings;
+use crate::instance::process::processes;
+use crate::policy::change::effect::Effect;
+use crate::policy::overview::facts::Source;
+use crate::survey::overview;
+use crate::types::{NodeName, SharedSettings, SyncMode, excerpt};
+
+/// Show or change PostgreSQL's settings on all nodes
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton settings set work_mem=64MB max_connections=200")]
+pub struct Arguments {
+    /// What to do
+    #[arg(default_value = "show")]
+    action: Action,
+    /// NAME=VALUE for set, NAME for unset
+    #[arg(value_name = "SETTING")]
+    settings: Vec<String>,
+    /// Check a change and show it, but do not make it
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask
+    #[arg(short, long)]
+    yes: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Action {
+    Show,
+    Diff,
+    Set,
+    Unset,
+    Edit,
+}
+
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    if matches!(arguments.action, Action::Set | Action::Unset) == arguments.settings.is_empty() {
+        return Err(Exit::Usage.because("set takes NAME=VALUE, unset takes NAME, and the others take nothing"));
+    }
+    if matches!(arguments.action, Action::Show | Action::Diff) {
+        let context = Context::to_look(options, options.deadline(5))?;
+        let show = if arguments.action == Action::Show { show_all } else { show_differences };
+        return show(&context, &stored(&context)?).map(|exit| context.shown(exit));
+    }
+    let context = Context::to_change(options)?;
+    let text = match arguments.action {
+        Action::Edit => edit(&context.definition.parameters().settings)?,
+        _ => changed(stored(&context)?, arguments).map_err(|why| Exit::Usage.because(why))?.to_string(),
+    };
+    // The nodes get the canonical form, so that has to keep within the bound too.
+    let wanted = text.parse().and_then(|wanted: SharedSettings| wanted.to_string().parse());
+    store(&context, &wanted.map_err(|why| Exit::Usage.because(why))?, arguments.dry_run, arguments.yes)
+}
+
+fn stored(context: &Context) -> Result<SharedSettings, Error> {
+    context.definition.parameters().settings.parse().map_err(|why| {
+        Exit::Attention
+            .because(format!("parameter settings: {why}; correct it with: {} settings edit", context.program()))
+    })
+}
+
+fn changed(mut settings: SharedSettings, arguments: &Arguments) -> Result<SharedSettings, String> {
+    for word in &arguments.settings {
+        if arguments.action == Action::Set {
+            settings.set(word)?;
+        } else if !settings.unset(word) {
+            return Err(format!("'{}' is not among the shared settings; pgbaton settings lists them", excerpt(word)));
+        }
+    }
+    Ok(settings)
+}
+
+type Effects = Vec<(NodeName, Effect)>;
+
+/// Empty unless the cluster runs.
+fn effects(context: &Context, settings: &SharedSettings) -> Result<Effects, Error> {
+    if context.snapshot.source != Source::Live {
+        return Ok(Vec::new());
+    }
+    let status = scheduler::status(&context.snapshot.cib, &context.definition, context.options.deadline(5))?;
+    let (members, abouts) = (status.members.iter(), change::abouts(context)?);
+    Ok(members.map(|it| (it.name.clone(), Effect::of(settings, it.role.is_some(), abouts.get(&it.name)))).collect())
+}
+
+/// `settings show`.
+fn show_all(context: &Context, settings: &SharedSettings) -> Outcome {
+    settings.assignments().iter().for_each(|line| context.out.say(line));
+    if settings.values().is_empty() {
+        context.out.say("No setting is shared.");
+    }
+    Ok(show_nodes(context, settings, &effects(context, settings)?))
+}
+
+/// Prints a line for each node, and the JSON object. A pending restart is no reason for the exit code 1.
+fn show_nodes(context: &Context, settings: &SharedSettings, effects: &Effects) -> Exit {
+    let (mut exit, mut is_pending, mut objects) = (Exit::Done, false, Vec::new());
+    for (node, effect) in effects {
+        let (pending, overridden, refusal): (&[String], &[String], _) = match effect {
+            Effect::Applied { pending, overridden } => (pending, overridden, None),
+            Effect::Refused(why) => (&[], &[], Some(why.as_str())),
+            Effect::Stopped | Effect::Unconfirmed => (&[], &[], None),
+        };
+        let is_well = overridden.is_empty() && matches!(effect, Effect::Applied { .. } | Effect::Stopped);
+        context.out.labelled(
+            if is_well { Tone::Plain } else { Tone::Warning },
+            &format!("  {node}: "),
+            &in_words(effect),
+        );
+        (exit, is_pending) = (if is_well { exit } else { Exit::Attention }, is_pending || !pending.is_empty());
+        objects.push(json!({
+            "node": node.as_str(),
+            "state": effect.word(),
+            "refusal": refusal,
+            "pending_restart": pending,
+            "overridden": overridden,
+        }));
+    }
+    if is_pending {
+        context.out.command("next: ", &format!("{} restart --pending", context.program()));
+    }
+    let values = settings.values();
+    context.json("settings", json!({"settings": values, "nodes": objects}));
+    exit
+}
+
+fn in_words(effect: &Effect) -> String {
+    let list = |what: &str, names: &[String]| {
+        if names.is_empty() { String::new() } else { format!("; {what}: {}", names.join(", ")) }
+    };
+    match effect {
+        Effect::Stopped => "stopped; its next start applies them".to_owned(),
+        Effect::Unconfirmed => "unconfirmed; the next monitor that finds its server running applies them".to_owned(),
+        Effect::Refused(why) => format!("refused: {why}"),
+        Effect::Applied { pending, overridden } => {
+            let overridden = list("overridden by ALTER SYSTEM, a later line or start_opts", overridden);
+            format!("applied{}{overridden}", list("waiting for a restart", pending))
+        }
+    }
+}
+
+/// `settings diff`: where a shared setting is not in effect, and what is instead.
+fn show_differences(context: &Context, settings: &SharedSettings) -> Outcome {
+    if context.snapshot.source != Source::Live {
+        return Err(context
+            .shown(Exit::CannotTell)
+            .because("only a running cluster tells what is in effect; use settings show"));
+    }
+    let deadline = context.options.deadline(5);
+    let view = overview::without_servers(&context.snapshot, &context.definition, deadline)?;
+    let running: Vec<_> = view.status.members.iter().filter(|member| member.role.is_some()).collect();
+    let statements: Vec<_> = settings.values().keys().map(|name| format!("SHOW \"{name}\"")).collect();
+    let answers =
+        if statements.is_empty() { Vec::new() } else { overview::ask(&view, &running, &statements, deadline) };
+    let (effects, mut rows, mut objects) = (effects(context, settings)?, Vec::new(), Vec::new());
+    for (name, value) in settings.values() {
+        for (node, why) in effects.iter().filter_map(|(node, effect)| Some((node, effect.deviation(name)?))) {
+            let has = answers.iter().find(|(asked, _)| asked == node).and_then(|(_, it)| it.as_ref().ok()?.text(name));
+            let cells = [Some(name.as_str()), Some(value), Some(node.as_str()), has, Some(why)];
+            rows.push(cells.map(|cell| cell.unwrap_or("?").to_owned()).to_vec());
+            objects.push(Value::from_iter(["name", "shared", "node", "running", "why"].into_iter().zip(cells)));
+        }
+    }
+    context.json("settings-diff", json!({"differences": objects}));
+    if rows.is_empty() {
+        context.out.say("All shared settings are in effect on all running servers.");
+        return Ok(Exit::Done);
+    }
+    context.out.table("", &["SETTING", "SHARED", "NODE", "RUNNING", "WHY"], &rows);
+    Ok(Exit::Attention)
+}
+
+/// A node that gets no `reload-agent` answers with its next monitor.
+const ANSWERS: Duration = Duration::from_secs(45);
+
+fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool, yes: bool) -> Outcome {
+    let (old, new) = (context.definition.parameters().settings, wanted.to_string());
+    let before = old.parse::<SharedSettings>();
+    if before.as_ref() == Ok(wanted) {
+        context.out.say("These settings are stored already.");
+        return Ok(show_nodes(context, wanted, &effects(context, wanted)?));
+    }
+    if wanted.weaken_commits() && context.definition.parameters().sync() != Ok(SyncMode::Off) {
+        return Err(Exit::Refused.because(
+            "with this synchronous_commit a failover could lose commits despite sync; use on or remote_apply",
+        ));
+    }
+    check_here(context, wanted)?;
+    plan(context, &old, &new)?;
+    print_difference(context, &before.clone().unwrap_or_default(), wanted);
+    change::warn_of_dependents(context);
+    warn_of_commits(context, &before.clone().unwrap_or_default(), wanted);
+    if is_dry_run {
+        context.out.say("Pacemaker would restart no server. Nothing was changed.");
+        return Ok(show_nodes(context, wanted, &Vec::new()));
+    }
+    confirm(yes, "All running servers will read these settings.", "yes")?;
+    let effects = replace(context, &old, wanted)?;
+    let refusal = effects.iter().find_map(|(node, effect)| match effect {
+        Effect::Refused(why) => Some(format!("{node} refuses: {why}")),
+        _ => None,
+    });
+    if let (Some(refusal), Ok(before)) = (refusal, before) {
+        return Err(match replace(context, &new, &before) {
+            Ok(_) => Exit::Refused.because(format!("the change was taken back, because {refusal}")),
+            Err(error) => Exit::Attention.because(format!("{refusal}; the change could not be taken back: {error}")),
+        });
+    }
+    let exit = show_nodes(context, wanted, &effects);
+    Ok(if have_all_answered(&effects) { exit } else { Exit::UnderWay })
+}
+
+fn warn_of_commits(context: &Context, before: &SharedSettings, wanted: &SharedSettings) {
+    let [was_shared, is_shared] = [before, wanted].map(|it| it.values().contains_key("synchronous_commit"));
+    if was_shared && !is_shared && context.definition.parameters().sync() != Ok(SyncMode::Off) {
+        let text = "each node's own synchronous_commit applies again; sync needs on or remote_apply";
+        context.out.labelled(Tone::Warning, "warn  ", text);
+    }
+}
+
+/// Most mistakes are found by this node's PostgreSQL, if it has one, before any node sees them.
+fn check_here(context: &Context, wanted: &SharedSettings) -> Result<(), Error> {
+    let instance = overview::instance(context.snapshot.source, &context.definition).ok().filter(processes::is_running);
+    let checked = instance.map_or(Ok(()), |it| shared_settings::check(&it, wanted, context.options.deadline(5)));
+    checked.map_err(|why| Exit::Refused.because(format!("nothing was changed, because PostgreSQL says: {why}")))
+}
+
+/// The change from the text `old` to `new`, if it is safe now.
+fn plan(context: &Context, old: &str, new: &str) -> Result<Change, Error> {
+    let fresh = change::settled(context)?;
+    if fresh.definition.parameters().settings != old {
+        return Err(Exit::Refused.because("somebody has changed the settings meanwhile; look at them and try again"));
+    }
+    let change = Change::of_parameter(&fresh.snapshot.cib, &fresh.definition.resource, "settings", new);
+    change::check(&fresh, &change, None).map(|()| change)
+}
+
+fn replace(context: &Context, old: &str, new: &SharedSettings) -> Result<Effects, Error> {
+    plan(context, old, &new.to_string())?.write(context.options.deadline(5))?;
+    let effects = || effects(&context.again()?, new);
+    change::wait_for(ANSWERS, || Ok(have_all_answered(&effects()?)));
+    // The next command must find the primary promoted again.
+    let _ = change::settled(context);
+    effects()
+}
+
+fn have_all_answered(effects: &Effects) -> bool {
+    effects.iter().all(|(_, effect)| *effect != Effect::Unconfirmed)
+}
+
+fn print_difference(context: &Context, old: &SharedSettings, new: &SharedSettings) {
+    let (old, new) = (old.assignments(), new.assignments());
+    for (sign, these, others) in [("- ", &old, &new), ("+ ", &new, &old)] {
+        these
+            .iter()
+            .filter(|line| !others.contains(line))
+            .for_each(|line| context.out.labelled(Tone::Plain, sign, line));
+    }
+}
+
+const HEAD: &str = "# One name = value on each line. Lines that begin with # are not kept.";
+
+/// The text as the user leaves it. One that is malformed is offered as it is.
+fn edit(stored: &str) -> Result<String, Error> {
+    let lines = stored.parse().map_or(stored.to_owned(), |it: SharedSettings| it.assignments().join("\n"));
+    let editor =
+        ["VISUAL", "EDITOR"].iter().find_map(|name| std::env::var(name).ok().filter(|it| !it.trim().is_empty()));
+    let editor = editor.as_deref().unwrap_or("vi");
+    // Only root can create anything in /run.
+    let directory = PathBuf::from(format!("/run/pgbaton-edit-{}", process::id()));
+    let edited = run_editor(editor, &directory, &format!("{HEAD}\n{lines}\n"));
+    let _ = fs::remove_dir_all(&directory);
+    let edited = edited
+        .map_err(|e| Exit::Attention.because(format!("editing with {editor} failed, so nothing was changed: {e}")))?;
+    Ok(edited.lines().filter(|line| !line.trim_start().starts_with('#')).collect::<Vec<_>>().join("\n"))
+}
+
+fn run_editor(editor: &str, directory: &Path, text: &str) -> io::Result<String> {
+    let (file, mut words) = (directory.join("settings.conf"), editor.split_whitespace());
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    fs::write(&file, text)?;
+    let status = Command::new(words.next().unwrap_or(editor)).args(words).arg(&file).status()?;
+    if status.success() { fs::read_to_string(&file) } else { Err(io::Error::other(status.to_string())) }
+}
