@@ -20,14 +20,14 @@ impl Ledger {
         Self(campaigns)
     }
 
-    /// What `tests/lab/results/README.md` shows.
+    /// One line for each number of nodes, and one for all.
     pub(in crate::campaign) fn totals(&self) -> String {
         let line = |title: &str, of: Option<Summary>| {
             of.map(|of| format!("| {title} | {} | {} |\n", of.seeds.len(), figures(&of))).unwrap_or_default()
         };
         let sizes = [2, 3, 5].map(|nodes| line(&nodes.to_string(), self.joined(|campaign| campaign.nodes == nodes)));
         let all = line("all", self.joined(|_| true));
-        format!("| nodes | seeds | {COLUMNS}\n|---|---|{RULE}\n{}{all}\n{}\n", sizes.concat(), self.streak())
+        format!("| nodes | seeds | {COLUMNS}\n|---|---|{RULE}\n{}{all}", sizes.concat())
     }
 
     /// All of it.
@@ -44,15 +44,6 @@ impl Ledger {
     /// Outage by kind of fault, one dot per fault.
     pub(in crate::campaign) fn svg(&self) -> String {
         self.joined(|_| true).map(|all| svg::picture(&all, "drawn profiles")).unwrap_or_default()
-    }
-
-    /// A finding ends it, and so does another build.
-    fn streak(&self) -> String {
-        let Some(Run { began, build }) = self.0.last().map(run) else { return String::new() };
-        let is_clean = |campaign: &&Summary| campaign.findings.is_empty() && run(campaign).build == build;
-        let faults: usize = self.0.iter().rev().take_while(is_clean).map(|campaign| campaign.faults.len()).sum();
-        let day = began.split(' ').next().unwrap_or_default();
-        format!("The last {faults} faults in a row, with the build `{build}`, found nothing ({day}).")
     }
 
     fn joined(&self, is_meant: impl Fn(&Summary) -> bool) -> Option<Summary> {
@@ -81,8 +72,8 @@ mod tests {
     use super::*;
 
     /// Four faults, made on that day of December.
-    fn campaign(day: u64, build: &str, nodes: usize, is_clean: bool) -> Summary {
-        let run = Run { began: format!("2026-12-{day} 10:00"), build: build.to_owned() };
+    fn campaign(day: u64, nodes: usize, is_clean: bool) -> Summary {
+        let run = Run { began: format!("2026-12-{day} 10:00"), build: "a".to_owned() };
         let mut summary = Summary { nodes, seeds: vec![day], runs: [(day, run)].into(), ..small("pgbaton") };
         summary.faults.iter_mut().for_each(|fault| fault.seed = day);
         summary.findings.retain(|_| !is_clean);
@@ -91,22 +82,12 @@ mod tests {
 
     #[test]
     fn the_runs_are_counted_by_the_number_of_nodes() {
-        let ledger =
-            Ledger::of(vec![campaign(12, "a", 5, true), campaign(10, "a", 2, false), campaign(11, "a", 5, true)]);
+        let ledger = Ledger::of(vec![campaign(12, 5, true), campaign(10, 2, false), campaign(11, 5, true)]);
         let expected = [
             "| 2 | 1 | 4 | 4 | 1.91 / 1.91 / 1.91 | 1 | 1 | 1 unhealed, 1 destroyed |",
             "| 5 | 2 | 8 | 8 | 1.91 / 1.91 / 1.91 | 2 | 2 | none |",
             "| all | 3 | 12 | 12 | 1.91 / 1.91 / 1.91 | 3 | 3 | 1 unhealed, 1 destroyed |",
-            "",
-            "The last 8 faults in a row, with the build `a`, found nothing (2026-12-12).",
         ];
         assert_eq!(ledger.totals().lines().skip(2).collect::<Vec<_>>(), expected);
-    }
-
-    #[test]
-    fn what_another_build_has_survived_is_not_in_a_row() {
-        let ledger =
-            Ledger::of(vec![campaign(10, "b", 3, true), campaign(11, "a", 3, true), campaign(12, "b", 3, true)]);
-        assert!(ledger.streak().starts_with("The last 4 faults in a row, with the build `b`"));
     }
 }
