@@ -19,7 +19,7 @@ pub struct Entry {
     pub content: Content,
     /// Whether two resources must not have the same value.
     pub unique: bool,
-    /// Whether the parameter exists only for old resource definitions. The README omits it.
+    /// Whether the parameter exists only for old resource definitions. The manual's overview omits it.
     pub deprecated: bool,
     /// Whether the rejoin worker gets the value. Otherwise the worker sees the default.
     pub worker: bool,

@@ -1,7 +1,7 @@
 //! The resource's parameters.
 //!
 //! One table defines them. [`Parameters`], the complaints of `validate-all`, the environment of the rejoin worker, the
-//! meta-data, the table in the README and the manual page are all made from it. To add a parameter, add an entry to
+//! meta-data and `docs/parameters.md` are all made from it. To add a parameter, add an entry to
 //! `table.rs` and run `make docs`.
 
 mod entry;

@@ -1,4 +1,4 @@
-//! Writes the commands and options of `pgbaton.8`, and the shell completions, from the definition of the command line.
+//! Writes the commands and options of `docs/commands.md`, and the shell completions, from the command line.
 //!
 //! `make docs` runs this. The results are checked in, so that `make install` needs no compiler.
 
@@ -19,9 +19,9 @@ fn main() -> io::Result<()> {
 
 /// Each file, with what it should hold.
 fn files() -> io::Result<Vec<(PathBuf, Vec<u8>)>> {
-    let page = packaging("man/pgbaton.8");
+    let page = packaging("../docs/commands.md");
     let text = manual::renewed(&fs::read_to_string(&page)?, public_commands());
-    let mut files = vec![(page, text.ok_or_else(|| io::Error::other("pgbaton.8 has lost its markers"))?.into_bytes())];
+    let mut files = vec![(page, text.ok_or_else(|| io::Error::other("commands.md lacks its markers"))?.into_bytes())];
     for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
         let mut text = Vec::new();
         clap_complete::generate(shell, &mut public_commands(), "pgbaton", &mut text);

@@ -67,14 +67,14 @@ fn bash_completes_commands_options_and_values() {
 #[test]
 fn the_page_explains_every_exit_code() {
     let read = |name| fs::read_to_string(packaging(name)).unwrap();
-    let (page, source) = (read("man/pgbaton.8"), read("../src/operator/error.rs"));
-    let list = page.split_once(".Sh EXIT STATUS").unwrap().1.split_once(".El").unwrap().0;
-    let explained = list.lines().filter_map(|line| line.strip_prefix(".It Sy ")).flat_map(|codes| codes.split(", "));
+    let (page, source) = (read("../docs/commands.md"), read("../src/operator/error.rs"));
+    let table = page.split_once("## Exit status").unwrap().1.split_once("|\n\n").unwrap().0;
+    let explained = table.lines().filter_map(|line| line.split('|').nth(1)).skip(2).map(str::trim);
     let defined = source.lines().filter_map(|line| line.split_once(" = ")?.1.strip_suffix(','));
     assert_eq!(explained.collect::<Vec<_>>(), defined.collect::<Vec<_>>());
 }
 
 #[test]
-fn help_never_becomes_a_request_to_roff() {
-    assert_eq!(manual::escaped(".pgpass\n'a' \\"), "\\&.pgpass\n\\(aqa\\(aq \\e\n");
+fn help_never_becomes_markup() {
+    assert_eq!(manual::prose("a|b <c> *\n\nd\\e."), "a\\|b \\<c> \\*.\n\nd\\\\e.");
 }

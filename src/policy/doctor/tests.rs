@@ -267,9 +267,9 @@ fn what_was_not_seen_is_never_ok() {
 
 #[test]
 fn each_check_has_a_case_and_an_entry_in_the_manual() {
-    let page = include_str!("../../../packaging/man/pgbaton-doctor.7");
-    let listed: Vec<_> = page.lines().filter_map(|line| line.strip_prefix(".It Cm ")).collect();
-    let entries = ALL.iter().map(|check| format!("{}{}", check.id, if check.is_local { " Pq local" } else { "" }));
+    let page = include_str!("../../../docs/doctor.md");
+    let listed: Vec<_> = page.lines().filter_map(|line| line.strip_prefix("| `")?.split(" |").next()).collect();
+    let entries = ALL.iter().map(|check| format!("{}`{}", check.id, if check.is_local { " (local)" } else { "" }));
     assert_eq!(listed, entries.collect::<Vec<_>>());
     for check in ALL {
         assert!(EXPECTED.lines().any(|line| line.starts_with(&format!("{}: ", check.id))), "{}", check.id);

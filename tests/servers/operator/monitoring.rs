@@ -208,7 +208,7 @@ fn metrics(node: &Node) -> String {
     run(Command::new("sh").args(["-c", "promtool check metrics <$0"]).arg(&file));
     let short = |line: &str| {
         let (name, rest) = line.split_once(r#"{resource="pg""#).unwrap();
-        assert!(include_str!("../../../packaging/man/pgbaton-monitoring.7").contains(name), "{name}");
+        assert!(include_str!("../../../docs/monitoring.md").contains(name), "{name}");
         let (label, value) = rest.split_once("} ").unwrap();
         let amount = if value.len() > 6 { "many" } else { "few" };
         format!("{}{} {}", &name[8..], label.replace('"', ""), if name.ends_with("bytes") { amount } else { value })

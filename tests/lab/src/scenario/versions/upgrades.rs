@@ -14,7 +14,7 @@ use crate::wait;
 /// Before and after.
 pub(crate) const MINOR: [&str; 2] = ["16.4", "16.10"];
 pub(crate) const MAJOR: [&str; 2] = ["15.18", "17.10"];
-const GUIDE: &str = include_str!("../../../../../packaging/man/pgbaton-upgrades.7");
+const GUIDE: &str = include_str!("../../../../../docs/upgrades.md");
 const LIMIT: Duration = Duration::from_secs(120);
 
 pub(crate) fn minor(lab: &Lab) -> Verdict {
@@ -52,12 +52,11 @@ pub(crate) fn major(lab: &Lab) -> Verdict {
     client.stop()?.assert_nothing_lost()
 }
 
-/// Its first display sets variables. `--link` needs one file system, and a node's volume is that of the old version.
+/// Its first example sets variables. `--link` needs one file system, and a node's volume is that of the old version.
 fn follow_the_guide(lab: &Lab) -> Verdict {
-    let section = GUIDE.split("\n.Sh ").find(|section| section.starts_with("MAJOR")).unwrap_or_default();
-    let displays = section.split(".Bd -literal -offset 2n\n").skip(1).filter_map(|rest| rest.split_once("\n.Ed"));
-    let displays: Vec<_> = displays.map(|(commands, _)| commands.replace("\\e", "\\")).collect();
-    let [variables, steps @ ..] = &displays[..] else { return unexpected("the guide has no commands") };
+    let section = GUIDE.split("\n## ").find(|section| section.starts_with("Major")).unwrap_or_default();
+    let examples: Vec<_> = section.split("```sh\n").skip(1).filter_map(|rest| rest.split("\n```").next()).collect();
+    let [variables, steps @ ..] = &examples[..] else { return unexpected("the guide has no commands") };
     let show_logs = "trap 'tail $NEW/pg_upgrade_output.d/*/log/*_dump_* || true' EXIT";
     let variables = format!("\n{variables}\n{show_logs}\nNEW={}/upgraded\n", lab.plan.volume().display());
     steps.iter().try_for_each(|step| type_in(lab, &step.replacen('\n', &variables, 1), ""))

@@ -1,0 +1,39 @@
+//! The README and the manual: generated parts are fresh, references lead somewhere, and the text stays readable.
+
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+
+mod links;
+mod pages;
+mod prose;
+mod reference;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+fn path(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(name)
+}
+
+fn read(file: &Path) -> String {
+    fs::read_to_string(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
+}
+
+fn files_below(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    entries.flat_map(|entry| if entry.is_dir() { files_below(&entry) } else { vec![entry] }).collect()
+}
+
+/// The pages in `docs/`.
+fn manual() -> Vec<PathBuf> {
+    files_below(&path("docs")).into_iter().filter(|file| file.extension().is_some_and(|end| end == "md")).collect()
+}
+
+/// The manual and the Markdown files around it.
+fn documents() -> Vec<PathBuf> {
+    let others = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "tests/lab/results/README.md"];
+    manual().into_iter().chain(others.map(path)).collect()
+}
+
+fn lines_outside_examples(markdown: &str) -> impl Iterator<Item = &str> {
+    markdown.split("```").step_by(2).flat_map(str::lines)
+}
