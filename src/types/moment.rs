@@ -4,7 +4,12 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use time::{Date, Month, OffsetDateTime};
+
 use super::text::excerpt;
+
+/// The calendar repeats after 400 years, which have this many seconds.
+const CYCLE: u64 = 146_097 * 86_400;
 
 /// Seconds since the Unix epoch. It is written as in RFC 3339: `2026-11-20T19:15:00Z`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,7 +54,9 @@ impl From<Duration> for Moment {
 
 impl fmt::Display for Moment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (year, month, day) = civil_from_days(self.0 / 86_400);
+        // `time` ends with the year 9999, and a number that was stored or typed may lie beyond it.
+        let (year, month, day) = (OffsetDateTime::UNIX_EPOCH + Duration::from_secs(self.0 % CYCLE)).to_calendar_date();
+        let (year, month) = (u64::from(year.unsigned_abs()) + self.0 / CYCLE * 400, u8::from(month));
         write!(f, "{year:04}-{month:02}-{day:02}T{}Z", self.time_of_day())
     }
 }
@@ -66,11 +73,13 @@ impl FromStr for Moment {
 fn parse(text: &str) -> Option<Moment> {
     let (local, zone) = text.split_at(text.rfind(['Z', '+', '-'])?);
     let digits = local.replace(['-', ':', 'T', ' '], "");
-    let part = |from: usize, to: usize| digits.get(from..to)?.parse::<u64>().ok();
-    let days = days_from_civil(part(0, 4)?, part(4, 6)?, part(6, 8)?)?;
-    let local = Moment(days * 86_400 + part(8, 10)? * 3_600 + part(10, 12)? * 60 + part(12, 14)?);
-    let exists = local.compact().replace(['T', 'Z'], "") == digits;
-    local.0.checked_add_signed(-offset(zone)?).map(Moment).filter(|_| exists)
+    if digits.len() != 14 || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let pair = |at: usize| digits[at..at + 2].parse::<u8>().ok();
+    let date = Date::from_calendar_date(digits[..4].parse().ok()?, Month::try_from(pair(4)?).ok()?, pair(6)?).ok()?;
+    let local = date.with_hms(pair(8)?, pair(10)?, pair(12)?).ok()?.assume_utc().unix_timestamp();
+    u64::try_from(local).ok()?.checked_add_signed(-offset(zone)?).map(Moment)
 }
 
 /// The seconds by which `Z`, `+01:00` or `-03:30` is ahead of UTC.
@@ -81,24 +90,6 @@ fn offset(zone: &str) -> Option<i64> {
     let (hours, minutes) = zone.strip_prefix(['+', '-'])?.split_once(':')?;
     let seconds = i64::from(hours.parse::<u8>().ok()?) * 3_600 + i64::from(minutes.parse::<u8>().ok()?) * 60;
     Some(if zone.starts_with('-') { -seconds } else { seconds })
-}
-
-/// This and its inverse are from Hinnant, "chrono-Compatible Low-Level Date Algorithms".
-fn civil_from_days(days: u64) -> (u64, u64, u64) {
-    let shifted = days + 719_468;
-    let (era, day_of_era) = (shifted / 146_097, shifted % 146_097);
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    (year_of_era + era * 400 + u64::from(month <= 2), month, day)
-}
-
-fn days_from_civil(year: u64, month: u64, day: u64) -> Option<u64> {
-    let year = year.checked_sub(u64::from(month <= 2))?;
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day.checked_sub(1)?;
-    (year * 365 + year / 4 - year / 100 + year / 400 + day_of_year).checked_sub(719_468)
 }
 
 #[cfg(test)]
@@ -117,6 +108,12 @@ mod tests {
             assert_eq!(Moment(seconds).compact(), text);
             assert_eq!(text.parse(), Ok(Moment(seconds)));
         }
+    }
+
+    #[test]
+    fn a_time_beyond_the_year_9999_is_written() {
+        assert_eq!(Moment(253_402_300_800).to_string(), "10000-01-01T00:00:00Z");
+        assert_eq!(Moment(u64::MAX).to_string(), "584554051223-11-09T07:00:15Z");
     }
 
     #[test]
