@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::{Cluster, ClusterError, attributes, complete, formats};
 use crate::sys::Deadline;
-use crate::types::{About, Gather, NodeName, Pending, Reply, Timeline};
+use crate::types::{About, NodeName, Pending, Reply, Timeline};
 
 /// The most characters of one field.
 const LONGEST: usize = 4000;
@@ -23,7 +23,7 @@ pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeNa
         let about = formats::read_current(cluster, &name, Some(&entry.node), &entry.value, parse)?;
         Some((entry.node, about))
     });
-    Ok(entries.into_map())
+    Ok(entries.collect())
 }
 
 /// Publishes this node's [`text`].
@@ -77,7 +77,7 @@ pub fn parse(text: &str) -> Option<About> {
         agent: field("agent").filter(|_| text.starts_with("agent="))?,
         version: field("version"),
         timeline: field("timeline").and_then(|number| number.parse().ok()).map(Timeline),
-        sizes: field("sizes").unwrap_or_default().split(' ').filter_map(size).into_map(),
+        sizes: field("sizes").unwrap_or_default().split(' ').filter_map(size).collect(),
         pending: field("pending").unwrap_or_default().split_whitespace().map(parse_pending).collect(),
         settings: field("settings").and_then(|digest| digest.parse().ok()),
         refusal: field("refusal"),

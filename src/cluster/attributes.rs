@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::{Cluster, ClusterError, bounded, complete};
 use crate::sys::{Deadline, Program, Running};
-use crate::types::{Gather, NodeName};
+use crate::types::NodeName;
 
 /// An attribute's value on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub(super) fn read(name: &str, deadline: Deadline) -> Result<Vec<Entry>, Cluster
 
 /// The same, as each node's value.
 pub(super) fn by_node(name: &str, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
-    Ok(read(name, deadline)?.into_iter().map(|entry| (entry.node, entry.value)).into_map())
+    Ok(read(name, deadline)?.into_iter().map(|entry| (entry.node, entry.value)).collect())
 }
 
 /// Makes the attribute daemon write all its attributes to the cluster configuration again. When a controller dies, its

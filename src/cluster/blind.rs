@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 
 use super::{Cluster, ClusterError, attributes};
 use crate::sys::{Deadline, Running};
-use crate::types::Gather;
 
 /// The last heartbeat of each such primary, by node name. A value that has changed shows that the primary is alive.
 ///
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn heartbeats(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<String, String>, ClusterError> {
-    let entries = attributes::read(&name(cluster), deadline)?;
-    Ok(entries.into_iter().map(|entry| (entry.node.to_string(), entry.value)).into_map())
+    let entries = attributes::by_node(&name(cluster), deadline)?;
+    Ok(entries.into_iter().map(|(node, beat)| (node.to_string(), beat)).collect())
 }
 
 /// Starts publishing this node's heartbeat.

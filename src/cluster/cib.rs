@@ -1,11 +1,13 @@
 //! The whole cluster information base at one moment, and the definition of a resource in it.
 
+use std::collections::BTreeSet;
+
 use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, ledger, moves};
 use crate::policy::election::durable::Durable;
 use crate::policy::overview::definition::{Definition, Operation, Pairs, Pause};
 use crate::sys::{Deadline, MemoryFile, Program, ProgramError};
-use crate::types::{Gather, Moment, Role, parse_span};
+use crate::types::{Moment, Role, parse_span};
 
 /// Where Pacemaker keeps the configuration while it does not run.
 pub const ON_DISK: &str = "/var/lib/pacemaker/cib/cib.xml";
@@ -138,7 +140,7 @@ impl Cib {
             role: role(op.get("role")),
             interval: parse_span(op.get("interval")).unwrap_or_default(),
             timeout: timeout.as_deref().and_then(parse_span),
-            options: pairs(&Vec::from_iter(&op.children)).into_iter().chain(op.attributes().to_vec()).into_map(),
+            options: pairs(&Vec::from_iter(&op.children)).into_iter().chain(op.attributes().to_vec()).collect(),
         }
     }
 
@@ -151,7 +153,7 @@ impl Cib {
             tied.extend(apart.swap_remove(next));
         }
         let ids = tied.iter().flat_map(|top| top.all("primitive")).map(|it| it.get("id").to_owned());
-        ids.into_set().into_iter().collect()
+        ids.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     fn followers(&self, outer: &Element) -> Vec<String> {
@@ -175,7 +177,7 @@ impl Cib {
 #[must_use]
 pub fn pairs(sets: &[&Element]) -> Pairs {
     let plain = sets.iter().rev().filter(|set| set.at("rule").is_empty()).flat_map(|set| set.at("nvpair"));
-    plain.map(|pair| (pair.get("name").to_owned(), pair.get("value").to_owned())).into_map()
+    plain.map(|pair| (pair.get("name").to_owned(), pair.get("value").to_owned())).collect()
 }
 
 /// A role in Pacemaker's present or former words.

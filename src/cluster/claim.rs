@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::record::{property_tool, property_words, property_xml, write_properties};
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::sys::{Deadline, Pace, Program, ms_since_boot, read_text};
-use crate::types::{Claim, Gather, NodeName, Rank, Recorded, SystemId, excerpt, listed};
+use crate::types::{Claim, NodeName, Rank, Recorded, SystemId, excerpt, listed};
 
 /// This node's copy of the configuration. A child of the daemon writes it after the change was confirmed.
 const ON_DISK: &str = "/var/lib/pacemaker/cib/cib.xml";
@@ -22,7 +22,7 @@ pub(super) fn parse(text: &str) -> Recorded {
     let claim = || {
         let [system, copies, nodes] = text.split_whitespace().collect::<Vec<_>>()[..] else { return None };
         let nodes = nodes.split(',').map(str::parse).collect::<Result<Vec<NodeName>, _>>().ok()?;
-        let claim = Claim { copies: copies.parse().ok()?, nodes: nodes.into_iter().into_set() };
+        let claim = Claim { copies: copies.parse().ok()?, nodes: nodes.into_iter().collect() };
         claim.is_possible().then_some(Recorded::Claim(system.parse().ok()?, claim))
     };
     claim().unwrap_or_else(|| Recorded::Unreadable(excerpt(text)))

@@ -4,7 +4,6 @@ use super::bounded;
 use crate::policy::doctor::facts::{Corosync, Known};
 use crate::policy::overview::definition::Pairs;
 use crate::sys::{Deadline, Program};
-use crate::types::Gather;
 
 /// Asks the daemon.
 ///
@@ -24,7 +23,7 @@ fn map(name: &str, deadline: Deadline) -> Known<Pairs> {
     let text = Program::new("corosync-cmapctl").args(["-m", name]).run(bounded(deadline));
     let text = text.map_err(|error| format!("Corosync cannot be asked here: {error}"))?;
     let pair = |line: &str| Some((line.split_once(' ')?.0.to_owned(), line.split_once(" = ")?.1.to_owned()));
-    Ok(text.lines().filter_map(pair).into_map())
+    Ok(text.lines().filter_map(pair).collect())
 }
 
 /// The device is the member with id 0. It is not listed before its daemon has registered.

@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use super::{Cluster, ClusterError, attributes, formats};
 use crate::sys::{Deadline, Running};
-use crate::types::{Gather, Hold, Lsn, NodeName};
+use crate::types::{Hold, Lsn, NodeName};
 
 /// The primary's hold, with the primary itself added as a member. `None` when no node has one, more than one has, or it cannot be read.
 ///
@@ -54,7 +54,7 @@ impl FromStr for Hold {
             return Ok(Hold::default());
         }
         let words: Result<Vec<_>, ()> = text.split(' ').map(word).collect();
-        words.map(|words| Hold(words.into_iter().into_map()))
+        words.map(|words| Hold(words.into_iter().collect()))
     }
 }
 

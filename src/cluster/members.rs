@@ -1,6 +1,6 @@
 //! The nodes: this node's name, the cluster's members, and the role of each node's instance.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use roxmltree::{Document, Node};
@@ -8,7 +8,7 @@ use roxmltree::{Document, Node};
 use super::{Cluster, ClusterError, bounded};
 use crate::policy::sync::membership::Membership;
 use crate::sys::{Deadline, Program, concurrently};
-use crate::types::{Gather, NodeName};
+use crate::types::NodeName;
 
 /// This node's name: as given by Pacemaker, else as reported by `crm_node`, else the host name.
 ///
@@ -68,9 +68,9 @@ fn membership_in(document: &Document<'_>, resource: &str, lost: &[NodeName]) -> 
     let name = |node: Node<'_, '_>| node.attribute("name")?.parse::<NodeName>().ok();
     let is_lost = |node: &Node<'_, '_>| says(node, "online") && name(*node).is_some_and(|name| lost.contains(&name));
     let unfenced = full_nodes(document).filter(|node| says(node, "unclean") || is_lost(node));
-    let unfenced = unfenced.filter_map(name).into_set();
-    let running = hosts(document, resource, |_| true).into_iter().chain(unfenced.iter().cloned()).into_set();
-    let online = present_in(document).into_iter().into_set();
+    let unfenced = unfenced.filter_map(name).collect::<BTreeSet<_>>();
+    let running = hosts(document, resource, |_| true).into_iter().chain(unfenced.iter().cloned()).collect();
+    let online = present_in(document).into_iter().collect();
     Membership { has_quorum: false, size: full_nodes(document).count(), online, unfenced, running }
 }
 
@@ -199,7 +199,7 @@ fn values(document: &Document<'_>, attribute: &str) -> BTreeMap<NodeName, String
         let entry = node.children().find(|child| child.attribute("name") == Some(attribute))?;
         Some((node.attribute("name")?.parse().ok()?, entry.attribute("value")?.to_owned()))
     };
-    nodes.filter_map(value).into_map()
+    nodes.filter_map(value).collect()
 }
 
 fn shows_maintenance(document: &Document<'_>, resource: &str, own: &NodeName) -> bool {

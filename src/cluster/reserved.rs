@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use super::formats::{self, unreadable_attribute};
 use super::{Cluster, ClusterError, Entry, attributes};
 use crate::sys::Deadline;
-use crate::types::{Gather, NodeName, Timeline};
+use crate::types::{NodeName, Timeline};
 
 /// The highest reserved timeline on any node.
 ///
@@ -33,7 +33,7 @@ pub fn by_node(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeNam
         let timeline = formats::read_current(cluster, &name, Some(&node), &value, parse)?;
         Some((node, timeline))
     };
-    Ok(attributes::read(&name, deadline)?.into_iter().filter_map(reserved).into_map())
+    Ok(attributes::read(&name, deadline)?.into_iter().filter_map(reserved).collect())
 }
 
 fn parse(text: &str) -> Option<Timeline> {

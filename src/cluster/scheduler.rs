@@ -9,7 +9,7 @@ use crate::policy::election::correction::Scores;
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Planned, Presence, Status};
 use crate::sys::{Deadline, MemoryFile, Program};
-use crate::types::{Gather, NodeName, Role, Score};
+use crate::types::{NodeName, Role, Score};
 
 /// The output of `crm_mon`.
 ///
@@ -209,7 +209,7 @@ impl Reader<'_> {
         let permanent = self.cib.node_attributes().into_iter().filter(|(name, _)| *name == node.as_str());
         let shown = self.below("node_attributes/node", node).into_iter();
         let shown = shown.map(|it| (it.get("name").to_owned(), it.get("value").to_owned()));
-        permanent.flat_map(|(_, pairs)| pairs).chain(shown).into_map()
+        permanent.flat_map(|(_, pairs)| pairs).chain(shown).collect()
     }
 
     fn is_exhausted(&self, history: &Element) -> bool {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{Cluster, ClusterError, attributes, bounded, cib, complete};
 use crate::sys::{Deadline, Pace, Program, ProgramError, Running};
-use crate::types::{Gather, NodeName, Score};
+use crate::types::{NodeName, Score};
 
 /// The scores of all nodes. A value that is not a number counts as no score.
 ///
@@ -13,7 +13,7 @@ use crate::types::{Gather, NodeName, Score};
 /// When the attribute daemon does not answer.
 pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Score>, ClusterError> {
     let entries = attributes::read(&score_name(cluster), deadline)?;
-    Ok(entries.into_iter().filter_map(|entry| Some((entry.node, entry.value.parse().ok()?))).into_map())
+    Ok(entries.into_iter().filter_map(|entry| Some((entry.node, entry.value.parse().ok()?))).collect())
 }
 
 /// Writes scores in parallel. `None` removes a score.

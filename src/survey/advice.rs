@@ -20,12 +20,12 @@ pub(crate) type Advice = Fact<Option<String>>;
 /// What keeps the agent from logging in to the running server.
 pub(crate) fn on_login(node: &Node) -> Advice {
     if !processes::is_running(&node.instance) {
-        return Err(unknown(&"the server does not run"));
+        return Err(unknown("the server does not run"));
     }
     match connect::connect(&node.instance, node.deadline) {
         Err(SqlError::Refused(why)) => Ok(Some(format!("the server is alive and refuses the agent: {why}"))),
         Err(error @ SqlError::Stranger(_)) => Ok(Some(error.to_string())),
-        Err(error) => Err(unknown(&error)),
+        Err(error) => Err(unknown(error)),
         Ok(_) => Ok(None),
     }
 }
@@ -38,7 +38,7 @@ pub(crate) fn on_commits(node: &Node, session: &Session) -> Advice {
 /// Warns of a `pg_hba.conf` that lets the node stream from itself.
 pub(crate) fn on_hba(node: &Node) -> Advice {
     let file = settings::hba_file(&node.instance, node.deadline);
-    let (path, text) = file.ok_or_else(|| unknown(&"pg_hba.conf cannot be read"))?;
+    let (path, text) = file.ok_or_else(|| unknown("pg_hba.conf cannot be read"))?;
     Ok(lets_itself_in(&text).map(|line| {
         format!(
             "line {line} of {} admits the replication role, and no earlier line rejects this node itself, which would \
@@ -75,7 +75,7 @@ pub(crate) fn on_upstream(node: &Node, nodes: &dyn Fn() -> Vec<NodeName>) -> Adv
 
 /// `primary_conninfo` as the files have it.
 pub(crate) fn conninfo(node: &Node) -> Fact<Conninfo> {
-    setting(node, "primary_conninfo")?.parse().map_err(|e| unknown(&e))
+    setting(node, "primary_conninfo")?.parse().map_err(unknown)
 }
 
 /// Warns of local-only listening, which goes unnoticed on a standby because it only connects to others.
@@ -91,8 +91,8 @@ pub(crate) fn on_listening(node: &Node) -> Advice {
 
 /// Warns of a data directory beside which nothing can be written.
 pub(crate) fn on_parent(node: &Node) -> Advice {
-    let may = promise::may_write_beside(&node.instance, node.deadline).map_err(|e| unknown(&e))?;
-    let owner = node.instance.configured_owner().map_err(|e| unknown(&e))?;
+    let may = promise::may_write_beside(&node.instance, node.deadline).map_err(unknown)?;
+    let owner = node.instance.configured_owner().map_err(unknown)?;
     let parent = node.instance.data_directory().parent().unwrap_or(Path::new("/")).display();
     Ok((!may).then(|| {
         format!(
@@ -105,10 +105,10 @@ pub(crate) fn on_parent(node: &Node) -> Advice {
 }
 
 fn setting(node: &Node, name: &'static str) -> Fact<String> {
-    let mut found = settings::read(&node.instance, &[name], node.deadline).map_err(|e| unknown(&e))?;
+    let mut found = settings::read(&node.instance, &[name], node.deadline).map_err(unknown)?;
     Ok(found.remove(name).unwrap_or_default())
 }
 
-fn unknown(why: &dyn ToString) -> Unknown {
+fn unknown(why: impl ToString) -> Unknown {
     Unknown(why.to_string())
 }

@@ -5,7 +5,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::gather::Gather;
 use super::history::SystemId;
 use super::node::NodeName;
 
@@ -26,7 +25,7 @@ impl Claim {
     /// The claim of a primary that acknowledges commits by itself. It is true under any setting.
     #[must_use]
     pub fn alone(primary: &NodeName) -> Self {
-        Claim { copies: 1, nodes: std::iter::once(primary.clone()).into_set() }
+        Claim { copies: 1, nodes: Nodes::from([primary.clone()]) }
     }
 
     /// Whether it claims at least one copy, and no more than it has nodes.

@@ -1,21 +1,15 @@
-//! Sets and maps that are filled one by one, and one sort routine for all types.
-//!
-//! `collect` sorts first, which adds a sort routine of 5 kB to the binary for each type. With only a few nodes, slots or
-//! files, sorting gains nothing.
+//! Released names for `collect` and `sort_by_key`, kept for users of the library. New code uses the standard library.
 
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Collects any iterator without sorting. Among equal keys the last one wins, as with `collect`.
+/// `collect` with the type in its name.
 pub trait Gather: Iterator + Sized {
     /// Collects the items into a set.
     fn into_set(self) -> BTreeSet<Self::Item>
     where
         Self::Item: Ord,
     {
-        let mut set = BTreeSet::new();
-        set.extend(self);
-        set
+        self.collect()
     }
 
     /// Collects the pairs into a map.
@@ -23,27 +17,16 @@ pub trait Gather: Iterator + Sized {
     where
         Self: Iterator<Item = (K, V)>,
     {
-        let mut map = BTreeMap::new();
-        map.extend(self);
-        map
+        self.collect()
     }
 }
 
 impl<I: Iterator> Gather for I {}
 
 /// Sorts stably.
+#[allow(clippy::ptr_arg, reason = "the released signature")]
 pub fn sort_by_key<T, K: Ord>(items: &mut Vec<T>, key: impl Fn(&T) -> K) {
-    let keys: Vec<_> = items.iter().map(key).collect();
-    let mut unsorted: Vec<_> = items.drain(..).map(Some).collect();
-    for index in order(keys.len(), &|a, b| keys[a].cmp(&keys[b])) {
-        items.extend(unsorted[index].take());
-    }
-}
-
-fn order(length: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
-    let mut indices: Vec<_> = (0..length).collect();
-    indices.sort_unstable_by(|a, b| compare(*a, *b).then(a.cmp(b)));
-    indices
+    items.sort_by_key(key);
 }
 
 #[cfg(test)]

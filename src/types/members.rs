@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::gather::Gather;
 use super::node::NodeName;
 use super::slot::SlotName;
 
@@ -20,6 +19,6 @@ impl Members {
     #[must_use]
     pub fn others(&self, own: &NodeName) -> BTreeMap<SlotName, &NodeName> {
         let others = self.nodes.iter().chain(&self.instances).filter(|node| *node != own);
-        others.map(|node| (SlotName::of(node), node)).into_map()
+        others.map(|node| (SlotName::of(node), node)).collect()
     }
 }

@@ -32,7 +32,6 @@ pub use choice::{Degraded, Follow, LogFormat, Rejoin, SyncMethod, SyncMode, UseS
 pub use claim::{Claim, Nodes, Rank, Recorded, listed};
 pub use conninfo::{Conninfo, ConninfoError};
 pub use exit::{ExitCode, Failure};
-pub use gather::{Gather, sort_by_key};
 pub use history::{Common, History, PromotionId, Stretch, SystemId};
 pub use hold::Hold;
 pub use kept::KeptAside;
@@ -53,3 +52,6 @@ pub use text::{excerpt, for_shell, for_xml, is_true, quoted, stable_hash};
 pub use units::{parse_size, parse_span, size, span};
 pub use version::{Newer, Versioned};
 pub use vote::{Ballot, Reach, Vote};
+
+#[doc(hidden)]
+pub use gather::{Gather, sort_by_key};

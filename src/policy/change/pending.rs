@@ -7,7 +7,7 @@
 
 use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::settings::Settings;
-use crate::types::{About, Gather, Pending, SharedSettings};
+use crate::types::{About, Pending, SharedSettings};
 
 /// A setting of the running server.
 #[derive(Clone, Debug)]
@@ -63,7 +63,7 @@ pub fn described(about: About, loaded: &[Loaded], configured: &Settings, shared:
     };
     About {
         version: value("server_version").map(str::to_owned),
-        sizes: SIZES.iter().filter_map(|name| Some(((*name).to_owned(), value(name)?.to_owned()))).into_map(),
+        sizes: SIZES.iter().filter_map(|name| Some(((*name).to_owned(), value(name)?.to_owned()))).collect(),
         pending: loaded.iter().filter_map(|it| it.pending(configured)).collect(),
         overridden: loaded.iter().filter(is_overridden).map(|it| it.name.clone()).collect(),
         ..about

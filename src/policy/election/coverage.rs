@@ -14,7 +14,7 @@
 use super::candidacy::Objection;
 use super::rules::Verdict;
 use crate::policy::sync::guards::covers;
-use crate::types::{Gather, NodeName, Nodes, Recorded, Vote};
+use crate::types::{NodeName, Nodes, Recorded, Vote};
 
 /// The objection to every candidate while only these nodes can report a position.
 #[must_use]
@@ -24,7 +24,7 @@ pub fn uncovered(recorded: &Recorded, voters: &Nodes) -> Option<Objection> {
         Recorded::Unreadable(text) => Some(Objection::UnreadableClaim { text: text.clone() }),
         Recorded::Claim(_, claim) => (!covers(voters, claim)).then(|| Objection::Uncovered {
             claim: claim.clone(),
-            missing: claim.nodes.difference(voters).cloned().into_set(),
+            missing: claim.nodes.difference(voters).cloned().collect(),
         }),
     }
 }
@@ -37,7 +37,7 @@ pub fn covered(mut verdict: Verdict, recorded: &Recorded, candidate: &NodeName, 
         return verdict;
     }
     let known = votes.iter().filter(|(_, vote)| vote.reach().is_some()).map(|(node, _)| node);
-    if let Some(objection) = uncovered(recorded, &known.chain([candidate]).cloned().into_set()) {
+    if let Some(objection) = uncovered(recorded, &known.chain([candidate]).cloned().collect()) {
         return Verdict::Barred { objection };
     }
     if let Verdict::Promote(grounds) = &mut verdict {

@@ -16,7 +16,7 @@
 use std::collections::BTreeSet;
 
 use super::scores::Connected;
-use crate::types::{Gather, NodeName, SenderState};
+use crate::types::{NodeName, SenderState};
 
 /// The nodes that should stream from this primary. `members` are the nodes of the cluster, if known.
 #[must_use]
@@ -29,7 +29,7 @@ pub fn expected(
     let is_member = |node: &NodeName| members.is_none_or(|nodes| nodes.iter().any(|name| name == node.as_str()));
     let known = before.iter().filter_map(|name| name.parse().ok());
     let known = known.chain(connected.iter().map(|standby| standby.name.clone())).filter(is_member);
-    known.chain(scored.iter().copied().cloned()).into_set()
+    known.chain(scored.iter().copied().cloned()).collect()
 }
 
 /// Whether a connection is still waiting for its first WAL.

@@ -19,8 +19,6 @@
 //! | has archived another one since | archive it again: the archive may have come back |
 //! | has failed with it and archived another one once more | give it up: the archive has another file by that name |
 
-use crate::types::sort_by_key;
-
 /// The state of a file in `archive_status`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
@@ -118,7 +116,7 @@ pub fn next(facts: &Facts<'_>) -> Step {
 #[must_use]
 pub fn in_doubt(files: &[HistoryFile]) -> Vec<u32> {
     let mut real: Vec<_> = files.iter().filter(|file| !file.is_placeholder).map(|file| file.number).collect();
-    sort_by_key(&mut real, |number| std::cmp::Reverse(*number));
+    real.sort_by_key(|number| std::cmp::Reverse(*number));
     let (last, before) = (real.get(1).copied().unwrap_or(0), real.get(2).copied().unwrap_or(0));
     let placeholders = files.iter().filter(|file| file.is_placeholder && file.status == Status::Done);
     placeholders.map(|file| file.number).filter(|number| (before..last).contains(number)).collect()

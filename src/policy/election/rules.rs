@@ -40,10 +40,11 @@
 //! that only it received is lost, unless the record of synchronous commits forbids that ([`super::coverage`]).
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::candidacy::{Objection, OnRecord, confirm};
 use super::grounds::Grounds;
-use crate::types::{Gather, History, Lsn, NodeName, Position, Reach, Timeline, Vote};
+use crate::types::{History, Lsn, NodeName, Position, Reach, Timeline, Vote};
 
 /// A replay backlog up to this size is no reason to prefer another node: it takes some seconds, and so does a change of
 /// candidate.
@@ -378,7 +379,7 @@ fn forked_beyond(ours: Position, votes: &[(NodeName, Vote)]) -> Option<(&NodeNam
 
 fn without_position(votes: &[(NodeName, Vote)]) -> Vec<(NodeName, Vote)> {
     let nodes = votes.iter().filter(|(_, vote)| vote.may_change()).cloned();
-    nodes.into_map().into_iter().collect()
+    nodes.collect::<BTreeMap<_, _>>().into_iter().collect()
 }
 
 /// A primary's final position is the *start* of its shutdown checkpoint record: a standby that received the record ends
@@ -408,7 +409,7 @@ pub fn binding(
 #[must_use]
 pub fn electorate<'a>(votes: impl IntoIterator<Item = (&'a NodeName, &'a [NodeName])>) -> Vec<NodeName> {
     let all = votes.into_iter().flat_map(|(voter, among)| among.iter().chain([voter]));
-    all.into_set().into_iter().cloned().collect()
+    all.collect::<BTreeSet<_>>().into_iter().cloned().collect()
 }
 
 /// The bytes that separate the candidate from what a stopped node holds, the record at `theirs`

@@ -21,7 +21,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::types::{Gather, Lsn, NodeName, Score, SenderState};
+use crate::types::{Lsn, NodeName, Score, SenderState};
 
 /// A WAL receiver that is connected to the primary, as `pg_stat_replication` shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,12 +87,16 @@ pub fn plan(view: &View<'_>) -> Plan {
     let eligible = eligible(view);
     let promotable = view.scores.iter().filter(|(node, score)| *node != view.own && score.allows_promotion());
     let spared: Vec<_> = promotable.map(|(node, _)| node).filter(|node| is_spared(node, &eligible, view)).collect();
-    let last: BTreeSet<_> =
-        eligible.keys().chain(spared.iter().copied()).filter(|node| is_last(node, view)).cloned().into_set();
-    let eligible = eligible.into_iter().filter(|(node, _)| !last.contains(node)).into_map();
+    let last: BTreeSet<_> = eligible
+        .keys()
+        .chain(spared.iter().copied())
+        .filter(|node| is_last(node, view))
+        .cloned()
+        .collect::<BTreeSet<_>>();
+    let eligible: BTreeMap<_, _> = eligible.into_iter().filter(|(node, _)| !last.contains(node)).collect();
     let spared: Vec<_> = spared.into_iter().filter(|node| !last.contains(*node)).collect();
     let mut wanted = if is_in_order(view, &eligible, &spared) {
-        view.scores.iter().filter(|(n, _)| eligible.contains_key(n) || spared.contains(n)).map(keep).into_map()
+        view.scores.iter().filter(|(n, _)| eligible.contains_key(n) || spared.contains(n)).map(keep).collect()
     } else {
         ranked(&eligible, &spared)
     };
@@ -160,7 +164,7 @@ fn is_in_order(view: &View<'_>, eligible: &BTreeMap<NodeName, Lsn>, spared: &[&N
         let better = eligible.iter().filter(|(_, other)| at.bytes_beyond(**other) > TOLERANCE);
         better.clone().all(|(other, _)| score(other).is_some_and(|s| s < own))
     };
-    let distinct: BTreeSet<_> = eligible.keys().filter_map(score).into_set();
+    let distinct: BTreeSet<_> = eligible.keys().filter_map(score).collect();
     let lowest = distinct.first().copied();
     distinct.len() == eligible.len()
         && eligible.iter().all(|(node, at)| fits(node, *at))
@@ -172,7 +176,7 @@ fn ranked(eligible: &BTreeMap<NodeName, Lsn>, spared: &[&NodeName]) -> BTreeMap<
     let before = |node, at| eligible.iter().filter(|(other, lsn)| (*lsn, node) > (at, *other)).count();
     let ranks = eligible.iter().map(|(node, at)| (node, before(node, at)));
     let ranks = ranks.chain(spared.iter().copied().zip(eligible.len()..));
-    ranks.map(|(node, rank)| (node.clone(), Score::of_rank(rank))).into_map()
+    ranks.map(|(node, rank)| (node.clone(), Score::of_rank(rank))).collect()
 }
 
 fn changes(view: &View<'_>, mut wanted: BTreeMap<NodeName, Score>) -> Vec<(NodeName, Score)> {

@@ -18,7 +18,7 @@ use crate::types::{Ballot, NodeName, Stored, Vote};
 /// The objection that holds whichever nodes take part.
 #[must_use]
 pub fn objection_to_all(durable: &Durable) -> Option<Objection> {
-    on_record(durable, &|_| false)
+    on_record(durable, |_| false)
 }
 
 /// The objection that holds however the nodes `among` vote.
@@ -30,7 +30,7 @@ pub fn objection_before_votes(among: &[NodeName], ballots: &Ballots, durable: &D
         }
         Ballot::Unreadable(_) | Ballot::Vote(..) | Ballot::Final(..) => None,
     };
-    on_record(durable, &|node| !among.contains(node)).or_else(|| ballots.iter().find_map(of_bystander))
+    on_record(durable, |node| !among.contains(node)).or_else(|| ballots.iter().find_map(of_bystander))
 }
 
 /// The objection to this candidate by the entries on record, given the other nodes' votes.
@@ -38,13 +38,13 @@ pub fn objection_before_votes(among: &[NodeName], ballots: &Ballots, durable: &D
 pub fn unreadable_objection(candidate: &NodeName, votes: &[(NodeName, Vote)], durable: &Durable) -> Option<Objection> {
     // The same votes replace a readable final position: see `rules::binding`.
     let has_position = |vote: &Vote| matches!(vote, Vote::At(_) | Vote::Primary | Vote::Fork(_));
-    on_record(durable, &|node| {
+    on_record(durable, |node| {
         node != candidate && !votes.iter().any(|(voter, vote)| voter == node && has_position(vote))
     })
 }
 
 /// `binds` tells whether a node's final position counts.
-fn on_record(durable: &Durable, binds: &dyn Fn(&NodeName) -> bool) -> Option<Objection> {
+fn on_record(durable: &Durable, binds: impl Fn(&NodeName) -> bool) -> Option<Objection> {
     let forbids = |entry: &Stored| match entry {
         Stored::Record | Stored::Announced | Stored::Claim => true,
         Stored::FinalPosition(node) | Stored::Ballot(node) => binds(node),

@@ -15,10 +15,10 @@
 //! | has the primary's WAL, and a score that allows promotion | yes; of several, the first by name |
 //! | lacks one of the two, or is this node | no |
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::policy::election::scores::Connected;
-use crate::types::{Gather, Lsn, NodeName, Score, SenderState};
+use crate::types::{Lsn, NodeName, Score, SenderState};
 
 /// One segment. WAL in transit is sent before a fast shutdown ends, and nothing is written during a recovery.
 pub const CLOSE: u64 = 16 << 20;
@@ -34,7 +34,7 @@ pub fn close(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<NodeName> {
             && standby.flushed.is_some_and(|flushed| end.bytes_beyond(flushed) <= but_for)
     };
     let names = connected.iter().filter(is_close).map(|standby| standby.name.clone());
-    names.into_set().into_iter().collect()
+    names.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// The node that can take over. `close` names the standbys that have the WAL, possibly as PostgreSQL truncates names.

@@ -13,7 +13,6 @@
 //! So a value raised on the primary alone would leave no node able to take over. With the primary's values on its
 //! command line, a standby starts, follows and can be promoted.
 
-use crate::types::Gather;
 use std::fmt;
 
 use crate::policy::settings::Settings;
@@ -66,7 +65,7 @@ pub fn options(lower: &[Lower]) -> Vec<String> {
 pub fn as_given(configured: Settings, arguments: &[String]) -> Settings {
     let given = arguments.iter().filter_map(|argument| argument.split_once('='));
     let given = given.filter(|(name, _)| SIZES.contains(name));
-    configured.into_iter().chain(given.map(|(name, value)| (name.to_owned(), value.to_owned()))).into_map()
+    configured.into_iter().chain(given.map(|(name, value)| (name.to_owned(), value.to_owned()))).collect()
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::policy::election::ballots::Ballots;
 use crate::policy::election::correction::Scores;
 use crate::policy::election::durable::Durable;
 use crate::policy::lag::Lag;
-use crate::types::{About, Gather, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
+use crate::types::{About, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
 
 /// Where the cluster configuration was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -213,7 +213,7 @@ impl Overview {
     /// The promotion scores.
     #[must_use]
     pub fn scores(&self) -> Scores {
-        self.status.members.iter().filter_map(|member| Some((member.name.clone(), member.score?))).into_map()
+        self.status.members.iter().filter_map(|member| Some((member.name.clone(), member.score?))).collect()
     }
 
     /// Whether a standby's replay is paused: by its server's word, else by its agent's.

@@ -24,7 +24,7 @@ use crate::policy::election::count::{Questions, Round, verdict};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::insistence::pacemaker_insists;
 use crate::policy::election::rules::Verdict;
-use crate::types::{Ballot, Gather, NodeName, Reach, Role, Score, SystemId, Timeline, Vote};
+use crate::types::{Ballot, NodeName, Reach, Role, Score, SystemId, Timeline, Vote};
 
 /// Pacemaker's plan for the given promotion scores.
 pub type Scheduler<'a, E> = &'a dyn Fn(&Scores) -> Result<Vec<Planned>, E>;
@@ -111,7 +111,7 @@ impl<'a> Election<'a> {
             plan = schedule(&scores)?;
         }
         if self.pick(&plan).is_some() && self.unknown().is_empty() {
-            plan = schedule(&self.voters.iter().map(|node| (node.clone(), Score::NEVER)).into_map())?;
+            plan = schedule(&self.voters.iter().map(|node| (node.clone(), Score::NEVER)).collect())?;
         }
         Ok(Forecast { plan, winner: None })
     }

@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 
 use super::plan::has_space;
 use super::view::{OwnSlot, View, own_slots};
-use crate::types::{Gather, Role, SlotName};
+use crate::types::{Role, SlotName};
 
 /// The first version with failover slots.
 pub const FIRST_VERSION: u32 = 17;
@@ -36,7 +36,7 @@ pub fn awaited(view: &View<'_>) -> BTreeSet<String> {
     } else if others.is_empty() {
         return view.named.clone();
     }
-    others.iter().map(|it| it.name.to_string()).chain(of_the_administrator(view.named)).into_set()
+    others.iter().map(|it| it.name.to_string()).chain(of_the_administrator(view.named)).collect()
 }
 
 /// Whether this list newly lets subscribers go on without a standby, for lack of space.
@@ -52,5 +52,5 @@ fn is_pressed(view: &View<'_>) -> bool {
 /// What is left of the list when the agent gives it back.
 #[must_use]
 pub fn of_the_administrator(named: &BTreeSet<String>) -> BTreeSet<String> {
-    named.iter().filter(|name| SlotName::recognized(name).is_none()).cloned().into_set()
+    named.iter().filter(|name| SlotName::recognized(name).is_none()).cloned().collect()
 }

@@ -17,7 +17,7 @@
 //! ([`may_release_rows`]): an absent node would lose its WAL, and need a base backup.
 
 use super::view::{View, own_slots};
-use crate::types::{Gather, Hold, Lsn, SlotName};
+use crate::types::{Hold, Lsn, SlotName};
 
 /// Segments that a connected member may be behind without being held.
 const FAR: u64 = 2;
@@ -36,7 +36,7 @@ pub fn hold(view: &View<'_>, before: &Hold) -> Hold {
         let was_held = before.0.get(node).is_some_and(Option::is_some);
         Some((node.clone(), held_at(view, restart, connected, was_held)))
     };
-    Hold(own_slots(view.slots).iter().filter_map(word).into_map())
+    Hold(own_slots(view.slots).iter().filter_map(word).collect())
 }
 
 /// Where the WAL of a member is held. `connected` is what a connected member has.

@@ -30,7 +30,7 @@ use std::time::Duration;
 
 use super::rejoin_slot::rejoin_position;
 use super::view::{Look, OwnSlot, View, Volume, own_slots};
-use crate::types::{Gather, Lsn, Members, NodeName, Role, Slot, SlotName, UseSlots};
+use crate::types::{Lsn, Members, NodeName, Role, Slot, SlotName, UseSlots};
 
 /// How long the slot of a node that left the cluster's configuration is kept.
 pub const GRACE: Duration = Duration::from_secs(600);
@@ -124,7 +124,7 @@ pub fn advice(wish: UseSlots, version: u32, bounded: bool) -> Option<String> {
 pub fn left_behind(slots: &[Slot], members: &Members, own: &NodeName, role: Role) -> BTreeSet<SlotName> {
     let (kept, for_rejoin) = (members.others(own), SlotName::of(own));
     let is_kept = |name: &SlotName| kept.contains_key(name) || (role == Role::Primary && *name == for_rejoin);
-    own_slots(slots).into_iter().map(|slot| slot.name).filter(|name| !is_kept(name)).into_set()
+    own_slots(slots).into_iter().map(|slot| slot.name).filter(|name| !is_kept(name)).collect()
 }
 
 /// Whether a standby's slots are so far behind, and its replay has advanced so far since the last check, that it is
@@ -164,7 +164,7 @@ pub fn plan(view: &View<'_>) -> Vec<Step> {
     }
     let kept = given_up(view, &named).map(|step| unless_named(view, step));
     let dropped = dropped(view, &slots);
-    let gone: BTreeSet<_> = dropped.iter().map(|(name, _)| name.clone()).into_set();
+    let gone: BTreeSet<_> = dropped.iter().map(|(name, _)| name.clone()).collect();
     let staying: Vec<_> = slots.into_iter().filter(|own| !gone.contains(&own.name)).collect();
     let drops = dropped.into_iter().map(|(name, why)| unless_named(view, Step::Drop(name, why)));
     kept.into_iter()
@@ -243,7 +243,7 @@ fn created(view: &View<'_>, staying: &[OwnSlot<'_>]) -> Vec<Step> {
     }
     let keeps_own = view.role == Role::Primary && view.checkpoint.is_some();
     let instances = view.members.into_iter().flat_map(|members| &members.instances);
-    let wanted: BTreeSet<_> = instances.filter(|node| keeps_own || *node != view.own).map(SlotName::of).into_set();
+    let wanted: BTreeSet<_> = instances.filter(|node| keeps_own || *node != view.own).map(SlotName::of).collect();
     let is_there = |name: &SlotName| staying.iter().any(|own| own.name == *name);
     wanted.into_iter().filter(|name| !is_there(name)).map(Step::Create).collect()
 }
@@ -252,7 +252,7 @@ fn advanced(view: &View<'_>, staying: &[OwnSlot<'_>]) -> Vec<Step> {
     let targets = match view.role {
         Role::Primary => {
             let own = rejoin_position(view, staying).map(|at| (SlotName::of(view.own), at));
-            view.flushed.iter().map(|(node, at)| (SlotName::of(node), *at)).chain(own).into_map()
+            view.flushed.iter().map(|(node, at)| (SlotName::of(node), *at)).chain(own).collect()
         }
         Role::Standby => view.look.map(|look| allowed(&look, staying, view.segment)).unwrap_or_default(),
     };
@@ -266,10 +266,10 @@ fn advanced(view: &View<'_>, staying: &[OwnSlot<'_>]) -> Vec<Step> {
 
 /// How far a standby may move each slot.
 fn allowed(look: &Look<'_>, staying: &[OwnSlot<'_>], segment: u64) -> BTreeMap<SlotName, Lsn> {
-    let held: BTreeMap<_, _> = look.hold.held().map(|(node, at)| (SlotName::of(node), at)).into_map();
+    let held: BTreeMap<_, _> = look.hold.held().map(|(node, at)| (SlotName::of(node), at)).collect();
     let own = Lsn(look.replayed_before.0.saturating_sub(DISTANCE * segment));
     let limit = |name: &SlotName| held.get(name).map_or(own, |at| own.min(*at));
-    staying.iter().map(|own| (own.name.clone(), limit(&own.name))).into_map()
+    staying.iter().map(|own| (own.name.clone(), limit(&own.name))).collect()
 }
 
 impl Step {

@@ -10,7 +10,7 @@ use super::sending::Look;
 use super::standbys::Track;
 use super::waits::{Cancelled, Waits};
 use crate::policy::election::durable::Durable;
-use crate::types::{Claim, Gather, Lsn, NodeName, Nodes, Position, Recorded, Timeline};
+use crate::types::{Claim, Lsn, NodeName, Nodes, Position, Recorded, Timeline};
 
 /// A change is dated back to the previous look, but by no more than the usual interval of a monitor.
 const INTERVAL_MS: u64 = 2000;
@@ -73,7 +73,7 @@ impl Memory {
         let (first, latest) = self.looked.unwrap_or((now, now));
         let since = latest.clamp(now.saturating_sub(INTERVAL_MS), now);
         let track = |node: &NodeName| (node.clone(), Track::after(self.tracks.get(node), node, look, (since, now)));
-        self.tracks = others.map(track).into_map();
+        self.tracks = others.map(track).collect();
         self.leaving.retain(|_, told| now.saturating_sub(*told) < LEAVING_MS);
         self.handover.take_if(|told| now.saturating_sub(*told) >= LEAVING_MS);
         self.looked = Some((first, now));
@@ -125,7 +125,7 @@ impl Memory {
     /// The nodes that are about to be stopped.
     #[must_use]
     pub fn leaving(&self) -> Nodes {
-        self.leaving.keys().cloned().into_set()
+        self.leaving.keys().cloned().collect()
     }
 
     /// Notes that these nodes are about to be stopped.

@@ -12,7 +12,7 @@
 //! Nothing is remembered between steps, so the agent may be killed between any two.
 
 use super::guards::{may_record, may_set};
-use crate::types::{Claim, Gather, NodeName, Nodes, Recorded, StandbyNames};
+use crate::types::{Claim, NodeName, Nodes, Recorded, StandbyNames};
 
 /// What a primary knows.
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +69,7 @@ pub fn next(facts: Facts<'_>) -> Step {
 /// The strongest claim that a setting keeps.
 #[must_use]
 pub fn kept_by(own: &NodeName, setting: &StandbyNames) -> Claim {
-    Claim { copies: setting.count + 1, nodes: setting.names.iter().chain([own]).cloned().into_set() }
+    Claim { copies: setting.count + 1, nodes: setting.names.iter().chain([own]).cloned().collect() }
 }
 
 /// Only claims that follow from the present one are tried here. They need no confirmation, so a standby that hangs
@@ -80,7 +80,7 @@ fn towards(own: &NodeName, target: &StandbyNames, claim: &Claim, goal: &Claim) -
     }
     Step::Record(match claim.copies.min(goal.copies) {
         1 => Claim::alone(own),
-        copies => Claim { copies, nodes: claim.nodes.union(&goal.nodes).cloned().into_set() },
+        copies => Claim { copies, nodes: claim.nodes.union(&goal.nodes).cloned().collect() },
     })
 }
 

@@ -17,7 +17,7 @@ use super::next::{self, Step, next};
 use super::sending::Look;
 use super::standbys::{self, Out, Standings, are_too_few, counting, judge};
 use super::target::{Wish, in_order, target};
-use crate::types::{Claim, Gather, Lsn, NodeName, Nodes, StandbyNames, SyncMethod};
+use crate::types::{Claim, Lsn, NodeName, Nodes, StandbyNames, SyncMethod};
 
 /// A commit that has waited longer than between two monitors shows that a confirmation would wait in vain, too, and
 /// only delay the next look.
@@ -121,7 +121,7 @@ pub fn plan(facts: Facts<'_>) -> Plan {
         is_overdue: overdue.is_some(),
         needs_reply: stalled.is_none() && memory.waits.overdue(STALLED, now).next().is_some(),
         has_question: memory.doubts_senders(now) || named.iter().any(|node| counting.contains(node) && is_silent(node)),
-        connected: counting.iter().filter(|node| look.sender(node).is_some()).cloned().into_set(),
+        connected: counting.iter().filter(|node| look.sender(node).is_some()).cloned().collect(),
         standings,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{Gather, Lsn, NodeName, Nodes, SenderState, StandbyNames, SyncMethod};
+use crate::types::{Lsn, NodeName, Nodes, SenderState, StandbyNames, SyncMethod};
 
 /// One look at a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -168,7 +168,7 @@ impl Look {
     #[must_use]
     pub fn holders(&self, nodes: &[NodeName], end: Lsn) -> Nodes {
         let holds = |node: &&NodeName| self.sender(node).is_some_and(|sender| sender.flushed >= Some(end));
-        nodes.iter().filter(holds).cloned().into_set()
+        nodes.iter().filter(holds).cloned().collect()
     }
 
     /// How many senders PostgreSQL counts for a commit at this position, whoever their receivers are.

@@ -27,7 +27,7 @@ use super::identity::Identity;
 use super::sending::{Connection, Look, Sender};
 use super::target::Wish;
 use super::waits::has_lasted;
-use crate::types::{Gather, Lsn, NodeName, Nodes, Rank, SenderState, StandbyNames};
+use crate::types::{Lsn, NodeName, Nodes, Rank, SenderState, StandbyNames};
 
 /// A standby that lacks more bytes than this is far behind.
 const FAR: u64 = 16 << 20;
@@ -171,8 +171,7 @@ pub struct Facts<'a> {
 /// Decides for all standbys.
 #[must_use]
 pub fn judge(facts: Facts<'_>) -> Standings {
-    let mut standings =
-        facts.tracks.iter().map(|(node, track)| (node.clone(), standing(node, track, facts))).into_map();
+    let mut standings = facts.tracks.iter().map(|(node, track)| (node.clone(), standing(node, track, facts))).collect();
     if counting(&standings).len() < facts.wish.standbys {
         let stand_ins = facts.tracks.iter().filter(|(node, track)| will_do(node, track, facts));
         for (node, _) in stand_ins {
@@ -200,7 +199,7 @@ pub fn judge(facts: Facts<'_>) -> Standings {
 /// The standbys that count.
 #[must_use]
 pub fn counting(standings: &Standings) -> Nodes {
-    standings.iter().filter(|(_, out)| out.is_none()).map(|(node, _)| node.clone()).into_set()
+    standings.iter().filter(|(_, out)| out.is_none()).map(|(node, _)| node.clone()).collect()
 }
 
 /// Whether fewer of the setting's standbys count than it waits for.

@@ -17,10 +17,7 @@ use super::guards::needed;
 use super::known::Known;
 use crate::parameters::Parameters;
 use crate::policy::election::rules::REPLAY_TOLERANCE;
-use crate::types::{
-    Claim, Failure, Gather, NodeName, Nodes, Position, Rank, Reach, StandbyNames, SyncMethod, SyncMode, Vote,
-    sort_by_key,
-};
+use crate::types::{Claim, Failure, NodeName, Nodes, Position, Rank, Reach, StandbyNames, SyncMethod, SyncMode, Vote};
 
 /// What the administrator has asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +78,7 @@ pub fn in_order<'a>(
         (SyncMethod::First, Some(Rank::Excluded) | None) | (SyncMethod::Any, _) => u64::MAX,
     };
     let mut nodes: Vec<_> = nodes.cloned().collect();
-    sort_by_key(&mut nodes, |node| (priority(node), node.clone()));
+    nodes.sort_by_key(|node| (priority(node), node.clone()));
     nodes
 }
 
@@ -107,7 +104,7 @@ pub fn target(wish: &Wish, eligible: &[NodeName], counting: &Nodes, named: &[Nod
 pub fn trusted(ours: Position, votes: &[(NodeName, Vote)]) -> Nodes {
     let is_ready = |reach: &Reach| !reach.replaying && reach.to_replay <= REPLAY_TOLERANCE && reach.unfit.is_none();
     let is_behind = |vote: &Vote| vote.reach().is_some_and(|reach| reach.end() <= ours.end && is_ready(reach));
-    votes.iter().filter(|(_, vote)| is_behind(vote)).map(|(node, _)| node.clone()).into_set()
+    votes.iter().filter(|(_, vote)| is_behind(vote)).map(|(node, _)| node.clone()).collect()
 }
 
 /// The setting under which a candidate may begin to take writes, naming only [`trusted`] nodes; `None` if the agent has

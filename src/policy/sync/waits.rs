@@ -17,7 +17,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::sending::Look;
-use crate::types::{Gather, Lsn};
+use crate::types::Lsn;
 
 /// The waiting commits of one server. Times are milliseconds since boot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,7 +79,7 @@ impl Waits {
                 barrier: None,
             })
         };
-        self.waiting = look.waiters.iter().map(|(id, commit)| (id.clone(), wait(id, *commit))).into_map();
+        self.waiting = look.waiters.iter().map(|(id, commit)| (id.clone(), wait(id, *commit))).collect();
         self.seen = seen;
         new
     }

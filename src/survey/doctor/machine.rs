@@ -7,7 +7,6 @@ use crate::parameters::Parameters;
 use crate::policy::doctor::facts::{Known, Systemd};
 use crate::policy::overview::definition::Pairs;
 use crate::sys::{Deadline, Program, read_text};
-use crate::types::Gather;
 
 /// Where `systemctl enable` and `mask` put their links.
 const UNITS: &str = "/etc/systemd/system";
@@ -45,7 +44,7 @@ fn created_at_boot() -> Vec<String> {
     let files =
         ["/usr/lib", "/usr/local/lib", "/etc"].iter().flat_map(|top| entries(&Path::new(top).join("tmpfiles.d")));
     let files = files.filter(|path| name(path).ends_with(".conf"));
-    let texts: Pairs = files.map(|path| (name(&path), read_text(&path).unwrap_or_default())).into_map();
+    let texts: Pairs = files.map(|path| (name(&path), read_text(&path).unwrap_or_default())).collect();
     let lines =
         texts.values().flat_map(|text| text.lines()).filter(|line| line.trim_start().starts_with(['d', 'D', 'L']));
     lines.filter_map(|line| line.split_whitespace().nth(1)).map(str::to_owned).collect()
@@ -59,7 +58,7 @@ pub(super) fn sbd() -> Known<Pairs> {
 /// Lines like `NAME="value"`.
 fn variables(text: &str) -> Pairs {
     let pairs = text.lines().filter_map(|line| line.trim().split_once('='));
-    pairs.map(|(name, value)| (name.to_owned(), value.trim_matches(['"', '\'']).to_owned())).into_map()
+    pairs.map(|(name, value)| (name.to_owned(), value.trim_matches(['"', '\'']).to_owned())).collect()
 }
 
 fn entries(directory: &Path) -> Vec<PathBuf> {

@@ -1,12 +1,14 @@
 //! The issues on Pacemaker's side: nodes, quorum, modes and constraints.
 
+use std::collections::BTreeSet;
+
 use super::issue::Issue;
 use crate::policy::overview::definition::{Move, Operation};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::outlook::{interruption, keeps_quorum, outsider};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::sync::guards::covers;
-use crate::types::{Gather, Role, listed};
+use crate::types::{Role, listed};
 
 /// Its unit requires Corosync's.
 const START: &str = "systemctl start pacemaker";
@@ -174,7 +176,7 @@ impl Advice<'_> {
         let votes =
             |it: &&Member| it.role == Some(Role::Standby) && it.presence == Presence::Online && !it.in_maintenance;
         let mut voters = overview.status.members.iter().filter(votes);
-        let names = voters.clone().map(|it| it.name.clone()).into_set();
+        let names = voters.clone().map(|it| it.name.clone()).collect::<BTreeSet<_>>();
         let is_uncovered = overview.durable.claim.claim().is_some_and(|claim| !covers(&names, claim));
         let is_allowed = |it: &Member| it.unpromotable_by.is_none() && !overview.durable.lacks.contains_key(&it.name);
         let loses_quorum = keeps_quorum(overview, std::slice::from_ref(&primary.name), None) == Some(false);

@@ -1,12 +1,14 @@
 //! The issues on PostgreSQL's side.
 
+use std::collections::BTreeSet;
+
 use super::issue::Issue;
 use crate::policy::condition::{NO_SPACE, shows_hidden_trouble, shows_need_of_clone, shows_rejoin};
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::overview::facts::{Overview, Published, Silence};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::policy::rejoin::requested::is_cured_by_clone;
-use crate::types::{Gather, Recorded, Role, Score, for_shell, listed, size};
+use crate::types::{Recorded, Role, Score, for_shell, listed, size};
 
 pub(super) struct Advice<'a> {
     pub(super) overview: &'a Overview,
@@ -138,7 +140,7 @@ impl Advice<'_> {
     pub(super) fn restart(&self) -> Option<Issue> {
         let pending = |member| self.published.pending(member);
         let waiting = self.overview.status.members.iter().filter(|member| !pending(member).is_empty());
-        let names = Vec::from_iter(waiting.clone().flat_map(pending).into_set()).join(", ");
+        let names = Vec::from_iter(waiting.clone().flat_map(pending).collect::<BTreeSet<_>>()).join(", ");
         let text = format!("a restart is pending on {} for {names}", listed(waiting.map(|it| &it.name), ", "));
         (!names.is_empty()).then(|| Issue::warning("pending-restart", text, self.own("restart --pending")))
     }
