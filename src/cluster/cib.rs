@@ -1,11 +1,12 @@
-//! The whole cluster information base at one moment, and the definition of a resource in it.
+//! The whole cluster information base at one moment, and the definition of a resource in it, with the temporary
+//! location constraints of `crm_resource --move`, `--ban` and a switchover.
 
 use std::collections::BTreeSet;
 
 use super::xml::Element;
-use super::{Cluster, ClusterError, bounded, ledger, moves};
+use super::{Cluster, ClusterError, bounded, safety_records};
 use crate::policy::election::durable::Durable;
-use crate::policy::overview::definition::{Definition, Operation, Pairs, Pause};
+use crate::policy::overview::definition::{Definition, Move, Operation, Pairs, Pause};
 use crate::sys::{Deadline, MemoryFile, Program, ProgramError};
 use crate::types::{Moment, Role, parse_span};
 
@@ -80,7 +81,7 @@ impl Cib {
     pub fn durable(&self, cluster: &Cluster) -> Result<Durable, ClusterError> {
         let parts = [self.root.at("configuration/crm_config"), self.root.at("configuration/nodes")].concat();
         let both = parts.into_iter().cloned().fold(Element::new("parts", &[]), Element::with);
-        ledger::read_durable(cluster, &both.to_string())
+        safety_records::read_durable(cluster, &both.to_string())
     }
 
     /// The definition of the primitive with this id, of whichever agent.
@@ -100,7 +101,7 @@ impl Cib {
             operations: operations.map(|op| self.operation(op)).collect(),
             pause: outer.children.iter().find(|set| set.get("id") == pause_id(id)).map(pause),
             followers: self.followers(outer),
-            moves: moves::of(&self.root, &[id, outer.get("id")]),
+            moves: temporary_constraints(&self.root, &[id, outer.get("id")]),
             dependents: self.dependents(outer).into_iter().filter(|other| other != id).collect(),
         })
     }
@@ -218,4 +219,32 @@ pub(super) fn delete(path: &str, deadline: Deadline) -> Result<(), ClusterError>
 /// Whether `cibadmin` failed only because nothing is at its path: exit status 6, 105 since 2.0.0.
 pub(super) fn found_nothing(error: &ProgramError) -> bool {
     matches!(error, ProgramError::Failed { status, .. } if matches!(status.code(), Some(6 | 105)))
+}
+
+/// How the id of the rule in a switchover's constraint begins.
+pub(super) const SWITCHOVER_RULE: &str = "pgbaton-switchover-";
+
+/// The temporary constraints on these resources.
+pub(super) fn temporary_constraints(cib: &Element, resources: &[&str]) -> Vec<Move> {
+    let all = cib.at("configuration/constraints/rsc_location").into_iter();
+    all.filter(|it| it.get("id").starts_with("cli-") && resources.contains(&it.get("rsc")))
+        .filter_map(read_move)
+        .collect()
+}
+
+/// With a lifetime, the node is named in a rule.
+fn read_move(constraint: &Element) -> Option<Move> {
+    let first = |path: &str, name: &str| constraint.at(path).first().map(|element| element.get(name));
+    if first("rule/expression", "attribute").is_some_and(|name| name != "#uname") {
+        return None;
+    }
+    Some(Move {
+        id: constraint.get("id").to_owned(),
+        resource: constraint.get("rsc").to_owned(),
+        node: first("rule/expression", "value").unwrap_or(constraint.get("node")).parse().ok()?,
+        is_ban: first("rule", "score").unwrap_or(constraint.get("score")).starts_with('-'),
+        is_for_primary: matches!(constraint.get("role"), "Promoted" | "Master"),
+        is_switchover: first("rule", "id").is_some_and(|id| id.starts_with(SWITCHOVER_RULE)),
+        until: first("rule/date_expression", "end").and_then(|end| end.parse().ok()),
+    })
 }

@@ -1,5 +1,5 @@
 //! The record of synchronous commits: the property `pgbaton-<resource>-sync`, as `<system identifier> <copies> <node,...>`.
-//! A permanent node attribute of the same name is `no`, or a priority. [`super::ledger`] reads both.
+//! A permanent node attribute of the same name is `no`, or a priority. [`super::safety_records`] reads both.
 
 use std::path::Path;
 use std::time::Duration;

@@ -17,27 +17,27 @@
 //! | ballot (no suffix) of a voter | [`super::ballots`] | the node's position is unknown: it is named, and waited for until `election_timeout` |
 //! | ballot of another node | [`super::ballots`] | no promotion: it may be a final position |
 //! | `-record` | [`super::record`] | no promotion, and the node does not stand for election; a primary never replaces it |
-//! | `-announced` | [`super::ledger`] | no promotion, and the node does not stand: the timeline's number might be used twice |
-//! | `-left` | [`super::ledger`] | no promotion of another node, until that node reports its position; only that node replaces it |
-//! | `-lacks` | [`super::ledger`] | the node is disqualified all the same |
+//! | `-announced` | [`super::safety_records`] | no promotion, and the node does not stand: the timeline's number might be used twice |
+//! | `-left` | [`super::safety_records`] | no promotion of another node, until that node reports its position; only that node replaces it |
+//! | `-lacks` | [`super::safety_records`] | the node is disqualified all the same |
 //! | `-timeline` | [`super::record`] | its node counts as a primary of unknown history: nothing is rewound, cloned or withdrawn on account of it |
 //! | `-reserved` | [`super::reserved`] | `promote` fails; otherwise it is ignored with a warning |
-//! | `-oldest` | [`super::oldest`] | ignored with a warning: no standby is cloned for being too far behind |
-//! | `-about` | [`super::about`] | ignored with a warning: only the operator's commands read it |
-//! | `-hold` | [`super::hold`] | ignored with a warning: the standbys' slots stay where they are |
+//! | `-oldest` | [`super::wal_retention`] | ignored with a warning: no standby is cloned for being too far behind |
+//! | `-about` | [`super::reports`] | ignored with a warning: only the operator's commands read it |
+//! | `-hold` | [`super::wal_retention`] | ignored with a warning: the standbys' slots stay where they are |
 //! | `-sync` | [`super::claim`] | no promotion, and the same for a malformed one; a primary replaces it before it changes its setting |
-//! | `-ledger` | [`super::promotions`] | it is neither shown nor replaced: promotions are not entered |
-//! | `-handover`, `-intent` | [`super::handover`] | ignored: the entry in the ledger says less |
-//! | `-kept` | [`super::kept`] | it is not shown; its node replaces it |
-//! | `-lag` | [`super::lag`] | it is not shown |
+//! | `-ledger` | [`super::promotion_history`] | it is neither shown nor replaced: promotions are not entered |
+//! | `-handover`, `-intent` | [`super::promotion_history`] | ignored: the entry in the promotion history says less |
+//! | `-kept` | [`super::reports`] | it is not shown; its node replaces it |
+//! | `-lag` | [`super::reports`] | it is not shown |
 //! | `-request` | [`super::retry`] | it is not obeyed |
 //! | `-ring` | [`super::claim`] | only its writer reads it |
-//! | `-blind` | [`super::blind`] | every format is valid: only a change of the value counts |
-//! | `-not-streaming` | [`super::not_streaming`] | the same |
-//! | `-here` | [`super::here`] | every format is valid: only its presence counts |
+//! | `-blind` | [`super::heartbeats`] | every format is valid: only a change of the value counts |
+//! | `-not-streaming` | [`super::heartbeats`] | the same |
+//! | `-here` | [`super::heartbeats`] | every format is valid: only its presence counts |
 //!
 //! Only the candidate refuses its promotion for a newer text, and it names the command that removes the text. The election's rules
-//! are in [`crate::policy::election::unreadable`] and [`crate::policy::election::ballots`]. The notes and the rejoin marker are
+//! are in [`crate::policy::election::ballots`]. The notes and the rejoin marker are
 //! local JSON files, with a field `version` each.
 
 use super::{Cluster, ClusterError};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use roxmltree::{Document, Node};
 
 use super::{Cluster, ClusterError, bounded};
-use crate::policy::sync::membership::Membership;
+use crate::policy::sync::guards::Membership;
 use crate::sys::{Deadline, Program, concurrently};
 use crate::types::NodeName;
 

@@ -2,35 +2,27 @@
 //!
 //! It owns the format of every text that agents exchange; [`formats`] lists them, with the rules for other versions.
 
-pub mod about;
 pub mod attributes;
 pub mod ballots;
-pub mod blind;
 pub mod cib;
 pub mod claim;
-pub mod commands;
 pub mod corosync;
 pub mod formats;
-pub mod handover;
-pub mod here;
-pub mod hold;
-pub mod kept;
-pub mod lag;
-pub mod ledger;
+pub mod heartbeats;
 pub mod members;
-pub mod moves;
-pub mod not_streaming;
-pub mod oldest;
 pub mod parameter;
 pub mod pause;
 pub mod preference;
-pub mod promotions;
+pub mod promotion_history;
 pub mod record;
+pub mod reports;
 pub mod reserved;
 pub mod retry;
+pub mod safety_records;
 pub mod scheduler;
 pub mod scores;
 pub mod state;
+pub mod wal_retention;
 pub mod xml;
 
 pub use attributes::Entry;
@@ -174,4 +166,50 @@ fn bounded(deadline: Deadline) -> Deadline {
 /// Waits until the deadline for a tool that was started; passes on a failure to start it.
 pub fn finish(begun: Result<Running, ClusterError>, deadline: Deadline) -> Result<(), ClusterError> {
     Ok(begun?.finish(deadline).map(drop)?)
+}
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::{cib as moves, promotion_history as promotions, safety_records as ledger, safety_records as commands};
+#[doc(hidden)]
+pub mod blind {
+    pub use crate::cluster::heartbeats::{begin_publishing_as_primary as begin_publishing, of_primaries as heartbeats};
+}
+#[doc(hidden)]
+pub mod not_streaming {
+    pub use crate::cluster::heartbeats::{of_standbys as heartbeats, publish_as_standby as publish};
+}
+#[doc(hidden)]
+pub mod here {
+    pub use crate::cluster::heartbeats::{publish_started as publish, started_nodes as nodes};
+}
+#[doc(hidden)]
+pub mod hold {
+    pub use crate::cluster::wal_retention::{begin_publishing_hold as begin_publishing, read_hold as of_primary};
+}
+#[doc(hidden)]
+pub mod oldest {
+    pub use crate::cluster::wal_retention::{begin_publishing_oldest as begin_publishing, read_oldest as of_primary};
+}
+#[doc(hidden)]
+pub mod about {
+    pub use crate::cluster::reports::{
+        about_text as text, parse_about as parse, publish_about as publish, read_about as read_all,
+    };
+}
+#[doc(hidden)]
+pub mod lag {
+    pub use crate::cluster::reports::{
+        lag_text as text, parse_lag as parse, publish_lag as publish, read_lag as read_all,
+    };
+}
+#[doc(hidden)]
+pub mod kept {
+    pub use crate::cluster::reports::{publish_kept as publish, read_kept as of_nodes};
+}
+#[doc(hidden)]
+pub mod handover {
+    pub use crate::cluster::promotion_history::{
+        announce_handover as announce, announced_handover as announced, intents, set_intent,
+    };
 }

@@ -1,7 +1,6 @@
 //! The location constraint by which a switchover asks Pacemaker to move the primary.
 
-use super::cib::{Cib, delete, rule_until};
-use super::moves::OWN;
+use super::cib::{Cib, SWITCHOVER_RULE, delete, rule_until};
 use super::xml::Element;
 use super::{ClusterError, bounded};
 use crate::policy::overview::definition::Move;
@@ -20,7 +19,7 @@ impl Preference {
     /// Binds the promoted role of a clone to a node for a time.
     #[must_use]
     pub fn new(cib: &Cib, clone: &str, node: &NodeName, until: Moment) -> Self {
-        let rule = format!("{OWN}{}-{}-{}", until.0, std::process::id(), now().subsec_nanos());
+        let rule = format!("{SWITCHOVER_RULE}{}-{}-{}", until.0, std::process::id(), now().subsec_nanos());
         let id = format!("{rule}-node");
         let there = [("id", id.as_str()), ("attribute", "#uname"), ("operation", "eq"), ("value", node.as_str())];
         let mut condition = rule_until(&rule, until).with(Element::new("expression", &there));
@@ -72,7 +71,7 @@ impl Preference {
 pub fn sweep(moves: &[Move], deadline: Deadline) -> Result<bool, ClusterError> {
     let expired = moves.iter().find(|it| it.is_switchover && it.has_expired(now().into()));
     let Some(Moment(until)) = expired.and_then(|it| it.until) else { return Ok(false) };
-    delete(&format!("//rsc_location[starts-with(rule/@id, '{OWN}{until}-')]"), deadline).map(|()| true)
+    delete(&format!("//rsc_location[starts-with(rule/@id, '{SWITCHOVER_RULE}{until}-')]"), deadline).map(|()| true)
 }
 
 /// Schemas before 3.7 know the role only by its former name.

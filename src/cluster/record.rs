@@ -5,7 +5,7 @@
 //! cluster configuration, where it outlives all nodes. Every change of the configuration starts a new transition, so that copy
 //! is written only once after each promotion.
 //!
-//! The same property set holds the announced timeline, which [`super::ledger`] describes.
+//! The same property set holds the announced timeline, which [`super::safety_records`] describes.
 
 use std::fmt;
 use std::str::FromStr;

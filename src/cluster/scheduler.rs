@@ -5,7 +5,7 @@
 use super::cib::{Cib, role};
 use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, members, scores, state};
-use crate::policy::election::correction::Scores;
+use crate::policy::election::scores::Scores;
 use crate::policy::overview::definition::{Definition, Pairs};
 use crate::policy::overview::pacemaker::{FailedAction, Member, Planned, Presence, Status};
 use crate::sys::{Deadline, MemoryFile, Program};

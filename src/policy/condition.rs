@@ -1,3 +1,7 @@
+//! How a running instance is shown in the status of the cluster.
+//!
+//! # The state attribute
+//!
 //! What is a running instance doing, as shown to administrators, and is it degraded?
 //!
 //! | the instance | state | degraded |
@@ -28,6 +32,18 @@
 //! | is not the one that the last monitor saw | remember it |
 //! | is the same, and is not published or has vanished | publish it |
 //! | is the same, and is published | none |
+//!
+//! # The result of a monitor
+//!
+//! Does this monitor answer "degraded", and does it withdraw an earlier such answer?
+//!
+//! | the monitor finds | it |
+//! |---|---|
+//! | no reason, or not the one that was reported | withdraws what was reported |
+//! | a reason for the first time | answers as usual: it may be transient |
+//! | the same reason again, and is a plain monitor | answers as usual |
+//! | the same, is deep, and a plain one withdrew its answer | answers as usual once: Pacemaker only sees changes |
+//! | the same again, and is the deep one | answers "degraded" |
 
 use super::lifecycle::raised::{Lower, in_words};
 use crate::types::Role;
@@ -252,6 +268,38 @@ pub fn showing(was_seen: bool, was_published: bool, has_vanished: impl FnOnce() 
     }
 }
 
+/// What the monitors remember.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DegradedMemory {
+    /// The reason that the last monitor found.
+    pub seen: Option<String>,
+    /// The reason that was reported to Pacemaker.
+    pub reported: Option<String>,
+    /// A plain monitor has withdrawn the report, and the deep monitor has not answered since.
+    pub withdrawn: bool,
+}
+
+/// What this monitor does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DegradedStep {
+    /// An earlier answer is to be removed from the failed actions, if there was one.
+    pub withdraws: bool,
+    /// The reason to answer with.
+    pub reports: Option<String>,
+    /// For the next monitor.
+    pub memory: DegradedMemory,
+}
+
+/// The step of a monitor that finds this reason, and is `deep` or plain.
+#[must_use]
+pub fn degraded_step(before: &DegradedMemory, reason: Option<String>, deep: bool) -> DegradedStep {
+    let withdraws = reason.is_none() || before.reported.is_some() && before.reported != reason;
+    let reports = reason.clone().filter(|_| before.seen == reason && deep && !before.withdrawn);
+    let reported = reports.clone().or(before.reported.clone().filter(|_| !withdraws));
+    let withdrawn = !deep && (before.withdrawn || withdraws && before.reported.is_some());
+    DegradedStep { withdraws, reports, memory: DegradedMemory { seen: reason, reported, withdrawn } }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -315,6 +363,29 @@ mod tests {
             (true, true, Some(false), Showing::Keep),
         ] {
             assert_eq!(showing(was_seen, was_published, || has_vanished.expect("not to be asked")), expected);
+        }
+    }
+
+    #[test]
+    fn the_table_monitor_after_monitor() {
+        let (plain, deep) = (false, true);
+        let monitors = [
+            (deep, Some("paused"), false, None),
+            (plain, Some("paused"), false, None),
+            (deep, Some("paused"), false, Some("paused")),
+            (deep, Some("paused"), false, Some("paused")),
+            (plain, Some("alone"), true, None),
+            (deep, Some("alone"), false, None),
+            (deep, Some("alone"), false, Some("alone")),
+            (deep, None, true, None),
+            (plain, Some("alone"), false, None),
+            (deep, Some("alone"), false, Some("alone")),
+        ];
+        let mut memory = DegradedMemory::default();
+        for (number, (depth, reason, withdraws, reports)) in monitors.into_iter().enumerate() {
+            let step = degraded_step(&memory, reason.map(str::to_owned), depth);
+            assert_eq!((step.withdraws, step.reports.as_deref()), (withdraws, reports), "monitor {number}");
+            memory = step.memory;
         }
     }
 }

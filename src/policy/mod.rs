@@ -1,10 +1,9 @@
 //! The decisions. Nothing here reads, writes, waits or logs: facts come in by reference, an enum goes
-//! out. One file per question.
+//! out. One file per subject, which opens with its rules.
 
 pub mod change;
 pub mod condition;
 pub mod convert;
-pub mod degraded;
 pub mod doctor;
 pub mod election;
 pub mod follow;
@@ -20,3 +19,9 @@ pub mod stream;
 pub mod succession;
 pub mod sync;
 pub mod wal_end;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub mod degraded {
+    pub use crate::policy::condition::{DegradedMemory as Memory, DegradedStep as Step, degraded_step as step};
+}

@@ -1,4 +1,4 @@
-//! What the ledger says about a promotion.
+//! What the promotion history says about a promotion.
 //!
 //! | the previous primary | how | why |
 //! |---|---|---|

@@ -1,13 +1,14 @@
-//! Whether the data directory holds an instance, or one is being created.
+//! Whether the data directory holds an instance, or one is being created: the facts for
+//! [`crate::policy::rejoin::marker`].
 
 use super::node::Node;
-use super::stage::stage_of;
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
+use crate::instance::rejoin::Marker;
 use crate::instance::rejoin::supervisor::{self, Rejoining};
 use crate::instance::wal::reach;
-use crate::policy::rejoin::directory::{Marked, Untouched, has_instance, holds_nothing};
+use crate::policy::rejoin::marker::{Change, Marked, Stage, Untouched, has_instance, holds_nothing};
 use crate::policy::rejoin::standing::waits_for_primary;
 use crate::types::Failure;
 
@@ -67,4 +68,23 @@ impl<'a> Directory<'a> {
 /// The marker's state as the policy sees it; `None` stands for a marker that cannot be read.
 fn marked(rejoining: Option<&Rejoining>) -> Marked {
     Some(stage_of(rejoining?).map(|marker| Untouched(marker.is_untouched())))
+}
+
+/// The state of the rejoin in the policy's terms.
+pub(crate) fn stage_of(rejoining: &Rejoining) -> Stage<&Marker> {
+    match rejoining {
+        Rejoining::No => Stage::None,
+        Rejoining::Waiting(marker) => Stage::Waiting(marker),
+        Rejoining::UnderWay(marker) => Stage::UnderWay(marker),
+        Rejoining::Interrupted(marker) => Stage::Interrupted(marker),
+        Rejoining::Done(marker) => Stage::Done(marker),
+    }
+}
+
+/// What somebody else did to the data directory since the marker was written.
+pub(crate) fn change_of(instance: &Instance, marker: &Marker) -> Option<Change> {
+    if supervisor::was_put_back(instance, marker) {
+        return Some(Change::Filled);
+    }
+    supervisor::was_replaced(instance, marker).then_some(Change::Replaced)
 }

@@ -1,12 +1,11 @@
 //! Gathers the facts of an election and passes them to its rules.
 
-use super::ledger::Ledger;
 use super::node::Node;
 use super::primary::Primaries;
+use super::records::Records;
 use crate::cluster::ClusterError;
 use crate::instance::Instance;
-use crate::instance::files::control;
-use crate::instance::files::data_directory;
+use crate::instance::files::{control, data_directory};
 use crate::instance::process::progress;
 use crate::policy::election::candidacy::OnRecord;
 use crate::policy::election::count::{Questions, Round, verdict};
@@ -23,7 +22,7 @@ pub type TimedOut<'a> = &'a dyn Fn(&[(NodeName, Vote)]) -> bool;
 pub struct Count<'a> {
     instance: &'a Instance,
     deadline: Deadline,
-    ledger: Ledger<'a>,
+    records: Records<'a>,
     primaries: Primaries<'a>,
 }
 
@@ -34,7 +33,7 @@ impl<'a> Count<'a> {
         Self {
             instance: &node.instance,
             deadline: node.deadline,
-            ledger: Ledger::new(node),
+            records: Records::new(node),
             primaries: Primaries::new(node),
         }
     }
@@ -79,6 +78,6 @@ impl Questions for Inquiry<'_> {
     }
 
     fn on_record(&self, durable: &Durable, timelines: impl Iterator<Item = Timeline>) -> Result<OnRecord, Failure> {
-        self.count.ledger.on_record_for(durable, timelines).map_err(Failure::of)
+        self.count.records.on_record_for(durable, timelines).map_err(Failure::of)
     }
 }

@@ -1,26 +1,50 @@
 //! The facts that a policy needs, gathered from the instance and the cluster. Nothing here changes anything or logs: a
-//! fact that is unavailable is a value, [`fact::Unknown`].
+//! fact that is unavailable is a value, [`node::Unknown`].
 //!
 //! What the readers in `instance` and `cluster` pass over on the way is a value too: [`node::Node::remarks`].
 
-pub mod advice;
 pub mod directory;
 pub mod doctor;
 pub mod election;
-pub mod fact;
-pub mod health;
-pub mod ledger;
-pub mod metrics;
+pub mod monitoring;
 pub mod node;
 pub mod overview;
 pub mod peers;
 pub mod position;
 pub mod primary;
-pub mod published;
+pub mod records;
 pub mod rejoin;
 pub mod requirements;
 pub mod server;
 pub mod snapshot;
-pub mod stage;
 pub mod sync;
 pub mod timeline;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::{directory as stage, node as fact};
+#[doc(hidden)]
+pub mod ledger {
+    pub use crate::survey::records::Records as Ledger;
+    pub(crate) use crate::survey::records::STEP;
+}
+#[doc(hidden)]
+pub mod health {
+    pub use crate::survey::monitoring::health_facts as gather;
+}
+#[doc(hidden)]
+pub mod metrics {
+    pub use crate::survey::monitoring::{Readings, metrics as gather};
+}
+#[doc(hidden)]
+pub mod published {
+    pub use crate::survey::overview::gather_published as gather;
+}
+#[doc(hidden)]
+pub mod advice {
+    pub(crate) use crate::survey::requirements::{
+        advice_on_commits as on_commits, advice_on_hba as on_hba, advice_on_listening as on_listening,
+        advice_on_login as on_login, advice_on_parent as on_parent, advice_on_programs as on_programs,
+        advice_on_upstream as on_upstream,
+    };
+}

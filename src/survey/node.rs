@@ -1,4 +1,4 @@
-//! This node, as every survey sees it.
+//! What every survey shares: this node, and the type of a fact that may be missing.
 
 use std::time::Duration;
 
@@ -53,3 +53,12 @@ impl Node {
         observe::observe(&self.instance, self.deadline.at_most(ONE_LOOK)).state
     }
 }
+
+/// A value, or the reason why it is not known.
+pub type Fact<T> = Result<T, Unknown>;
+
+/// Why a fact is not known, as a message for an administrator. The caller decides what to assume instead, and whether
+/// to log it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct Unknown(pub String);

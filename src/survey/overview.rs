@@ -1,14 +1,14 @@
-//! One look at the whole cluster: Pacemaker's status, the record, and every node's server.
+//! One look at the whole cluster: Pacemaker's status, the record, every node's server, and what the agents have
+//! published beside the CIB.
 
 use std::time::Duration;
 
 use super::snapshot::{Snapshot, is_root};
-use crate::cluster::{Cluster, ClusterError, pause, scheduler};
-use crate::instance::Instance;
+use crate::cluster::{Cluster, ClusterError, ballots, pause, promotion_history, reports, reserved, scheduler};
 use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL};
-use crate::instance::portrait;
+use crate::instance::{Instance, portrait};
 use crate::policy::overview::definition::Definition;
-use crate::policy::overview::facts::{Overview, Server, Silence, Source, UNPROVEN};
+use crate::policy::overview::facts::{Overview, Published, Server, Silence, Source, UNPROVEN};
 use crate::policy::overview::pacemaker::{Member, Planned, Presence};
 use crate::sys::{Background, Deadline, concurrently, now};
 use crate::types::NodeName;
@@ -146,4 +146,28 @@ fn route(instance: &Instance, host: Option<String>, limit: Deadline) -> Result<R
         Some(host) => Ok(Route::upstream(instance, limit).map_err(Silence::NotAsked)?.to(instance, &host, limit)),
         None => Route::local(instance).ok_or_else(|| Silence::NoAnswer("the server does not run".to_owned())),
     }
+}
+
+/// Reads it. Private attributes exist only in a running cluster.
+#[must_use]
+pub fn gather_published(snapshot: &Snapshot, resource: &str, deadline: Deadline) -> Published {
+    let (cluster, cib) = (&Cluster::new(resource), &snapshot.cib);
+    let record = cib.durable(cluster).ok().and_then(|durable| durable.record);
+    let history = cib.property(&promotion_history::name(cluster)).and_then(|text| promotion_history::parse(&text).ok());
+    let private = match snapshot.source {
+        Source::Live => private_attributes(cluster, deadline).map_err(|error| error.to_string()),
+        Source::Disk | Source::File => Err("private attributes are not in a CIB".to_owned()),
+    };
+    Published {
+        promotion: history.zip(record).and_then(|(history, record)| history.of(&record).cloned()),
+        damaged: cluster.remarks().all(),
+        ..private.unwrap_or_else(|why| Published { unread: Some(why), ..Published::default() })
+    }
+}
+
+fn private_attributes(cluster: &Cluster, deadline: Deadline) -> Result<Published, ClusterError> {
+    let of_election = || (ballots::read_all(cluster, deadline), reserved::by_node(cluster, deadline));
+    let of_instances = || (reports::read_about(cluster, deadline), reports::read_lag(cluster, deadline));
+    let ((ballots, witnessed), (about, lags)) = concurrently(of_election, of_instances);
+    Ok(Published { ballots: ballots?, witnessed: witnessed?, about: about?, lags: lags?, ..Published::default() })
 }

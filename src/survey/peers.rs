@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use super::fact::{Fact, Unknown};
-use super::node::{Node, ONE_LOOK};
+use super::node::{Fact, Node, ONE_LOOK, Unknown};
 use super::primary::{LOOK, Primaries};
 use crate::cluster::{Cluster, members, scores};
 use crate::instance::server::standbys;
 use crate::instance::{Receiver, Session};
 use crate::policy::election::scores::Connected;
-use crate::policy::lifecycle::elsewhere::close;
+use crate::policy::lifecycle::progress::close_standbys;
 use crate::policy::lifecycle::start::gives_way;
 use crate::sys::Deadline;
 use crate::types::{Lsn, NodeName};
@@ -69,7 +68,7 @@ impl<'a> Peers<'a> {
 /// The names of the standbys at most `but_for` bytes behind `end`. Receivers choose their own names; in the end only a
 /// node with a promotion score counts.
 pub(crate) fn names_of_close(connected: &[Connected], end: Lsn, but_for: u64) -> Vec<String> {
-    close(connected, end, but_for).iter().map(ToString::to_string).collect()
+    close_standbys(connected, end, but_for).iter().map(ToString::to_string).collect()
 }
 
 /// The WAL receiver as the connected standby of node `name`.

@@ -11,7 +11,7 @@ use crate::instance::rejoin::supervisor::{self, Rejoining};
 use crate::instance::server::observe;
 use crate::instance::wal::reach;
 use crate::instance::{Instance, Session};
-use crate::policy::election::vote::{Source, source};
+use crate::policy::election::ballots::{VoteSource, vote_source};
 use crate::policy::lifecycle::promote::is_done;
 use crate::sys::Deadline;
 use crate::types::{Position, Role, State, Vote};
@@ -78,12 +78,12 @@ impl<'a> Positions<'a> {
     fn vote_without_connection(&self, state: &State) -> (Vote, bool) {
         let disk = self.deadline.at_most(ONE_ATTEMPT);
         let unknown = |why: &str, at_least| Vote::Unknown { why: why.to_owned(), at_least };
-        let found = match source(state, reach::recovers_as_standby(self.instance)) {
-            Source::Primary => return (Vote::Primary, false),
-            Source::Nothing(why) => unknown(why, None),
-            Source::Replication => by_replication::vote(self.instance, disk),
-            Source::Files => by_files::vote(self.instance, disk),
-            Source::AtLeastFiles(why) => unknown(why, by_files::vote(self.instance, disk).at_least()),
+        let found = match vote_source(state, reach::recovers_as_standby(self.instance)) {
+            VoteSource::Primary => return (Vote::Primary, false),
+            VoteSource::Nothing(why) => unknown(why, None),
+            VoteSource::Replication => by_replication::vote(self.instance, disk),
+            VoteSource::Files => by_files::vote(self.instance, disk),
+            VoteSource::AtLeastFiles(why) => unknown(why, by_files::vote(self.instance, disk).at_least()),
         };
         let may_change = matches!(found, Vote::Unknown { .. }) && !matches!(state, State::Stopped | State::Absent(_));
         (found, may_change)

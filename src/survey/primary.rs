@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use super::fact::{Fact, Unknown};
-use super::ledger::STEP;
-use super::node::Node;
+use super::node::{Fact, Node, Unknown};
+use super::records::STEP;
 use crate::cluster::{Cluster, ClusterError, members, record, scores};
 use crate::sys::Deadline;
 use crate::types::{Failure, NodeName, Record, Score};

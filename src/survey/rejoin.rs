@@ -2,20 +2,18 @@
 
 use std::time::Duration;
 
-use super::fact::{Fact, Unknown};
-use super::node::Node;
+use super::node::{Fact, Node, Unknown};
 use super::primary::Primaries;
-use crate::cluster::{Cluster, oldest, record};
+use crate::cluster::{Cluster, record, wal_retention};
 use crate::instance::files::{control, data_directory, promise, settings};
 use crate::instance::position::by_server;
 use crate::instance::rejoin::{Found, Marker, Task};
 use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Instance, Session};
-use crate::policy::rejoin::attempt::{Facts, Progress, Source, is_futile};
-use crate::policy::rejoin::diagnosis::{diagnose, too_far_behind};
-use crate::policy::rejoin::retry::{Attempted, FirstRewind, may_be_behind, source};
-use crate::policy::rejoin::standing::Reference;
-use crate::policy::rejoin::standing::{OwnWal, Standing, Trouble, standing_with};
+use crate::policy::rejoin::attempt::{
+    Attempted, Facts, FirstRewind, Progress, Source, is_futile, may_be_behind, source,
+};
+use crate::policy::rejoin::standing::{OwnWal, Reference, Standing, Trouble, diagnose, standing_with, too_far_behind};
 use crate::sys::Deadline;
 use crate::types::{Failure, History, Lsn, NodeName, Record, Rejoin, Timeline};
 
@@ -205,7 +203,7 @@ impl<'a> Comparison<'a> {
     /// # Errors
     /// When that attribute cannot be read.
     pub fn too_far_behind(&self, primary: &NodeName, end: Lsn, deadline: Deadline) -> Result<Option<Trouble>, Failure> {
-        let oldest = oldest::of_primary(self.cluster, primary, deadline).map_err(Failure::of)?;
+        let oldest = wal_retention::read_oldest(self.cluster, primary, deadline).map_err(Failure::of)?;
         Ok(too_far_behind(end, oldest))
     }
 }

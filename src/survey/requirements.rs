@@ -1,18 +1,22 @@
-//! What would keep this node from working in the cluster. `start`, `validate-all` and `doctor` all ask here.
+//! Checks of this node's setup. A complaint would keep it from working in the cluster; advice is about what works but
+//! is risky. `validate-all` and `doctor` ask for both, `start` for the complaints.
 
 use std::path::Path;
 
-use super::node::{Node, ONE_LOOK};
+use super::node::{Fact, Node, ONE_LOOK, Unknown};
 use crate::cluster::members;
-use crate::instance::Session;
-use crate::instance::files::{data_directory, settings};
-use crate::instance::server::sync;
+use crate::instance::files::{data_directory, promise, settings};
+use crate::instance::process::processes;
+use crate::instance::server::{connect, sync};
+use crate::instance::{Session, SqlError};
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
-use crate::policy::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, complaint_of_version, complaints};
+use crate::policy::login::lets_itself_in;
+use crate::policy::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, complaint_of_version, complaints, is_local};
 use crate::policy::sync::checks::{PRIVILEGES, complaint_of_instance, complaint_of_name};
+use crate::policy::sync::memory::Warning;
 use crate::policy::sync::target::Wish;
 use crate::sys::Ownership;
-use crate::types::{ExitCode, Failure, Follow};
+use crate::types::{Conninfo, ExitCode, Failure, Follow, NodeName};
 
 /// All problems with the instance. Its settings are read only if nothing else is wrong.
 pub(crate) fn all_complaints(node: &Node, session: Option<&Session>) -> Vec<Failure> {
@@ -150,4 +154,103 @@ fn complaint_of_socket(node: &Node) -> Option<Failure> {
             format!("the socket directory {host} does not exist; create it at boot (tmpfiles.d), or correct pghost");
         Failure::new(ExitCode::NotInstalled, text)
     })
+}
+
+/// A line with the cause and the cure; `None` if all is well.
+pub(crate) type Advice = Fact<Option<String>>;
+
+/// What keeps the agent from logging in to the running server.
+pub(crate) fn advice_on_login(node: &Node) -> Advice {
+    if !processes::is_running(&node.instance) {
+        return Err(unknown("the server does not run"));
+    }
+    match connect::connect(&node.instance, node.deadline) {
+        Err(SqlError::Refused(why)) => Ok(Some(format!("the server is alive and refuses the agent: {why}"))),
+        Err(error @ SqlError::Stranger(_)) => Ok(Some(error.to_string())),
+        Err(error) => Err(unknown(error)),
+        Ok(_) => Ok(None),
+    }
+}
+
+/// What weakens synchronous commits.
+pub(crate) fn advice_on_commits(node: &Node, session: &Session) -> Advice {
+    Ok(super::sync::warning(node, session, &Warning::default(), node.deadline)?.text)
+}
+
+/// Warns of a `pg_hba.conf` that lets the node stream from itself.
+pub(crate) fn advice_on_hba(node: &Node) -> Advice {
+    let file = settings::hba_file(&node.instance, node.deadline);
+    let (path, text) = file.ok_or_else(|| unknown("pg_hba.conf cannot be read"))?;
+    Ok(lets_itself_in(&text).map(|line| {
+        format!(
+            "line {line} of {} admits the replication role, and no earlier line rejects this node itself, which would \
+             stream from its own server while the address is still here; put 'host replication ROLE samehost reject' \
+             with its role before it",
+            path.display()
+        )
+    }))
+}
+
+/// The server runs without these programs, but a node cannot rejoin. Some distributions package them separately.
+pub(crate) fn advice_on_programs(node: &Node) -> Option<String> {
+    let missing = ["pg_waldump", "pg_rewind", "pg_basebackup"].map(|name| node.instance.program(name));
+    let missing = missing.iter().find(|path| !path.is_file())?.display();
+    Some(format!(
+        "{missing} is missing, so a node cannot rejoin automatically; install the package that contains it \
+         (postgresql-contrib)"
+    ))
+}
+
+/// Warns of a fixed upstream among the `nodes`: `pg_basebackup -R` writes the node that it copied from.
+pub(crate) fn advice_on_upstream(node: &Node, nodes: &dyn Fn() -> Vec<NodeName>) -> Advice {
+    if node.parameters.follow() != Ok(Follow::Conninfo) {
+        return Ok(None);
+    }
+    Ok(conninfo(node)?.get("host").filter(|host| nodes().iter().any(|node| node.is_named(host))).map(|host| {
+        format!(
+            "primary_conninfo points only at {host}, even when another node is the primary; use the virtual address, \
+             list all nodes, or set follow=promoted; pg_basebackup -R writes it to postgresql.auto.conf, which \
+             overrides postgresql.conf"
+        )
+    }))
+}
+
+/// `primary_conninfo` as the files have it.
+pub(crate) fn conninfo(node: &Node) -> Fact<Conninfo> {
+    setting(node, "primary_conninfo")?.parse().map_err(unknown)
+}
+
+/// Warns of local-only listening, which goes unnoticed on a standby because it only connects to others.
+pub(crate) fn advice_on_listening(node: &Node) -> Advice {
+    let addresses = setting(node, "listen_addresses")?;
+    Ok(is_local(&addresses).then(|| {
+        format!(
+            "listen_addresses is '{addresses}': as the primary this node would be unreachable for standbys and remote \
+             clients; set it to '*'"
+        )
+    }))
+}
+
+/// Warns of a data directory beside which nothing can be written.
+pub(crate) fn advice_on_parent(node: &Node) -> Advice {
+    let may = promise::may_write_beside(&node.instance, node.deadline).map_err(unknown)?;
+    let owner = node.instance.configured_owner().map_err(unknown)?;
+    let parent = node.instance.data_directory().parent().unwrap_or(Path::new("/")).display();
+    Ok((!may).then(|| {
+        format!(
+            "{0} may not write in {parent}, beside the data directory: a promotion cannot record its timeline there, \
+             and nothing can be kept aside, rewound, cloned or fetched from another node; move the data directory \
+             into a directory owned by {0}",
+            owner.name()
+        )
+    }))
+}
+
+fn setting(node: &Node, name: &'static str) -> Fact<String> {
+    let mut found = settings::read(&node.instance, &[name], node.deadline).map_err(unknown)?;
+    Ok(found.remove(name).unwrap_or_default())
+}
+
+fn unknown(why: impl ToString) -> Unknown {
+    Unknown(why.to_string())
 }

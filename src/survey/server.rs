@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use super::fact::{Fact, Unknown};
-use super::node::Node;
+use super::node::{Fact, Node, Unknown};
 use crate::instance::files::signal_file;
 use crate::instance::process::progress;
 use crate::instance::server::{following, observe, replay, sizes};

@@ -2,22 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use super::fact::{Fact, Unknown};
-use super::node::Node;
-use crate::cluster::{ledger, members, not_streaming, state};
+use super::node::{Fact, Node, Unknown};
+use crate::cluster::{heartbeats, members, safety_records, state};
 use crate::instance::Session;
 use crate::instance::files::{control, settings};
 use crate::instance::server::sync;
 use crate::policy::sync::checks::{warning_of_commit, warning_of_slot};
-use crate::policy::sync::known::Known;
-use crate::policy::sync::membership::Membership;
+use crate::policy::sync::guards::Membership;
 use crate::policy::sync::memory::Warning;
+use crate::policy::sync::target::Known;
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{NodeName, SystemId};
 
 /// The record, the nodes and their attributes.
 pub fn known(node: &Node, deadline: Deadline) -> Fact<Known> {
-    let durable = ledger::read(&node.cluster, deadline);
+    let durable = safety_records::read(&node.cluster, deadline);
     durable.map(|durable| Known::of(&durable)).map_err(|e| Unknown(format!("cannot read the record: {e}")))
 }
 
@@ -30,7 +29,7 @@ pub fn membership(node: &Node, deadline: Deadline) -> Fact<Membership> {
 pub fn states(node: &Node, deadline: Deadline) -> Fact<[BTreeMap<NodeName, String>; 2]> {
     let unknown = |error| Unknown(format!("cannot read the nodes' states: {error}"));
     let states = state::read_all(&node.cluster, deadline).map_err(unknown)?;
-    Ok([states, not_streaming::heartbeats(&node.cluster, deadline).map_err(unknown)?])
+    Ok([states, heartbeats::of_standbys(&node.cluster, deadline).map_err(unknown)?])
 }
 
 /// This instance's system identifier.

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use super::fact::{Fact, Unknown};
-use super::node::Node;
-use crate::cluster::{Cluster, ledger, reserved};
+use super::node::{Fact, Node, Unknown};
+use crate::cluster::{Cluster, reserved, safety_records};
 use crate::instance::Instance;
 use crate::instance::files::{control, promise};
 use crate::instance::wal::timelines;
@@ -41,7 +40,7 @@ impl<'a> Timelines<'a> {
     /// Whether an administrator ran the last primary's database while the cluster was stopped.
     pub fn continues_from_stop(&self, timeline: Timeline, deadline: Deadline) -> bool {
         let (Ok(durable), Ok(own)) =
-            (ledger::read(self.cluster, deadline), timelines::lineage_of(self.instance, timeline))
+            (safety_records::read(self.cluster, deadline), timelines::lineage_of(self.instance, timeline))
         else {
             return false;
         };

@@ -1,4 +1,5 @@
-//! The record of a primary: who writes, and on which timeline.
+//! What agents store in the cluster: the record of a primary (who writes, and on which timeline), and the result of
+//! reading a text that another version may have written.
 
 use std::fmt;
 
@@ -42,3 +43,11 @@ impl fmt::Display for Stored {
         }
     }
 }
+
+/// The value in a text, unless the text is in a later format.
+pub type Versioned<T> = Result<T, Newer>;
+
+/// The later format that a text is marked with. It is displayed as the rest of a sentence whose subject is the text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("was written by a newer pgbaton (format {0})")]
+pub struct Newer(pub u32);

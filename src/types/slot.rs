@@ -1,5 +1,6 @@
-//! Names of the replication slots that belong to the agent.
+//! The agent's replication slots: their names, the members that get one, and how far back each keeps WAL.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::lsn::Lsn;
@@ -96,10 +97,53 @@ pub struct Slot {
     pub revoked: bool,
 }
 
+/// The members that have a slot on the primary, each with the LSN from which WAL is kept for it, if any.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Hold(pub BTreeMap<NodeName, Option<Lsn>>);
+
+impl Hold {
+    /// Whether the primary has a slot for the node.
+    #[must_use]
+    pub fn lists(&self, node: &NodeName) -> bool {
+        self.0.contains_key(node)
+    }
+
+    /// Adds the primary that published this hold as a member.
+    #[must_use]
+    pub fn by(mut self, primary: NodeName) -> Hold {
+        self.0.entry(primary).or_insert(None);
+        self
+    }
+
+    /// The nodes for which WAL is kept, each with the LSN from which it is kept.
+    pub fn held(&self) -> impl Iterator<Item = (&NodeName, Lsn)> {
+        self.0.iter().filter_map(|(node, at)| Some((node, (*at)?)))
+    }
+}
+
+/// The nodes of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Members {
+    /// All nodes that the cluster knows.
+    pub nodes: BTreeSet<NodeName>,
+    /// Those that have an instance of the resource, running or not.
+    pub instances: BTreeSet<NodeName>,
+}
+
+impl Members {
+    /// All nodes except `own`, by the names of their slots.
+    #[must_use]
+    pub fn others(&self, own: &NodeName) -> BTreeMap<SlotName, &NodeName> {
+        let others = self.nodes.iter().chain(&self.instances).filter(|node| *node != own);
+        others.map(|node| (SlotName::of(node), node)).collect()
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     fn slot(node: &str) -> String {
         SlotName::of(&node.parse().unwrap()).to_string()

@@ -3,7 +3,7 @@
 use super::history::SystemId;
 use super::lsn::{Lsn, Position};
 use super::node::NodeName;
-use super::version::Newer;
+use super::record::Newer;
 
 /// How far a node's WAL reaches, and what speaks against promoting this node.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,9 @@
 //! Changes to a running cluster: orders, cluster-wide settings, restarts.
 
-pub mod effect;
 pub mod orders;
 pub mod pending;
 pub mod restarts;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::pending as effect;

@@ -2,7 +2,7 @@
 
 use super::facts::Facts;
 use super::sheet::{Checked, Finding, Grade, Sheet, Skip};
-use super::{corosync, fencing, node, operations, pacemaker, postgresql, replication, subscribers, systemd};
+use super::{corosync, fencing, node, operations, pacemaker, postgresql, replication};
 
 type Rule = fn(&Facts, &mut Sheet) -> Checked;
 
@@ -34,7 +34,7 @@ pub static ALL: &[Check] = &[
     global("slot-bound", postgresql::slot_bound, "a max_slot_wal_keep_size"),
     global("slot-name", postgresql::slot_name, "no primary_slot_name that another node lacks"),
     global("archiver", postgresql::archiver, "a working archiver on all nodes, or on none"),
-    global("slot-sync", subscribers::slot_sync, "logical slots that survive a failover"),
+    global("slot-sync", replication::slot_sync, "logical slots that survive a failover"),
     local("instance", node::instance, "an instance that validate-all accepts"),
     local("agent-login", node::login, "a login for the agent, without a password"),
     local("upstream", node::upstream, "a primary_conninfo that finds any primary"),
@@ -70,9 +70,9 @@ pub static ALL: &[Check] = &[
     global("fence-devices", fencing::devices, "a fence device for every node"),
     global("fence-monitors", fencing::monitors, "fence devices whose monitors succeed"),
     local("watchdog", fencing::watchdog, "a stonith-watchdog-timeout of twice SBD's"),
-    local("systemd", systemd::units, "Pacemaker started at boot, and PostgreSQL not"),
-    local("socket-directory", systemd::socket_directory, "a socket directory that is created at boot"),
-    local("memory", systemd::memory, "no memory limit for Pacemaker, and OOMPolicy=continue"),
+    local("systemd", node::units, "Pacemaker started at boot, and PostgreSQL not"),
+    local("socket-directory", node::socket_directory, "a socket directory that is created at boot"),
+    local("memory", node::memory, "no memory limit for Pacemaker, and OOMPolicy=continue"),
 ];
 
 /// How a check has ended.

@@ -18,7 +18,5 @@ mod pacemaker;
 mod postgresql;
 mod replication;
 pub mod sheet;
-mod subscribers;
-mod systemd;
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,9 @@
-//! What `validate-all` says about the parameters and about this node's instance.
+//! This node: what `validate-all` says about its parameters and its instance, and what systemd does to the server, at
+//! boot and later.
 
-use super::facts::{Facts, Known};
-use super::sheet::{Checked, Grade, Sheet};
+use super::facts::{Facts, Known, get};
+use super::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use crate::types::{for_shell, size};
 
 pub(super) fn parameters(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for failure in facts.parameters.complaints() {
@@ -46,6 +48,78 @@ pub(super) fn login(facts: &Facts, sheet: &mut Sheet) -> Checked {
 fn pass_on(grade: Grade, advice: &Known<Option<String>>, sheet: &mut Sheet) -> Checked {
     if let Some(text) = advice.as_ref()? {
         sheet.add(grade, text.clone());
+    }
+    Ok(())
+}
+
+/// Debian's unit runs without being enabled: a generator attaches it to `postgresql.service`.
+pub(super) fn units(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let systemd = facts.systemd.as_ref()?;
+    let starts = |unit: &String| systemd.enabled.contains(unit) && !systemd.masked.contains(unit);
+    if !starts(&"pacemaker.service".to_owned()) {
+        sheet
+            .note("pacemaker.service is not enabled: after fencing or a power loss this node does not return by itself")
+            .cure("systemctl enable corosync pacemaker");
+    }
+    if let Some(unit) = &systemd.instance_unit {
+        if !systemd.masked.contains(unit) {
+            sheet
+                .warn(format!(
+                    "{unit} is not masked: systemd may start the server at boot, and stops it for an upgrade"
+                ))
+                .cure(format!("systemctl mask {}", for_shell(unit)));
+        }
+        return Ok(());
+    }
+    // Without the version, any of them may be this instance's.
+    let versioned = systemd.version.map_or("postgresql-".to_owned(), |version| format!("postgresql-{version}."));
+    let units = systemd.enabled.iter().filter(|unit| *unit == "postgresql.service" || unit.starts_with(&versioned));
+    for unit in units.filter(|unit| starts(unit)) {
+        sheet
+            .warn(format!("{unit} is enabled: systemd may start the server at boot, too"))
+            .cure(format!("systemctl disable {}", for_shell(unit)));
+    }
+    Ok(())
+}
+
+pub(super) fn socket_directory(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let directory = below_run(&facts.parameters.pghost).ok_or(Skip::Inapplicable)?;
+    let systemd = facts.systemd.as_ref()?;
+    only_if(facts.servers.iter().any(|(node, _)| facts.is_here(node)))?;
+    if !systemd.created.iter().any(|path| below_run(path) == Some(directory)) {
+        let line = for_shell(&format!("d /run/{directory} 0755 {} -", facts.parameters.system_user));
+        sheet
+            .warn(format!("nothing in tmpfiles.d creates /run/{directory}: after a boot the server cannot start"))
+            .cure(format!("echo {line} >/etc/tmpfiles.d/pgbaton-{}.conf", facts.resource()));
+    }
+    Ok(())
+}
+
+fn below_run(path: &str) -> Option<&str> {
+    path.strip_prefix("/var").unwrap_or(path).trim_end_matches('/').strip_prefix("/run/")
+}
+
+/// The server runs in Pacemaker's service. `OOMPolicy` exists from systemd 243 on.
+pub(super) fn memory(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    const DROP_INS: &str = "/etc/systemd/system/pacemaker.service.d";
+    let properties = facts.systemd.as_ref()?.pacemaker.as_ref()?;
+    for name in ["MemoryMax", "MemoryHigh", "MemoryLimit"] {
+        if let Some(bytes) = get(properties, name).parse().ok().filter(|bytes| *bytes < u64::MAX) {
+            sheet
+                .warn(format!(
+                    "{name} of pacemaker.service is {}, and the server and its cache count towards it",
+                    size(bytes)
+                ))
+                .cure(format!("systemctl set-property pacemaker {name}=infinity"));
+        }
+    }
+    if let policy @ ("stop" | "kill") = get(properties, "OOMPolicy") {
+        sheet
+            .warn(format!("OOMPolicy of pacemaker.service is {policy}: one backend killed for memory ends Pacemaker"))
+            .cure(format!(
+                "mkdir -p {DROP_INS} && printf '[Service]\\nOOMPolicy=continue\\n' >{DROP_INS}/pgbaton.conf && \
+                 systemctl daemon-reload"
+            ));
     }
     Ok(())
 }

@@ -1,3 +1,7 @@
+//! The ballots of an election.
+//!
+//! # Reading the ballots
+//!
 //! What do the published ballots say, together with what is on record?
 //!
 //! A node without a ballot has not voted, and neither has one that has published a final position only. A voter's ballot in a newer
@@ -8,12 +12,38 @@
 //! | has no readable ballot and no final position, and its node is in maintenance | nobody is promoted: it may still take writes |
 //! | has neither, reports that it is a primary, and this standby streams | nobody is promoted: it takes writes |
 //! | takes part, or has a final position that covers this node's WAL | it stands for the standbys that are away |
+//!
+//! # Voting without a connection
+//!
+//! Where does the vote come from when the agent cannot connect to the instance?
+//!
+//! | the instance | its vote |
+//! |---|---|
+//! | is a primary | primary |
+//! | has no data directory | none |
+//! | is a standby that refuses the agent's login | over a replication connection, and from its files |
+//! | is down, or a standby that starts, stops, or does not answer | from its files |
+//! | may take writes: starting without `standby.signal`, or orphaned | a minimum, from its files |
+//!
+//! # Newer formats
+//!
+//! What follows from an entry in a newer format?
+//!
+//! | the entry | forbids |
+//! |---|---|
+//! | the record | every promotion: it may name a timeline that the candidate lacks |
+//! | the announced timeline | every promotion: the new timeline might get a number that is already used |
+//! | a node's final position | the promotion of any other node, until that node reports its position in the election |
+//! | the ballot of a node that takes no part | every promotion: it may be a final position |
+//!
+//! Only the candidate raises these objections: another node cannot know what the candidate's agent can read. The refusal ends
+//! when an agent that can read the entry is installed, or an administrator removes it.
 
 use super::candidacy::{Objection, covers_absent};
 use super::durable::Durable;
 use super::final_position::{end_after, last_before};
 use super::rules::Verdict;
-use crate::types::{Ballot, NodeName, Position, Record, SystemId, Vote};
+use crate::types::{Ballot, NodeName, Position, Record, Role, State, Stored, SystemId, Vote};
 
 /// What each node has published.
 pub type Ballots = Vec<(NodeName, Ballot)>;
@@ -137,6 +167,75 @@ pub fn last_primary_covers_absent(
     }
 }
 
+/// Where the vote comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VoteSource {
+    /// It takes writes.
+    Primary,
+    /// It has no position to report, for this reason.
+    Nothing(&'static str),
+    /// A replication connection, else its files.
+    Replication,
+    /// Its files.
+    Files,
+    /// Its files give only a minimum, for this reason.
+    AtLeastFiles(&'static str),
+}
+
+/// Decides the source; `signal` is whether `standby.signal` exists.
+#[must_use]
+pub fn vote_source(state: &State, signal: bool) -> VoteSource {
+    let unless_standby = |why| if signal { VoteSource::Files } else { VoteSource::AtLeastFiles(why) };
+    match state {
+        State::Running(Role::Primary) | State::Restricted { role: Role::Primary, .. } => VoteSource::Primary,
+        State::Restricted { role: Role::Standby, .. } => VoteSource::Replication,
+        State::Running(Role::Standby) | State::Stopped => VoteSource::Files,
+        State::Absent(_) => VoteSource::Nothing("it has no data directory"),
+        State::Orphaned { .. } => VoteSource::AtLeastFiles("its postmaster is dead and server processes remain"),
+        State::Starting => unless_standby("its instance is recovering and may become a primary by itself"),
+        State::Stopping => unless_standby("its instance is shutting down and was not a standby"),
+        State::Silent { .. } => unless_standby("its instance does not answer and was not a standby"),
+    }
+}
+
+/// The objection that holds whichever nodes take part.
+#[must_use]
+pub fn objection_to_all(durable: &Durable) -> Option<Objection> {
+    newer_on_record(durable, |_| false)
+}
+
+/// The objection that holds however the nodes `among` vote.
+#[must_use]
+pub fn objection_before_votes(among: &[NodeName], ballots: &Ballots, durable: &Durable) -> Option<Objection> {
+    let of_bystander = |(node, ballot): &(NodeName, Ballot)| match ballot {
+        Ballot::Unreadable(why) if !among.contains(node) => {
+            Some(Objection::Unreadable { entry: Stored::Ballot(node.clone()), why: *why })
+        }
+        Ballot::Unreadable(_) | Ballot::Vote(..) | Ballot::Final(..) => None,
+    };
+    newer_on_record(durable, |node| !among.contains(node)).or_else(|| ballots.iter().find_map(of_bystander))
+}
+
+/// The objection to this candidate by the entries on record, given the other nodes' votes.
+#[must_use]
+pub fn unreadable_objection(candidate: &NodeName, votes: &[(NodeName, Vote)], durable: &Durable) -> Option<Objection> {
+    // The same votes replace a readable final position: see `rules::binding`.
+    let has_position = |vote: &Vote| matches!(vote, Vote::At(_) | Vote::Primary | Vote::Fork(_));
+    newer_on_record(durable, |node| {
+        node != candidate && !votes.iter().any(|(voter, vote)| voter == node && has_position(vote))
+    })
+}
+
+/// `binds` tells whether a node's final position counts.
+fn newer_on_record(durable: &Durable, binds: impl Fn(&NodeName) -> bool) -> Option<Objection> {
+    let forbids = |entry: &Stored| match entry {
+        Stored::Record | Stored::Announced | Stored::Claim => true,
+        Stored::FinalPosition(node) | Stored::Ballot(node) => binds(node),
+    };
+    let (entry, why) = durable.unreadable.iter().find(|(entry, _)| forbids(entry))?;
+    Some(Objection::Unreadable { entry: entry.clone(), why: *why })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -248,6 +347,50 @@ mod tests {
                 covers_them,
                 "{ballots:?}"
             );
+        }
+    }
+
+    #[test]
+    fn every_state_has_its_source() {
+        let why = String::new;
+        let restricted = |role| State::Restricted { role, why: why() };
+        let silent = || State::Silent { was: Role::Standby, why: why() };
+        for state in [State::Starting, State::Stopping, silent()] {
+            assert_eq!(vote_source(&state, true), VoteSource::Files, "{state:?}");
+            assert!(matches!(vote_source(&state, false), VoteSource::AtLeastFiles(_)), "{state:?}");
+        }
+        for signal in [false, true] {
+            let source = |state: &State| vote_source(state, signal);
+            assert_eq!(source(&State::Stopped), VoteSource::Files);
+            assert_eq!(source(&State::Running(Role::Standby)), VoteSource::Files);
+            assert_eq!(source(&restricted(Role::Standby)), VoteSource::Replication);
+            assert_eq!(source(&restricted(Role::Primary)), VoteSource::Primary);
+            assert_eq!(source(&State::Running(Role::Primary)), VoteSource::Primary);
+            assert!(matches!(source(&State::Orphaned { was: Role::Standby }), VoteSource::AtLeastFiles(_)));
+            assert!(matches!(source(&State::Absent(why())), VoteSource::Nothing(_)));
+        }
+    }
+
+    #[test]
+    fn an_unreadable_entry_forbids_what_a_readable_one_could() {
+        let name = |text: &str| text.parse::<NodeName>().unwrap();
+        let at = Position { timeline: Timeline(1), end: Lsn(5) };
+        let of = |node| Stored::FinalPosition(name(node));
+        let rows = [
+            (Stored::Record, Vote::At(at.into()), true),
+            (Stored::Announced, Vote::At(at.into()), true),
+            (of("absent"), Vote::At(at.into()), true),
+            (of("candidate"), Vote::Silent, false),
+            (of("voter"), Vote::At(at.into()), false),
+            (of("voter"), Vote::Silent, true),
+            (of("voter"), Vote::Void, true),
+            (of("voter"), Vote::Unknown { why: String::new(), at_least: Some(at) }, true),
+        ];
+        for (entry, vote, forbids) in rows {
+            let why = Newer(2);
+            let durable = Durable { unreadable: vec![(entry.clone(), why)], ..Durable::default() };
+            let found = unreadable_objection(&name("candidate"), &[(name("voter"), vote.clone())], &durable);
+            assert_eq!(found, forbids.then(|| Objection::Unreadable { entry: entry.clone(), why }), "{vote:?}");
         }
     }
 }

@@ -1,9 +1,24 @@
+//! A candidate fetches the WAL that it lacks from another standby.
+//!
+//! # The temporary upstream
+//!
 //! Which configuration lines make a standby fetch WAL from a temporary upstream, and how are they removed again?
 //!
 //! They are appended to `postgresql.auto.conf`, where the last value wins. They have the format of `ALTER SYSTEM`, so
 //! they are still found if the server rewrites the file for another setting. Values changed in the meantime are kept.
+//!
+//! # The votes afterwards
+//!
+//! Do the votes still hold after the candidate has fetched WAL from another standby?
+//!
+//! | the source | the other voters | the election |
+//! |---|---|---|
+//! | had reported its position, and is there | any | goes on |
+//! | had only reported a minimum, and is there | any | is held again: it may have more |
+//! | was lost | none is left | goes on: what it alone had is out of reach |
+//! | was lost | some | is held again: they may have received more from it since they voted |
 
-use crate::types::Conninfo;
+use crate::types::{Conninfo, Failure, NodeName};
 
 /// The lines, or `None` if the connection string contains a line break. They also clear the slot, which may not exist
 /// on that upstream, and the apply delay: a delayed standby requests no WAL until it has replayed what it has.
@@ -39,10 +54,36 @@ pub fn without(settings: &str, before: &str, added: &str) -> String {
     left.concat()
 }
 
+/// Checks the votes after a fetch. `among` are the remaining voters; `hidden` is the source if it had only reported a
+/// minimum.
+///
+/// # Errors
+/// When the election has to be held again.
+pub fn refuse_stale_votes(
+    own: &NodeName,
+    among: &[NodeName],
+    hidden: Option<NodeName>,
+    lost: &[NodeName],
+) -> Result<(), Failure> {
+    if let Some(source) = hidden.filter(|source| !lost.contains(source)) {
+        return Err(Failure::generic(format!(
+            "{source} could not report where its WAL ends; its known WAL was fetched, and the next election asks it again"
+        )));
+    }
+    match among.iter().find(|node| !lost.is_empty() && *node != own) {
+        None => Ok(()),
+        Some(other) => Err(Failure::generic(format!(
+            "a node was lost while its WAL was fetched, and {other} may have received more from it since it voted; the next \
+             election asks it again"
+        ))),
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     fn lines_of(text: &str) -> Option<String> {
         lines(&text.parse::<Conninfo>().unwrap())
@@ -83,6 +124,21 @@ mod tests {
             let once = without(&format!("{settings}{text}"), &settings, &text);
             prop_assert_eq!(&once, &settings);
             prop_assert_eq!(without(&once, &settings, &text), settings);
+        }
+    }
+
+    #[test]
+    fn the_table() {
+        let names = |text: &str| text.split_whitespace().map(|name| name.parse().unwrap()).collect::<Vec<NodeName>>();
+        let rows = [
+            ("own source other", "", "", true),
+            ("own source", "source", "", false),
+            ("own", "source", "source", true),
+            ("own other", "", "source", false),
+        ];
+        for (among, hidden, lost, goes_on) in rows {
+            let found = refuse_stale_votes(&names("own")[0], &names(among), names(hidden).pop(), &names(lost));
+            assert_eq!(found.is_ok(), goes_on, "{among}, {hidden}, {lost}");
         }
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! | the situation | verdict |
 //! |---|---|
-//! | an entry that matters is in a newer format ([`super::unreadable`]) | refuse |
+//! | an entry that matters is in a newer format ([`super::ballots`]) | refuse |
 //! | the last primary has published nothing and may still take writes ([`unheard_primary`]) | refuse |
 //! | otherwise | by [`super::rules`], if the voters hold all synchronous commits ([`super::coverage`]) |
 //!
@@ -15,15 +15,14 @@
 
 use std::cell::OnceCell;
 
-use super::ballots::{Ballots, final_positions, others_among, unheard_primary};
+use super::ballots::{
+    Ballots, final_positions, objection_before_votes, others_among, unheard_primary, unreadable_objection,
+};
 use super::candidacy::OnRecord;
-use super::confirmed::{is_unacknowledged, lapsed_at};
-use super::coverage::covered;
+use super::coverage::{covered, is_unacknowledged, lapsed_at};
 use super::durable::Durable;
 use super::final_position::fork_binds;
-use super::grounds::Ground;
-use super::rules::{Poll, Verdict, binding, has_diverged, judge};
-use super::unreadable::{objection_before_votes, unreadable_objection};
+use super::rules::{Ground, Poll, Verdict, binding, has_diverged, judge};
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::types::{NodeName, Reach, SystemId, Timeline, Vote};
 

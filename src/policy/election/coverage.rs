@@ -1,3 +1,7 @@
+//! What the record of synchronous commits means for an election.
+//!
+//! # Acknowledged commits
+//!
 //! Do the voters hold every commit that was acknowledged as synchronous?
 //!
 //! | the record of synchronous commits | a promotion that the other rules allow |
@@ -8,13 +12,31 @@
 //! | otherwise | is refused, until more of its nodes report a position |
 //!
 //! Only a position in this election counts. A final position does not: a later primary may have sent more since. Few other
-//! objections lapse for the record ([`super::confirmed`]). In particular a node that came back alone, whose copy of the
+//! objections lapse for the record (see below). In particular a node that came back alone, whose copy of the
 //! record may be old, has disqualified itself ([`super::candidacy`]).
+//!
+//! # WAL that was never acknowledged
+//!
+//! Does WAL that the candidate lacks stand in its way, if commits were synchronous?
+//!
+//! What a primary wrote and no standby received was never acknowledged. But the record of synchronous commits shows
+//! that only if no voter has lost WAL, and one that was restored from a backup has. So the primary's monitor notes how
+//! far its standbys have *confirmed* its WAL, and a node must have at least that much.
+//!
+//! | the objection | lapses if the record claims a copy on a standby, and |
+//! |---|---|
+//! | a stopped node has more WAL | the stopped primary's final position covers that, and the candidate has what was confirmed then |
+//! | the primary has disqualified the node | the record still names the node, and it has what was confirmed then |
+//!
+//! Either way the voters must then cover the record ([`covered`]). Nothing lapses without a confirmed position,
+//! which is lost with the primary's power, nor a node's doubt of itself: its copy of the record may be old.
 
 use super::candidacy::Objection;
+use super::durable::Durable;
+use super::final_position;
 use super::rules::Verdict;
 use crate::policy::sync::guards::covers;
-use crate::types::{NodeName, Nodes, Recorded, Vote};
+use crate::types::{NodeName, Nodes, Position, Recorded, Vote};
 
 /// The objection to every candidate while only these nodes can report a position.
 #[must_use]
@@ -46,11 +68,35 @@ pub fn covered(mut verdict: Verdict, recorded: &Recorded, candidate: &NodeName, 
     verdict
 }
 
+/// Whether a final position holds no acknowledged commit that voters who cover the record lack, `ours` being the best.
+#[must_use]
+pub fn is_unacknowledged(left: Position, ours: Position, recorded: &Recorded, durable: &Durable) -> bool {
+    let is_reached = |node: &NodeName| durable.confirmed.get(node).is_some_and(|confirmed| ours >= *confirmed);
+    let vouches = |(node, at, _): &(NodeName, Position, _)| {
+        is_reached(node) && at.timeline == left.timeline && final_position::covers(*at, left)
+    };
+    recorded.claim().is_some_and(|claim| claim.copies > 1) && durable.final_positions.iter().any(vouches)
+}
+
+/// The position with which a node's disqualification lapses, if it can.
+#[must_use]
+pub fn lapses_at(node: &NodeName, durable: &Durable) -> Option<Position> {
+    let recorded = durable.claim.for_system(|| Some(durable.record.as_ref()?.system));
+    recorded.claim().filter(|claim| claim.copies > 1 && claim.nodes.contains(node))?;
+    durable.lacks.get(node)?.from
+}
+
+/// That position, if the node has reached it by its `vote`, which is asked only where something can lapse.
+pub fn lapsed_at(node: &NodeName, durable: &Durable, vote: impl FnOnce() -> Option<Position>) -> Option<Position> {
+    lapses_at(node, durable).filter(|confirmed| vote().is_some_and(|reached| reached >= *confirmed))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::policy::election::grounds::Grounds;
-    use crate::types::{Claim, Lsn, Position, SystemId, Timeline};
+    use crate::policy::election::candidacy::Disqualification;
+    use crate::policy::election::rules::Grounds;
+    use crate::types::{Claim, Lsn, SystemId, Timeline};
 
     const AT: Position = Position { timeline: Timeline(1), end: Lsn(9) };
 
@@ -86,5 +132,53 @@ mod tests {
             assert!(promotes(&recorded.for_system(|| Some(SystemId(8))), vote));
         }
         assert!(!promotes(&Recorded::Unreadable(String::new()), Vote::At(AT.into())));
+    }
+
+    fn on(timeline: u32, end: u64) -> Position {
+        Position { timeline: Timeline(timeline), end: Lsn(end) }
+    }
+
+    fn claim(copies: usize, nodes: &str) -> Recorded {
+        Recorded::Claim(SystemId(7), Claim { copies, nodes: nodes.chars().map(name).collect() })
+    }
+
+    #[test]
+    fn wal_beyond_what_was_confirmed_does_not_bind() {
+        let (full, seen) = (claim(2, "abp"), Some(on(2, 1000)));
+        for (recorded, confirmed, left, ours, expected) in [
+            (&full, seen, on(2, 5000), on(2, 1000), true),
+            (&full, seen, on(2, 3000), on(2, 2000), true),
+            (&full, seen, on(2, 5000), on(2, 999), false),
+            (&full, seen, on(2, 5000), on(1, 4000), false),
+            (&full, seen, on(2, 9000), on(2, 2000), false),
+            (&full, seen, on(1, 9000), on(2, 2000), false),
+            (&full, None, on(2, 5000), on(2, 4000), false),
+            (&claim(1, "ap"), seen, on(2, 5000), on(2, 4000), false),
+            (&Recorded::Absent, seen, on(2, 5000), on(2, 4000), false),
+        ] {
+            let durable = Durable {
+                final_positions: vec![(name('p'), on(2, 5000), None)],
+                confirmed: confirmed.map(|at| (name('p'), at)).into_iter().collect(),
+                ..Durable::default()
+            };
+            assert_eq!(is_unacknowledged(left, ours, recorded, &durable), expected, "{recorded:?} {left} {ours}");
+        }
+    }
+
+    #[test]
+    fn only_a_primarys_disqualification_of_a_node_on_record_lapses() {
+        let from = Some(on(1, 5));
+        for (claim, system, from, expected) in [
+            (claim(2, "ap"), 7, from, from),
+            (claim(2, "ap"), 8, from, None),
+            (claim(2, "ap"), 7, None, None),
+            (claim(2, "bp"), 7, from, None),
+            (claim(1, "ap"), 7, from, None),
+            (Recorded::Absent, 7, from, None),
+        ] {
+            let lacks = [(name('a'), Disqualification::unconfirmed(from, String::new(), ""))].into();
+            let record = format!("{system} p 1@0/0").parse().ok();
+            assert_eq!(lapses_at(&name('a'), &Durable { claim, lacks, record, ..Durable::default() }), expected);
+        }
     }
 }

@@ -46,7 +46,7 @@ pub struct Durable {
     pub claim: Recorded,
     /// The nodes' attributes about synchronous commits.
     pub ranks: BTreeMap<NodeName, Rank>,
-    /// The entries that are in a newer format. The fields above lack them: see [`super::unreadable`].
+    /// The entries that are in a newer format. The fields above lack them: see [`super::ballots`].
     pub unreadable: Vec<(Stored, Newer)>,
 }
 

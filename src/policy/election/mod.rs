@@ -1,30 +1,47 @@
 //! Who may be promoted: the rules of an election, and the scores and records that prepare it.
 
-pub mod absence;
 pub mod ballots;
 pub mod candidacy;
 pub mod catch_up;
-pub mod confirmed;
-pub mod correction;
 pub mod count;
 pub mod coverage;
 pub mod disqualification;
-pub mod doubt;
 pub mod durable;
-pub mod eligibility;
 pub mod final_position;
 pub mod followers;
-pub mod grounds;
-pub mod insistence;
-pub mod lineage;
-pub mod not_streaming;
 pub mod origin;
 pub mod patience;
 pub mod placeholders;
-pub mod refetch;
 pub mod rules;
 pub mod scores;
 pub mod stopped;
-pub mod unreadable;
-pub mod vote;
 pub mod words;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::{
+    ballots as unreadable, candidacy as absence, catch_up as refetch, coverage as confirmed, rules as grounds,
+    scores as correction, scores as insistence,
+};
+#[doc(hidden)]
+pub mod doubt {
+    pub use crate::policy::election::candidacy::{DoubtFacts as Facts, doubts_in_minority, doubts_on_return};
+}
+#[doc(hidden)]
+pub mod eligibility {
+    pub use crate::policy::election::candidacy::{EligibilityFacts as Facts, is_eligible};
+}
+#[doc(hidden)]
+pub mod not_streaming {
+    pub use crate::policy::election::disqualification::{
+        Heartbeats, StandbyStep as Step, UNMONITORED, may_have_gone_on, standby_step as step, went_unmonitored,
+    };
+}
+#[doc(hidden)]
+pub mod lineage {
+    pub use crate::policy::election::origin::{Descent, Evidence, TimelineFacts as Facts, descent};
+}
+#[doc(hidden)]
+pub mod vote {
+    pub use crate::policy::election::ballots::{VoteSource as Source, vote_source as source};
+}

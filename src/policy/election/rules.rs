@@ -4,7 +4,7 @@
 //! last promotion, so no vote is older than that. The rules, in their order:
 //!
 //! 0. before the votes are compared ([`super::count`]): an entry that matters is in a newer format
-//!    ([`super::unreadable`]), or the last primary has published nothing and may still take writes
+//!    ([`super::ballots`]), or the last primary has published nothing and may still take writes
 //!    ([`super::ballots`]) → refuse.
 //! 1. a present node takes writes → refuse: two primaries are worse than none.
 //! 2. a present node has a higher position → yield to the highest. If that node may not be promoted (Pacemaker picks
@@ -16,7 +16,7 @@
 //!    and named. But if its known minimum is above the candidate's position → refuse, for as long as it is present. It
 //!    is no better candidate and nobody yields to it; a promotion that comes regardless fetches that WAL.
 //! 5. a node that was stopped holds WAL that the candidate lacks → refuse, for as long as it is
-//!    within reach. WAL that was never acknowledged does not count ([`super::confirmed`]).
+//!    within reach. WAL that was never acknowledged does not count ([`super::coverage`]).
 //! 6. the candidate should not be promoted, or has far more to replay than a node with as much WAL → yield to that
 //!    node; or to one with less, if it can fetch the rest sooner than the candidate could be ready.
 //! 7. there is an objection on record to the candidate ([`super::candidacy`]) → refuse, for as long as it stands.
@@ -43,8 +43,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::candidacy::{Objection, OnRecord, confirm};
-use super::grounds::Grounds;
-use crate::types::{History, Lsn, NodeName, Position, Reach, Timeline, Vote};
+use crate::types::{Claim, History, Lsn, NodeName, Position, Reach, Timeline, Vote};
 
 /// A replay backlog up to this size is no reason to prefer another node: it takes some seconds, and so does a change of
 /// candidate.
@@ -419,10 +418,68 @@ pub fn missing_bytes(theirs: Lsn, ours: Lsn) -> u64 {
     theirs.bytes_beyond(ours) + 1
 }
 
+/// The grounds of a promotion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Grounds {
+    /// The candidate's position.
+    pub ours: Position,
+    /// Every other node that the election knew of.
+    pub others: BTreeMap<NodeName, Ground>,
+    /// The record of synchronous commits, which the voters cover.
+    pub claim: Option<Claim>,
+}
+
+/// Why one node does not stand in the way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Ground {
+    /// It voted, and has no more WAL that counts.
+    Voted(Vote),
+    /// It reported no position within `election_timeout`, and is not known to have more. It may have.
+    LeftOut(Vote),
+    /// It takes no part, and the candidate is past its last known position, which may be only a lower bound.
+    Stopped(Position),
+    /// It was stopped with more WAL, up to this position, in which no synchronous commit was acknowledged.
+    Unacknowledged(Position),
+    /// It takes no part, and no final position of it counts: WAL that it alone has is out of reach.
+    Absent,
+}
+
+impl Grounds {
+    /// The grounds for a candidate that passed the rules, from the other votes, the binding final positions and the
+    /// absent nodes.
+    #[must_use]
+    pub fn of(
+        ours: Position,
+        votes: &[(NodeName, Vote)],
+        stopped: &[(NodeName, Position)],
+        absent: &[NodeName],
+    ) -> Self {
+        let mut others = BTreeMap::new();
+        let highest = |node: &NodeName| stopped.iter().filter(|(of, _)| of == node).map(|(_, at)| *at).max();
+        for node in absent.iter().chain(stopped.iter().map(|(node, _)| node)) {
+            others.insert(node.clone(), highest(node).map_or(Ground::Absent, Ground::Stopped));
+        }
+        for (node, vote) in votes {
+            let ground = if vote.may_change() { Ground::LeftOut } else { Ground::Voted };
+            others.insert(node.clone(), ground(vote.clone()));
+        }
+        Grounds { ours, others, claim: None }
+    }
+
+    /// The nodes that reported no position in time.
+    pub fn left_out(&self) -> impl Iterator<Item = (&NodeName, &Vote)> {
+        self.others.iter().filter_map(|(node, ground)| match ground {
+            Ground::LeftOut(vote) => Some((node, vote)),
+            Ground::Voted(_) | Ground::Stopped(_) | Ground::Unacknowledged(_) | Ground::Absent => None,
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
 
     fn node(name: &str) -> NodeName {
         name.parse().unwrap()

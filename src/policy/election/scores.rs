@@ -1,3 +1,7 @@
+//! Promotion scores, by which Pacemaker picks the candidate.
+//!
+//! # While there is a primary
+//!
 //! Which promotion score does each node get from the primary?
 //!
 //! | the node | score |
@@ -17,10 +21,36 @@
 //! The scores are only hints; the election decides. So they are not changed for small differences in position, because
 //! each change starts a transition. And a standby is not excluded after a single check: right after a promotion no
 //! standby has reconnected yet, and if the new primary dies then, the cluster must still find a candidate.
+//!
+//! # Corrected by an election
+//!
+//! Which promotion scores make Pacemaker plan again when the candidate must not be promoted?
+//!
+//! | the verdict | the candidate gets | the better node gets |
+//! |---|---|---|
+//! | promote, or fetch and promote | | |
+//! | yield | the lowest score that allows a promotion | the highest |
+//! | yield, and a location constraint outweighs the corrected scores | minus infinity | the highest |
+//! | any other | minus infinity | |
+//!
+//! The candidate's next monitor lifts minus infinity. Several nodes may correct at the same time; they all write the
+//! same.
+//!
+//! # When the correction has no effect
+//!
+//! Does Pacemaker insist on the candidate, so that yielding again is useless?
+//!
+//! | the verdict | the scores by which it was picked | picked in a row | insists |
+//! |---|---|---|---|
+//! | yield | were already corrected for this verdict | often enough ([`insists`]) | yes |
+//! | yield | were already corrected | less often | no |
+//! | yield | were not corrected yet | | no: the correction may still work |
+//! | any other | | | no |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::rules::{Verdict, insists};
 use crate::types::{Lsn, NodeName, Score, SenderState};
 
 /// A WAL receiver that is connected to the primary, as `pg_stat_replication` shows it.
@@ -191,10 +221,50 @@ fn changes(view: &View<'_>, mut wanted: BTreeMap<NodeName, Score>) -> Vec<(NodeN
     changes
 }
 
+/// The promotion scores of the nodes.
+pub type Scores = BTreeMap<NodeName, Score>;
+
+/// Whether the scores already preferred the node that the candidate has to yield to.
+#[must_use]
+pub fn are_corrected(scores: &Scores, candidate: &NodeName, verdict: &Verdict) -> bool {
+    let Verdict::Yield { to: better, .. } = verdict else { return false };
+    scores.get(candidate).is_some_and(|score| *score <= Score::CANDIDATE)
+        && scores.get(better).is_some_and(|score| *score >= Score::ELECTED)
+}
+
+/// The scores to write; `corrected` is [`are_corrected`].
+#[must_use]
+pub fn correct(verdict: &Verdict, candidate: &NodeName, corrected: bool) -> Vec<(NodeName, Score)> {
+    match verdict {
+        Verdict::Promote(_) | Verdict::CatchUp { .. } => Vec::new(),
+        Verdict::Wait { .. }
+        | Verdict::Replays { .. }
+        | Verdict::DataElsewhere { .. }
+        | Verdict::DataInFork { .. }
+        | Verdict::Hidden { .. }
+        | Verdict::AnotherPrimary { .. }
+        | Verdict::Barred { .. } => vec![(candidate.clone(), Score::NEVER)],
+        Verdict::Yield { to, .. } => {
+            let demoted = if corrected { Score::NEVER } else { Score::CANDIDATE };
+            vec![(to.clone(), Score::ELECTED), (candidate.clone(), demoted)]
+        }
+    }
+}
+
+/// Whether the candidate, `picked` times in a row and this time by `scores`, is judged again as one that cannot yield.
+#[must_use]
+pub fn pacemaker_insists(verdict: &Verdict, candidate: &NodeName, picked: u32, scores: &Scores) -> bool {
+    let Verdict::Yield { theirs, ours, .. } = verdict else { return false };
+    insists(picked, *theirs, ours) && are_corrected(scores, candidate, verdict)
+}
+
 #[cfg(test)]
 mod tests {
-    use super::*;
     use proptest::prelude::*;
+
+    use super::*;
+    use crate::policy::election::rules::Grounds;
+    use crate::types::{Position, Timeline, Vote};
 
     const MB: u64 = 1024 * 1024;
 
@@ -404,6 +474,45 @@ mod tests {
             case.scores.extend(first.changes);
             prop_assert_eq!(case.plan().changes, vec![]);
             prop_assert!(case.scores.iter().all(|(n, s)| *n == node("srv1") || *s < Score::PRIMARY));
+        }
+    }
+
+    #[test]
+    fn the_table() {
+        let [own, other]: [NodeName; 2] = ["own", "other"].map(|name| name.parse().unwrap());
+        let at = Position { timeline: Timeline(1), end: Lsn(1) };
+        let yields = Verdict::Yield { to: other.clone(), theirs: at, ours: Vote::Silent };
+        let both = |ours| vec![(other.clone(), Score::ELECTED), (own.clone(), ours)];
+        let rows = [
+            (Verdict::Promote(Grounds::of(at, &[], &[], &[])), both(Score::CANDIDATE), Vec::new()),
+            (yields.clone(), Vec::new(), both(Score::CANDIDATE)),
+            (yields.clone(), both(Score::LAST), both(Score::CANDIDATE)),
+            (yields, both(Score::CANDIDATE), both(Score::NEVER)),
+            (Verdict::Wait { others: Vec::new() }, Vec::new(), vec![(own.clone(), Score::NEVER)]),
+        ];
+        for (verdict, before, after) in rows {
+            let corrected = are_corrected(&before.into_iter().collect(), &own, &verdict);
+            assert_eq!(correct(&verdict, &own, corrected), after, "{verdict:?}");
+        }
+    }
+
+    #[test]
+    fn each_row_of_the_table() {
+        let (candidate, other): (NodeName, NodeName) = ("srv1".parse().unwrap(), "srv2".parse().unwrap());
+        let at = |end| Position { timeline: Timeline(1), end: Lsn(end) };
+        let yields = Verdict::Yield { to: other.clone(), theirs: at(200), ours: Vote::At(at(100).into()) };
+        let corrected: Scores = correct(&yields, &candidate, false).into_iter().collect();
+        for (verdict, scores, picked, expected) in [
+            (&yields, &corrected, 2, true),
+            (&yields, &corrected, 1, false),
+            (&yields, &Scores::new(), 3, false),
+            (&Verdict::AnotherPrimary { node: other }, &corrected, 3, false),
+        ] {
+            assert_eq!(
+                pacemaker_insists(verdict, &candidate, picked, scores),
+                expected,
+                "{verdict:?} {scores:?} {picked}"
+            );
         }
     }
 }

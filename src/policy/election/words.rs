@@ -3,8 +3,7 @@
 use std::fmt;
 
 use super::candidacy::Objection;
-use super::grounds::{Ground, Grounds};
-use super::rules::{REPLAY_TOLERANCE, Verdict, missing_bytes};
+use super::rules::{Ground, Grounds, REPLAY_TOLERANCE, Verdict, missing_bytes};
 use crate::types::{Claim, NodeName, Nodes, Position, Reach, Stored, Vote, listed};
 
 /// The commands by which an administrator gives up data that holds up a promotion.

@@ -1,3 +1,7 @@
+//! The decisions of `monitor`.
+//!
+//! # The exit code
+//!
 //! What does Pacemaker have to know?
 //!
 //! | the instance is | answer |
@@ -11,7 +15,7 @@
 //! | alive and silent | 1, as a primary 9 |
 //! | missing | 7 to a probe, else 5 |
 //!
-//! A primary that answers but cannot flush its WAL fails with 9 if another node has that WAL: see [`super::flush`].
+//! A primary that answers but cannot flush its WAL fails with 9 if another node has that WAL: see below.
 //!
 //! A standby whose receiver or startup process is suspended by a signal or a debugger still answers, but makes no
 //! progress and does not show it:
@@ -30,6 +34,19 @@
 //! | as a primary, after the crash of a process, no progress for [`STALLED`], another node has its WAL | 9: that one is promoted |
 //! | as a primary otherwise, made progress within [`STANDSTILL`] | 8: a failure would restart the recovery |
 //! | no progress for longer, or its startup process is suspended | 1, as a primary 9: a restart may help |
+//!
+//! # A primary that cannot flush
+//!
+//! Does this primary's WAL still reach the disk?
+//!
+//! If not, no commit returns, while logins and reads may keep working. A slow disk is different: it makes progress.
+//!
+//! | in all monitors for a while | another node has all of it | verdict |
+//! |---|---|---|
+//! | nothing is to be flushed, nobody waits for it, or the flush position has moved | | it does |
+//! | else, for less than [`FLUSH_HANGS`] | | it may |
+//! | else | no | it does not, and nobody can take over |
+//! | else | yes | it does not: the other node takes over |
 
 use std::time::Duration;
 
@@ -129,6 +146,25 @@ pub fn suspension(pid: i32, noted: Option<(i32, u64)>, now_ms: u64) -> (u64, boo
     (since, Duration::from_millis(now_ms.saturating_sub(since)) >= SUSPENDED)
 }
 
+/// How long a disk may complete no write. A path or replica switch, or a freeze for a backup, usually takes less, and a
+/// failover costs more than waiting it out.
+pub const FLUSH_HANGS: Duration = Duration::from_secs(30);
+
+/// What a monitor saw while a flush was awaited: the server's identity and its flush position.
+pub type FlushSeen = ((i32, u64), u64);
+
+/// The current observation, and since when it has been unchanged, in milliseconds since boot.
+#[must_use]
+pub fn unflushed_since(
+    before: Option<(FlushSeen, u64)>,
+    now: Option<FlushSeen>,
+    now_ms: u64,
+) -> Option<(FlushSeen, u64)> {
+    let now = now?;
+    // A time in the future was noted before a reboot.
+    before.filter(|(seen, since)| *seen == now && *since <= now_ms).or(Some((now, now_ms)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -201,6 +237,23 @@ mod tests {
             (Some((7, 9500)), (9500, false)),
         ] {
             assert_eq!(suspension(7, noted, 9000), expected, "{noted:?}");
+        }
+    }
+
+    #[test]
+    fn it_hangs_as_long_as_the_same_is_seen() {
+        let seen: FlushSeen = ((1, 1), 100);
+        for (before, now, expected) in [
+            (None, None, None),
+            (None, Some(seen), Some((seen, 90))),
+            (Some((seen, 50)), Some(seen), Some((seen, 50))),
+            (Some((seen, 50)), None, None),
+            (Some((seen, 91)), Some(seen), Some((seen, 90))),
+        ] {
+            assert_eq!(unflushed_since(before, now, 90), expected, "{before:?} {now:?}");
+        }
+        for moved in [((2, 1), 100), ((1, 1), 101)] {
+            assert_eq!(unflushed_since(Some((seen, 50)), Some(moved), 90), Some((moved, 90)), "{moved:?}");
         }
     }
 }

@@ -1,3 +1,7 @@
+//! Starting a server with other recovery settings than the configured ones.
+//!
+//! # The overrides
+//!
 //! Which configuration overrides does a server need that must not, or cannot, be started as configured?
 //!
 //! | the instance | it is started |
@@ -20,7 +24,6 @@
 //! own WAL beyond the fork, it may replay that while the archive lacks the newer timeline's segment
 //! (`XLogFileReadAnyTLI`), and be corrupted. With this override it cannot follow a timeline switch: once there is a
 //! primary on a newer timeline, it is compared with that, and repaired or restarted.
-
 //!
 //! *Without its archive*: the startup process waits indefinitely for `restore_command` before it accepts connections,
 //! retries the primary or ends its recovery (`RestoreArchivedFile`, which calls `system`). An unreachable archive would
@@ -35,13 +38,26 @@
 //!
 //! The node loses nothing: only the WAL in its `pg_wal` counts for it anyway. The next start restores the archive
 //! setting.
+//!
+//! # The recovery target timeline
+//!
+//! Which abandoned timeline may a standby be heading for?
+//!
+//! It targets the newest timeline for which it finds a history file, and then switches only to a child of that one
+//! (`rescanLatestTimeLine` in xlogrecovery.c).
+//!
+//! | the standby | the timeline |
+//! |---|---|
+//! | has to follow a primary | one of the newer ones, or its own, that the primary's history does not have |
+//! | is about to be promoted | a newer one that begins where its WAL ends, or later |
+//! | has not begun its recovery | a newer one, just fetched, that forked before its checkpoint |
 
 use std::fmt;
 use std::time::Duration;
 
 use super::progress::STALLED;
 use crate::policy::settings::Settings;
-use crate::types::Timeline;
+use crate::types::{History, Position, Stretch, Timeline};
 
 /// The overrides, passed in addition to the parameter `start_opts`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -216,9 +232,32 @@ pub fn may_give_up_archive(settings: &Settings) -> bool {
     restores && !ends
 }
 
+/// The abandoned timeline of a standby at `own` that has the histories of these `younger` timelines and must follow
+/// `primary`.
+#[must_use]
+pub fn abandoned_timeline(own: Position, younger: &[Stretch], primary: &History) -> Option<Timeline> {
+    younger.iter().map(|it| it.timeline).chain([own.timeline]).find(|timeline| !primary.has(*timeline))
+}
+
+/// The abandoned timeline of a standby about to be promoted. It does not target a timeline that began earlier, unless
+/// it has streamed past the fork since its last connection; that case is indistinguishable from the many timelines it
+/// never targeted.
+#[must_use]
+pub fn timeline_ahead(own: Position, younger: &[Stretch]) -> Option<Timeline> {
+    younger.iter().find(|it| it.begin >= own.end).map(|it| it.timeline)
+}
+
+/// Whether the history that a starting server targets is an abandoned one. The server looks for its `checkpoint` only in
+/// the files of that history (`XLogFileReadAnyTLI`), and as a standby it waits for them without end.
+#[must_use]
+pub fn hides_checkpoint(checkpoint: Position, target: &History) -> bool {
+    target.last().timeline > checkpoint.timeline && target.timeline_at(checkpoint.end) != checkpoint.timeline
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::Lsn;
 
     #[test]
     fn an_archive_that_gives_up_in_time_holds_up_no_promotion_either() {
@@ -338,5 +377,40 @@ mod tests {
             assert_eq!(may_give_up_archive(&settings), expected, "{restore} {end}");
         }
         assert!(!may_give_up_archive(&Settings::new()));
+    }
+
+    #[test]
+    fn the_table() {
+        let primary: History = "1@0/0 3@0/200".parse().unwrap();
+        let rows = [
+            (1, None, None, None),
+            (1, Some((3, 0x100)), None, Some(3)),
+            (1, Some((2, 0xFF)), Some(2), None),
+            (2, None, Some(2), None),
+        ];
+        for (own, younger, to_follow, to_promote) in rows {
+            let own = Position { timeline: Timeline(own), end: Lsn(0x100) };
+            let younger =
+                younger.map(|(number, begin)| Stretch { timeline: Timeline(number), begin: Lsn(begin), id: None });
+            assert_eq!(
+                abandoned_timeline(own, younger.as_slice(), &primary),
+                to_follow.map(Timeline),
+                "{own} {younger:?}"
+            );
+            assert_eq!(timeline_ahead(own, younger.as_slice()), to_promote.map(Timeline), "{own} {younger:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_newer_history_without_the_checkpoint_hides_it() {
+        for (history, expected) in [
+            ("1@0/0 2@0/50 3@0/80", true),
+            ("1@0/0 3@0/200", true),
+            ("1@0/0 2@0/50 3@0/200", false),
+            ("1@0/0 2@0/50", false),
+        ] {
+            let checkpoint = Position { timeline: Timeline(2), end: Lsn(0x100) };
+            assert_eq!(hides_checkpoint(checkpoint, &history.parse().unwrap()), expected, "{history}");
+        }
     }
 }

@@ -1,3 +1,7 @@
+//! The decisions of `start`.
+//!
+//! # The start
+//!
 //! How is an instance brought up as a standby?
 //!
 //! | the instance is | step |
@@ -31,6 +35,19 @@
 //! | are lower than the primary's, and were not raised to these values yet | raise them: see [`super::raised`] |
 //! | otherwise, and there was no second try | one more, if [`super::overrides::second_try`] has overrides for it |
 //! | otherwise | fail |
+//!
+//! # Unusable settings
+//!
+//! Is a server that was just started stopped again because of its settings?
+//!
+//! | its settings | the cluster | the server |
+//! |---|---|---|
+//! | are usable | is not asked | runs |
+//! | are not | had a primary and has none now | is left running, with a warning |
+//! | are not | has a primary, never had one, or does not answer | is stopped |
+//! | are not | is not the caller | is stopped |
+//!
+//! A setting that only keeps a node from following is no reason to do without its data while there is no primary.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -132,6 +149,34 @@ pub fn after_exit(lower: &[Lower], raised: &[Lower], was_second_try: bool) -> Af
     }
 }
 
+/// What becomes of the server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SettingsVerdict {
+    /// Nothing is wrong with it.
+    Usable,
+    /// It is misconfigured, but its data may be needed.
+    LeaveRunning,
+    /// It is stopped, and the start fails.
+    Stop,
+}
+
+/// Decides, asking only as far as needed. A question that the cluster does not answer counts as a no.
+#[must_use]
+pub fn settings_verdict(
+    has_complaints: bool,
+    in_cluster: bool,
+    had_primary: impl FnOnce() -> bool,
+    has_none_now: impl FnOnce() -> bool,
+) -> SettingsVerdict {
+    if !has_complaints {
+        SettingsVerdict::Usable
+    } else if in_cluster && had_primary() && has_none_now() {
+        SettingsVerdict::LeaveRunning
+    } else {
+        SettingsVerdict::Stop
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -198,6 +243,20 @@ mod tests {
             ("100", "100", true, AfterExit::Fail),
         ] {
             assert_eq!(after_exit(&below(now), &below(before), was_second_try), expected, "{now} {before}");
+        }
+    }
+
+    /// `None` is a question that must not be asked.
+    #[test]
+    fn each_row_of_the_table() {
+        for (has_complaints, in_cluster, had, has_none, expected) in [
+            (false, true, None, None, SettingsVerdict::Usable),
+            (true, true, Some(true), Some(true), SettingsVerdict::LeaveRunning),
+            (true, true, Some(true), Some(false), SettingsVerdict::Stop),
+            (true, true, Some(false), None, SettingsVerdict::Stop),
+            (true, false, None, None, SettingsVerdict::Stop),
+        ] {
+            assert_eq!(settings_verdict(has_complaints, in_cluster, || had.unwrap(), || has_none.unwrap()), expected);
         }
     }
 }

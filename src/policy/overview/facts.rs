@@ -6,8 +6,8 @@ use super::definition::Definition;
 use super::pacemaker::{Member, Planned, Presence, Status};
 use crate::policy::condition::shows_streaming;
 use crate::policy::election::ballots::Ballots;
-use crate::policy::election::correction::Scores;
 use crate::policy::election::durable::Durable;
+use crate::policy::election::scores::Scores;
 use crate::policy::lag::Lag;
 use crate::types::{About, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
 

@@ -19,11 +19,10 @@ use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::condition::shows_rejoin;
 use crate::policy::election::ballots::{Ballots, vote_of};
 use crate::policy::election::candidacy::{OnRecord, may_fetch, objection};
-use crate::policy::election::correction::{Scores, are_corrected, correct};
 use crate::policy::election::count::{Questions, Round, verdict};
 use crate::policy::election::durable::Durable;
-use crate::policy::election::insistence::pacemaker_insists;
 use crate::policy::election::rules::Verdict;
+use crate::policy::election::scores::{Scores, are_corrected, correct, pacemaker_insists};
 use crate::types::{Ballot, NodeName, Reach, Role, Score, SystemId, Timeline, Vote};
 
 /// Pacemaker's plan for the given promotion scores.

@@ -1,3 +1,7 @@
+//! Retrying a rewind or a clone.
+//!
+//! # The next attempt
+//!
 //! How does a rejoin that was started continue, before each further attempt?
 //!
 //! Since it was planned, the primary may have been lost or replaced, an administrator may have changed the parameter,
@@ -22,12 +26,47 @@
 //! during or soon after the rewind, and the new primary has less of its WAL. A half rewound directory has pages of its
 //! first source. A rewind from the same fork or an earlier one fetches all of them again. A primary that forked off
 //! later is unfit.
+//!
+//! # Earlier attempts
+//!
+//! What does an earlier attempt to rewind or clone mean for the next one?
+//!
+//! | the directory | the current primary as a source |
+//! |---|---|
+//! | is not half rewound | is fit |
+//! | is half rewound, and the marker has the first fork | see [`fitness`]; unfit if the replay position is unreadable |
+//! | is half rewound by an older agent, which did not note the fork | is fit only if it was the source then |
+//!
+//! An instance's own files do not show that it is too far behind, so that may have to be asked again:
+//!
+//! | after the attempt | is asked again |
+//! |---|---|
+//! | something else keeps the instance from following | no |
+//! | it was no clone, or `rejoin` is no longer `clone` | no |
+//! | the clone was to replace an instance that had just been rewound or cloned | yes |
+//! | any other clone | unless there is an archive: it may have been unavailable then, and supply the WAL now |
+//!
+//! # Errors of a rewind
+//!
+//! Can another attempt help after a rewind has failed?
+//!
+//! | `pg_rewind` or the source complains of | the failure is |
+//! |---|---|
+//! | the role's privileges, its password or `pg_hba.conf` | for an administrator to correct |
+//! | a file on the source that cannot be read | temporary: a clone would fail there too |
+//! | `restore_command` or `full_page_writes` | for an administrator to correct |
+//! | no checksums or hints, no common ancestor, another system | permanent |
+//! | missing WAL, and there is an archive | for an administrator to correct: the archive may be unavailable |
+//! | missing WAL, and there is no archive | permanent |
+//! | anything else | temporary |
+//!
+//! With `rejoin=clone`, a clone replaces the rewind unless the failure is temporary.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::standing::{OwnWal, Reference, Standing, standing};
-use crate::types::{Lsn, Rejoin};
+use crate::types::{History, Lsn, Record, Rejoin, SystemId};
 
 /// How far the directory has been changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -185,10 +224,137 @@ pub fn first_gap(first: u64, ours: &BTreeSet<u64>, theirs: &BTreeSet<u64>) -> Op
     (first..=last).take_while(from_theirs_on).find(|number| !ours.contains(number))
 }
 
+/// What the marker says of the first rewind.
+#[derive(Clone, Debug)]
+pub struct FirstRewind {
+    /// The instance's history before it.
+    pub history: History,
+    /// The fork that it rewound to.
+    pub fork: Lsn,
+    /// What a server has replayed since; `Err` if that cannot be parsed.
+    pub replayed: Result<Option<(History, Lsn)>, ()>,
+}
+
+/// Judges `primary` as a source. `is_same` is whether it was the source of the earlier attempt; `system` reads the
+/// instance's system identifier.
+pub fn source(
+    progress: Progress,
+    primary: &Record,
+    is_same: bool,
+    first: Option<FirstRewind>,
+    system: impl FnOnce() -> Option<SystemId>,
+) -> Source {
+    match first {
+        _ if progress != Progress::HalfRewound => Source::Fit,
+        None if is_same => Source::Fit,
+        None => Source::Unfit("an older version of the agent began it with another primary".to_owned()),
+        Some(FirstRewind { history, fork, replayed }) => {
+            let system = system().unwrap_or(primary.system);
+            let wal = |(history, end)| OwnWal { system, history, end: Some(end) };
+            let Ok(replayed) = replayed else {
+                return Source::Unfit("the marker's replay position cannot be parsed".to_owned());
+            };
+            fitness(&wal((history, Lsn(u64::MAX))), fork, replayed.map(wal).as_ref(), &Reference::of(primary))
+        }
+    }
+}
+
+/// What is known after an attempt.
+#[derive(Clone, Copy, Debug)]
+pub struct Attempted {
+    /// Its own files show something that keeps the instance from following.
+    pub has_trouble: bool,
+    /// The attempt was a clone.
+    pub was_clone: bool,
+    /// The instance is still as an earlier rewind or clone has left it.
+    pub was_done: bool,
+    /// The parameter now, if it is valid.
+    pub rejoin: Option<Rejoin>,
+}
+
+/// Whether to ask again if the instance is too far behind.
+pub fn may_be_behind(facts: Attempted, has_archive: impl FnOnce() -> bool) -> bool {
+    !facts.has_trouble && facts.was_clone && facts.rejoin == Some(Rejoin::Clone) && (facts.was_done || !has_archive())
+}
+
+/// Why an instance was not rewound.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RewindError {
+    /// Another attempt may succeed.
+    Temporary(String),
+    /// No attempt will succeed with this directory.
+    Permanent(String),
+    /// An administrator has to correct what the reason names. A clone does not need that.
+    ByHand(String),
+}
+
+impl From<String> for RewindError {
+    fn from(reason: String) -> Self {
+        RewindError::Temporary(reason)
+    }
+}
+
+impl RewindError {
+    /// The reason, for the log and the marker.
+    #[must_use]
+    pub fn reason(&self) -> &str {
+        let (RewindError::Temporary(reason) | RewindError::Permanent(reason) | RewindError::ByHand(reason)) = self;
+        reason
+    }
+
+    /// Whether the instance is cloned instead.
+    #[must_use]
+    pub fn leads_to_clone(&self, may_clone: bool) -> bool {
+        match self {
+            RewindError::Temporary(_) => false,
+            RewindError::Permanent(_) | RewindError::ByHand(_) => may_clone,
+        }
+    }
+}
+
+/// Classifies the error of a query on the source. A role that may only replicate can still clone.
+#[must_use]
+pub fn error_of_query(why: String) -> RewindError {
+    let says = |causes: &[&str]| causes.iter().any(|cause| why.contains(cause));
+    match says(&["pg_hba.conf", "permission denied", "no password supplied"]) {
+        true => RewindError::ByHand(format!("{why}; for what a rewind needs, see RIGHTS in pgbaton-rejoin(7)")),
+        // In upper case it is the operating system's error, for a directory on the source.
+        false if says(&["Permission denied"]) => RewindError::Temporary(format!(
+            "{why}; check what that is on the primary, and move it out of the instance's directories"
+        )),
+        false => RewindError::Temporary(why),
+    }
+}
+
+/// Classifies a failure of `pg_rewind` by its standard error. `has_archive` is asked only when WAL is missing.
+pub fn error_of_pg_rewind(status: &str, stderr: &str, has_archive: impl FnOnce() -> bool) -> RewindError {
+    const PERMANENT: [&str; 3] =
+        ["needs to use either data checksums", "could not find common ancestor", "different systems"];
+    const LACKS_WAL: [&str; 3] =
+        ["could not find previous WAL record", "could not read WAL record", "could not open file"];
+    let complaints = stderr.lines().filter(|line| line.contains("error:") || line.contains("fatal:"));
+    let words: Vec<_> = complaints.map(str::trim).collect();
+    let words = if words.is_empty() { stderr.trim().to_owned() } else { words.join("; ") };
+    let words: String = words.chars().take(400).collect();
+    let mut reason = format!("pg_rewind failed ({status}): {words}");
+    if words.contains("permission denied for") {
+        reason.push_str("; grant the role of primary_conninfo what is listed under RIGHTS in pgbaton-rejoin(7)");
+        return RewindError::ByHand(reason);
+    }
+    let says = |complaints: &[&str]| complaints.iter().any(|complaint| words.contains(complaint));
+    match says(&LACKS_WAL) {
+        _ if says(&["remote file"]) => RewindError::Temporary(reason),
+        _ if says(&["restore_command", "full_page_writes"]) => RewindError::ByHand(reason),
+        _ if says(&PERMANENT) => RewindError::Permanent(reason),
+        true if has_archive() => RewindError::ByHand(reason),
+        true => RewindError::Permanent(reason),
+        false => RewindError::Temporary(reason),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::SystemId;
 
     fn source(word: &str) -> Source {
         match word {
@@ -325,5 +491,94 @@ mod tests {
         ] {
             assert_eq!(first_gap(first, &set(ours), &set(theirs)), gap, "{first} {ours:?} {theirs:?}");
         }
+    }
+
+    #[test]
+    fn every_source() {
+        use Progress::{HalfCloned, HalfRewound};
+        let history = "1@0/0 2@0/500".parse().unwrap();
+        let primary = Record { system: SystemId(7), primary: "b".parse().unwrap(), history };
+        let first = |fork, replayed| Some(FirstRewind { history: "1@0/0".parse().unwrap(), fork: Lsn(fork), replayed });
+        let replayed = Ok(Some(("1@0/0".parse().unwrap(), Lsn(0x600))));
+        for (progress, is_same, first, system, expected) in [
+            (HalfCloned, false, first(0x400, Err(())), None, "Fit"),
+            (HalfRewound, true, None, None, "Fit"),
+            (HalfRewound, false, None, None, "older version"),
+            (HalfRewound, false, first(0x500, Ok(None)), Some(Some(7)), "Fit"),
+            (HalfRewound, false, first(0x500, Ok(None)), Some(None), "Fit"),
+            (HalfRewound, true, first(0x500, Ok(None)), Some(Some(8)), "Foreign"),
+            (HalfRewound, true, first(0x400, Ok(None)), Some(Some(7)), "0/400"),
+            (HalfRewound, true, first(0x500, replayed), Some(Some(7)), "replayed"),
+            (HalfRewound, true, first(0x500, Err(())), Some(Some(7)), "cannot be parsed"),
+        ] {
+            let found = super::source(progress, &primary, is_same, first, || system.unwrap().map(SystemId));
+            assert!(format!("{found:?}").contains(expected), "{found:?}, not {expected}");
+        }
+    }
+
+    /// `None`: must not be asked.
+    #[test]
+    fn only_a_clone_that_is_still_wanted_asks_again() {
+        for (has_trouble, was_clone, was_done, rejoin, archive, expected) in [
+            (true, true, false, Some(Rejoin::Clone), None, false),
+            (false, false, false, Some(Rejoin::Clone), None, false),
+            (false, true, false, Some(Rejoin::Rewind), None, false),
+            (false, true, false, None, None, false),
+            (false, true, true, Some(Rejoin::Clone), None, true),
+            (false, true, false, Some(Rejoin::Clone), Some(false), true),
+            (false, true, false, Some(Rejoin::Clone), Some(true), false),
+        ] {
+            let facts = Attempted { has_trouble, was_clone, was_done, rejoin };
+            assert_eq!(may_be_behind(facts, || archive.unwrap()), expected, "{facts:?}");
+        }
+    }
+
+    fn kind(error: &RewindError) -> &'static str {
+        match error {
+            RewindError::Permanent(_) => "permanent",
+            RewindError::ByHand(_) => "by hand",
+            RewindError::Temporary(_) => "temporary",
+        }
+    }
+
+    #[test]
+    fn what_another_attempt_may_help() {
+        for (words, has_archive, expected) in [
+            ("permission denied for function pg_ls_dir", false, "by hand"),
+            (
+                "while fetching remote files: ERROR:  could not open file \"x.bak\": Permission denied",
+                false,
+                "temporary",
+            ),
+            ("restore_command is not set in the target cluster", false, "by hand"),
+            ("full_page_writes must be enabled in the source server", false, "by hand"),
+            ("target server needs to use either data checksums or \"wal_log_hints = on\"", true, "permanent"),
+            ("could not find common ancestor of the source and target cluster's timelines", true, "permanent"),
+            ("source and target clusters are from different systems", true, "permanent"),
+            ("could not find previous WAL record at 0/1", false, "permanent"),
+            ("could not find previous WAL record at 0/1", true, "by hand"),
+            ("could not connect to server", false, "temporary"),
+        ] {
+            let stderr = format!("pg_rewind: connected to server\npg_rewind: error: {words}\n");
+            let error = error_of_pg_rewind("exit status: 1", &stderr, || has_archive);
+            assert_eq!(kind(&error), expected, "{words}");
+            assert!(error.reason().contains(words) && !error.reason().contains("connected"), "{error:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_query_that_the_role_may_not_run_leads_to_a_clone() {
+        for (why, expected, is_cloned) in [
+            ("no pg_hba.conf entry for host", "by hand", true),
+            ("permission denied for function pg_ls_dir", "by hand", true),
+            ("fe_sendauth: no password supplied", "by hand", true),
+            ("could not open directory \"x\": Permission denied", "temporary", false),
+            ("Connection refused", "temporary", false),
+        ] {
+            let error = error_of_query(why.to_owned());
+            assert_eq!((kind(&error), error.leads_to_clone(true)), (expected, is_cloned), "{why}");
+            assert!(!error.leads_to_clone(false), "{why}");
+        }
+        assert!(RewindError::Permanent(String::new()).leads_to_clone(true));
     }
 }

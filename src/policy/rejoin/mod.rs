@@ -3,16 +3,30 @@
 pub mod archive;
 pub mod aside;
 pub mod attempt;
-pub mod diagnosis;
-pub mod directory;
-pub mod failure;
-pub mod next;
+pub mod marker;
 pub mod placing;
 pub mod repair;
 pub mod requested;
-pub mod retention;
-pub mod retry;
 pub mod standing;
-pub mod traces;
-pub mod unarchived;
-pub mod version;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::{
+    attempt as retry, marker as next, marker as directory, marker as traces, marker as version, standing as diagnosis,
+};
+#[doc(hidden)]
+pub mod failure {
+    pub use crate::policy::rejoin::attempt::{
+        RewindError, error_of_pg_rewind as of_pg_rewind, error_of_query as of_query,
+    };
+}
+#[doc(hidden)]
+pub mod retention {
+    pub use crate::policy::rejoin::aside::{KeptDirectory as Directory, surplus};
+}
+#[doc(hidden)]
+pub mod unarchived {
+    pub use crate::policy::rejoin::archive::{
+        UnarchivedStep as Step, archive_command_for as command_for, unarchived_step as next,
+    };
+}

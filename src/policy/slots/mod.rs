@@ -2,9 +2,18 @@
 
 pub mod failover;
 pub mod hold;
-pub mod members;
 pub mod plan;
 pub mod primary_slot;
-pub mod rejoin_slot;
-pub mod rejoining;
 pub mod view;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::plan as rejoin_slot;
+#[doc(hidden)]
+pub mod rejoining {
+    pub use crate::policy::slots::plan::rejoin_slots_to_give_up as to_give_up;
+}
+#[doc(hidden)]
+pub mod members {
+    pub use crate::policy::slots::view::{BETWEEN_QUERIES, KnownMembers as Known, asks_for_members as asks_again};
+}

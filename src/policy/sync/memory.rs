@@ -4,11 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::identity::Answer;
-use super::known::Known;
-use super::sending::Look;
-use super::standbys::Track;
-use super::waits::{Cancelled, Waits};
+use super::sending::{Cancelled, Look, Waits};
+use super::standbys::{IdentityAnswer, Track};
+use super::target::Known;
 use crate::policy::election::durable::Durable;
 use crate::types::{Claim, Lsn, NodeName, Nodes, Position, Recorded, Timeline};
 
@@ -110,7 +108,7 @@ impl Memory {
     }
 
     /// Takes in what the cluster says about those nodes.
-    pub fn note_answers<'a>(&mut self, look: &Look, answer: impl Fn(&NodeName) -> Answer<'a>, now: u64) {
+    pub fn note_answers<'a>(&mut self, look: &Look, answer: impl Fn(&NodeName) -> IdentityAnswer<'a>, now: u64) {
         for (node, track) in self.tracks.iter_mut().filter(|(_, track)| track.has_question(now)) {
             track.identity.note(answer(node), look.sender(node).and_then(|sender| sender.replied), now);
         }

@@ -6,16 +6,19 @@
 //! the one step towards it. `tests/sync_model` explores these functions exhaustively.
 
 pub mod checks;
-pub mod gate;
 pub mod guards;
-pub mod identity;
-pub mod known;
-pub mod membership;
 pub mod memory;
 pub mod next;
 pub mod plan;
 pub mod sending;
 pub mod standbys;
 pub mod target;
-pub mod waits;
 pub mod words;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use self::{guards as membership, sending as waits, target as gate, target as known};
+#[doc(hidden)]
+pub mod identity {
+    pub use crate::policy::sync::standbys::{Identity, IdentityAnswer as Answer};
+}

@@ -11,12 +11,11 @@ use std::time::Duration;
 
 use super::checks::complaint_of_name;
 use super::guards::may_set;
-use super::known::Known;
 use super::memory::Memory;
 use super::next::{self, Step, next};
 use super::sending::Look;
 use super::standbys::{self, Out, Standings, are_too_few, counting, judge};
-use super::target::{Wish, in_order, target};
+use super::target::{Known, Wish, in_order, target};
 use crate::types::{Claim, Lsn, NodeName, Nodes, StandbyNames, SyncMethod};
 
 /// A commit that has waited longer than between two monitors shows that a confirmation would wait in vain, too, and

@@ -11,9 +11,9 @@
 use std::fmt;
 
 use super::guards::covers;
+use super::sending::Cancelled;
 use super::standbys::{Out, Standings, are_too_few};
 use super::target::Wish;
-use super::waits::Cancelled;
 use crate::policy::condition::Condition;
 use crate::types::{Claim, NodeName, Nodes, Role, StandbyNames, listed};
 

@@ -1,0 +1,84 @@
+//! Signs of life that an instance gives through the attribute daemon.
+//!
+//! # A primary
+//!
+//! The heartbeat of a primary whose server refuses the agent's login: the private attribute `pgbaton-<resource>-blind`.
+//!
+//! # A standby
+//!
+//! The heartbeat of a standby that has not streamed for long: the private attribute `pgbaton-<resource>-not-streaming`.
+//! Only a change of its value means anything, so it is never withdrawn.
+//!
+//! # A started instance
+//!
+//! Whether a node's instance has run since the node joined the cluster: the private attribute `pgbaton-<resource>-here`.
+//!
+//! Like every private attribute, it disappears when the node leaves.
+
+use std::collections::BTreeMap;
+
+use super::{Cluster, ClusterError, attributes, complete};
+use crate::sys::{Deadline, Running, ms_since_boot};
+use crate::types::NodeName;
+
+/// The last heartbeat of each such primary, by node name. A value that has changed shows that the primary is alive.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn of_primaries(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<String, String>, ClusterError> {
+    let entries = attributes::by_node(&primary_attribute(cluster), deadline)?;
+    Ok(entries.into_iter().map(|(node, beat)| (node.to_string(), beat)).collect())
+}
+
+/// Starts publishing this node's heartbeat.
+///
+/// # Errors
+/// When the tool cannot be started.
+pub fn begin_publishing_as_primary(cluster: &Cluster, beat: &str) -> Result<Running, ClusterError> {
+    attributes::begin_writing(cluster, &primary_attribute(cluster), Some(beat), None, true)
+}
+
+fn primary_attribute(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-blind", cluster.resource)
+}
+
+/// The last heartbeat of each such standby.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn of_standbys(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
+    attributes::by_node(&standby_attribute(cluster), deadline)
+}
+
+/// Publishes a new heartbeat of this node.
+///
+/// # Errors
+/// When the attribute daemon does not accept it.
+pub fn publish_as_standby(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+    let beat = ms_since_boot().to_string();
+    complete(attributes::begin_writing(cluster, &standby_attribute(cluster), Some(&beat), None, true), deadline)
+}
+
+fn standby_attribute(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-not-streaming", cluster.resource)
+}
+
+/// The nodes whose instance has been started, or has been seen streaming or promoted, since they joined the cluster.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn started_nodes(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
+    Ok(attributes::read(&started_attribute(cluster), deadline)?.into_iter().map(|entry| entry.node).collect())
+}
+
+/// Adds this node to the [`started_nodes`].
+///
+/// # Errors
+/// When the attribute daemon does not accept it.
+pub fn publish_started(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+    complete(attributes::begin_writing(cluster, &started_attribute(cluster), Some("1"), None, true), deadline)
+}
+
+fn started_attribute(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-here", cluster.resource)
+}

@@ -1,0 +1,340 @@
+//! The promotion history: the property `pgbaton-<resource>-ledger`, beside the record. It is only shown to people, so
+//! unlike the [safety records](super::safety_records) it may be deleted.
+//!
+//! Entries are separated by `;`, newest first, each as
+//! `<timeline> <node> <time> <how> <fork> <previous primary> <ms without a primary> <who> <why>`, with `-` for what is
+//! unknown. Only the promoted node writes it, in one change with the record, so it starts no transition of its own.
+//!
+//! # The reason for a promotion
+//!
+//! What the next primary is told for its entry in the promotion history, in two private attributes.
+//!
+//! | attribute | text | meaning |
+//! |---|---|---|
+//! | `pgbaton-<resource>-handover` | `<timeline> <ms since the epoch>` | this timeline's primary still served when its demotion was due |
+//! | `pgbaton-<resource>-intent` | `<timeline> <until> <who> [<why>]` | a person has asked this timeline's primary to hand over |
+//!
+//! Both are set on the successor, since the old primary's node may be leaving. After a promotion they need no removal:
+//! they name a timeline that is over.
+
+use std::time::Duration;
+
+use roxmltree::{Document, Node};
+
+use super::formats::{free_text, newer_version};
+use super::record::{property_words, property_xml, record_name, set_name, write_properties};
+use super::{Cluster, ClusterError, attributes, bounded, complete};
+use crate::policy::succession::Causes;
+use crate::sys::{Deadline, Program};
+use crate::types::{Intent, NodeName, Promotion, Record, Succession, Timeline, Versioned, is_true};
+
+/// The oldest entries are dropped beyond these bounds: every node gets the whole value with each change.
+const MAX_ENTRIES: usize = 40;
+const MAX_BYTES: usize = 4800;
+
+/// The contents of the promotion history.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Promotions {
+    /// The readable entries, newest first.
+    pub entries: Vec<Promotion>,
+    /// How many others there are. The next promotion drops them.
+    pub damaged: usize,
+}
+
+impl Promotions {
+    /// The promotion of the primary on record. An older agent, or one that took over a running primary, has entered none.
+    #[must_use]
+    pub fn of(&self, record: &Record) -> Option<&Promotion> {
+        let last = record.history.last();
+        self.entries.first().filter(|entry| (entry.timeline, entry.fork) == (last.timeline, last.begin))
+    }
+}
+
+/// What a new entry needs from the cluster configuration.
+#[derive(Debug)]
+pub struct Found {
+    /// The promotion history so far.
+    pub promotions: Versioned<Promotions>,
+    /// What has become of the previous primary.
+    pub causes: Causes,
+    /// The ids of the record and the promotion history. A restored configuration may have others than `crm_attribute` gives, and a
+    /// change under the wrong id would add a second record.
+    ids: [Option<String>; 2],
+}
+
+/// The property's name.
+#[must_use]
+pub fn name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-ledger", cluster.resource)
+}
+
+/// The command by which an administrator removes the promotion history.
+#[must_use]
+pub fn remove_command(cluster: &Cluster) -> String {
+    format!("{} --delete", property_words(cluster, &name(cluster)).join(" "))
+}
+
+/// Reads the property's value. What it returns is safe to print.
+///
+/// # Errors
+/// When it is in a newer format.
+pub fn parse(text: &str) -> Versioned<Promotions> {
+    newer_version(text).map_or(Ok(()), Err)?;
+    let texts = || text.split(';').map(str::trim).filter(|text| !text.is_empty());
+    let entries: Vec<_> = texts().filter_map(parse_entry).collect();
+    Ok(Promotions { damaged: texts().count() - entries.len(), entries })
+}
+
+fn parse_entry(text: &str) -> Option<Promotion> {
+    let words: Vec<_> = text.splitn(9, ' ').collect();
+    let [timeline, node, at, how, fork, previous, without, who, why] = words[..] else { return None };
+    let known = |text: &str| (text != "-").then(|| free_text(text));
+    Some(Promotion {
+        timeline: timeline.parse().ok()?,
+        node: node.parse().ok()?,
+        at: at.parse().ok()?,
+        how: Succession::ALL.into_iter().find(|known| known.words() == how.replace('-', " "))?,
+        fork: fork.parse().ok()?,
+        previous: previous.parse().ok(),
+        without: without.parse().ok().map(Duration::from_millis),
+        who: known(who),
+        why: known(why),
+    })
+}
+
+fn entry_text(entry: &Promotion) -> String {
+    let Promotion { timeline, node, at, fork, .. } = entry;
+    let how = entry.how.words().replace(' ', "-");
+    let optional = [
+        entry.previous.as_ref().map(ToString::to_string),
+        entry.without.map(|span| span.as_millis().to_string()),
+        entry.who.as_deref().map(|who| free_text(who).replace(' ', "_")),
+        entry.why.as_deref().map(free_text),
+    ];
+    let optional = optional.map(|text| text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned()));
+    format!("{timeline} {node} {at} {how} {fork} {}", optional.join(" "))
+}
+
+fn history_text(newest: &Promotion, earlier: &[Promotion]) -> String {
+    let mut text = entry_text(newest);
+    for entry in earlier.iter().take(MAX_ENTRIES - 1).map(|entry| format!("; {}", entry_text(entry))) {
+        if text.len() + entry.len() > MAX_BYTES {
+            break;
+        }
+        text.push_str(&entry);
+    }
+    text
+}
+
+/// Reads the promotion history, and what may have moved the primary from one node to the other.
+///
+/// # Errors
+/// When the cluster does not answer.
+pub fn read(cluster: &Cluster, from: &NodeName, to: &NodeName, deadline: Deadline) -> Result<Found, ClusterError> {
+    let (resource, set) = (&cluster.resource, set_name(cluster));
+    let path = format!(
+        "/cib/configuration/nodes|//cluster_property_set[@id='{set}']|//node_state[@uname='{from}']\
+         |//rsc_location[@rsc=//clone[primitive/@id='{resource}']/@id]"
+    );
+    let xml = Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))?;
+    let document = Document::parse(&xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;
+    let root = document.root();
+    let [record, history] = [record_name(cluster), name(cluster)].map(|name| find(root, "name", &name));
+    Ok(Found {
+        promotions: parse(history.and_then(|pair| pair.attribute("value")).unwrap_or_default()),
+        causes: Causes { moved_by: moved_by(root, from, to), failure: failure(root, resource, from) },
+        ids: [record, history].map(|pair| pair?.attribute("id").map(str::to_owned)),
+    })
+}
+
+fn find<'a>(below: Node<'a, 'a>, attribute: &str, value: &str) -> Option<Node<'a, 'a>> {
+    below.descendants().find(|element| element.attribute(attribute) == Some(value))
+}
+
+fn moved_by(root: Node, from: &NodeName, to: &NodeName) -> Option<String> {
+    for node in root.descendants().filter(|element| element.attribute("uname") == Some(from.as_str())) {
+        let value = |name| find(node, "name", name)?.attribute("value");
+        if value("standby").is_some_and(is_true) {
+            return Some(format!("{from} in standby mode"));
+        }
+        if value("shutdown").is_some_and(|time| time != "0") || node.attribute("expected") == Some("down") {
+            return Some(format!("{from} shut down"));
+        }
+    }
+    root.descendants().filter(|element| element.has_tag_name("rsc_location")).find_map(|location| {
+        // With a lifetime, the node is named in a rule.
+        let names = |node: &NodeName| ["node", "value"].iter().any(|key| find(location, key, node.as_str()).is_some());
+        let id = location.attribute("id")?;
+        let moves = (id.starts_with("cli-prefer-") && names(to)) || (id.starts_with("cli-ban-") && names(from));
+        (moves && from != to).then(|| id.to_owned())
+    })
+}
+
+/// Fencing wipes a node's results, so a lost node has none.
+fn failure(root: Node, resource: &str, node: &NodeName) -> Option<String> {
+    let result = find(root, "id", &format!("{resource}_last_failure_0"))?;
+    let action = result.attribute("operation")?;
+    match (result.attribute("rc-code")?, result.attribute("exit-reason").unwrap_or_default()) {
+        // A probe that found the instance running, or a degraded monitor.
+        ("0" | "8" | "190" | "191", _) => None,
+        ("7", _) => Some(format!("server down on {node}")),
+        (_, "") => Some(format!("{action} failed on {node}")),
+        (_, reason) => Some(format!("{action} failed on {node}: {reason}")),
+    }
+}
+
+/// Writes the record, and the promotion history with one more entry, in one change.
+///
+/// # Errors
+/// When the promotion history is in a newer format, or the write fails. It may still take effect.
+pub fn write_with_record(
+    cluster: &Cluster,
+    found: &Found,
+    entry: &Promotion,
+    record: &Record,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let earlier = found.promotions.as_ref().map_err(|why| ClusterError::Unreadable(format!("the ledger {why}")))?;
+    let earlier = &earlier.entries[usize::from(earlier.of(record).is_some())..];
+    let [record_id, history_id] = &found.ids;
+    let record = property_xml(cluster, record_id.as_deref(), &record_name(cluster), &record.to_string());
+    let history = property_xml(cluster, history_id.as_deref(), &name(cluster), &history_text(entry, earlier));
+    write_properties(cluster, &(record + &history), None, deadline)
+}
+
+/// Tells `successor` that the primary of a timeline is demoted at this time. `None` takes that back.
+///
+/// # Errors
+/// When the write fails.
+pub fn announce_handover(
+    cluster: &Cluster,
+    successor: &NodeName,
+    handover: Option<(Timeline, Duration)>,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let text = handover.map(|(timeline, at)| format!("{timeline} {}", at.as_millis()));
+    complete(
+        attributes::begin_writing(cluster, &handover_name(cluster), text.as_deref(), Some(successor), true),
+        deadline,
+    )
+}
+
+/// The handovers that were announced to any node.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn announced_handover(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(Timeline, Duration)>, ClusterError> {
+    let parse = |text: &str| {
+        let mut words = text.split(' ');
+        Some((words.next()?.parse().ok()?, Duration::from_millis(words.next()?.parse().ok()?)))
+    };
+    Ok(attributes::read(&handover_name(cluster), deadline)?.iter().filter_map(|entry| parse(&entry.value)).collect())
+}
+
+/// Tells `target` who asks for a switchover, and why. `None` takes that back.
+///
+/// # Errors
+/// When the write fails.
+pub fn set_intent(
+    cluster: &Cluster,
+    target: &NodeName,
+    intent: Option<&Intent>,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let text = intent.map(intent_text);
+    complete(attributes::begin_writing(cluster, &intent_name(cluster), text.as_deref(), Some(target), true), deadline)
+}
+
+/// The intents that were left with any node.
+///
+/// # Errors
+/// When the attribute daemon does not answer.
+pub fn intents(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Intent>, ClusterError> {
+    Ok(attributes::read(&intent_name(cluster), deadline)?
+        .iter()
+        .filter_map(|entry| parse_intent(&entry.value))
+        .collect())
+}
+
+fn intent_text(Intent { leaving, until, who, why }: &Intent) -> String {
+    let (who, why) = (free_text(who).replace(' ', "_"), free_text(why.as_deref().unwrap_or_default()));
+    format!("{leaving} {until} {who} {why}").trim_end().to_owned()
+}
+
+fn parse_intent(text: &str) -> Option<Intent> {
+    let mut words = text.splitn(4, ' ');
+    Some(Intent {
+        leaving: words.next()?.parse().ok()?,
+        until: words.next()?.parse().ok()?,
+        who: words.next()?.to_owned(),
+        why: words.next().map(str::to_owned),
+    })
+}
+
+fn handover_name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-handover", cluster.resource)
+}
+
+fn intent_name(cluster: &Cluster) -> String {
+    format!("pgbaton-{}-intent", cluster.resource)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::Newer;
+
+    const HISTORY: &str = "9 srv2 2026-11-24T03:12:11Z switchover 5A/1F2C3058 srv1 800 root@srv3 kernel update; \
+                          7 srv1 2026-10-02T08:00:41Z cold-start 31/9A000028 - - - -";
+
+    #[test]
+    fn a_history_is_written_as_it_was_read() {
+        let entries = parse(HISTORY).unwrap().entries;
+        assert_eq!((entries[0].why.as_deref(), entries[1].why.as_deref()), (Some("kernel update"), None));
+        assert_eq!(history_text(&entries[0], &entries[1..]), HISTORY);
+    }
+
+    #[test]
+    fn damage_costs_only_its_own_entry() {
+        let read = parse(&format!("10 srv; {HISTORY};")).unwrap();
+        assert_eq!((read.entries.len(), read.damaged), (2, 1));
+        assert_eq!(parse(&format!("v2 {HISTORY}")), Err(Newer(2)));
+        assert_eq!(parse(""), Ok(Promotions::default()));
+    }
+
+    #[test]
+    fn no_reason_forges_an_entry_or_outgrows_the_bounds() {
+        let short = parse(HISTORY).unwrap().entries.remove(1);
+        let hostile = Promotion { why: Some(format!("\x1b\"\n; {}", HISTORY.repeat(99))), ..short.clone() };
+        assert_eq!(parse(&history_text(&hostile, &[])).unwrap().entries.len(), 1);
+        let text = history_text(&hostile, &vec![hostile.clone(); 50]);
+        assert!(text.len() <= MAX_BYTES && !text.contains(['\x1b', '"', '\n']), "{text}");
+        assert_eq!(parse(&history_text(&hostile, &vec![short; 50])).unwrap().entries.len(), MAX_ENTRIES);
+    }
+
+    #[test]
+    fn causes_are_those_of_the_two_nodes() {
+        let (from, to) = ("a".parse().unwrap(), "b".parse().unwrap());
+        for (xml, cause) in [
+            (r#"<node uname="a"><nvpair name="standby" value="on"/></node>"#, Some("a in standby mode")),
+            (r#"<node uname="c"><nvpair name="standby" value="on"/></node>"#, None),
+            (r#"<node_state uname="a" expected="down"/>"#, Some("a shut down")),
+            (r#"<rsc_location id="cli-prefer-x"><expression value="b"/></rsc_location>"#, Some("cli-prefer-x")),
+            (r#"<rsc_location id="cli-ban-x-on-c" node="c"/>"#, None),
+            (r#"<op id="pg_last_failure_0" operation="monitor" rc-code="7"/>"#, Some("server down on a")),
+            (r#"<op id="pg_last_failure_0" operation="monitor" rc-code="191"/>"#, None),
+        ] {
+            let document = Document::parse(xml).unwrap();
+            let found = moved_by(document.root(), &from, &to).or(failure(document.root(), "pg", &from));
+            assert_eq!(found.as_deref(), cause, "{xml}");
+        }
+    }
+
+    #[test]
+    fn an_intent_is_written_as_it_was_read() {
+        for text in ["8 2026-11-24T03:22:09Z root@srv3 kernel update", "8 2026-11-24T03:22:09Z root@srv3"] {
+            assert_eq!(intent_text(&parse_intent(text).unwrap()), text);
+            assert_eq!(parse_intent(&format!("v2 {text}")), None);
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! What the local server knows about itself and its standbys, for health checks and metrics. Nothing else is asked,
+//! unless a health check wants more.
+
+use std::time::Duration;
+
+use crate::cluster::members;
+use crate::instance::listener::{Socket, instance_at};
+use crate::instance::peer::{Route, SQL};
+use crate::instance::process::{mandate, processes};
+use crate::instance::server::observe::{self, observe};
+use crate::instance::server::{following, loaded, standbys, upstream};
+use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
+use crate::policy::health::{Facts, Replication, Wanted};
+use crate::sys::{Deadline, in_time};
+use crate::types::{NodeName, Role, SharedSettings, State};
+
+/// Gathers what is wanted. It returns in time even if the server's disk hangs.
+///
+/// # Errors
+/// Why the server serves nobody.
+pub fn health_facts(socket: Socket, wanted: Wanted, deadline: Deadline) -> Result<Facts, String> {
+    // After a login that runs out of time, finding out why takes a while.
+    let steps = deadline.at_most(deadline.remaining() / 2);
+    let facts = in_time(deadline, move || facts(&instance_at(&socket)?, &wanted, steps));
+    facts.unwrap_or_else(|| Err("the server or its disk does not answer in time".to_owned()))
+}
+
+/// The role of a server that serves clients, and a session unless it refuses this one.
+fn serving(instance: &Instance, deadline: Deadline) -> Result<(Role, Result<Session, String>), String> {
+    let Observation { state, session } = observe(instance, deadline);
+    match state {
+        State::Running(role) => Ok((role, session.ok_or_else(String::new))),
+        State::Restricted { role, why } => Ok((role, Err(why))),
+        // Its clients have nowhere else to go, and Pacemaker's monitor decides whether it is more than slow.
+        State::Silent { was: Role::Primary, why } if !processes::is_postmaster_suspended(instance) => {
+            Ok((Role::Primary, Err(why)))
+        }
+        State::Absent(why) | State::Silent { why, .. } => Err(why),
+        State::Starting => Err("the server is starting or recovering".to_owned()),
+        State::Stopping => Err("the server is shutting down".to_owned()),
+        State::Stopped | State::Orphaned { .. } => Err("the server does not run".to_owned()),
+    }
+}
+
+/// Quorum comes first, so that the role is as fresh as it can be.
+fn facts(instance: &Instance, wanted: &Wanted, deadline: Deadline) -> Result<Facts, String> {
+    let quorum = wanted.quorum.then(|| has_quorum(deadline.remaining() / 2));
+    let (role, session) = serving(instance, deadline)?;
+    let session = || session.as_ref().map_err(String::clone);
+    let is_standby = role == Role::Standby;
+    Ok(Facts {
+        role,
+        is_unmanaged: !is_standby && !mandate::is_held_by(instance),
+        lag: is_standby.then(|| lag(session()?, deadline)),
+        replication: (is_standby && wanted.replication.is_some()).then(|| replication(instance, session()?, deadline)),
+        quorum,
+    })
+}
+
+fn has_quorum(patience: Duration) -> Result<bool, String> {
+    let silent = |_| "Pacemaker does not answer here, or this user is not in haclient".to_owned();
+    members::has_quorum(Deadline::after(patience)).map_err(silent)
+}
+
+/// By its `application_name`, a standby sees whether it streams from itself.
+pub(super) fn replication_status(session: &Session, deadline: Deadline) -> Result<Following, SqlError> {
+    let name = upstream::read(session, deadline)?.as_ref().and_then(application_name);
+    following::status(session, name.as_ref(), deadline)
+}
+
+fn application_name(upstream: &Upstream) -> Option<NodeName> {
+    upstream.conninfo.as_ref().ok()?.get("application_name")?.parse().ok()
+}
+
+fn lag(session: &Session, deadline: Deadline) -> Result<u64, String> {
+    let following = replication_status(session, deadline).map_err(|e| e.to_string())?;
+    following.lag().ok_or_else(|| "not streaming".to_owned())
+}
+
+/// A standby does not know whether commits wait for it, so its upstream is asked.
+fn replication(instance: &Instance, session: &Session, deadline: Deadline) -> Result<Replication, String> {
+    let upstream = upstream::read(session, deadline).map_err(|e| e.to_string())?;
+    let upstream = upstream.ok_or("primary_conninfo is hidden; grant pg_monitor to the check's role")?;
+    let name = application_name(&upstream).ok_or("primary_conninfo has no application_name")?;
+    let query = "select application_name, sync_state from pg_stat_replication".to_owned();
+    let answer = Route::by(instance, upstream)?.ask(instance, &[SQL], &[query], deadline)?;
+    let senders = answer.all("application_name").into_iter().zip(answer.all("sync_state"));
+    match senders.filter(|(sender, _)| name.is_named(sender)).collect::<Vec<_>>()[..] {
+        [(_, state)] => Replication::of(state).ok_or_else(|| "grant pg_monitor to the replication role".to_owned()),
+        ref others => Err(format!("its upstream has {} standbys named {name}", others.len())),
+    }
+}
+
+/// What is missing could not be read, or belongs to the other role.
+#[derive(Clone, Debug, Default)]
+pub struct Readings {
+    /// The role, if the server serves clients.
+    pub role: Option<Role>,
+    /// A primary's WAL and receivers.
+    pub sending: Option<Sending>,
+    /// A standby's replication.
+    pub following: Option<Following>,
+    /// The number of settings that wait for a restart.
+    pub pending_restart: Option<u64>,
+}
+
+/// Asks the server. It returns in time even if the disk hangs.
+#[must_use]
+pub fn metrics(instance: Instance, deadline: Deadline) -> Readings {
+    let steps = deadline.at_most(deadline.remaining() * 3 / 4);
+    in_time(deadline, move || read_metrics(&instance, steps)).unwrap_or_default()
+}
+
+fn read_metrics(instance: &Instance, deadline: Deadline) -> Readings {
+    let found = observe::observe(instance, deadline);
+    let (State::Running(role) | State::Restricted { role, .. }) = found.state else { return Readings::default() };
+    let session = found.session.as_ref();
+    let settings = session.and_then(|it| loaded::settings(it, &SharedSettings::default(), deadline).ok());
+    Readings {
+        role: Some(role),
+        sending: session.filter(|_| role == Role::Primary).and_then(|it| standbys::sending(it, deadline).ok()),
+        following: session.filter(|_| role == Role::Standby).and_then(|it| replication_status(it, deadline).ok()),
+        pending_restart: settings.map(|all| all.iter().map(|setting| u64::from(setting.is_pending)).sum()),
+    }
+}

@@ -1,0 +1,141 @@
+//! The safety records in the cluster configuration, and the ballots and scores that the nodes have published.
+
+use std::time::Duration;
+
+use super::node::{Fact, Node, Unknown};
+use crate::cluster::{Cluster, ClusterError, ballots, heartbeats, members, reserved, safety_records, scores};
+use crate::policy::election::ballots::{Ballots, Reported, as_final_position, ballot_of, last_primary_covers_absent};
+use crate::policy::election::candidacy::{OnRecord, disqualified_itself, reinstates_itself};
+use crate::policy::election::durable::Durable;
+use crate::policy::election::scores::Scores;
+use crate::sys::{Deadline, concurrently};
+use crate::types::{Failure, NodeName, Position, Timeline};
+
+/// The time limit for one short cluster query or write.
+pub(crate) const STEP: Duration = Duration::from_secs(1);
+
+/// Reads ballots and what is on record.
+#[derive(Debug)]
+pub struct Records<'a> {
+    cluster: &'a Cluster,
+    deadline: Deadline,
+}
+
+impl<'a> Records<'a> {
+    /// For this node.
+    #[must_use]
+    pub fn new(node: &'a Node) -> Self {
+        Self { cluster: &node.cluster, deadline: node.deadline }
+    }
+
+    /// What is on record. Includes the timelines reserved on each node if one of `timelines` is older than the last
+    /// primary's.
+    ///
+    /// # Errors
+    /// When those reservations cannot be read.
+    pub fn on_record_for(
+        &self,
+        durable: &Durable,
+        mut timelines: impl Iterator<Item = Timeline>,
+    ) -> Result<OnRecord, ClusterError> {
+        let mut on_record = durable.on_record();
+        let last = on_record.last.as_ref().map(|(_, timeline)| *timeline);
+        if timelines.any(|timeline| Some(timeline) < last) {
+            on_record.witnessed = reserved::by_node(self.cluster, self.deadline)?;
+        }
+        Ok(on_record)
+    }
+
+    /// Whether this node is the last primary, disqualified itself after coming back alone, and all other nodes are back
+    /// now.
+    ///
+    /// # Errors
+    /// When the running standbys or their attributes cannot be read. They are read only if the first two conditions
+    /// hold.
+    pub fn may_reinstate_itself(
+        &self,
+        own: &NodeName,
+        durable: &Durable,
+        on_record: &OnRecord,
+        deadline: Deadline,
+    ) -> Result<bool, Failure> {
+        if !disqualified_itself(own, on_record) {
+            return Ok(false);
+        }
+        let mut standbys = members::standbys(self.cluster, deadline).map_err(Failure::of)?;
+        let here = heartbeats::started_nodes(self.cluster, deadline).map_err(Failure::of)?;
+        standbys.retain(|node| here.contains(node));
+        Ok(reinstates_itself(own, &durable.nodes, &standbys, on_record))
+    }
+
+    /// Whether the last primary has reported, or may still report, a position that covers the absent standbys.
+    ///
+    /// # Errors
+    /// When the ballots cannot be read.
+    pub fn last_primary_covers_absent(
+        &self,
+        own: (&NodeName, Option<Position>),
+        among: &[NodeName],
+        durable: &Durable,
+    ) -> Result<bool, Failure> {
+        if durable.record.is_none() {
+            return Ok(false);
+        }
+        Ok(last_primary_covers_absent(own, among, &self.ballots()?, durable))
+    }
+
+    /// What every node has published for an election.
+    ///
+    /// # Errors
+    /// When the attribute daemon does not answer.
+    pub fn ballots(&self) -> Result<Ballots, Failure> {
+        ballots::read_all(self.cluster, self.deadline).map_err(Failure::of)
+    }
+
+    /// The promotion scores.
+    ///
+    /// # Errors
+    /// When the attribute daemon does not answer.
+    pub fn scores(&self) -> Result<Scores, Failure> {
+        scores::read(self.cluster, self.deadline).map_err(Failure::of)
+    }
+
+    /// What is on record, for a decision that cannot do without it.
+    ///
+    /// # Errors
+    /// When the cluster does not answer.
+    pub fn required_durable(&self) -> Result<Durable, Failure> {
+        safety_records::read(self.cluster, self.deadline).map_err(Failure::of)
+    }
+
+    /// Runs `work` while another thread reads what is on record.
+    pub fn while_reading_durable<T>(&self, work: impl FnOnce() -> T) -> (T, Result<Durable, Failure>) {
+        let (durable, done) = concurrently(|| self.required_durable(), work);
+        (done, durable)
+    }
+
+    /// This node's published position and what is on record, read concurrently.
+    pub fn published_and_on_record(&self, own: &NodeName) -> (Fact<Option<Reported>>, Fact<Durable>) {
+        let read = || self.durable_within(STEP);
+        let (durable, reported) = concurrently(read, || self.reported(own));
+        (reported, durable)
+    }
+
+    /// The position that this node has published since the last promotion.
+    pub fn reported(&self, own: &NodeName) -> Fact<Option<Reported>> {
+        let ballots = ballots::read_all(self.cluster, self.deadline.at_most(STEP));
+        let ballots =
+            ballots.map_err(|e| Unknown(format!("cannot read the position that this node has published: {e}")))?;
+        Ok(ballot_of(own, &ballots).and_then(as_final_position))
+    }
+
+    /// What is on record.
+    pub fn durable(&self) -> Fact<Durable> {
+        self.durable_within(Duration::from_secs(5))
+    }
+
+    fn durable_within(&self, time: Duration) -> Fact<Durable> {
+        let durable = safety_records::read(self.cluster, self.deadline.at_most(time));
+        durable.map_err(|e| Unknown(format!("cannot read what is on record in the cluster configuration: {e}")))
+    }
+}
