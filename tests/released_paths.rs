@@ -324,3 +324,23 @@ released! {
         Succession SyncMethod SyncMode SystemId Task Timeline UseSlots Versioned Vote excerpt for_shell for_xml is_true
         listed parse_size parse_span quoted size sort_by_key span stable_hash }
 }
+
+// From the release before it. Only the paths hold: some of these items have had other fields or signatures since.
+released! {
+    cluster { Paper Record }
+    policy::aside { Back Old Outside Site Step next next_back refusal }
+    policy::conninfo { Conninfo ConninfoError }
+    policy::demote { Step gone_counts_as_demoted next }
+    policy::election { Ballot Verdict Vote decide missing_bytes }
+    policy::hold { Hold hold is_away }
+    policy::monitor { Answer answer }
+    policy::primary_slot { PATIENCE Step View needs_the_primarys_word next }
+    policy::promote { Step next }
+    policy::rejoin { Divergence OwnWal Prospect Reference Rejoin Remedy Standing Trouble prospect remedy standing
+        waits_for_primary }
+    policy::score { Connected GRACE Plan View plan }
+    policy::slots { AFTER_GIVING_UP BOUNDED_FROM DISTANCE GRACE LOOK_BEYOND Look Members OwnSlot Slot Step View Volume
+        Why advice is_used left_behind needs_look own_slots plan }
+    policy::start { Step next }
+    policy::stop { Budget budget }
+}

@@ -213,3 +213,5 @@ pub mod handover {
         announce_handover as announce, announced_handover as announced, intents, set_intent,
     };
 }
+#[doc(hidden)]
+pub use crate::types::{Ballot as Paper, Record};

@@ -25,3 +25,19 @@ pub mod wal_end;
 pub mod degraded {
     pub use crate::policy::condition::{DegradedMemory as Memory, DegradedStep as Step, degraded_step as step};
 }
+#[doc(hidden)]
+pub use self::{
+    election::scores as score,
+    lifecycle::{demote, monitor, promote, start, stop},
+    rejoin::aside,
+    slots::primary_slot,
+};
+#[doc(hidden)]
+pub mod conninfo {
+    pub use crate::types::{Conninfo, ConninfoError};
+}
+#[doc(hidden)]
+pub mod hold {
+    pub use crate::policy::slots::hold::{hold, is_away};
+    pub use crate::types::Hold;
+}

@@ -45,3 +45,8 @@ pub mod lineage {
 pub mod vote {
     pub use crate::policy::election::ballots::{VoteSource as Source, vote_source as source};
 }
+#[doc(hidden)]
+pub use {
+    self::rules::{Poll as Ballot, Verdict, decide, missing_bytes},
+    crate::types::Vote,
+};

@@ -30,3 +30,11 @@ pub mod unarchived {
         UnarchivedStep as Step, archive_command_for as command_for, unarchived_step as next,
     };
 }
+#[doc(hidden)]
+pub use {
+    self::standing::{
+        Divergence, OwnWal, Prospect, Reference, Remedy, Standing, Trouble, prospect, remedy, standing,
+        waits_for_primary,
+    },
+    crate::types::Rejoin,
+};

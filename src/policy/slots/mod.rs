@@ -17,3 +17,12 @@ pub mod rejoining {
 pub mod members {
     pub use crate::policy::slots::view::{BETWEEN_QUERIES, KnownMembers as Known, asks_for_members as asks_again};
 }
+#[doc(hidden)]
+pub use {
+    self::plan::{
+        AFTER_GIVING_UP, BOUNDED_FROM, DISTANCE, GRACE, LOOK_BEYOND, Step, Why, advice, is_used, left_behind,
+        needs_look, plan,
+    },
+    self::view::{Look, OwnSlot, View, Volume, own_slots},
+    crate::types::{Members, Slot},
+};

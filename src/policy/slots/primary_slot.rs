@@ -71,6 +71,9 @@ pub fn next(view: &View<'_>, provided: Option<bool>) -> Step {
     }
 }
 
+#[doc(hidden)]
+pub use needs_published_hold as needs_the_primarys_word;
+
 #[cfg(test)]
 mod tests {
     use super::Step::{Keep, Reset, Set};
