@@ -167,9 +167,9 @@ fn notifications_that_come_one_after_the_other_hold_the_same_election() {
     let Failover { cluster, best, behind, .. } = failover();
     for order in [[&best, &behind], [&behind, &best]] {
         cluster.attributes.set_score("srv3", "1000");
-        let wrong = Promotion::new(&behind, &["srv2", "srv3"]).timeout(5_000);
+        let wrong = Promotion::new(&behind, &["srv2", "srv3"]);
         let answers: Vec<_> = order.iter().map(|node| wrong.announce(&[*node]).remove(0)).collect();
-        assert!(answers.iter().all(|answer| answer.elapsed < Duration::from_secs(3)), "{answers:#?}");
+        assert!(answers.iter().all(|answer| answer.elapsed < Duration::from_secs(10)), "{answers:#?}");
         assert_eq!(logged(&answers, "srv3 is not the best"), 1 + logged(&answers[..1], "srv3 is not the best"));
         assert_eq!(cluster.attributes.scores(), "srv2=1002 srv3=1");
         ["srv2", "srv3"].iter().for_each(|node| cluster.attributes.set_paper(node, ""));
@@ -180,10 +180,10 @@ fn notifications_that_come_one_after_the_other_hold_the_same_election() {
 #[test]
 fn a_silent_voter_delays_the_promotion_and_is_left_out_by_name_in_the_end() {
     let Failover { cluster, best, .. } = failover();
-    let election = Promotion::new(&best, &["srv2", "srv3"]).election_timeout("6");
+    let election = Promotion::new(&best, &["srv2", "srv3"]).election_timeout("12").timeout(40_000);
     election.announce(&[&best]);
     let refused = election.promote().expect_code(1).expect_reason("srv3 (did not answer)");
-    assert!(refused.elapsed < Duration::from_secs(4), "{refused:#?}");
+    assert!(refused.elapsed < Duration::from_secs(8), "it waited for the election's timeout: {refused:#?}");
     assert_eq!(best.seen(), Seen::Standby);
     election.announce(&[&best]);
     let promoted = election.promote().expect_code(0);

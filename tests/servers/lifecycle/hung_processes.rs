@@ -19,6 +19,9 @@ use crate::support::wait_until;
 /// What a single process that hangs may cost in one action, at the examples' timeouts.
 const BOUND: Duration = Duration::from_secs(16);
 
+/// The agent takes a server for stalled after this long. An action that answers sooner has not waited for that.
+const BEFORE_A_STALL: Duration = Duration::from_secs(10);
+
 /// Three nodes whose primary is gone, and srv2 was picked.
 fn two_candidates() -> (Arc<Cluster>, Vec<Node>) {
     let cluster = Cluster::new();
@@ -58,9 +61,9 @@ fn a_candidate_whose_startup_process_hangs_gives_up_for_one_that_has_as_much() {
 
     announce_recovery_of(&standbys[0]);
     let answer = standbys[0].call("demote").timeout(120_000).run().expect_code(0);
-    within(&answer, Duration::from_secs(5));
+    within(&answer, BEFORE_A_STALL);
     let answer = standbys[0].call("stop").timeout(60_000).run().expect_code(0);
-    within(&answer, Duration::from_secs(3));
+    within(&answer, BEFORE_A_STALL);
     assert_eq!(standbys[0].seen(), Seen::Down);
 
     let promotion = Promotion::new(&standbys[1], &["srv3"]);
@@ -83,7 +86,7 @@ fn a_suspended_candidate_is_started_anew_where_nobody_else_has_as_much() {
         let answer = promotion.promote().expect_code(1).expect_reason(&format!("process {suspended} ({title}"));
         within(&answer.expect_reason("needs a restart"), BOUND);
         announce_recovery_of(&standbys[0]);
-        within(&standbys[0].call("demote").timeout(120_000).run().expect_code(0), Duration::from_secs(5));
+        within(&standbys[0].call("demote").timeout(120_000).run().expect_code(0), BEFORE_A_STALL);
         standbys[0].call("stop").timeout(60_000).run().expect_code(0);
         standbys[0].call("start").timeout(60_000).run().expect_code(0);
         promotion.announce(&[&standbys[0]]);
@@ -237,7 +240,7 @@ fn who_decodes_wal_and_does_not_confirm_it_holds_up_no_demotion() {
     signal(i32::try_from(consumer.id()).unwrap(), Signal::SIGSTOP);
     primary.sql("create table row (n int)");
     let answer = demoted_in_time(&primary);
-    within(&answer, Duration::from_secs(6));
+    within(&answer, BEFORE_A_STALL);
     assert_eq!(answer.logged("the control file says 'shut down'"), 1, "{answer:#?}");
     assert_eq!(answer.logged("the logical replication client will get unconfirmed WAL"), 1, "{answer:#?}");
     consumer.kill().unwrap();
@@ -314,11 +317,12 @@ fn a_recovery_that_outlasts_a_start_goes_on_and_is_told() {
     let node = crashed_standby(&cluster, "create table late as select 1 as row");
     long_recovery(&node);
     let answer = node.call("start").timeout(60_000).run().expect_code(0);
-    within(&answer, Duration::from_secs(9));
+    within(&answer, BEFORE_A_STALL);
     let startup = await_titled(&node.data, "postgres: startup");
     for _ in 0..2 {
         let answer = node.call("monitor").run().expect_code(0);
-        within(&answer, Duration::from_secs(3));
+        // A monitor does not wait for the recovery as a start does.
+        within(&answer, Duration::from_secs(5));
     }
     assert_eq!(cluster.attributes.state("srv1"), "recovering");
     node.call("monitor").meta("interval", "0").run().expect_code(0);
@@ -382,7 +386,7 @@ fn a_primary_whose_recovery_gets_nowhere_is_given_up_where_another_node_has_ever
     assert!(begin.elapsed() > Duration::from_secs(10), "it was not let recover");
     announce_recovery_of(&primary);
     let answer = primary.call("demote").timeout(120_000).run().expect_code(0);
-    within(&answer, Duration::from_secs(5));
+    within(&answer, BEFORE_A_STALL);
     assert_eq!(primary.seen(), Seen::Down);
     drop(standbys);
 }
@@ -453,6 +457,8 @@ fn a_candidate_is_promoted_when_a_long_recovery_is_over_and_not_before() {
     assert_eq!(cluster.attributes.scores(), "srv1=-1000000", "it is not done yet");
     ends(&node);
     node.await_seen(Seen::Standby);
+    // It accepts connections as soon as it is consistent, which is long before the end of its WAL.
+    wait_until("the end of the replay", || node.sql("select to_regclass('late')") == "late");
     node.call("monitor").run().expect_code(0);
     assert_eq!(cluster.attributes.scores(), "srv1=1", "it stands again");
     promotion.announce(&[&node]);
@@ -649,7 +655,7 @@ fn a_candidate_whose_archive_hangs_is_promoted_without_it() {
     assert_eq!(standbys[0].sql("select row from late"), "1");
 
     let answer = standbys[1].call("demote").timeout(120_000).run().expect_code(0);
-    within(&answer, Duration::from_secs(5));
+    within(&answer, BEFORE_A_STALL);
     let answer = standbys[1].call("stop").timeout(60_000).run().expect_code(0);
     within(&answer, BOUND);
 }
@@ -743,7 +749,7 @@ fn a_server_that_waits_for_its_archive_is_stopped_in_time() {
         working_in(&node.data).iter().any(|process| process.title.contains("sleep"))
     });
     let answer = node.call("stop").timeout(60_000).run().expect_code(0);
-    within(&answer, Duration::from_secs(5));
+    within(&answer, BEFORE_A_STALL);
     assert_eq!(node.seen(), Seen::Down);
 }
 

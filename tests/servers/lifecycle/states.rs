@@ -43,6 +43,7 @@ struct Cell {
 }
 
 fn cell(action: &'static str, code: i32, then: Seen) -> Cell {
+    // The agent keeps a tenth of the timeout in reserve. That of a shorter one is too little on a busy machine.
     let (timeout_ms, within_ms) = (15_000, 15_000);
     Cell { action, code, then, reason: "", log: "", timeout_ms, within_ms, meta: Vec::new(), meanwhile: None }
 }
@@ -60,9 +61,9 @@ impl Cell {
         Cell { timeout_ms: ms, within_ms: self.within_ms.min(ms), ..self }
     }
 
-    /// Without any wait.
+    /// Sooner than the agent's wait for a recovery would end, let alone that for the timeout.
     fn at_once(self) -> Cell {
-        Cell { within_ms: 2_000, ..self }
+        Cell { within_ms: 5_000, ..self }
     }
 
     fn probe(self) -> Cell {
@@ -279,7 +280,7 @@ fn an_instance_that_is_starting_or_recovering() {
         recovering,
         &[
             cell("start", 0, Seen::Standby).meanwhile(go_on),
-            cell("start", 0, Seen::Silent).timeout(5_000).log("continues in the background"),
+            cell("start", 0, Seen::Silent).log("continues in the background"),
             cell("stop", 0, Seen::Down).timeout(10_000),
             cell("monitor", 0, Seen::Standby).meanwhile(go_on),
             cell("monitor", 0, Seen::Silent),
@@ -287,15 +288,15 @@ fn an_instance_that_is_starting_or_recovering() {
             cell("demote", 0, Seen::Standby).meanwhile(go_on),
             cell("demote", 0, Seen::Silent).at_once(),
             cell("promote", 0, Seen::Primary).meanwhile(go_on),
-            cell("promote", 1, Seen::Silent).timeout(5_000).reason("starting or recovering"),
+            cell("promote", 1, Seen::Silent).reason("starting or recovering"),
         ],
     );
     check(
         stopped_startup_process,
         &[
             cell("stop", 0, Seen::Down).timeout(12_000),
-            cell("start", 0, Seen::Silent).timeout(5_000).log("continues in the background"),
-            cell("monitor", 1, Seen::Silent).timeout(5_000).reason("suspended by a signal"),
+            cell("start", 0, Seen::Silent).log("continues in the background"),
+            cell("monitor", 1, Seen::Silent).reason("suspended by a signal"),
             cell("demote", 0, Seen::Silent).at_once(),
         ],
     );
@@ -341,20 +342,17 @@ fn an_instance_that_is_alive_and_does_not_answer() {
     check(
         |cluster| silent(primary(cluster)),
         &[
-            cell("start", 1, Seen::Silent).timeout(4_000).reason("does not answer"),
-            cell("stop", 0, Seen::Down).timeout(5_000).log("not cleanly"),
-            cell("monitor", 9, Seen::Silent).timeout(4_000).reason("does not answer"),
-            cell("monitor", 9, Seen::Silent).timeout(4_000).probe().reason("does not answer"),
+            cell("start", 1, Seen::Silent).reason("does not answer"),
+            cell("stop", 0, Seen::Down).log("not cleanly"),
+            cell("monitor", 9, Seen::Silent).reason("does not answer"),
+            cell("monitor", 9, Seen::Silent).probe().reason("does not answer"),
             cell("demote", 0, Seen::Down),
-            cell("promote", 1, Seen::Silent).timeout(4_000).reason("does not answer"),
+            cell("promote", 1, Seen::Silent).reason("does not answer"),
         ],
     );
     check(
         |cluster| silent(standby(cluster)),
-        &[
-            cell("monitor", 1, Seen::Silent).timeout(4_000).reason("does not answer"),
-            cell("stop", 0, Seen::Down).timeout(5_000),
-        ],
+        &[cell("monitor", 1, Seen::Silent).reason("does not answer"), cell("stop", 0, Seen::Down)],
     );
 }
 

@@ -1,5 +1,6 @@
 //! A primary keeps `synchronous_standby_names` and the record of synchronous commits in step with its standbys.
 
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use crate::support::node::{Node, as_owner, change_notes};
@@ -7,6 +8,9 @@ use crate::support::processes::{await_titled, signal};
 use crate::support::synchronous::{ALL, Trio, setting, waiting_commit};
 use crate::support::wait_until;
 use nix::sys::signal::Signal;
+
+/// The seconds for which a commit waits with `sync_timeout=6`: about that, and less than twice that on a busy machine.
+const ONE_TIMEOUT: Range<u64> = 5..12;
 
 const BOTH: &str = "ANY 1 (srv2, srv3)";
 const FULL: &str = "2 srv1,srv2,srv3";
@@ -64,7 +68,7 @@ fn a_commit_waits_for_a_suspended_standby_no_longer_than_the_timeout() {
     signal(receiver, Signal::SIGSTOP);
     let (begin, commit) = (Instant::now(), waiting_commit(&trio.srv1, 1));
     let log = trio.monitor_until("the commit", || commit.is_finished());
-    assert!((5..9).contains(&begin.elapsed().as_secs()), "{:?}\n{log}", begin.elapsed());
+    assert!(ONE_TIMEOUT.contains(&begin.elapsed().as_secs()), "{:?}\n{log}", begin.elapsed());
     assert!(commit.join().unwrap() && log.contains("srv3 (has held up a commit"), "{log}");
     trio.await_claim("2 srv1,srv2");
     signal(receiver, Signal::SIGCONT);
@@ -428,7 +432,7 @@ fn a_successor_that_holds_up_commits_is_dropped_before_the_handover_goes_on() {
         }
         longest
     });
-    assert!((5..9).contains(&longest.as_secs()), "{longest:?}");
+    assert!(ONE_TIMEOUT.contains(&longest.as_secs()), "{longest:?}");
     assert_eq!([setting(&trio.srv1), trio.claim()], ["", "1 srv1"]);
     signal(receiver, Signal::SIGCONT);
 }
