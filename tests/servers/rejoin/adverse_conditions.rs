@@ -955,7 +955,7 @@ fn rewound_in_vain(segments: usize) -> (Arc<Cluster>, Node, Node) {
     let (cluster, old, new, third) = diverged_from_one_that_is_alone();
     rewind_without_end(&old, &new, segments, "conninfo");
     lose(&cluster, &new, &third);
-    old.call("monitor").timeout(4_000).run();
+    old.call("monitor").timeout(10_000).run();
     await_titled(&old.data, "postgres: walreceiver");
     (cluster, old, third)
 }

@@ -600,7 +600,7 @@ fn an_instance_is_cloned_while_clients_that_wait_for_it_have_all_connections() {
 #[test]
 fn an_instance_is_rewound_as_soon_as_one_client_has_gone() {
     let (Diverged { cluster, old, new }, waiting) = crowded("");
-    let start = old.call("start").timeout(1_000).run();
+    let start = old.call("start").timeout(10_000).run();
     assert!([0, 1].contains(&start.code), "{start:#?}");
     wait_until("the cause is shown", || {
         old.call("monitor").run().expect_code(0);

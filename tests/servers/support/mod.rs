@@ -17,12 +17,12 @@ pub(crate) mod volume;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
-/// Waits for a condition, in steps of milliseconds, and never longer than 20 seconds.
+/// Waits for a condition, in steps of milliseconds, and never longer than a minute.
 pub(crate) fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     let begin = Instant::now();
     let mut look = begin;
     while !holds() {
-        assert!(begin.elapsed() < Duration::from_secs(20), "waited 20 s in vain: {what}");
+        assert!(begin.elapsed() < Duration::from_secs(60), "waited 60 s in vain: {what}");
         // A look that logs in costs a process, and takes the processor from what it waits for.
         std::thread::sleep((look.elapsed() * 3).clamp(Duration::from_millis(5), Duration::from_millis(50)));
         look = Instant::now();

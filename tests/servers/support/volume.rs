@@ -83,21 +83,21 @@ impl FreezableVolume {
 /// A frozen file system would outlive the test.
 impl Drop for FreezableVolume {
     fn drop(&mut self) {
-        let _ = Command::new("fsfreeze").arg("--unfreeze").arg(&self.0).status();
-        let _ = Command::new("umount").arg("--lazy").arg(&self.0).status();
+        let _ = Command::new("fsfreeze").arg("--unfreeze").arg(&self.0).output();
+        let _ = Command::new("umount").arg("--lazy").arg(&self.0).output();
     }
 }
 
 /// The sandbox has a `/dev` of its own.
 fn make_loop_devices() {
-    let _ = Command::new("mknod").args(["/dev/loop-control", "c", "10", "237"]).status();
+    let _ = Command::new("mknod").args(["/dev/loop-control", "c", "10", "237"]).output();
     for number in 0..32 {
-        let _ = Command::new("mknod").args([&format!("/dev/loop{number}"), "b", "7", &number.to_string()]).status();
+        let _ = Command::new("mknod").args([&format!("/dev/loop{number}"), "b", "7", &number.to_string()]).output();
     }
 }
 
 impl Drop for SmallVolume {
     fn drop(&mut self) {
-        let _ = Command::new("umount").arg("--lazy").arg(&self.0).status();
+        let _ = Command::new("umount").arg("--lazy").arg(&self.0).output();
     }
 }
