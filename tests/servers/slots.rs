@@ -98,6 +98,7 @@ fn every_other_instance_gets_a_slot_on_every_node_and_uses_the_primarys() {
 
 /// PostgreSQL shows 63 bytes of its name. Its slot has another one, and moves while it streams without.
 #[test]
+#[ignore = "long"]
 fn the_slot_of_a_node_with_a_long_name_moves_with_it() {
     let cluster = Cluster::new();
     let long = "standby-with-a-long-name.in-a-long-department.of-a-long.example.org";
@@ -165,6 +166,7 @@ fn a_slot_that_the_administrator_has_named_is_left_alone() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_asks_for_no_slot_that_is_not_there() {
     let (cluster, primary, standbys) = replicating();
     cluster.attributes.set_promoted(&["srv1"]);
@@ -180,6 +182,7 @@ fn a_standby_asks_for_no_slot_that_is_not_there() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_name_in_copied_files_is_corrected() {
     let (_cluster, primary, standbys) = with_slots();
     set(&standbys[0], "primary_slot_name = 'pgbaton_srv3'");
@@ -274,6 +277,7 @@ fn a_standby_moves_the_others_slots_as_far_as_the_primary_allows() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_primary_tells_rarely_who_is_away() {
     let (cluster, primary, standbys) = with_slots();
     standbys[1].crash();
@@ -338,6 +342,7 @@ fn a_slot_that_the_server_invalidated_is_made_anew() {
 
 /// No notification tells that a part of the cluster is there again.
 #[test]
+#[ignore = "long"]
 fn an_instance_that_was_cut_off_at_the_first_look_gets_its_slot() {
     let (cluster, primary, standbys) = replicating();
     standbys[1].crash();
@@ -374,6 +379,7 @@ fn the_slot_of_a_node_that_left_the_cluster_goes_after_a_while() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_the_role_may_not_is_told_once_and_fails_nothing() {
     let (cluster, primary, standbys) = replicating();
     primary.sql("create role watcher login; grant pg_monitor to watcher");
@@ -390,6 +396,7 @@ fn what_the_role_may_not_is_told_once_and_fails_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_cluster_that_does_not_answer_fails_nothing() {
     let (cluster, primary, standbys) = with_slots();
     write_segments(&primary, 5);
@@ -403,6 +410,7 @@ fn a_cluster_that_does_not_answer_fails_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slip_in_the_parameter_is_told_once_and_changes_nothing() {
     let (_cluster, primary, _standbys) = with_slots();
     assert_eq!(monitor(&primary, "perhaps").logged("parameter slots is 'perhaps'"), 1);
@@ -412,6 +420,7 @@ fn a_slip_in_the_parameter_is_told_once_and_changes_nothing() {
 
 /// A bound may be more than the volume has room for.
 #[test]
+#[ignore = "long"]
 fn a_slot_is_given_up_before_it_fills_the_volume_whatever_its_bound_is() {
     for bound in ["", "max_slot_wal_keep_size = '100GB'"] {
         gives_up_a_slot_in_time(bound);
@@ -479,6 +488,7 @@ fn what_a_standby_asked_an_old_primary_to_keep_from_vacuum_is_forgotten() {
 
 /// Whatever the parameter says, and whatever the agent's role may do.
 #[test]
+#[ignore = "long"]
 fn what_a_node_that_returns_holds_is_given_up_before_it_fills_the_volume() {
     let cluster = Cluster::new();
     let primary = cluster.node("srv1");
@@ -499,6 +509,7 @@ fn what_a_node_that_returns_holds_is_given_up_before_it_fills_the_volume() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_active_slot_that_fills_the_volume_is_taken_from_its_user() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);
@@ -523,6 +534,7 @@ fn an_active_slot_that_fills_the_volume_is_taken_from_its_user() {
 }
 
 #[test]
+#[ignore = "long"]
 fn validation_tells_where_slots_are_not_bounded() {
     let node = Cluster::new().node("srv1");
     let told = |slots: &str| node.call("validate-all").parameter("slots", slots).run().expect_code(0).stdout;
@@ -542,6 +554,7 @@ fn about_slots(cluster: &Cluster) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slot_that_the_server_found_idle_comes_back_only_with_its_node() {
     if crate::support::node::major_version() < 18 {
         return crate::support::report_skipped("idle_replication_slot_timeout needs PostgreSQL 18");

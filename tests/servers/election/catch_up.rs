@@ -96,6 +96,7 @@ fn what_is_missing_is_fetched_from_the_node_that_may_not_be_promoted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_candidate_whose_server_refuses_the_agent_fetches_all_the_same() {
     at_once(&["trust", "reject"], |replication| {
         let case = behind_by(1000, "");
@@ -115,6 +116,7 @@ fn a_candidate_whose_server_refuses_the_agent_fetches_all_the_same() {
 
 /// The passfile has the address that the standbys follow, and no node's.
 #[test]
+#[ignore = "long"]
 fn the_password_for_the_primarys_address_is_the_one_for_the_best_node() {
     let (cluster, primary, best, behind) = three_nodes();
     primary.sql("create role replicator login replication password 'secret'");
@@ -154,6 +156,7 @@ fn a_promotion_that_pacemaker_did_not_give_up_in_time_fetches_and_does_not_fail(
 }
 
 #[test]
+#[ignore = "long"]
 fn a_delay_a_slot_or_a_pause_of_the_candidate_does_not_keep_it_from_fetching() {
     let settings = ["recovery_min_apply_delay = '1h'", "primary_slot_name = 'missing'", "work_mem = '5MB'"];
     at_once(&settings, |setting| {
@@ -169,6 +172,7 @@ fn a_delay_a_slot_or_a_pause_of_the_candidate_does_not_keep_it_from_fetching() {
 
 /// A startup process that waits for a query does not learn whom to follow.
 #[test]
+#[ignore = "long"]
 fn a_query_on_the_candidate_does_not_keep_it_from_fetching() {
     let (cluster, primary, best, behind) = three_nodes();
     primary.sql("create table rows as select generate_series(1, 100) as n");
@@ -194,6 +198,7 @@ fn a_query_on_the_candidate_does_not_keep_it_from_fetching() {
 
 /// Should it not get there, whoever is promoted next has to have what it fetched.
 #[test]
+#[ignore = "long"]
 fn what_was_fetched_is_told_before_the_promotion() {
     let case = behind_by(1000, "");
     let promotion = case.insist();
@@ -220,6 +225,7 @@ fn what_the_best_delays_is_fetched_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_settings_are_back_wherever_the_promotion_was_killed() {
     at_once(&[100, 200, 300, 450, 600, 800], |ms| {
         let case = behind_by(200_000, "");
@@ -264,6 +270,7 @@ fn every_action_takes_back_what_a_killed_promotion_has_left() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_setting_of_an_administrator_made_meanwhile_stays() {
     let case = behind_by(1000, "");
     let promotion = case.insist();
@@ -296,6 +303,7 @@ fn a_best_node_that_is_lost_meanwhile_is_not_waited_for() {
 
 /// srv4 follows srv2 after it has voted.
 #[test]
+#[ignore = "long"]
 fn when_the_best_node_is_lost_meanwhile_the_others_are_asked_anew() {
     let cluster = Cluster::new();
     let names = ["srv2", "srv3", "srv4"];
@@ -351,6 +359,7 @@ fn a_best_node_whose_vote_is_gone_and_that_is_there_is_not_passed_over() {
 
 /// What it is known to have is not all that it has.
 #[test]
+#[ignore = "long"]
 fn a_best_node_that_could_not_tell_where_its_wal_ends_is_asked_anew_after_the_fetch() {
     let case = behind_by(100_000, "");
     let promotion = case.insist().election_timeout("1");
@@ -366,6 +375,7 @@ fn a_best_node_that_could_not_tell_where_its_wal_ends_is_asked_anew_after_the_fe
 }
 
 #[test]
+#[ignore = "long"]
 fn a_best_node_that_refuses_is_named_with_the_cure_and_the_candidate_is_not_promoted() {
     let case = behind_by(1000, "");
     case.best.write("pg_hba.conf", "local replication all reject\nlocal all all trust\n");
@@ -379,6 +389,7 @@ fn a_best_node_that_refuses_is_named_with_the_cure_and_the_candidate_is_not_prom
 
 /// With PostgreSQL's defaults a checkpoint removes what a standby that lags still needs.
 #[test]
+#[ignore = "long"]
 fn a_best_node_that_has_removed_what_is_missing_is_named_with_the_way_out() {
     let (cluster, primary, best, behind) = three_nodes();
     best.configure("wal_keep_size = 0");
@@ -405,6 +416,7 @@ fn a_best_node_that_has_removed_what_is_missing_is_named_with_the_way_out() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_connection_string_on_the_command_line_is_said_to_be_in_the_way() {
     let case = behind_by(1000, "");
     case.behind.stop_fast();
@@ -420,6 +432,7 @@ fn a_connection_string_on_the_command_line_is_said_to_be_in_the_way() {
 
 /// Nobody but the full node has received the last rows.
 #[test]
+#[ignore = "long"]
 fn a_node_without_room_for_the_promotion_lets_another_one_fetch_what_it_has() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);

@@ -107,6 +107,7 @@ fn restarts_do_not_make_a_candidate_of_a_node_that_was_struck_off() {
 
 /// The primary's own judgement, without a restart: a person's word is enough here, too.
 #[test]
+#[ignore = "long"]
 fn a_node_that_was_struck_off_and_ran_on_stands_when_a_person_says_so() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     go_on_without(&primary, &standbys[0]);
@@ -135,6 +136,7 @@ fn who_streams_again_is_taken_back() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_on_record_is_written_once() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     go_on_without(&primary, &standbys[0]);
@@ -168,6 +170,7 @@ fn beyond_maxlag_is_on_record_too() {
 
 /// All that it sees of a standby is that it is connected.
 #[test]
+#[ignore = "long"]
 fn without_the_right_to_see_standbys_none_is_struck_off() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     primary.sql("create role agent login");
@@ -217,6 +220,7 @@ fn a_node_that_left_the_cluster_is_struck_off() {
 /// It was put in standby mode, and its cluster services were started anew a moment later. One that is there for quorum alone looks
 /// the same, and counts for no standby, since it never was one.
 #[test]
+#[ignore = "long"]
 fn a_node_that_is_there_without_a_score_is_struck_off() {
     let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
     standbys[0].crash();
@@ -288,6 +292,7 @@ fn who_was_struck_off_stands_when_it_can_fetch_what_it_lacks_from_the_last_prima
 
 /// The last primary is lost, and the standby that has everything is there for reports only.
 #[test]
+#[ignore = "long"]
 fn who_was_struck_off_stands_when_it_can_fetch_what_it_lacks_from_another_standby() {
     let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
     let (struck, banned) = (&standbys[0], &standbys[1]);
@@ -312,6 +317,7 @@ fn who_was_struck_off_stands_when_it_can_fetch_what_it_lacks_from_another_standb
 
 /// It was beyond `maxlag`, and streams from the old primary again before a monitor has missed the stream.
 #[test]
+#[ignore = "long"]
 fn who_was_struck_off_while_it_streamed_stands_after_a_demotion() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     let standby = &standbys[0];
@@ -348,6 +354,7 @@ fn who_was_struck_off_and_stands_is_not_promoted_without_what_it_lacks() {
 }
 
 #[test]
+#[ignore = "long"]
 fn of_two_that_were_struck_off_neither_is_promoted_by_itself() {
     let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
     for standby in &standbys {
@@ -375,6 +382,7 @@ fn a_strike_that_cannot_be_read_is_one() {
 /// In maintenance mode nobody has seen that its server was down and the primary went on without it. What comes first after that is
 /// an election or a recovery.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_was_found_down_after_a_time_without_monitors_is_not_promoted() {
     at_once(&[false, true], |is_recovered| {
         let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
@@ -401,6 +409,7 @@ fn a_standby_that_was_found_down_after_a_time_without_monitors_is_not_promoted()
 
 /// The primary may leave as soon as its standby is seen to stream.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_struck_itself_off_is_taken_back_as_soon_as_it_streams() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     let standby = &standbys[0];
@@ -421,6 +430,7 @@ fn a_standby_that_struck_itself_off_is_taken_back_as_soon_as_it_streams() {
 
 /// Nobody starts it after the boot, and no monitor of the primary sees that.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_was_rebooted_in_maintenance_mode_is_not_promoted() {
     let (cluster, primary, standbys) = replicating(&["srv2", "srv3"]);
     let standby = &standbys[0];
@@ -441,6 +451,7 @@ fn a_standby_that_was_rebooted_in_maintenance_mode_is_not_promoted() {
 
 /// Pacemaker promotes another one when it hears that the server is down, and nobody asks this node for its vote.
 #[test]
+#[ignore = "long"]
 fn what_a_primary_has_that_was_rebooted_in_maintenance_mode_is_on_record() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     primary.call("monitor").run().expect_code(8);
@@ -487,6 +498,7 @@ fn a_node_that_boots_alone_is_not_promoted_by_itself() {
 
 /// The same where srv1 has booted as well, and its Pacemaker waits for a volume: it has brought no configuration.
 #[test]
+#[ignore = "long"]
 fn a_node_that_runs_corosync_alone_is_no_witness() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     for node in [&standbys[0], &primary] {
@@ -556,6 +568,7 @@ fn nobody_is_promoted_beside_a_primary_whose_node_is_in_maintenance() {
 
 /// A refresh while its node is being put in standby mode. The votes would count in an election weeks later.
 #[test]
+#[ignore = "long"]
 fn nobody_is_promoted_beside_a_primary_that_pacemaker_has_forgotten_and_no_vote_is_left_of_that() {
     let (cluster, _primary, standbys) = replicating(&["srv2", "srv3"]);
     cluster.attributes.set_promoted(&[]);
@@ -587,6 +600,7 @@ fn a_last_primary_without_its_data_makes_no_majority() {
 /// What the last primary left when it was stopped is as old as the rest of that configuration. It knows itself that the other one
 /// may have taken its place.
 #[test]
+#[ignore = "long"]
 fn who_boots_alone_is_not_promoted_for_what_was_on_record_long_ago() {
     for (struck, first) in [(false, "srv2"), (true, "srv2"), (true, "srv1")] {
         let (cluster, primary, standbys) = replicating(&["srv2"]);
@@ -644,6 +658,7 @@ fn the_last_primary_that_boots_alone_may_have_been_replaced() {
 
 /// The last primary is stopped before its monitor has seen that the other node streams again, and hands all over to it.
 #[test]
+#[ignore = "long"]
 fn who_was_struck_off_and_has_all_that_the_last_primary_left_takes_its_place() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     let standby = &standbys[0];
@@ -665,6 +680,7 @@ fn who_was_struck_off_and_has_all_that_the_last_primary_left_takes_its_place() {
 
 /// The other one had lost its power before, and comes after it: it lacks the last timeline, and nobody else is there to be asked.
 #[test]
+#[ignore = "long"]
 fn the_last_primary_that_booted_alone_stands_when_all_others_are_back() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     standbys[0].crash();
@@ -714,6 +730,7 @@ fn a_node_that_stayed_is_promoted_alone() {
 
 /// The device's vote was with the other one all that time, which went on alone.
 #[test]
+#[ignore = "long"]
 fn a_node_that_was_cut_off_for_long_is_one_that_came_back() {
     // The start waits until the others are fenced.
     for (seconds, expected) in [(60, "srv2=1".to_owned()), (120, format!("srv2={NEVER}"))] {
@@ -737,6 +754,7 @@ fn a_node_that_was_cut_off_for_long_is_one_that_came_back() {
 
 /// It cannot have been replaced without being fenced.
 #[test]
+#[ignore = "long"]
 fn the_last_primary_that_was_cut_off_is_promoted_alone() {
     let (cluster, primary, _standbys) = replicating(&["srv2"]);
     primary.call("monitor").run().expect_code(8);
@@ -754,6 +772,7 @@ fn the_last_primary_that_was_cut_off_is_promoted_alone() {
 
 /// After an upgrade of the agent in place, or a restart of Pacemaker beside running instances, no start says so.
 #[test]
+#[ignore = "long"]
 fn so_is_one_whose_instance_was_running_when_the_agent_came() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     standbys[0].call("monitor").run().expect_code(0);
@@ -770,6 +789,7 @@ fn so_is_one_whose_instance_was_running_when_the_agent_came() {
 /// The attribute daemon was killed just before the primary was lost, and what it knew of this node is gone. After a probe the
 /// node may have been away, in maintenance mode, and its instance has run on.
 #[test]
+#[ignore = "long"]
 fn a_node_whose_attributes_are_lost_has_not_come_back_for_that() {
     at_once(&[false, true], |is_probed| {
         let (cluster, primary, standbys) = replicating(&["srv2"]);
@@ -804,6 +824,7 @@ fn a_primary_that_was_running_when_the_agent_came_is_promoted_again() {
 
 /// Nobody tells the agent that the attribute daemon was killed: a probe does, or that what the node shows is gone.
 #[test]
+#[ignore = "long"]
 fn that_a_node_is_here_is_told_once_and_again_when_it_is_lost() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     let here = || cluster.attributes.all(&format!("pgbaton-{}-here", cluster.resource));
@@ -848,6 +869,7 @@ fn with_a_majority_of_the_nodes_the_record_is_believed() {
 
 /// What is not known may be that another node went on without this one.
 #[test]
+#[ignore = "long"]
 fn a_node_to_which_the_record_does_not_answer_does_not_stand_for_election() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     let standby = &standbys[0];

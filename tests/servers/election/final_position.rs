@@ -104,6 +104,7 @@ fn what_a_probe_finds_in_an_instance_that_is_down_forbids_a_standby_that_lacks_i
 
 /// Its node was in standby mode during a major upgrade, and got a copy of the new database.
 #[test]
+#[ignore = "long"]
 fn a_probe_takes_over_nothing_that_was_left_of_another_database() {
     let (cluster, _primary, standby) = primary_and_lagging_standby();
     cluster.attributes.set_paper("srv2", "left 5 9/0 4711");
@@ -153,6 +154,7 @@ fn what_a_person_gave_up_stays_given_up() {
 
 /// What a primary that recovers from a crash has left is with the attribute daemon only.
 #[test]
+#[ignore = "long"]
 fn what_a_node_left_with_the_attribute_daemon_is_given_up_by_the_same_command() {
     let (cluster, primary, standby) = primary_and_lagging_standby();
     primary.crash();
@@ -167,6 +169,7 @@ fn what_a_node_left_with_the_attribute_daemon_is_given_up_by_the_same_command() 
 
 /// The notification that would have had its vote was lost, and the others have waited for long before it came.
 #[test]
+#[ignore = "long"]
 fn what_a_node_left_binds_when_it_was_started_and_has_not_voted() {
     let (cluster, primary, standby) = stopped_primary_and_lagging_standby();
     let (alone, both) = (["srv2"], ["srv1", "srv2"]);
@@ -217,6 +220,7 @@ fn what_a_node_left_is_withdrawn_when_it_follows_the_primary() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_a_node_left_is_withdrawn_when_it_is_the_primary_on_record() {
     let (cluster, primary, _standby) = stopped_primary_and_lagging_standby();
     primary.call("start").run().expect_code(0);
@@ -253,6 +257,7 @@ fn a_refused_start_withdraws_nothing_that_the_node_left() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_restart_that_fails_inside_a_demotion_withdraws_nothing_that_the_node_left() {
     let (cluster, primary, standby) = primary_and_lagging_standby();
     primary.configure(SLIP);
@@ -267,6 +272,7 @@ fn a_restart_that_fails_inside_a_demotion_withdraws_nothing_that_the_node_left()
 
 /// A node that takes part and cannot tell its position does not speak for itself.
 #[test]
+#[ignore = "long"]
 fn what_a_node_left_binds_while_it_cannot_tell_its_position() {
     let (cluster, _primary, standby) = stopped_primary_and_lagging_standby();
     cluster.attributes.set_paper("srv1", "unknown srv1,srv2 - - its instance does not answer");
@@ -283,6 +289,7 @@ fn what_a_node_left_binds_while_it_cannot_tell_its_position() {
 
 /// The disk that made it crash fails again, before its first vote or after that.
 #[test]
+#[ignore = "long"]
 fn a_node_that_cannot_tell_any_more_takes_back_nothing_that_it_has_told() {
     for has_voted in [false, true] {
         let (cluster, primary, standby) = primary_and_lagging_standby();
@@ -368,6 +375,7 @@ fn a_standby_that_is_stopped_while_there_is_no_primary_leaves_its_position() {
 
 /// The primary has more, and may be lost next: then a standby that lacks what this one received waits for it.
 #[test]
+#[ignore = "long"]
 fn a_standby_of_a_primary_leaves_its_position_for_as_long_as_its_node_is_there() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);
@@ -407,6 +415,7 @@ fn a_primary_that_crashed_and_stays_down_leaves_the_end_of_its_wal() {
 
 /// It could not tell where its WAL ends, and others were refused for what it has at least.
 #[test]
+#[ignore = "long"]
 fn a_standby_whose_disk_is_gone_leaves_what_it_has_told() {
     let cluster = Cluster::new();
     let (_primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -418,6 +427,7 @@ fn a_standby_whose_disk_is_gone_leaves_what_it_has_told() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_busy_standby_leaves_its_position() {
     let cluster = Cluster::new();
     let (_primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -429,6 +439,7 @@ fn a_busy_standby_leaves_its_position() {
 
 /// The disk that made it crash is slow.
 #[test]
+#[ignore = "long"]
 fn the_end_of_the_wal_is_looked_for_as_long_as_a_stop_has_time() {
     let (cluster, primary, _standby) = primary_and_lagging_standby();
     primary.call("monitor").run().expect_code(8);
@@ -444,6 +455,7 @@ fn the_end_of_the_wal_is_looked_for_as_long_as_a_stop_has_time() {
 
 /// Nobody can read what it has, and it is there all the same.
 #[test]
+#[ignore = "long"]
 fn a_crashed_primary_whose_disk_is_gone_leaves_what_its_last_monitor_saw() {
     let (cluster, primary, standby) = primary_and_lagging_standby();
     primary.call("monitor").run().expect_code(8);
@@ -472,6 +484,7 @@ fn what_a_crashed_primary_left_allows_a_standby_that_received_it() {
 
 /// Started where it was, it speaks for itself; when that fails, what it left is all that there is of it.
 #[test]
+#[ignore = "long"]
 fn a_crashed_primary_binds_for_good_only_when_it_is_not_started_again() {
     let (cluster, primary, standby) = primary_and_lagging_standby();
     primary.crash();
@@ -522,6 +535,7 @@ fn a_crashed_standby_leaves_the_end_of_its_wal() {
 
 /// What it said in an election may be less than what it has: it may have received more since.
 #[test]
+#[ignore = "long"]
 fn a_stopped_standby_leaves_no_less_than_it_has() {
     let (cluster, primary, standby) = primary_and_lagging_standby();
     let end = primary.sql("select pg_current_wal_flush_lsn()");
@@ -542,6 +556,7 @@ fn a_stopped_standby_leaves_no_less_than_it_has() {
 
 /// What such a directory holds is the source's, or half of it; what is another cluster's is nobody's here.
 #[test]
+#[ignore = "long"]
 fn what_is_half_rewound_or_foreign_leaves_nothing_of_its_own() {
     let Diverged { cluster, old, new } = diverged();
     let ends_half_way =
@@ -566,6 +581,7 @@ fn what_is_half_rewound_or_foreign_leaves_nothing_of_its_own() {
 
 /// Pacemaker fences the node of a stop that is not over in time.
 #[test]
+#[ignore = "long"]
 fn a_stop_answers_in_time_though_the_server_and_the_cluster_hang() {
     let cluster = Cluster::new();
     let (primary, _standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -579,6 +595,7 @@ fn a_stop_answers_in_time_though_the_server_and_the_cluster_hang() {
 
 /// A change of the configuration would make Pacemaker plan anew, in the middle of a recovery.
 #[test]
+#[ignore = "long"]
 fn a_stop_that_is_followed_by_a_start_changes_no_configuration() {
     let (cluster, primary, _standby) = primary_and_lagging_standby();
     cluster.attributes.set_score("srv1", "1001");
@@ -602,6 +619,7 @@ fn a_stop_that_is_followed_by_a_start_changes_no_configuration() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stopped_primary_excludes_nobody() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -618,6 +636,7 @@ fn a_stopped_primary_excludes_nobody() {
 
 /// Left by a version that did not take it back, or because the attribute daemon did not answer.
 #[test]
+#[ignore = "long"]
 fn the_score_of_a_primary_that_is_none_excludes_nobody() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -634,6 +653,7 @@ fn the_score_of_a_primary_that_is_none_excludes_nobody() {
 
 /// What was waited for before the cluster was stopped says nothing about the next election.
 #[test]
+#[ignore = "long"]
 fn an_election_does_not_outlive_a_stop() {
     let (_cluster, primary, standby) = stopped_primary_and_lagging_standby();
     primary.call("start").run().expect_code(0);
@@ -661,6 +681,7 @@ fn an_election_does_not_outlive_a_stop() {
 
 /// Who was away from a primary that was demoted has not been away from the next one.
 #[test]
+#[ignore = "long"]
 fn a_demotion_forgets_who_was_away() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);

@@ -16,6 +16,7 @@ fn standby_with_room(mib: &str) -> (Node, SmallVolume) {
 }
 
 #[test]
+#[ignore = "long"]
 fn without_room_the_reason_comes_in_time_and_the_server_lives() {
     let (node, _volume) = standby_with_room("8");
     let server = node.postmaster();

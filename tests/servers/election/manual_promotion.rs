@@ -91,6 +91,7 @@ fn start_as_a_primary(second: &Node) {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_an_instance_had_received_before_it_wrote_on_the_primarys_timeline_counts() {
     let (cluster, primary, second, third) = in_service();
     third.stop_fast();
@@ -106,6 +107,7 @@ fn what_an_instance_had_received_before_it_wrote_on_the_primarys_timeline_counts
 }
 
 #[test]
+#[ignore = "long"]
 fn an_instance_that_wrote_on_the_primarys_timeline_does_not_follow_and_is_kept_when_it_is_cloned() {
     let (_cluster, primary, second, _third) = started_as_a_primary();
     second.call("start").run().expect_code(1).expect_reason("it was started without standby.signal");
@@ -133,6 +135,7 @@ fn an_instance_that_wrote_on_the_primarys_timeline_wins_no_election() {
 /// It was ended before its first checkpoint, and started as a standby. With an archive, PostgreSQL has taken the last segment of the timeline
 /// before away (`CleanupAfterArchiveRecovery` in xlog.c), where `pg_rewind` looks for the last common checkpoint.
 #[test]
+#[ignore = "long"]
 fn an_instance_that_a_person_promoted_for_a_moment_comes_back_where_there_is_an_archive() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);
@@ -218,6 +221,7 @@ fn a_timeline_that_a_person_made_wins_no_election() {
 
 /// The next promotion may give its timeline the number that a person's has. PostgreSQL goes by numbers, and would mix both.
 #[test]
+#[ignore = "long"]
 fn a_timeline_that_a_person_made_is_not_mixed_with_another_one_of_its_number() {
     let (cluster, primary, second, third) = promoted_by_hand();
     second.call("monitor").run().expect_code(8);
@@ -247,6 +251,7 @@ fn a_timeline_that_a_person_made_is_not_mixed_with_another_one_of_its_number() {
 /// A person and Pacemaker promote at the same moment, and Pacemaker's primary hands over before its first monitor has put its promotion on
 /// record. The history of the next one leads through a timeline that looks like the person's.
 #[test]
+#[ignore = "long"]
 fn a_timeline_that_a_person_made_is_not_taken_for_the_parent_of_the_primarys() {
     at_once(&[true, false], |was_seen| {
         let (cluster, primary, second, third) = in_service();
@@ -280,6 +285,7 @@ fn a_timeline_that_a_person_made_is_not_taken_for_the_parent_of_the_primarys() {
 
 /// With PostgreSQL's default `wal_keep_size` the checkpoint of the demotion removes what a rewind needs.
 #[test]
+#[ignore = "long"]
 fn what_a_person_promoted_comes_back_without_the_wal_that_a_rewind_needs() {
     let (_cluster, primary, second, _third) = promoted_by_hand();
     lose_common_wal(&second);
@@ -298,6 +304,7 @@ fn what_a_person_promoted_comes_back_without_the_wal_that_a_rewind_needs() {
 
 /// Its shutdown checkpoint is on a timeline that is none of the cluster's.
 #[test]
+#[ignore = "long"]
 fn what_a_person_promoted_and_cannot_be_rewound_holds_up_no_election() {
     let (cluster, primary, second, third) = promoted_by_hand();
     lose_common_wal(&second);
@@ -314,6 +321,7 @@ fn what_a_person_promoted_and_cannot_be_rewound_holds_up_no_election() {
 
 /// With an archive the last segment before the fork gets another name (`.partial`), and the younger timeline has its copy.
 #[test]
+#[ignore = "long"]
 fn what_a_person_promoted_is_rewound_when_its_last_common_segment_was_archived() {
     let (_cluster, primary, second, _third) = in_service();
     second.configure("wal_keep_size = '128MB'\narchive_mode = on\narchive_command = 'true'");
@@ -394,6 +402,7 @@ fn what_was_written_while_the_cluster_was_stopped_counts() {
 
 /// A restore to a point in time, as the manual has it: all is stopped, one node's database ends earlier, on a timeline of its own.
 #[test]
+#[ignore = "long"]
 fn a_restored_database_wins_when_the_last_primary_was_forgotten_before_the_start() {
     let (cluster, primary, second, third) = in_service();
     second.stop_fast();
@@ -428,6 +437,7 @@ fn a_restored_database_wins_when_the_last_primary_was_forgotten_before_the_start
 
 /// It is the cluster's primary from then on, on the same timeline, and has to count in the next election.
 #[test]
+#[ignore = "long"]
 fn what_a_person_has_kept_is_no_longer_noted_as_made_by_hand() {
     let (cluster, primary, second, third) = promoted_by_hand();
     lose_power(&cluster, &[&primary]);
@@ -498,6 +508,7 @@ fn all_lost_right_after_a_promotion() -> (Arc<Cluster>, Node, Node) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_promotion_that_was_not_on_record_yet_is_not_taken_for_one_by_hand() {
     let (_cluster, second, third) = all_lost_right_after_a_promotion();
     assert_eq!(fs::read_to_string(promise(&second)).unwrap(), "1 2 own=2\n");
@@ -510,6 +521,7 @@ fn a_promotion_that_was_not_on_record_yet_is_not_taken_for_one_by_hand() {
 }
 
 #[test]
+#[ignore = "long"]
 fn neither_is_one_whose_primary_does_not_come_back() {
     for has_note in [true, false] {
         let (cluster, _second, third) = all_lost_right_after_a_promotion();
@@ -549,6 +561,7 @@ fn promoted_while_one_was_away() -> (Arc<Cluster>, String, Node, Node) {
 
 /// Somebody restores an old cluster configuration beside a primary that runs.
 #[test]
+#[ignore = "long"]
 fn a_primary_corrects_a_record_that_is_out_of_date() {
     let (cluster, old, second, _third) = promoted_while_one_was_away();
     let record = cluster.attributes.record();
@@ -565,6 +578,7 @@ fn a_primary_corrects_a_record_that_is_out_of_date() {
 
 /// The same, and the primary is lost before it has looked: a standby that follows it knows its timeline.
 #[test]
+#[ignore = "long"]
 fn who_follows_the_primary_knows_its_timeline_to_be_the_clusters() {
     let (cluster, old, second, third) = promoted_while_one_was_away();
     assert!(!promise(&third).exists());
@@ -579,6 +593,7 @@ fn who_follows_the_primary_knows_its_timeline_to_be_the_clusters() {
 
 /// Of what a person has promoted, and the address led to, it knows nothing.
 #[test]
+#[ignore = "long"]
 fn who_follows_what_a_person_has_promoted_does_not() {
     let (cluster, primary, second, third) = promoted_by_hand();
     lose_power(&cluster, &[&primary]);
@@ -592,6 +607,7 @@ fn who_follows_what_a_person_has_promoted_does_not() {
 
 /// What a person promotes takes the next number that it knows of, as the cluster's own promotion did.
 #[test]
+#[ignore = "long"]
 fn a_timeline_that_a_person_made_is_told_from_the_clusters_of_the_same_number() {
     for was_seen in [true, false] {
         let (cluster, primary, second, third) = in_service();
@@ -612,6 +628,7 @@ fn a_timeline_that_a_person_made_is_told_from_the_clusters_of_the_same_number() 
 
 /// A promotion has reserved the number and failed: all know that the cluster was to make it.
 #[test]
+#[ignore = "long"]
 fn a_timeline_that_was_seen_to_be_made_by_hand_is_not_believed_for_its_number() {
     let (cluster, primary, second, third) = promoted_by_hand();
     for node in ["srv1", "srv2", "srv3"] {
@@ -635,6 +652,7 @@ fn a_timeline_that_was_seen_to_be_made_by_hand_is_not_believed_for_its_number() 
 
 /// Neither the file nor another node could keep the number, so the cluster's configuration does.
 #[test]
+#[ignore = "long"]
 fn the_number_of_a_promotion_is_on_record_where_nothing_else_keeps_it() {
     let (cluster, _primary, second, third) = alone_and_without_a_promise();
     let promotion = Promotion::new(&second, &["srv2"]);
@@ -670,6 +688,7 @@ fn look_again_at_the_record(node: &Node) {
 
 /// The notes are in memory, and the configuration may be restored from before the promotion.
 #[test]
+#[ignore = "long"]
 fn a_primary_that_the_agent_promoted_is_known_by_the_timeline_that_it_was_to_make() {
     let (cluster, primary, second, third) = in_service();
     let old = cluster.attributes.record();
@@ -689,6 +708,7 @@ fn a_primary_that_the_agent_promoted_is_known_by_the_timeline_that_it_was_to_mak
 
 /// All nodes may be lost before the new primary's first monitor, and what was reserved on others goes with them.
 #[test]
+#[ignore = "long"]
 fn a_number_that_this_node_cannot_note_is_announced_though_others_keep_it() {
     let (cluster, primary, second, third) = in_service();
     lose_power(&cluster, &[&primary]);
@@ -700,6 +720,7 @@ fn a_number_that_this_node_cannot_note_is_announced_though_others_keep_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_was_announced_goes_when_the_record_has_it() {
     let (cluster, _primary, second, _third) = alone_and_without_a_promise();
     let promotion = Promotion::new(&second, &["srv2"]);
@@ -786,6 +807,7 @@ fn who_is_promoted_after_the_last_primary_was_given_up_uses_another_timeline() {
 
 /// srv3 is far behind when srv2 is promoted, and when that is lost, too, srv1 is being rewound: nobody present has the rows.
 #[test]
+#[ignore = "long"]
 fn a_witness_that_has_not_reached_the_fork_is_not_promoted_while_the_old_primary_holds_nothing() {
     let (cluster, primary, second, third) = in_service();
     third.stop_fast();
@@ -804,6 +826,7 @@ fn a_witness_that_has_not_reached_the_fork_is_not_promoted_while_the_old_primary
 
 /// With a node against which nothing speaks the comparison says all.
 #[test]
+#[ignore = "long"]
 fn a_node_that_lacks_the_last_timeline_is_promoted_with_a_witness_that_has_no_more() {
     let (cluster, primary, second, third) = in_service();
     lose_two_primaries(&cluster, &primary, &second, &third);

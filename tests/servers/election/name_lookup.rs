@@ -52,6 +52,7 @@ fn a_receiver_that_looks_up_a_name_holds_up_no_promotion() {
 
 /// The replay may outlast the action, and the receiver would look it up again after the next start.
 #[test]
+#[ignore = "long"]
 fn a_promotion_that_failed_leaves_such_a_receiver_out_of_the_next_start() {
     let cluster = Cluster::new();
     let server = silent_name_server(&cluster);

@@ -45,6 +45,7 @@ fn a_node_that_came_back_alone_doubts_itself_once_it_can_read_the_record() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_found_down_in_maintenance_is_put_on_record() {
     let (cluster, primary, _standbys) = replicating(&["srv2"]);
     cluster.set_maintenance(true);
@@ -56,6 +57,7 @@ fn a_server_found_down_in_maintenance_is_put_on_record() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_primary_without_notes_is_ours_if_its_timeline_was_ordered_and_no_other_node_is_primary() {
     let (cluster, primary, standbys) = replicating(&["srv2"]);
     let new = &standbys[0];
@@ -114,6 +116,7 @@ fn a_primary_is_still_ours_by_notes_that_are_newer() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_was_promoted_beside_the_primary_is_marked_without_the_record() {
     let (cluster, _primary, standbys) = replicating(&["srv2"]);
     cluster.attributes.set_record(NEWER);
@@ -124,6 +127,7 @@ fn a_standby_that_was_promoted_beside_the_primary_is_marked_without_the_record()
 }
 
 #[test]
+#[ignore = "long"]
 fn the_record_of_a_younger_primary_stays_while_that_publishes_something_newer() {
     let (cluster, primary, _standbys) = replicating(&["srv2"]);
     let younger = format!("{} 2@0/5000000", cluster.attributes.record().replace("srv1", "srv2"));
@@ -135,6 +139,7 @@ fn the_record_of_a_younger_primary_stays_while_that_publishes_something_newer() 
 }
 
 #[test]
+#[ignore = "long"]
 fn what_a_former_primary_has_left_published_marks_nobody() {
     let (cluster, primary, _standbys) = replicating(&["srv2"]);
     cluster.attributes.set_timeline("srv2", &cluster.attributes.record().replace("srv1", "srv2"));

@@ -62,6 +62,7 @@ fn a_recovery_target_that_a_restore_has_left_does_not_count() {
 
 /// By hand, by systemd, or by an earlier version of the agent. With the first it receives nothing.
 #[test]
+#[ignore = "long"]
 fn a_server_that_was_started_with_a_recovery_target_is_started_anew_before_it_is_promoted() {
     at_once(&TARGETS[1..], |target| {
         let (cluster, primary, standby) = primary_and_copy(target);
@@ -75,6 +76,7 @@ fn a_server_that_was_started_with_a_recovery_target_is_started_anew_before_it_is
 
 /// How long the rest takes decides whether it is promoted now, so the replay has to go on before that.
 #[test]
+#[ignore = "long"]
 fn a_candidate_whose_replay_waits_for_a_query_ends_that_before_it_votes() {
     let (cluster, primary, standby) = primary_and_copy("max_standby_streaming_delay = -1");
     standby.run_as_standby();

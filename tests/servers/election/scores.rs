@@ -66,6 +66,7 @@ fn a_score_that_somebody_has_deleted_is_written_again() {
 
 /// PostgreSQL shows 63 bytes of it.
 #[test]
+#[ignore = "long"]
 fn a_standby_with_a_long_name_is_recognised() {
     let cluster = Cluster::new();
     let long = "standby-with-a-long-name.in-a-long-department.of-a-long.example.org";
@@ -83,6 +84,7 @@ fn a_standby_with_a_long_name_is_recognised() {
 
 /// On a remote node or in a bundle the tools do not know by themselves where they run.
 #[test]
+#[ignore = "long"]
 fn what_a_node_writes_of_itself_names_it() {
     let (cluster, primary, standbys) = replicating();
     cluster.attributes.take_calls();
@@ -98,6 +100,7 @@ fn what_a_node_writes_of_itself_names_it() {
 
 /// The attribute daemon was killed, and nobody was demoted for it.
 #[test]
+#[ignore = "long"]
 fn a_primary_tells_all_again_when_the_cluster_has_lost_it() {
     let (cluster, primary, _standbys) = replicating();
     for _ in 0..2 {
@@ -114,6 +117,7 @@ fn a_primary_tells_all_again_when_the_cluster_has_lost_it() {
 
 /// Cluster services were restarted while the cluster was in maintenance mode: the server ran on.
 #[test]
+#[ignore = "long"]
 fn a_primary_tells_all_again_after_a_probe() {
     let (cluster, primary, _standbys) = replicating();
     primary.call("monitor").run().expect_code(8);
@@ -129,6 +133,7 @@ fn a_primary_tells_all_again_after_a_probe() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_shows_its_state_again_when_the_cluster_has_lost_it() {
     let (cluster, _primary, standbys) = replicating();
     for _ in 0..2 {
@@ -144,6 +149,7 @@ fn a_standby_shows_its_state_again_when_the_cluster_has_lost_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_has_its_score_written_again_when_only_the_configuration_lacks_it() {
     let (cluster, primary, standbys) = replicating();
     primary.call("monitor").run().expect_code(8);
@@ -161,6 +167,7 @@ fn a_standby_has_its_score_written_again_when_only_the_configuration_lacks_it() 
 }
 
 #[test]
+#[ignore = "long"]
 fn without_a_primary_an_erased_score_is_restored_before_the_minute_is_over() {
     let (cluster, primary, standbys) = replicating();
     primary.call("monitor").run().expect_code(8);
@@ -174,6 +181,7 @@ fn without_a_primary_an_erased_score_is_restored_before_the_minute_is_over() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_has_connected_anew_gets_its_score_at_once() {
     let (cluster, primary, standbys) = replicating();
     for _ in 0..2 {
@@ -274,6 +282,7 @@ fn a_base_backup_has_no_score() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_diverged_standby_is_not_reinstated_while_it_is_sent_the_end_of_its_timeline() {
     let write = |node: &Node| drop(node.sql("insert into rows values (1)"));
     let Diverged { cluster, old, new } = diverged_by("wal_retrieve_retry_interval = '1ms'", write, write);
@@ -294,6 +303,7 @@ fn a_diverged_standby_is_not_reinstated_while_it_is_sent_the_end_of_its_timeline
 
 /// With a slot, as it has by default, it tells what it has flushed.
 #[test]
+#[ignore = "long"]
 fn a_base_backup_that_streams_wal_is_no_standby_that_was_struck_off() {
     let (cluster, primary) = alone_with_a_score_for("srv2");
     cluster.attributes.set_members(&["srv1", "srv2"]);
@@ -308,6 +318,7 @@ fn a_base_backup_that_streams_wal_is_no_standby_that_was_struck_off() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_receiver_whose_position_is_unknown_has_no_score() {
     let (cluster, primary) = alone_with_a_score_for("srv2");
     let _receiver = Client::start("pg_receivewal", &primary, "srv2", &["--no-sync"]);
@@ -344,6 +355,7 @@ fn a_steady_monitor_executes_at_most_one_program_on_a_primary_and_none_on_a_stan
 
 /// The tracer itself is proved by an action that is known to execute something.
 #[test]
+#[ignore = "long"]
 fn a_start_executes_the_server() {
     let node = Cluster::new().node("srv1");
     node.call("start").run().expect_code(0);
@@ -353,6 +365,7 @@ fn a_start_executes_the_server() {
 
 /// A controller that died has taken its node's attributes out of the cluster configuration, and Pacemaker probes anew.
 #[test]
+#[ignore = "long"]
 fn a_probe_that_finds_the_instance_running_has_the_attributes_written_again() {
     let (cluster, _primary, standbys) = replicating();
     standbys[0].call("monitor").run().expect_code(0);

@@ -105,6 +105,7 @@ fn a_restore_to_the_latest_timeline_finds_what_follows_skipped_numbers() {
 
 /// One of the lost primaries has archived its history: the archive keeps that one.
 #[test]
+#[ignore = "long"]
 fn an_archive_that_has_the_real_file_goes_on_archiving() {
     let (cluster, standby, _backup, archive) = with_archive();
     fs::write(archive.join("00000003.history"), "1\t0/3000000\tno recovery target specified\n").unwrap();
@@ -132,6 +133,7 @@ fn an_archive_that_has_the_real_file_goes_on_archiving() {
 /// A primary that was lost, or a person's promotion, has archived the history of a timeline that was given up. A server that
 /// looks for the youngest one ends when its own WAL is not part of that.
 #[test]
+#[ignore = "long"]
 fn an_archive_with_the_history_of_a_timeline_that_was_given_up_keeps_nobody_from_starting() {
     let cluster = Cluster::new();
     let archive = empty_archive(&cluster, "archive");
@@ -171,6 +173,7 @@ fn an_archive_with_the_history_of_a_timeline_that_was_given_up_keeps_nobody_from
 /// A server whose timeline is a sibling of the foreign one does not end: it waits for the segment of its checkpoint on
 /// that timeline. A slow archive delivers the history only when the start has returned.
 #[test]
+#[ignore = "long"]
 fn a_server_that_waits_for_its_checkpoint_on_a_timeline_that_was_given_up_is_restarted() {
     for action in ["start", "monitor", "promote"] {
         let cluster = Cluster::new();
@@ -212,6 +215,7 @@ fn a_server_that_waits_for_its_checkpoint_on_a_timeline_that_was_given_up_is_res
 /// A standby fetches the history of a new timeline before it follows it. When that one is given up, because its primary was lost at once or
 /// two of them were one too many, the standby still has the file.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_has_the_history_of_a_timeline_that_was_given_up_starts_and_follows() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -237,6 +241,7 @@ fn a_standby_that_has_the_history_of_a_timeline_that_was_given_up_starts_and_fol
 
 /// PostgreSQL looks into the archive for numbers that are used, and takes the next one (`findNewestTimeLine` in timeline.c).
 #[test]
+#[ignore = "long"]
 fn a_number_that_only_the_archive_has_is_not_promised_and_the_one_that_was_taken_is() {
     let cluster = Cluster::new();
     let archive = empty_archive(&cluster, "archive");
@@ -295,6 +300,7 @@ fn a_lost_primary_is_not_led_past_a_fork_by_the_archive() {
 
 /// The same for a history that it has fetched itself, from a primary that was lost as well.
 #[test]
+#[ignore = "long"]
 fn a_lost_primary_is_not_led_past_a_fork_by_a_history_of_its_own() {
     let cluster = Cluster::new();
     let primary = cluster.node("srv1");
@@ -313,6 +319,7 @@ fn a_lost_primary_is_not_led_past_a_fork_by_a_history_of_its_own() {
 /// It was stopped without a standby, so that nobody has its last checkpoint, and another one was primary after it. The archive has that
 /// one's WAL at the place of the checkpoint.
 #[test]
+#[ignore = "long"]
 fn a_primary_that_was_stopped_and_passed_over_is_not_led_away_by_the_archive() {
     let cluster = Cluster::new();
     let archive = empty_archive(&cluster, "archive");
@@ -341,6 +348,7 @@ fn a_primary_that_was_stopped_and_passed_over_is_not_led_away_by_the_archive() {
 
 /// The last primary is lost, and this one has been away. What it lacks is in the archive, on a younger timeline.
 #[test]
+#[ignore = "long"]
 fn what_only_the_archive_has_of_a_younger_timeline_is_restored() {
     let cluster = Cluster::new();
     let archive = empty_archive(&cluster, "archive");
@@ -375,6 +383,7 @@ fn what_only_the_archive_has_of_a_younger_timeline_is_restored() {
 /// A server goes for the youngest timeline that it knows of. Promoted before it is there, it would write that one into its history, and
 /// `pg_rewind` would not find the fork.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_has_not_reached_the_timeline_it_heads_for_is_promoted_on_its_own() {
     let (cluster, old, new) = heading_elsewhere();
     promote_alone(&new);
@@ -389,6 +398,7 @@ fn a_standby_that_has_not_reached_the_timeline_it_heads_for_is_promoted_on_its_o
 
 /// A node was promoted and lost at once, and the archive has what its promotion made. The next primary finds that only when it is promoted itself.
 #[test]
+#[ignore = "long"]
 fn what_a_primary_archived_that_was_lost_at_once_holds_up_neither_the_archive_nor_a_standby() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);
@@ -426,6 +436,7 @@ fn what_a_primary_archived_that_was_lost_at_once_holds_up_neither_the_archive_no
 
 /// The agent was killed before it could note that the server was promoted.
 #[test]
+#[ignore = "long"]
 fn a_server_that_was_promoted_on_its_own_timeline_is_not_started_for_that_once_more() {
     let (_cluster, _old, new) = heading_elsewhere();
     promote_alone(&new);
@@ -478,6 +489,7 @@ fn expect_in_service(cluster: &Cluster, primary: &Node) {
 
 /// A person's promotion was taken back, and the archive has its history. A node that was away goes for that timeline, past the fork.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_its_archive_leads_to_a_timeline_that_was_given_up_follows_the_primary() {
     let cluster = Cluster::new();
     let archive = empty_archive(&cluster, "archive");
@@ -527,6 +539,7 @@ fn a_standby_that_heads_for_a_timeline_that_was_given_up_follows_the_next_one() 
 
 /// A gap would end each restore there, silently.
 #[test]
+#[ignore = "long"]
 fn an_archive_that_is_away_for_a_while_gets_every_number() {
     let (cluster, standby, _backup, archive) = with_archive();
     promote_beyond_lost_timelines(&cluster, &standby);
@@ -549,6 +562,7 @@ fn an_archive_that_is_away_for_a_while_gets_every_number() {
 
 /// With archive_mode = always it archives whatever it receives, and the primary's monitor cannot help it.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_archives_by_itself_is_not_held_up_by_a_number_that_its_archive_has() {
     let (cluster, primary, standby, _archive) = with_archive();
     let own_archive = empty_archive(&cluster, "own");
@@ -577,6 +591,7 @@ fn a_standby_that_archives_by_itself_is_not_held_up_by_a_number_that_its_archive
 /// A person's promotion has archived its timeline with WAL of it, and the instance was rewound to the primary's since: it has
 /// replayed what that timeline does not have.
 #[test]
+#[ignore = "long"]
 fn the_archived_timeline_of_a_person_does_not_lead_a_rewound_instance_astray() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);

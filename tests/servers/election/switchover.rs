@@ -53,6 +53,7 @@ fn demoted_for_a_lost_score() -> (Node, Vec<Node>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_primary_whose_score_is_lost_gets_it_back_before_it_is_demoted_for_that() {
     let (primary, _standbys) = demoted_for_a_lost_score();
     let told = pre_demote(&primary, "srv2").meta("notify_promoted_uname", "srv1").run().expect_code(0);
@@ -65,6 +66,7 @@ fn a_primary_whose_score_is_lost_gets_it_back_before_it_is_demoted_for_that() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_score_is_left_alone_where_more_than_the_score_has_to_go() {
     let (primary, _standbys) = demoted_for_a_lost_score();
     let pre_demote = || pre_demote(&primary, "srv2");
@@ -88,6 +90,7 @@ fn a_successor_that_streams_is_not_waited_for() {
 }
 
 #[test]
+#[ignore = "long"]
 fn one_that_comes_back_in_time_streams_when_the_primary_is_demoted() {
     let (primary, standbys) = in_service();
     standbys[0].stop_fast();
@@ -99,6 +102,7 @@ fn one_that_comes_back_in_time_streams_when_the_primary_is_demoted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_primary_may_be_recovering_from_the_crash_of_a_process() {
     let (primary, _standbys) = in_service();
     primary.await_streaming("srv2");
@@ -112,6 +116,7 @@ fn the_primary_may_be_recovering_from_the_crash_of_a_process() {
 }
 
 #[test]
+#[ignore = "long"]
 fn one_that_stays_away_is_told_and_delays_the_demotion_in_bounds_only() {
     let (primary, standbys) = in_service();
     standbys[0].stop_fast();
@@ -121,6 +126,7 @@ fn one_that_stays_away_is_told_and_delays_the_demotion_in_bounds_only() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nobody_is_waited_for_where_no_monitor_came_after_the_promotion() {
     let (primary, standbys) = Cluster::new().replicating("srv1", &["srv2"]);
     standbys[0].stop_fast();
@@ -139,6 +145,7 @@ fn without_quorum_nothing_holds_up_a_demotion() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nobody_is_waited_for_when_nobody_is_to_be_promoted() {
     let (primary, standbys) = in_service();
     standbys[0].stop_fast();
@@ -181,6 +188,7 @@ fn a_switchover_that_goes_well_asks_nothing_of_what_is_on_record_before_the_prom
 }
 
 #[test]
+#[ignore = "long"]
 fn a_successor_that_lacks_something_is_found_all_the_same() {
     let (.., scores) = hand_over(true);
     assert!(scores.contains("srv2=1002") && scores.ends_with("srv3=1"), "{scores}");

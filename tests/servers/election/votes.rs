@@ -101,6 +101,7 @@ fn a_node_that_an_election_excluded_stands_again_at_its_next_monitor() {
 
 /// Under load Pacemaker notifies one node at a time, and gives up the transition at the first refusal.
 #[test]
+#[ignore = "long"]
 fn a_candidate_that_is_excluded_before_it_is_notified_pauses_too() {
     let Failover { cluster, behind, .. } = failover();
     cluster.attributes.set_paper("srv2", "unknown srv2,srv3 - - its disk does not answer");
@@ -163,6 +164,7 @@ fn a_crashed_primary_that_came_back_as_a_standby_takes_part() {
 
 /// Under load Pacemaker runs the notifications one after the other, so none may wait for the next.
 #[test]
+#[ignore = "long"]
 fn notifications_that_come_one_after_the_other_hold_the_same_election() {
     let Failover { cluster, best, behind, .. } = failover();
     for order in [[&best, &behind], [&behind, &best]] {
@@ -193,6 +195,7 @@ fn a_silent_voter_delays_the_promotion_and_is_left_out_by_name_in_the_end() {
 
 /// The attribute daemon confirms a vote before it passes it on, so the order to promote can overtake it.
 #[test]
+#[ignore = "long"]
 fn a_vote_that_is_still_on_its_way_costs_no_failed_promotion() {
     let Failover { cluster, best, behind, .. } = failover();
     let election = Promotion::new(&best, &["srv2", "srv3"]);
@@ -206,6 +209,7 @@ fn a_vote_that_is_still_on_its_way_costs_no_failed_promotion() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_vote_that_the_attribute_daemon_refused_is_published_again() {
     let Failover { cluster, best, behind, .. } = failover();
     let election = Promotion::new(&best, &["srv2", "srv3"]);
@@ -217,6 +221,7 @@ fn a_vote_that_the_attribute_daemon_refused_is_published_again() {
 
 /// After a failed promotion Pacemaker picks another node. After one that has succeeded the next election is another one.
 #[test]
+#[ignore = "long"]
 fn the_timeout_of_an_election_outlasts_a_failed_promotion_and_no_other() {
     for succeeds in [false, true] {
         let cluster = Cluster::new();
@@ -240,6 +245,7 @@ fn the_timeout_of_an_election_outlasts_a_failed_promotion_and_no_other() {
 
 /// The candidate has waited for somebody else before that.
 #[test]
+#[ignore = "long"]
 fn a_silent_voter_that_came_late_is_waited_for_as_long_as_any_other() {
     let Failover { best, behind, .. } = failover();
     Promotion::new(&behind, &["srv3"]).election_timeout("4").announce(&[&behind]);
@@ -256,6 +262,7 @@ fn a_silent_voter_that_came_late_is_waited_for_as_long_as_any_other() {
 
 /// srv3 is told of no election any more, and srv1 is stopped.
 #[test]
+#[ignore = "long"]
 fn who_is_named_by_an_old_vote_alone_is_left_out_in_the_end() {
     let Failover { cluster, best, .. } = failover();
     cluster.attributes.set_paper("srv3", "vote srv1,srv2,srv3 1 0/1000028");
@@ -269,6 +276,7 @@ fn who_is_named_by_an_old_vote_alone_is_left_out_in_the_end() {
 
 /// Pacemaker runs no notification there.
 #[test]
+#[ignore = "long"]
 fn a_voter_in_maintenance_costs_no_failed_promotion() {
     let Failover { cluster, best, .. } = failover();
     cluster.attributes.set_unmanaged("srv3");
@@ -282,6 +290,7 @@ fn a_voter_in_maintenance_costs_no_failed_promotion() {
 
 /// There is no time to wait for it: what is left is for the promotion, and the reason is told before the timeout.
 #[test]
+#[ignore = "long"]
 fn a_voter_in_maintenance_is_waited_for_no_longer_than_the_action_may() {
     let Failover { cluster, best, .. } = failover();
     cluster.attributes.set_unmanaged("srv3");
@@ -293,6 +302,7 @@ fn a_voter_in_maintenance_is_waited_for_no_longer_than_the_action_may() {
 
 /// It has more at least, and can be neither left out nor promoted: to yield to it would come back to this node, for ever.
 #[test]
+#[ignore = "long"]
 fn a_node_that_has_more_and_can_never_tell_how_much_is_named_and_nobody_yields_to_it() {
     let Failover { cluster, best, .. } = failover();
     cluster.attributes.set_score("srv3", "990");
@@ -329,6 +339,7 @@ fn a_voter_whose_instance_is_down_votes_by_its_files() {
 
 /// Its recovery waits for an archive that does not answer.
 #[test]
+#[ignore = "long"]
 fn a_voter_that_is_starting_votes_at_once_by_its_files() {
     let Failover { cluster, best, behind, .. } = failover();
     let end = end_of(&behind);
@@ -349,6 +360,7 @@ fn a_voter_that_is_starting_votes_at_once_by_its_files() {
 
 /// It becomes a primary when its recovery ends, and nobody has to tell it to.
 #[test]
+#[ignore = "long"]
 fn a_voter_that_starts_without_standby_signal_is_waited_for() {
     let Failover { best, behind, .. } = failover();
     behind.crash();
@@ -389,6 +401,7 @@ fn promote_without_an_election_refuses() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nonsense_in_a_voters_paper_is_no_answer() {
     let Failover { cluster, best, .. } = failover();
     for nonsense in ["vote", "vote x 1 0/zzz", "left 1 $(id)", "ask", &"9".repeat(10_000)] {
@@ -400,6 +413,7 @@ fn nonsense_in_a_voters_paper_is_no_answer() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_ballot_of_a_newer_voter_is_an_unknown_position() {
     let Failover { cluster, best, .. } = failover();
     cluster.attributes.set_paper("srv3", "v2 vote srv2,srv3 1 0/1");
@@ -481,6 +495,7 @@ fn a_switchover_to_a_node_that_lacks_the_end_goes_back_to_the_old_primary() {
 
 /// Another voter decides at the same time: what it has corrected is nothing that Pacemaker has passed over.
 #[test]
+#[ignore = "long"]
 fn a_correction_of_the_same_election_is_not_taken_for_one_before() {
     let Failover { cluster, best, behind, .. } = failover();
     let promotion = Promotion::new(&behind, &["srv2", "srv3"]);

@@ -74,6 +74,7 @@ fn the_only_holder_is_not_left_out_because_it_delays_its_replay() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_was_paused_while_idle_knows_its_position() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -134,6 +135,7 @@ fn a_standby_that_misses_a_segment_of_what_it_has_received_is_not_promoted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_whose_replay_waits_at_a_damaged_record_is_not_promoted() {
     let (cluster, damaged, whole) = with_a_break(false, damage);
     damaged.sql("select pg_wal_replay_resume()");
@@ -147,6 +149,7 @@ fn a_standby_whose_replay_waits_at_a_damaged_record_is_not_promoted() {
 
 /// A vote reads only what is replayed next.
 #[test]
+#[ignore = "long"]
 fn a_promotion_reads_all_that_it_has_to_replay_first() {
     let (cluster, damaged, whole) = with_a_break(false, damage);
     let promotion = Promotion::new(&damaged, &["srv2", "srv3"]);
@@ -183,6 +186,7 @@ fn what_lies_beyond_a_missing_segment_counts_after_a_crash_until_a_person_moves_
 }
 
 #[test]
+#[ignore = "long"]
 fn what_an_instance_has_that_lacks_the_beginning_of_its_recovery_counts() {
     let (cluster, _gapped, whole) = with_a_gap(false);
     let received = whole.sql("select pg_last_wal_receive_lsn()");
@@ -197,6 +201,7 @@ fn what_an_instance_has_that_lacks_the_beginning_of_its_recovery_counts() {
 
 /// It is not left as it is for that.
 #[test]
+#[ignore = "long"]
 fn a_standby_with_a_gap_that_its_primary_cannot_fill_is_too_far_behind() {
     let (cluster, gapped, whole) = with_a_gap(false);
     gapped.stop_fast();
@@ -214,6 +219,7 @@ fn a_standby_with_a_gap_that_its_primary_cannot_fill_is_too_far_behind() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_a_standby_has_beyond_a_missing_segment_is_fetched() {
     let (cluster, gapped, behind) = with_a_gap(true);
     behind.run_as_standby();
@@ -228,6 +234,7 @@ fn what_a_standby_has_beyond_a_missing_segment_is_fetched() {
 
 /// Its startup process sleeps, as one that waits for WAL does.
 #[test]
+#[ignore = "long"]
 fn without_a_connection_what_is_delayed_counts() {
     let (_cluster, best, behind, end) = restarted_with("recovery_min_apply_delay = '1h'\nmax_connections = 20");
     let delays = "select count(*) from pg_stat_activity where wait_event = 'RecoveryApplyDelay'";
@@ -241,6 +248,7 @@ fn without_a_connection_what_is_delayed_counts() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_end_is_known_whatever_the_size_of_segments_and_wherever_they_lie() {
     for size in ["1", "64"] {
         let cluster = Cluster::new();
@@ -297,6 +305,7 @@ fn the_timeline_is_that_of_the_last_record() {
 
 /// The receiver has flushed less than it has written: what a loss of power would take does not count before it is on disk.
 #[test]
+#[ignore = "long"]
 fn what_a_suspended_server_holds_is_read_from_its_files() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);

@@ -66,6 +66,7 @@ fn a_paused_standby_is_told_when_it_has_lasted_two_monitors_and_not_listed_when_
 
 /// PostgreSQL ends a recovery that goes on at its target.
 #[test]
+#[ignore = "long"]
 fn a_standby_at_a_recovery_target_is_not_told_to_go_on() {
     let (_cluster, primary, standby) = replicating();
     standby.stop_fast();
@@ -80,6 +81,7 @@ fn a_standby_at_a_recovery_target_is_not_told_to_go_on() {
 
 /// A node that is lost may have been the DC's, and for a new one Pacemaker lists again what is long over.
 #[test]
+#[ignore = "long"]
 fn what_may_be_listed_again_is_removed_again() {
     let (cluster, _primary, standby) = replicating();
     let plain = || plain_monitor(&standby).run().expect_code(0);
@@ -99,6 +101,7 @@ fn what_may_be_listed_again_is_removed_again() {
 
 /// It may have been cancelled for good; the plain one goes on.
 #[test]
+#[ignore = "long"]
 fn a_plain_monitor_does_not_tell_but_takes_back_what_was_told() {
     let (cluster, _primary, standby) = replicating();
     let plain = || plain_monitor(&standby).run().expect_code(0);
@@ -120,6 +123,7 @@ fn a_plain_monitor_does_not_tell_but_takes_back_what_was_told() {
 }
 
 #[test]
+#[ignore = "long"]
 fn another_reason_replaces_the_one_that_was_told() {
     let (cluster, primary, standby) = replicating();
     pause(&standby);
@@ -137,6 +141,7 @@ fn another_reason_replaces_the_one_that_was_told() {
 
 /// Pacemaker would show the monitor as pending; and after a change of roles there is better to do.
 #[test]
+#[ignore = "long"]
 fn the_first_answer_of_a_deep_monitor_is_a_plain_one_without_further_work() {
     let (cluster, primary, standby) = replicating();
     pause(&standby);
@@ -153,6 +158,7 @@ fn the_first_answer_of_a_deep_monitor_is_a_plain_one_without_further_work() {
 
 /// Its own monitors go on.
 #[test]
+#[ignore = "long"]
 fn a_standby_tells_as_soon_after_a_promotion_elsewhere() {
     let (_cluster, _primary, standby) = replicating();
     let promoted = standby.call("notify").meta("notify_type", "post").meta("notify_operation", "promote");
@@ -174,6 +180,7 @@ fn what_passes_by_is_not_told() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_answer_that_pacemaker_lists_again_is_removed_after_a_minute() {
     let (cluster, _primary, standby) = replicating();
     let notes = standby.data.with_file_name("run").join(format!("pgbaton-{}.json", cluster.resource));
@@ -209,6 +216,7 @@ fn nothing_is_told_where_it_is_not_wanted_or_would_be_a_failure() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stopped_instance_shows_nothing() {
     let (cluster, _primary, standby) = replicating();
     pause(&standby);
@@ -225,6 +233,7 @@ fn a_stopped_instance_shows_nothing() {
 
 /// Its node's score goes with it.
 #[test]
+#[ignore = "long"]
 fn a_primary_whose_standbys_node_is_lost_is_alone() {
     let (cluster, primary, standby) = replicating();
     let look = || (0..2).for_each(|_| drop(monitor(&primary).run()));
@@ -238,6 +247,7 @@ fn a_primary_whose_standbys_node_is_lost_is_alone() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pacemaker_that_would_elect_a_dc_for_it_gets_no_edit_of_its_status() {
     for (feature_set, expected) in [("3.17.4", 1), ("3.19.0", 0)] {
         let (cluster, _primary, standby) = replicating();

@@ -116,6 +116,7 @@ fn nobody_follows_what_a_person_has_promoted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_right_already_is_not_written_again() {
     let (_cluster, _old, _new, standby) = fail_over();
     told_of_promotion(&standby, "srv2").run().expect_code(0);
@@ -131,6 +132,7 @@ fn what_is_right_already_is_not_written_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_promoted_node_leaves_its_own_setting_alone() {
     let (_cluster, _old, new, _standby) = fail_over();
     let before = setting(&new);
@@ -150,6 +152,7 @@ fn without_the_parameter_nothing_is_touched() {
 }
 
 #[test]
+#[ignore = "long"]
 fn without_an_attribute_the_host_is_the_nodes_name() {
     let (cluster, _old, _new, standby) = fail_over();
     cluster.attributes.set_address("srv2", "");
@@ -167,6 +170,7 @@ fn a_notification_that_never_came_is_made_up_for_by_the_next_monitor() {
 }
 
 #[test]
+#[ignore = "long"]
 fn while_nobody_is_promoted_the_cluster_is_not_asked_at_every_monitor() {
     let (cluster, old, _second, standby) = without_virtual_address();
     cluster.attributes.set_promoted(&[]);
@@ -187,6 +191,7 @@ fn while_nobody_is_promoted_the_cluster_is_not_asked_at_every_monitor() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_monitor_of_a_standby_that_streams_executes_nothing() {
     let (_cluster, _primary, second, _third) = without_virtual_address();
     for _ in 0..2 {
@@ -225,6 +230,7 @@ fn a_node_that_was_copied_by_hand_gets_its_own_name_at_its_start() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_streams_from_itself_is_found() {
     let (_cluster, primary, second, _third) = without_virtual_address();
     point(&second, &conninfo("srv2", host(&second)));
@@ -240,6 +246,7 @@ fn a_standby_that_streams_from_itself_is_found() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_streams_from_the_old_primary_is_moved_when_that_one_has_come_back() {
     let (cluster, old, second, standby) = without_virtual_address();
     old.stop_fast();
@@ -263,6 +270,7 @@ fn several_promoted_nodes_are_nobody_to_follow() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_cluster_that_does_not_answer_fails_nothing_and_is_told_once() {
     for trouble in ["break", "<nonsense"] {
         let (cluster, _old, _new, standby) = fail_over();
@@ -279,6 +287,7 @@ fn a_cluster_that_does_not_answer_fails_nothing_and_is_told_once() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_role_that_may_not_set_it_is_told_once_with_the_cure() {
     let (_cluster, old, second, standby) = without_virtual_address();
     old.sql("create role agent login in role pg_monitor");
@@ -306,6 +315,7 @@ fn a_role_that_may_not_set_it_is_told_once_with_the_cure() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_setting_on_the_command_line_is_told_and_not_fought() {
     let (_cluster, _old, _new, standby) = fail_over();
     standby.stop_fast();

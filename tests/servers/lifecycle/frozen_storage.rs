@@ -30,6 +30,7 @@ fn answered_within(call: &Call, bound: Duration) -> Option<i32> {
 
 /// What the view shows of a receiver is what it has told last.
 #[test]
+#[ignore = "long"]
 fn a_receiver_that_has_heard_nothing_for_long_does_not_stream() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -95,6 +96,7 @@ fn a_standby_whose_file_system_is_frozen_holds_up_no_promotion() {
 
 /// Its server answers, and has most.
 #[test]
+#[ignore = "long"]
 fn a_candidate_whose_file_system_is_frozen_leaves_the_promotion_to_another_node() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
@@ -124,6 +126,7 @@ fn a_candidate_whose_file_system_is_frozen_leaves_the_promotion_to_another_node(
 }
 
 #[test]
+#[ignore = "long"]
 fn a_start_on_a_frozen_file_system_keeps_nobody_from_being_promoted() {
     let cluster = Cluster::new();
     let (primary, _standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -162,6 +165,7 @@ fn under_the_primary(cluster: &Cluster, primary: &Node, standby: &Node) -> Freez
 
 /// The others wait for its fencing.
 #[test]
+#[ignore = "long"]
 fn what_is_left_of_a_primary_and_waits_for_its_disk_is_soon_given_up() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -185,6 +189,7 @@ fn what_is_left_of_a_primary_and_waits_for_its_disk_is_soon_given_up() {
 
 /// Pacemaker fences a node whose stop fails, and what the node has told goes with it.
 #[test]
+#[ignore = "long"]
 fn what_a_node_has_that_cannot_be_stopped_is_on_record() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);
@@ -220,6 +225,7 @@ fn what_a_node_has_that_cannot_be_stopped_is_on_record() {
 
 /// Its logins and reads go on, and no commit ever comes back.
 #[test]
+#[ignore = "long"]
 fn a_primary_whose_wal_reaches_no_disk_fails_where_another_node_can_go_on() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);

@@ -81,6 +81,7 @@ fn expect_short_lines(answer: &Answer) {
 }
 
 #[test]
+#[ignore = "long"]
 fn hostile_parameters_of_a_stopped_instance_execute_and_change_nothing() {
     at_once(&PARAMETERS, |parameter| {
         let cluster = Cluster::new();
@@ -100,6 +101,7 @@ fn hostile_parameters_of_a_stopped_instance_execute_and_change_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn start_refuses_hostile_parameters_with_a_reason() {
     let decisive = ["system_user", "bindir", "pgdata", "datadir", "start_opts", "recovery_template"];
     at_once(&decisive, |parameter| {
@@ -131,21 +133,25 @@ fn what_makes_a_healthy_primary_look_dead(parameters: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "long"]
 fn no_hostile_address_makes_a_healthy_primary_look_dead() {
     assert_eq!(what_makes_a_healthy_primary_look_dead(&["pghost", "pgport"]), [""; 0]);
 }
 
 #[test]
+#[ignore = "long"]
 fn no_hostile_role_or_database_makes_a_healthy_primary_look_dead() {
     assert_eq!(what_makes_a_healthy_primary_look_dead(&["pguser", "pgdatabase"]), [""; 0]);
 }
 
 #[test]
+#[ignore = "long"]
 fn no_hostile_system_user_makes_a_healthy_primary_look_dead() {
     assert_eq!(what_makes_a_healthy_primary_look_dead(&["system_user"]), [""; 0]);
 }
 
 #[test]
+#[ignore = "long"]
 fn no_other_hostile_parameter_makes_a_healthy_primary_look_dead() {
     let others = ["bindir", "start_opts", "maxlag", "election_timeout", "recovery_template"];
     assert_eq!(what_makes_a_healthy_primary_look_dead(&others), [""; 0]);
@@ -181,6 +187,7 @@ fn stop_succeeds_where_nothing_runs_though_every_parameter_is_malformed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn hostile_node_names_are_not_taken_for_nodes() {
     let cluster = Cluster::new();
     let node = cluster.node("srv1");
@@ -239,6 +246,7 @@ fn receive(primary: &Node, names: &[String]) -> Receivers {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_foreign_wal_receiver_is_ignored_with_one_line_in_the_log() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);
@@ -359,6 +367,7 @@ fn a_half_written_postmaster_pid_hides_no_running_server() {
 
 /// Reading a named pipe that nobody writes would take for ever.
 #[test]
+#[ignore = "long"]
 fn a_named_pipe_at_postmaster_pid_does_not_hold_the_agent_up() {
     let node = Cluster::new().node("srv1");
     let path = node.data.join("postmaster.pid");
@@ -416,6 +425,7 @@ fn a_stale_postmaster_pid_that_names_the_postmaster_of_another_instance() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_killed_postmaster_that_nobody_has_reaped() {
     let node = Cluster::new().node("srv1");
     let script = format!("{}/postgres -D {} & exec sleep 600", bindir().display(), node.data.display());
@@ -436,6 +446,7 @@ fn a_killed_postmaster_that_nobody_has_reaped() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_wrong_address_of_a_healthy_server_is_a_warning() {
     let node = Cluster::new().node("srv1");
     node.run_as_primary();
@@ -461,6 +472,7 @@ fn thread_of_owner(agent: u32) -> Option<String> {
 
 /// kill(2) takes the number of a thread, and ends the process that it belongs to.
 #[test]
+#[ignore = "long"]
 fn the_owner_can_neither_end_nor_suspend_the_agent_that_acts_for_it() {
     let node = Cluster::new().node("srv1");
     node.run_as_primary();

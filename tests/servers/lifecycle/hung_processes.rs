@@ -73,6 +73,7 @@ fn a_candidate_whose_startup_process_hangs_gives_up_for_one_that_has_as_much() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_suspended_candidate_is_started_anew_where_nobody_else_has_as_much() {
     for title in ["postgres: startup", "postgres: walreceiver"] {
         let cluster = Cluster::new();
@@ -95,6 +96,7 @@ fn a_suspended_candidate_is_started_anew_where_nobody_else_has_as_much() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_whose_receiver_or_startup_process_is_suspended_is_given_up_when_that_lasts() {
     for title in ["postgres: walreceiver", "postgres: startup"] {
         let cluster = Cluster::new();
@@ -141,6 +143,7 @@ fn a_promotion_that_was_ordered_does_not_happen_after_a_demotion() {
 
 /// A person has told the server to promote, and the file that tells of it is gone already when the notes know of nothing.
 #[test]
+#[ignore = "long"]
 fn a_promotion_that_hangs_after_the_order_was_taken_up_is_known_by_the_note() {
     let (_cluster, standbys) = two_candidates();
     let startup = kill_after_the_order(&standbys);
@@ -212,6 +215,7 @@ fn an_archive_command_that_never_returns_holds_up_no_demotion() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_archive_with_a_backlog_holds_up_no_demotion() {
     let works = "for i in 1 2 3 4 5; do head -c 100000 /dev/zero >/dev/null; sleep 0.2; done; echo %f >>archived";
     let (_cluster, primary, _standbys) = in_service(&format!("archive_mode = on\narchive_command = '{works}'"));
@@ -227,6 +231,7 @@ fn an_archive_with_a_backlog_holds_up_no_demotion() {
 
 /// Such as Debezium, which confirms what it has received once a minute. PostgreSQL writes no shutdown checkpoint before that.
 #[test]
+#[ignore = "long"]
 fn who_decodes_wal_and_does_not_confirm_it_holds_up_no_demotion() {
     let (_cluster, primary, _standbys) = in_service("wal_level = logical");
     let mut consumer = as_owner("pg_recvlogical");
@@ -257,6 +262,7 @@ fn a_standby_that_confirms_nothing_holds_up_no_demotion() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_backend_that_hangs_holds_up_no_demotion() {
     let (_cluster, primary, _standbys) = in_service("");
     let mut client = primary.connect().unwrap();
@@ -267,6 +273,7 @@ fn a_backend_that_hangs_holds_up_no_demotion() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_whose_checkpointer_hangs_is_stopped_in_time() {
     let (_cluster, _primary, standbys) = in_service("");
     suspend(&standbys[0], "postgres: checkpointer");
@@ -277,6 +284,7 @@ fn a_standby_whose_checkpointer_hangs_is_stopped_in_time() {
 
 /// The notification comes while the primary serves, but everything waits for it.
 #[test]
+#[ignore = "long"]
 fn a_checkpointer_that_hangs_does_not_delay_a_demotion_for_long() {
     let (_cluster, primary, _standbys) = in_service("");
     suspend(&primary, "postgres: checkpointer");
@@ -336,6 +344,7 @@ fn a_recovery_that_outlasts_a_start_goes_on_and_is_told() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_recovery_that_is_suspended_holds_up_no_start_and_fails_the_monitor() {
     let node = Cluster::new().node("srv1");
     long_recovery(&node);
@@ -357,6 +366,7 @@ fn recovers_in_place(primary: &Node) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_primary_that_recovers_from_a_crash_is_left_to_that_where_nobody_else_has_the_data() {
     let (cluster, primary, standbys) = in_service("");
     standbys.iter().for_each(Node::crash);
@@ -372,6 +382,7 @@ fn a_primary_that_recovers_from_a_crash_is_left_to_that_where_nobody_else_has_th
 }
 
 #[test]
+#[ignore = "long"]
 fn a_primary_whose_recovery_gets_nowhere_is_given_up_where_another_node_has_everything() {
     let (_cluster, primary, standbys) = in_service("");
     primary.await_streaming("srv2");
@@ -404,6 +415,7 @@ fn with_very_many_files(node: &Node) -> PathBuf {
 
 /// A promotion would run out of time, and the restart after that would begin with the first file again.
 #[test]
+#[ignore = "long"]
 fn a_candidate_that_syncs_its_files_for_long_is_promoted_when_that_is_done() {
     let cluster = Cluster::new();
     let node = crashed_standby(&cluster, "create table late as select 1 as row");
@@ -423,6 +435,7 @@ fn a_candidate_that_syncs_its_files_for_long_is_promoted_when_that_is_done() {
 
 /// Nothing is gained by not promoting it: what is left is replayed in a moment.
 #[test]
+#[ignore = "long"]
 fn a_candidate_that_replays_much_in_a_moment_is_promoted_at_once() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -443,6 +456,7 @@ fn a_candidate_that_replays_much_in_a_moment_is_promoted_at_once() {
 /// The end of its WAL is a long way off. The order to promote would only wait for that, longer than the action may, and each failure
 /// would end the recovery and begin it again.
 #[test]
+#[ignore = "long"]
 fn a_candidate_is_promoted_when_a_long_recovery_is_over_and_not_before() {
     let cluster = Cluster::new();
     let much = "select pg_logical_emit_message(false, 'x', repeat('y', 1000000)) from generate_series(1, 150)";
@@ -480,6 +494,7 @@ fn long_transaction(primary: &Node) -> postgres::Client {
 
 /// Its primary writes nothing, so that it has nothing to do.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_follows_and_waits_for_the_end_of_a_transaction_holds_up_nobody_and_is_left_alone() {
     let (cluster, primary, standbys) = in_service("");
     let client = long_transaction(&primary);
@@ -504,6 +519,7 @@ fn a_standby_that_follows_and_waits_for_the_end_of_a_transaction_holds_up_nobody
 
 /// There is no end of the transaction: its primary is gone.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_waits_for_the_end_of_a_transaction_before_it_lets_anybody_in_is_promoted() {
     let cluster = Cluster::new();
     let node = cluster.node("srv1");
@@ -530,6 +546,7 @@ fn a_standby_that_waits_for_the_end_of_a_transaction_before_it_lets_anybody_in_i
 /// All nodes were lost during the transaction. Whoever has an archive is started on its own timeline while there is no primary, and the end of
 /// the transaction is on the next one.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_waits_for_the_end_of_a_transaction_follows_to_the_next_timeline() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);
@@ -585,6 +602,7 @@ fn state_of(node: &Node) -> String {
 
 /// All nodes come up at once, and none has a primary to follow.
 #[test]
+#[ignore = "long"]
 fn a_node_whose_archive_hangs_starts_with_what_it_has_and_is_promoted() {
     let cluster = Cluster::new();
     let node = crashed_standby(&cluster, "create table late as select 1 as row");
@@ -604,6 +622,7 @@ fn a_node_whose_archive_hangs_starts_with_what_it_has_and_is_promoted() {
 
 /// A node gets its archive back with its next start.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_was_started_without_its_archive_follows_and_says_so() {
     let (_cluster, primary, standbys) = in_service("");
     standbys[0].crash();
@@ -622,6 +641,7 @@ fn a_standby_that_was_started_without_its_archive_follows_and_says_so() {
 
 /// Nothing is seen of a command that waits for a tape.
 #[test]
+#[ignore = "long"]
 fn an_archive_that_is_slow_is_waited_for() {
     let cluster = Cluster::new();
     let node = crashed_standby(&cluster, "create table late as select 1 as row");
@@ -633,6 +653,7 @@ fn an_archive_that_is_slow_is_waited_for() {
 
 /// It is asked once more when the primary is gone, and before a server takes writes: by each candidate.
 #[test]
+#[ignore = "long"]
 fn a_candidate_whose_archive_hangs_is_promoted_without_it() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
@@ -662,6 +683,7 @@ fn a_candidate_whose_archive_hangs_is_promoted_without_it() {
 
 /// The replay may outlast the action, and the next one would have to begin it again.
 #[test]
+#[ignore = "long"]
 fn a_promotion_that_failed_leaves_a_hanging_archive_out_of_the_next_start() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -691,6 +713,7 @@ fn a_promotion_that_failed_leaves_a_hanging_archive_out_of_the_next_start() {
 
 /// It was lost for a while, and what the primary wrote last is there only.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_was_started_without_its_archive_is_promoted_with_it_when_that_has_more() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -717,6 +740,7 @@ fn a_standby_that_was_started_without_its_archive_is_promoted_with_it_when_that_
 
 /// The connection to the primary was lost for a moment, and the archive is asked before the primary is tried again.
 #[test]
+#[ignore = "long"]
 fn a_standby_whose_archive_hangs_at_night_comes_back_to_its_primary() {
     let (cluster, primary, standbys) = in_service("");
     cluster.attributes.set_promoted(&["srv1"]);
@@ -739,6 +763,7 @@ fn a_standby_whose_archive_hangs_at_night_comes_back_to_its_primary() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_waits_for_its_archive_is_stopped_in_time() {
     let cluster = Cluster::new();
     let node = crashed_standby(&cluster, "create table late as select 1 as row");
@@ -756,6 +781,7 @@ fn a_server_that_waits_for_its_archive_is_stopped_in_time() {
 /// The lock is in the WAL, and nobody ends the transaction that has it: its primary is gone. Logins wait on every standby, and a
 /// restart changes nothing.
 #[test]
+#[ignore = "long"]
 fn a_standby_whose_logins_wait_for_the_lock_of_a_lost_primary_is_promoted() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);
@@ -782,6 +808,7 @@ fn a_standby_whose_logins_wait_for_the_lock_of_a_lost_primary_is_promoted() {
 
 /// A plain `kill` of the postmaster, and a pool that keeps its connections.
 #[test]
+#[ignore = "long"]
 fn a_smart_shutdown_holds_up_neither_a_demotion_nor_a_promotion() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2"]);

@@ -11,6 +11,7 @@ use crate::support::transition::Promotion;
 const MOMENTS: [u64; 10] = [0, 3, 8, 15, 30, 60, 100, 150, 250, 400];
 
 #[test]
+#[ignore = "long"]
 fn a_start_that_was_killed() {
     at_once(&MOMENTS, |ms| {
         let node = Cluster::new().node("srv1");
@@ -25,6 +26,7 @@ fn a_start_that_was_killed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_stop_that_was_killed() {
     at_once(&MOMENTS, |ms| {
         let node = Cluster::new().node("srv1");
@@ -70,6 +72,7 @@ fn a_promote_that_was_killed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pre_promote_that_was_killed_lets_the_next_one_elect() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);

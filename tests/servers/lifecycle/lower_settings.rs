@@ -80,6 +80,7 @@ fn a_standby_that_replays_no_more_is_promoted_when_the_primary_is_lost() {
 
 /// Its replay is delayed, and its archive has brought it the WAL: it learns of it only when the promotion is under way.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_learns_of_it_in_its_promotion_is_promoted() {
     let (cluster, primary, standby) = primary_and_standby();
     standby.stop_fast();
@@ -116,6 +117,7 @@ fn an_instance_that_was_stopped_so_starts_and_follows() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_instance_that_was_rewound_to_such_a_primary_follows() {
     let Diverged { old, new, .. } = diverged();
     raise(&new);
@@ -125,6 +127,7 @@ fn an_instance_that_was_rewound_to_such_a_primary_follows() {
 
 /// `pg_wal_replay_resume()` would shut the server down.
 #[test]
+#[ignore = "long"]
 fn the_state_names_the_setting_and_the_cure() {
     if exits() {
         return crate::support::report_skipped("recovery pauses only from PostgreSQL 14 on");

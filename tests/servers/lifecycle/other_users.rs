@@ -113,6 +113,7 @@ fn a_data_directory_behind_a_link_is_served_as_one_that_is_not() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_name_of_another_user_hides_no_running_server() {
     for is_linked in [false, true] {
         let node = Cluster::new().node("srv1");
@@ -131,6 +132,7 @@ fn the_name_of_another_user_hides_no_running_server() {
 
 /// Nor does a link that neither root nor the owner has made, when the name is right.
 #[test]
+#[ignore = "long"]
 fn a_third_users_link_hides_no_running_server() {
     let node = Cluster::new().node("srv1");
     let real = node.directory_beside("volume").join("main");
@@ -158,6 +160,7 @@ fn plant(node: &Node, marker: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_end_of_a_return_touches_no_other_users_instance() {
     for is_link in [true, false] {
         let cluster = Cluster::new();
@@ -180,6 +183,7 @@ fn the_end_of_a_return_touches_no_other_users_instance() {
 
 /// Somebody else may be let read the lock, and has the programs, too.
 #[test]
+#[ignore = "long"]
 fn a_program_of_postgresql_that_another_user_runs_is_no_worker() {
     let node = Cluster::new().node("srv1");
     let path = node.data.with_file_name("data.rejoin.lock");
@@ -204,6 +208,7 @@ fn a_program_of_postgresql_that_another_user_runs_is_no_worker() {
 
 /// The server has it open, and so has its owner.
 #[test]
+#[ignore = "long"]
 fn a_log_file_of_any_length_is_cut_by_a_monitor() {
     let node = Cluster::new().node("srv1");
     node.call("start").run().expect_code(0);

@@ -207,6 +207,7 @@ fn is_built_with(node: &Node, library: &str) -> bool {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_does_not_let_the_agent_in_is_alive() {
     let (_cluster, primary, standby) = pair();
     // Another test's file would let the agent in.
@@ -232,6 +233,7 @@ fn a_server_that_does_not_let_the_agent_in_is_alive() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_setting_of_the_role_does_not_reach_the_agent() {
     let (cluster, primary, standby) = pair();
     cluster.attributes.set_score("srv1", "1001");
@@ -292,6 +294,7 @@ fn the_owners_password_file_lets_the_agent_in() {
 
 /// What is the same for minutes is said once, and shown where `crm_mon` shows the node's attributes.
 #[test]
+#[ignore = "long"]
 fn a_refusal_is_told_once_and_shown() {
     let (cluster, primary, _standby) = pair();
     for (method, state) in [("reject", "refuses the agent"), ("trust", "primary"), ("reject", "refuses the agent")] {
@@ -330,6 +333,7 @@ fn a_server_that_does_not_let_the_agent_in_is_demoted_and_promoted() {
 
 /// Beside a primary that cannot see it, nobody gives it a score; when that one is lost, it stands for election by itself.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_does_not_let_the_agent_in_stands_for_election() {
     let (cluster, primary, standby) = pair();
     cluster.attributes.set_promoted(&["srv1"]);
@@ -357,6 +361,7 @@ fn a_standby_that_does_not_let_the_agent_in_stands_for_election() {
 
 /// The primary's node has lost its power: nothing tells the receiver, which shows that it streams for `wal_receiver_timeout`.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_is_fed_by_nobody_stands_for_election() {
     at_once(&["trust", "reject"], |method| {
         let (cluster, primary, standby) = pair();
@@ -384,6 +389,7 @@ fn a_standby_that_is_fed_by_nobody_stands_for_election() {
 /// A transaction with more than 64 subtransactions was open when it was started: it lets nobody in before it has seen the end of
 /// that, which a primary that is lost never sends.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_waits_for_the_end_of_a_transaction_stands_for_election() {
     let (cluster, primary, standby) = pair();
     let mut client = primary.connect().unwrap();
@@ -426,6 +432,7 @@ fn a_primary_that_does_not_let_the_agent_in_keeps_its_score() {
 }
 
 #[test]
+#[ignore = "long"]
 fn validate_all_names_what_shuts_the_agent_out() {
     let (_cluster, primary, _standby) = pair();
     let_in(&primary, "reject");
@@ -453,6 +460,7 @@ fn long_ago(of: &Node, pointer: &str) {
 
 /// The primary cannot see that its standby is away, and the standby cannot see whether the primary is alive, but for its word.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_does_not_stream_strikes_itself_off_beside_a_primary_that_cannot_see_it() {
     for method_of_standby in ["trust", "reject"] {
         let (cluster, primary, standby) = pair();
@@ -499,6 +507,7 @@ fn a_standby_that_does_not_stream_strikes_itself_off_beside_a_primary_that_canno
 }
 
 #[test]
+#[ignore = "long"]
 fn a_primary_that_cannot_see_its_standbys_strikes_off_who_is_not_in_the_cluster() {
     let (cluster, primary, standby) = pair();
     call(&primary, "monitor").run().expect_code(8);
@@ -521,6 +530,7 @@ fn a_primary_that_cannot_see_its_standbys_strikes_off_who_is_not_in_the_cluster(
 
 /// Its node is in standby mode, and no monitor runs there.
 #[test]
+#[ignore = "long"]
 fn a_primary_that_cannot_see_its_standbys_strikes_off_who_is_stopped() {
     let (cluster, primary, standby) = pair();
     call(&primary, "monitor").run().expect_code(8);
@@ -535,6 +545,7 @@ fn a_primary_that_cannot_see_its_standbys_strikes_off_who_is_stopped() {
 
 /// After its next boot it would take the other node for the last primary, and itself for one that was passed over.
 #[test]
+#[ignore = "long"]
 fn a_node_that_is_promoted_while_it_refuses_the_agent_is_on_record() {
     let (cluster, primary, standby) = pair();
     call(&primary, "monitor").run().expect_code(8);
@@ -551,6 +562,7 @@ fn a_node_that_is_promoted_while_it_refuses_the_agent_is_on_record() {
 
 /// The postmaster is well, and no session can begin: not in another database either.
 #[test]
+#[ignore = "long"]
 fn a_server_whose_every_answer_is_an_error_of_its_files_has_failed() {
     let cluster = Cluster::new();
     let node = cluster.node("srv1");
@@ -567,6 +579,7 @@ fn a_server_whose_every_answer_is_an_error_of_its_files_has_failed() {
 
 /// Pacemaker promotes nobody else before these have ended.
 #[test]
+#[ignore = "long"]
 fn no_action_waits_to_its_end_for_such_a_server_where_another_node_can_go_on() {
     at_once(&[("start", 5), ("demote", 1), ("promote", 1)], |(action, code)| {
         let (cluster, primary, _standby) = pair();
@@ -595,6 +608,7 @@ fn no_action_waits_to_its_end_for_such_a_server_where_another_node_can_go_on() {
 
 /// An authentication that asks somebody else who does not answer. The password is there, so that it is asked for.
 #[test]
+#[ignore = "long"]
 fn an_authentication_that_hangs_is_no_hung_server() {
     let (_cluster, primary, _standby) = pair();
     if !is_built_with(&primary, "ldap") {
@@ -633,6 +647,7 @@ fn the_server_of_another_instance_is_not_believed() {
 
 /// With the address still on its node, an old primary that has become a standby would be fed by itself.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_streams_from_itself_does_not_count_as_streaming() {
     let cluster = Cluster::new();
     let node = cluster.node("srv1");

@@ -96,6 +96,7 @@ fn a_mistake_is_reported_and_changes_nothing() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_file_that_a_killed_action_has_written_is_still_read() {
     let node = started();
     include(&node);
@@ -108,6 +109,7 @@ fn a_file_that_a_killed_action_has_written_is_still_read() {
 }
 
 #[test]
+#[ignore = "long"]
 fn settings_are_applied_though_the_agent_cannot_log_in() {
     let node = started();
     include(&node);
@@ -116,6 +118,7 @@ fn settings_are_applied_though_the_agent_cannot_log_in() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_whose_checkpoint_is_slow_or_that_would_not_start_is_left_running() {
     let node = started();
     let is_refused = |age, words| {
@@ -131,6 +134,7 @@ fn a_server_whose_checkpoint_is_slow_or_that_would_not_start_is_left_running() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_does_not_start_with_them_lacks_only_those_that_need_a_restart() {
     let (node, settings) = (Cluster::new().node("srv1"), "shared_preload_libraries = missing; work_mem = 9MB");
     include(&node);
@@ -144,6 +148,7 @@ fn a_server_that_does_not_start_with_them_lacks_only_those_that_need_a_restart()
 }
 
 #[test]
+#[ignore = "long"]
 fn a_request_is_obeyed_once_never_late_and_never_after_a_start() {
     let (node, order) = (started(), aged(0, "restart srv1"));
     assert_eq!(request(&node, monitor(&node), &order), (Reply::Done, true));
@@ -164,6 +169,7 @@ fn a_request_is_obeyed_once_never_late_and_never_after_a_start() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_size_is_lowered_only_by_way_of_the_primary() {
     let (_cluster, primary, standby) = primary_and_standby();
     let call = |node: &Node| node.call("reload-agent").parameter("settings", "max_locks_per_transaction = 40");

@@ -239,6 +239,7 @@ fn computing(cluster: &Arc<Cluster>) -> Stage {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_dead_postmaster_whose_backend_computes_on() {
     check(
         computing,
@@ -275,6 +276,7 @@ fn stopped_startup_process(cluster: &Arc<Cluster>) -> Stage {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_instance_that_is_starting_or_recovering() {
     check(
         recovering,
@@ -338,6 +340,7 @@ fn silent(stage: Stage) -> Stage {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_instance_that_is_alive_and_does_not_answer() {
     check(
         |cluster| silent(primary(cluster)),
@@ -392,6 +395,7 @@ fn a_primary_that_has_too_many_clients() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_has_too_many_clients() {
     check(
         |cluster| crowded(cluster, Seen::Standby),
@@ -430,6 +434,7 @@ fn uninstalled(node: Node) -> Stage {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_node_without_the_servers_programs() {
     check(
         |cluster| uninstalled(cluster.node(NODE)),
@@ -446,6 +451,7 @@ fn a_node_without_the_servers_programs() {
 
 /// It is there for quorum, or for other resources.
 #[test]
+#[ignore = "long"]
 fn a_node_without_the_servers_programs_counts_as_no_standby() {
     let cluster = Cluster::new();
     let node = cluster.node("srv1");
@@ -454,6 +460,7 @@ fn a_node_without_the_servers_programs_counts_as_no_standby() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_server_that_outlives_the_removal_of_its_programs() {
     check(
         |cluster| uninstalled(primary(cluster).node),

@@ -18,6 +18,7 @@ fn a_good_instance_is_accepted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_directory_in_which_nothing_can_be_noted_is_told() {
     let node = Cluster::new().node("srv1");
     let told = |node: &crate::support::node::Node| node.call("validate-all").run().expect_code(0).stdout;
@@ -27,6 +28,7 @@ fn a_directory_in_which_nothing_can_be_noted_is_told() {
 }
 
 #[test]
+#[ignore = "long"]
 fn root_is_not_told_to_give_away_what_a_link_of_the_owner_leads_to() {
     let node = Cluster::new().node("srv1");
     let (away, of_root) = (node.data.with_file_name("away"), node.data.with_file_name("of-root"));
@@ -40,6 +42,7 @@ fn root_is_not_told_to_give_away_what_a_link_of_the_owner_leads_to() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pg_hba_that_lets_a_node_stream_from_itself_is_told() {
     let node = Cluster::new().node("srv1");
     let told = || node.call("validate-all").run().expect_code(0).stdout;
@@ -52,6 +55,7 @@ fn a_pg_hba_that_lets_a_node_stream_from_itself_is_told() {
 
 /// The ballot papers of the one would be the other's timelines.
 #[test]
+#[ignore = "long"]
 fn a_server_that_nobody_could_reach_as_the_primary_is_told() {
     for (addresses, times) in [("localhost", 1), ("127.0.0.1, ::1", 1), ("*", 0), ("localhost, 10.0.0.1", 0)] {
         let node = Cluster::new().node("srv1");
@@ -62,6 +66,7 @@ fn a_server_that_nobody_could_reach_as_the_primary_is_told() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_upstream_that_is_one_node_is_told() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);
@@ -74,6 +79,7 @@ fn an_upstream_that_is_one_node_is_told() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_order_that_stops_the_address_before_the_demotion_is_told() {
     let cluster = Cluster::new();
     let node = cluster.node("srv1");
@@ -84,6 +90,7 @@ fn an_order_that_stops_the_address_before_the_demotion_is_told() {
 }
 
 #[test]
+#[ignore = "long"]
 fn resources_that_share_the_name_of_an_attribute_are_refused() {
     let cluster = Cluster::new();
     let node = cluster.node("srv1");
@@ -97,6 +104,7 @@ fn resources_that_share_the_name_of_an_attribute_are_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nodes_whose_long_names_postgresql_cannot_tell_apart_are_refused() {
     let cluster = Cluster::new();
     let long = |end: &str| format!("{}{end}", "x".repeat(63));
@@ -122,6 +130,7 @@ fn a_wrong_setting_is_refused_with_its_cure_and_leaves_no_server_behind() {
 
 /// A template has written the same to all nodes, nobody has noticed, and the power was lost.
 #[test]
+#[ignore = "long"]
 fn what_keeps_a_node_from_following_keeps_none_down_where_there_is_no_primary() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);
@@ -150,6 +159,7 @@ fn settings_that_a_promotion_needs_are_checked_before_the_first_start() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slip_in_the_settings_of_a_running_server_disturbs_no_other_action() {
     let node = Cluster::new().node("srv1");
     node.call("start").run().expect_code(0);
@@ -163,6 +173,7 @@ fn a_slip_in_the_settings_of_a_running_server_disturbs_no_other_action() {
 }
 
 #[test]
+#[ignore = "long"]
 fn following_the_promoted_node_needs_a_server_that_can_be_told() {
     let node = Cluster::new().node("srv1");
     node.call("validate-all").parameter("follow", "promoted").run().expect_code(0);
@@ -195,6 +206,7 @@ fn parameters_and_meta_attributes_that_cannot_work_are_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn with_sync_standbys_that_are_slow_to_find_a_new_primary_are_told() {
     let node = Cluster::new().node("srv1");
     let told = |sync| {

@@ -37,6 +37,7 @@ fn a_switchover_is_entered_in_one_change_with_the_record() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_switchover_that_was_called_off_does_not_explain_a_later_failover() {
     let ledger = ledger_after(|primary, _| drop(primary.call("monitor").run().expect_code(8)));
     assert!(ledger.contains(" failover ") && ledger.ends_with(" srv1 - - srv1 lost"), "{ledger}");

@@ -120,6 +120,7 @@ fn the_paths_follow_role_replication_and_lag() {
 }
 
 #[test]
+#[ignore = "long"]
 fn only_trouble_of_the_server_fails_a_check() {
     let cluster = Cluster::new();
     let (node, _) = cluster.replicating("srv1", &[]);
@@ -155,6 +156,7 @@ fn a_primary_that_was_promoted_or_started_by_hand_gets_no_clients() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slow_login_costs_the_primary_no_clients() {
     let (node, _) = Cluster::new().replicating("srv1", &[]);
     adopt(&node);
@@ -166,6 +168,7 @@ fn a_slow_login_costs_the_primary_no_clients() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_streams_from_itself_has_no_known_lag() {
     let cluster = Cluster::new();
     let node = cluster.node("srv1");
@@ -176,6 +179,7 @@ fn a_standby_that_streams_from_itself_has_no_known_lag() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_request_that_never_ends_is_answered() {
     let node = Node::new(Cluster::new(), "srv1");
     assert!(exchange(&node, "pgbaton-health@.service", "GET / HT").starts_with("HTTP/1.0 408"));

@@ -143,6 +143,7 @@ fn pcs_accepts_the_agent_and_takes_its_operations() {
 }
 
 #[test]
+#[ignore = "long"]
 fn pcs_refuses_a_parameter_that_the_agent_does_not_have() {
     install();
     let directory = public_directory();

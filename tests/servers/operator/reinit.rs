@@ -82,6 +82,7 @@ fn a_standby_is_cloned_once_whatever_rejoin_says_and_lists_its_old_directory() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_pacemaker_shows_in_its_former_role_is_cloned() {
     let (primary, standby) = in_service();
     primary.cluster.attributes.set_promoted(&["srv1", "srv2"]);
@@ -113,6 +114,7 @@ fn neither_a_primary_nor_the_last_copy_is_touched() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_request_that_is_interrupted_before_anything_is_moved_is_called_off() {
     let (primary, standby) = in_service();
     let hanging = bindir_with(&standby, "psql", "exec sleep 600");
@@ -126,6 +128,7 @@ fn a_request_that_is_interrupted_before_anything_is_moved_is_called_off() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_start_that_would_fail_takes_a_fresh_order_instead() {
     let Diverged { cluster, old, new } = diverged();
     let leave = |order: &str| cluster.attributes.set(&format!("pgbaton-{}-request", cluster.resource), "srv1", order);
@@ -141,6 +144,7 @@ fn a_start_that_would_fail_takes_a_fresh_order_instead() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_half_rewound_instance_is_cloned_and_keeps_its_wal() {
     let Diverged { cluster, old, new } = diverged();
     let script = "case \"$*\" in *--dry-run*|*--version*) exec $real \"$@\";; esac; $real \"$@\"; exit 1";
@@ -160,6 +164,7 @@ fn a_half_rewound_instance_is_cloned_and_keeps_its_wal() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_copy_of_another_standby_follows_the_primary() {
     let cluster = Cluster::new();
     let (primary, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);
@@ -189,6 +194,7 @@ fn a_requested_clone_displaces_nothing_and_the_last_database_is_not_removed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_streams_is_not_given_up_while_another_copy_is_unfinished() {
     let (_primary, standby) = in_service();
     standby.cluster.attributes.set(&format!("{}-state", standby.cluster.resource), "srv3", "cloning fails");

@@ -34,6 +34,7 @@ const NEVER_BEGINS: &str =
 const SLOW_RECOVERY: &str = "restore_command = 'sleep 3; false'";
 
 #[test]
+#[ignore = "long"]
 fn a_recovery_after_a_rewind_that_outlasts_the_actions_is_neither_failed_nor_ended() {
     let Diverged { cluster, old, new } = diverged();
     old.configure(SLOW_RECOVERY);
@@ -55,6 +56,7 @@ fn a_recovery_after_a_rewind_that_outlasts_the_actions_is_neither_failed_nor_end
 
 /// Its control file says "shut down in recovery" then, and `pg_rewind` takes its last checkpoint for the end of its WAL.
 #[test]
+#[ignore = "long"]
 fn an_instance_that_was_stopped_in_its_crash_recovery_is_rewound_whole() {
     let together = |old: &Node| {
         old.sql("insert into rows select generate_series(1, 50000)");
@@ -82,6 +84,7 @@ fn an_instance_that_was_stopped_in_its_crash_recovery_is_rewound_whole() {
 
 /// As an archive recovery the run in single-user mode would make a timeline, of which `pg_rewind` would read a false history.
 #[test]
+#[ignore = "long"]
 fn the_recovery_before_a_rewind_makes_no_timeline_for_a_recovery_signal() {
     let Diverged { old, new, .. } = diverged_with("restore_command = 'false'");
     // `start` refuses the file, so it comes when the return is under way.
@@ -98,6 +101,7 @@ fn the_recovery_before_a_rewind_makes_no_timeline_for_a_recovery_signal() {
 
 /// Nobody has written since its last segment was ended. Its own next record comes after 15 s, or never.
 #[test]
+#[ignore = "long"]
 fn an_instance_is_rewound_to_an_idle_primary_and_serves_reads() {
     let Diverged { old, new, .. } = diverged();
     new.sql("checkpoint");
@@ -111,6 +115,7 @@ fn an_instance_is_rewound_to_an_idle_primary_and_serves_reads() {
 /// A record begins in the last segment that the standby has, all of which it has, and goes on in the next. The new primary's timeline begins where
 /// the record does.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_has_a_part_of_a_record_up_to_a_segments_end_follows_an_idle_primary() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);
@@ -161,6 +166,7 @@ fn a_restored_backup_is_not_started_as_a_standby_before_a_person_has_said_so() {
 
 /// PostgreSQL leaves it there when it was started with `standby.signal`, too.
 #[test]
+#[ignore = "long"]
 fn a_recovery_signal_that_was_left_lying_goes_with_the_demotion() {
     let cluster = Cluster::new();
     let node = cluster.node("srv1");
@@ -185,6 +191,7 @@ fn a_crashed_primary_is_rewound_where_nothing_keeps_wal() {
 /// The first checkpoint after a promotion takes minutes where much is to be written. The one that a rewind needs hurries it, and another
 /// one after it removes the WAL from before it.
 #[test]
+#[ignore = "long"]
 fn a_crashed_primary_is_rewound_while_its_successor_makes_its_first_checkpoint() {
     let much = |old: &Node| drop(old.sql("create table much as select generate_series(1, 400000)"));
     let Diverged { old, new, .. } = diverged_by(KEEPS_NO_WAL, much, |old| drop(old.sql("insert into rows values (1)")));
@@ -233,6 +240,7 @@ fn left_behind() -> Diverged {
 
 /// Its data files may have changes from beyond the gap, be that before the fork or after it.
 #[test]
+#[ignore = "long"]
 fn an_instance_with_a_gap_in_its_wal_neither_follows_nor_is_rewound_before_that_is_filled() {
     at_once(&[(2, false), (5, false), (2, true)], |(behind_checkpoint, was_started)| {
         let together = |old: &Node| {
@@ -271,6 +279,7 @@ fn archive_and_remove_wal(primary: &Node, archive: &Path) {
 
 /// Many a command refuses a file that is in the archive, and holds up all that come after it.
 #[test]
+#[ignore = "long"]
 fn what_a_rewind_has_fetched_from_the_archive_is_not_archived_again() {
     let archive = tempfile::tempdir().unwrap();
     own(archive.path());
@@ -297,6 +306,7 @@ fn what_a_rewind_has_fetched_from_the_archive_is_not_archived_again() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_only_the_archive_has_of_the_wal_beyond_the_fork_is_kept_too() {
     let archive = tempfile::tempdir().unwrap();
     own(archive.path());
@@ -329,6 +339,7 @@ fn what_only_the_archive_has_of_the_wal_beyond_the_fork_is_kept_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_was_rewound_and_emptied_then_is_to_be_cloned() {
     let Diverged { old, new: _new, .. } = rewound_and_left_behind("");
     fs::remove_dir_all(&old.data).unwrap();
@@ -338,6 +349,7 @@ fn what_was_rewound_and_emptied_then_is_to_be_cloned() {
 
 /// An archive for other WAL, as each node's own is.
 #[test]
+#[ignore = "long"]
 fn an_archive_that_lacks_what_is_needed_lets_no_rewind_begin() {
     for (has_all, segments, seen) in [(false, 3, Seen::Down), (false, 1, Seen::Down), (true, 3, Seen::Standby)] {
         let Diverged { old, new, .. } = diverged_with(KEEPS_NO_WAL);
@@ -384,6 +396,7 @@ fn what_is_diverged_and_too_far_behind_is_refused_untouched_and_cloned_where_tha
 }
 
 #[test]
+#[ignore = "long"]
 fn what_is_diverged_and_too_far_behind_is_cloned_at_once_where_that_is_allowed() {
     let Diverged { old, new, .. } = left_behind();
     old.call("start").parameter("rejoin", "clone").timeout(60_000).run_to_the_end().expect_code(0);
@@ -444,6 +457,7 @@ fn rewound_and_left_behind(settings: &str) -> Diverged {
 
 /// An archive that has not what it needs is waited for as with any other standby.
 #[test]
+#[ignore = "long"]
 fn a_rewound_instance_whose_archive_brings_nothing_is_cloned_after_a_while() {
     let Diverged { cluster, old, new } = rewound_and_left_behind("restore_command = 'false'");
     let monitor = || {
@@ -467,6 +481,7 @@ fn a_rewound_instance_whose_archive_brings_nothing_is_cloned_after_a_while() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rewound_instance_that_waits_for_wal_that_is_gone_says_so_and_is_cloned_where_that_is_allowed() {
     let Diverged { cluster, old, new } = rewound_and_left_behind("");
     let monitor = |rejoin| {
@@ -504,6 +519,7 @@ fn refuse_clone_until(what: &str, Diverged { old, new, .. }: &Diverged, is_so: i
 
 /// Without what it needs it would recover for ever, and wait for nobody's copy.
 #[test]
+#[ignore = "long"]
 fn a_rewound_instance_whose_clone_fails_is_cloned_as_soon_as_that_works() {
     let scene = rewound_and_left_behind("");
     refuse_clone_until("cloning fails", &scene, || scene.cluster.attributes.state("srv1") == "cloning fails");
@@ -518,6 +534,7 @@ fn a_rewound_instance_whose_clone_fails_is_cloned_as_soon_as_that_works() {
 
 /// It needs WAL that only the lost primary had, and tells so however its clone was refused before.
 #[test]
+#[ignore = "long"]
 fn a_rewound_instance_whose_clone_fails_holds_up_no_election() {
     let scene = rewound_and_left_behind("");
     refuse_clone_until("a clone has failed", &scene, || {
@@ -540,6 +557,7 @@ fn a_rewound_instance_whose_clone_fails_holds_up_no_election() {
 
 /// Each rewind would begin with a copy of its WAL.
 #[test]
+#[ignore = "long"]
 fn what_can_never_be_rewound_is_not_rewound_again_while_its_clone_is_refused() {
     let Diverged { old, new, .. } = left_behind();
     let volume = old.directory_beside("volume");
@@ -560,6 +578,7 @@ fn what_can_never_be_rewound_is_not_rewound_again_while_its_clone_is_refused() {
 
 /// Somebody runs pg_basebackup, and does not stop the resource for it.
 #[test]
+#[ignore = "long"]
 fn a_directory_that_a_person_fills_is_left_to_the_next_start() {
     let Diverged { cluster, old, new } = left_behind();
     old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
@@ -604,6 +623,7 @@ fn a_server_that_a_person_starts_on_a_half_rewound_directory_is_no_standby() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_half_rewound_directory_that_is_too_far_behind_is_cloned_with_the_nodes_own_configuration() {
     let Diverged { old, new, .. } = diverged_with(KEEPS_NO_WAL);
     start_interrupted(&old);
@@ -623,6 +643,7 @@ fn a_half_rewound_directory_that_is_too_far_behind_is_cloned_with_the_nodes_own_
 
 /// The configuration was broken before, and a person finds that out when the rewind cannot go on.
 #[test]
+#[ignore = "long"]
 fn what_a_person_corrects_in_a_half_rewound_directory_counts() {
     let Diverged { old, new, .. } = diverged();
     start_interrupted(&old);
@@ -645,6 +666,7 @@ fn what_a_person_corrects_in_a_half_rewound_directory_counts() {
 
 /// The copy is of no use when the primary has removed again what comes after it.
 #[test]
+#[ignore = "long"]
 fn a_clone_that_is_too_far_behind_again_is_refused_with_the_cure() {
     let (cluster, primary, standby) = primary_and_standby();
     miss_wal(&primary, &standby);
@@ -688,6 +710,7 @@ fn miss_wal_again(primary: &Node) {
 
 /// It does not serve and stop in turn.
 #[test]
+#[ignore = "long"]
 fn a_clone_that_fails_while_nothing_is_touched_leaves_the_instance_to_the_next_attempt() {
     let (cluster, primary, standby) = primary_and_standby();
     let standby = &standby;
@@ -741,6 +764,7 @@ fn an_instance_that_was_only_planned_to_be_rewound_takes_part_when_the_primary_i
 
 /// The source is lost while the WAL is kept aside: this instance is all that is left of the database.
 #[test]
+#[ignore = "long"]
 fn an_instance_whose_rewind_never_began_takes_part_when_the_primary_is_lost() {
     let Diverged { cluster, old, new } = diverged();
     std::os::unix::fs::symlink("postgresql.conf", old.data.join("linked.conf")).unwrap();
@@ -758,6 +782,7 @@ fn an_instance_whose_rewind_never_began_takes_part_when_the_primary_is_lost() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rewind_that_never_began_is_done_by_the_next_attempt() {
     let Diverged { old, new, .. } = diverged();
     let bin = bindir_with(&old, "pg_rewind", NEVER_BEGINS);
@@ -782,6 +807,7 @@ fn hangs_untouched() -> Diverged {
 
 /// Pacemaker acts upon nothing that fails elsewhere before all starts have answered.
 #[test]
+#[ignore = "long"]
 fn a_rewind_that_takes_long_holds_up_no_start() {
     let Diverged { old, new: _new, .. } = diverged();
     let bin = bindir_with(&old, "pg_rewind", "exec sleep 600");
@@ -792,6 +818,7 @@ fn a_rewind_that_takes_long_holds_up_no_start() {
 
 /// Nothing but its own files has the rows.
 #[test]
+#[ignore = "long"]
 fn an_instance_whose_rewind_hangs_untouched_votes_when_the_primary_is_lost() {
     let Diverged { cluster, old, new } = hangs_untouched();
     Promotion::new(&new, &["srv1", "srv2"]).announce(&[&old]);
@@ -803,6 +830,7 @@ fn an_instance_whose_rewind_hangs_untouched_votes_when_the_primary_is_lost() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rewind_that_hangs_untouched_is_ended_by_the_monitor_when_its_source_is_lost() {
     let Diverged { old, .. } = hangs_untouched();
     old.call("monitor").meta("interval", "0").run().expect_code(0);
@@ -880,6 +908,7 @@ fn expect_same(old: &Node, third: &Node) {
 
 /// The first source has given pages away that nobody else has, and is lost.
 #[test]
+#[ignore = "long"]
 fn a_half_rewound_directory_is_rewound_to_the_primary_that_is_there_then() {
     let (cluster, old, new, third) = diverged_from_one_that_is_alone();
     new.sql("checkpoint");
@@ -961,6 +990,7 @@ fn rewound_in_vain(segments: usize) -> (Arc<Cluster>, Node, Node) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rewound_instance_whose_source_was_lost_holds_up_nobody_and_is_rewound_to_the_next_primary() {
     let (cluster, old, third) = rewound_in_vain(1);
     // It cannot be promoted before it gets what nobody has: nobody waits until it tells how much that is.
@@ -980,6 +1010,7 @@ fn a_rewound_instance_whose_source_was_lost_holds_up_nobody_and_is_rewound_to_th
 
 /// Nobody can tell its server whom to follow before it is consistent.
 #[test]
+#[ignore = "long"]
 fn a_rewound_instance_that_asks_its_lost_source_is_rewound_to_the_next_primary() {
     let (cluster, old, new, third) = diverged_from_one_that_is_alone();
     for node in [&new, &third] {
@@ -1001,6 +1032,7 @@ fn a_rewound_instance_that_asks_its_lost_source_is_rewound_to_the_next_primary()
 
 /// Another rewind would leave it there.
 #[test]
+#[ignore = "long"]
 fn what_was_replayed_of_a_lost_source_is_not_rewound_but_cloned() {
     let (cluster, old, third) = rewound_in_vain(2);
     promote(&cluster, &third, &["srv3"]);
@@ -1017,6 +1049,7 @@ fn what_was_replayed_of_a_lost_source_is_not_rewound_but_cloned() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rewound_instance_that_has_streamed_votes_though_its_server_is_down_before_anybody_has_seen_it() {
     let Diverged { cluster, old, new } = diverged();
     start_interrupted(&old);
@@ -1078,6 +1111,7 @@ fn a_person_ends_a_return_with_one_command_and_nothing_is_destroyed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_marker_that_cannot_be_read_is_refused_with_the_command() {
     let Diverged { old, .. } = diverged();
     for text in ["nonsense", "{\"version\":99}"] {
@@ -1107,6 +1141,7 @@ fn a_copy_that_a_person_has_put_in_the_place_of_a_half_rewound_directory_is_not_
 
 /// It would be promoted one day, and count for nothing after a crash.
 #[test]
+#[ignore = "long"]
 fn such_a_copy_that_is_started_by_hand_is_not_taken_for_a_standby() {
     let Diverged { old, new, .. } = diverged();
     start_interrupted(&old);
@@ -1159,6 +1194,7 @@ fn a_backup_that_a_person_has_restored_over_a_half_rewound_directory_is_not_touc
 }
 
 #[test]
+#[ignore = "long"]
 fn a_half_rewound_directory_whose_volume_is_not_mounted_is_waited_for() {
     let Diverged { old, new, .. } = diverged();
     start_interrupted(&old);
@@ -1179,6 +1215,7 @@ fn a_half_rewound_directory_whose_volume_is_not_mounted_is_waited_for() {
 
 /// PostgreSQL makes them before it needs them: they are empty, and a directory may list one of them first.
 #[test]
+#[ignore = "long"]
 fn an_instance_with_segments_that_were_made_in_advance_is_rewound() {
     let cluster = Cluster::new();
     let (first, standbys) = cluster.replicating("srv1", &["srv2", "srv3"]);

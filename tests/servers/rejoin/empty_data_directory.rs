@@ -93,6 +93,7 @@ fn what_a_directory_had_that_is_gone_stays_on_record() {
 
 /// It is copied from a node, and has to follow the address: the next primary is another one.
 #[test]
+#[ignore = "long"]
 fn a_directory_that_held_its_configuration_follows_as_the_primary_would() {
     const NAME: &str = "127.0.1.7";
     let cluster = Cluster::new();
@@ -143,6 +144,7 @@ fn it_has_no_say_and_is_not_promoted() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_candidate_without_an_instance_yields_at_once() {
     let scene = scene();
     scene.call("start").run().expect_code(0);
@@ -152,6 +154,7 @@ fn a_candidate_without_an_instance_yields_at_once() {
 }
 
 #[test]
+#[ignore = "long"]
 fn it_goes_on_waiting_after_its_node_was_lost() {
     let scene = scene();
     scene.call("start").run().expect_code(0);
@@ -165,6 +168,7 @@ fn it_goes_on_waiting_after_its_node_was_lost() {
 }
 
 #[test]
+#[ignore = "long"]
 fn killed_in_between_it_is_cloned_all_the_same() {
     let scene = scene();
     for ms in [5, 15, 30, 60, 100] {
@@ -191,6 +195,7 @@ fn killed_in_between_it_is_cloned_all_the_same() {
 }
 
 #[test]
+#[ignore = "long"]
 fn without_anybody_who_has_the_database_it_says_so_once() {
     let scene = scene();
     scene.other.crash();
@@ -227,6 +232,7 @@ fn a_directory_that_was_filled_meanwhile_is_neither_overwritten_nor_started_befo
 
 /// An `archive_command` may need what Debian's file has.
 #[test]
+#[ignore = "long"]
 fn the_server_has_the_variables_of_the_file_beside_its_configuration() {
     let (cluster, _primary, standby) = primary_and_standby();
     cluster.attributes.set_promoted(&["srv1"]);
@@ -242,6 +248,7 @@ fn the_server_has_the_variables_of_the_file_beside_its_configuration() {
 
 /// Somebody empties the directory of a standby, and regrets it while the copy is made.
 #[test]
+#[ignore = "long"]
 fn a_database_that_is_put_back_into_a_clone_is_started_by_the_next_start() {
     let (cluster, primary, standby) = primary_and_standby();
     cluster.attributes.set_promoted(&["srv1"]);
@@ -295,6 +302,7 @@ fn without_permission_it_is_refused_as_before() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_data_directory_that_is_not_there_waits_too() {
     let scene = scene();
     fs::remove_dir(&scene.empty.data).unwrap();
@@ -304,6 +312,7 @@ fn a_data_directory_that_is_not_there_waits_too() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_clone_whose_primary_is_gone_is_made_from_the_next_one() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2", "srv3"]);

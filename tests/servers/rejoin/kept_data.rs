@@ -71,6 +71,7 @@ fn a_copy_that_ended_half_way_is_made_again() {
 
 /// It may be all that is left of the data.
 #[test]
+#[ignore = "long"]
 fn a_whole_copy_comes_to_its_place_though_the_primary_is_gone() {
     let Diverged { cluster, old, new } = diverged_with(NO_REWIND);
     let in_the_way = old.data.join("base");
@@ -110,6 +111,7 @@ fn nothing_is_moved_before_the_primary_has_let_the_node_in() {
 }
 
 #[test]
+#[ignore = "long"]
 fn nothing_is_moved_for_a_primary_without_a_free_sender() {
     let Diverged { old, new, .. } = diverged_with(NO_REWIND);
     new.sql("alter system set max_wal_senders = 1");
@@ -132,6 +134,7 @@ fn nothing_is_moved_for_a_server_of_another_cluster_at_the_address() {
 
 /// What pg_rewind has begun to overwrite is not the only thing that is left of the old instance.
 #[test]
+#[ignore = "long"]
 fn a_rewind_that_falls_to_a_clone_keeps_what_it_had_kept() {
     let Diverged { old, new, .. } = diverged();
     let script = "case \"$*\" in *--dry-run*) exec \"$real\" \"$@\";; esac\n\
@@ -149,6 +152,7 @@ fn a_rewind_that_falls_to_a_clone_keeps_what_it_had_kept() {
 
 /// The rewind has brought the primary's configuration already, and is given up then.
 #[test]
+#[ignore = "long"]
 fn a_clone_in_the_place_of_a_rewind_takes_nothing_of_the_primary_for_the_nodes_own() {
     let Diverged { old, new, .. } = diverged();
     let script = "case \"$*\" in *--dry-run*) exec \"$real\" \"$@\";; esac\n\"$real\" \"$@\"\n\
@@ -171,6 +175,7 @@ fn a_clone_in_the_place_of_a_rewind_takes_nothing_of_the_primary_for_the_nodes_o
 }
 
 #[test]
+#[ignore = "long"]
 fn what_was_just_kept_outlives_names_of_a_clock_that_was_wrong() {
     let Diverged { old, new, .. } = diverged();
     let ahead = old.directory_beside("data.kept-20990101T000000Z-1-0-0");
@@ -184,6 +189,7 @@ fn what_was_just_kept_outlives_names_of_a_clock_that_was_wrong() {
 
 /// The owner, as whom the oldest ones are removed, cannot see where root's processes work.
 #[test]
+#[ignore = "long"]
 fn a_kept_directory_that_a_person_works_in_as_root_is_not_removed() {
     let Diverged { old, new, .. } = diverged();
     let kept = ["1", "2"].map(|day| {
@@ -301,17 +307,20 @@ fn comes_back_by(line: &str, secret: &str, options: &str) {
 
 /// As PostgreSQL's documentation has it for standbys. `pg_basebackup` finds that line, and nobody who asks by SQL.
 #[test]
+#[ignore = "long"]
 fn a_password_that_is_for_replication_only_brings_a_node_back() {
     comes_back_by("5999:replication:replicator", "secret", "");
 }
 
 /// `passfile` is relative to the data directory, where a server's working directory is.
 #[test]
+#[ignore = "long"]
 fn a_passfile_in_the_data_directory_is_found_wherever_that_is() {
     comes_back_by("*:*:replicator", "secret words", "sslpassword=key");
 }
 
 #[test]
+#[ignore = "long"]
 fn a_tablespace_without_a_place_here_is_found_before_anything_is_moved() {
     let Diverged { old, new, .. } = diverged_with(NO_REWIND);
     let parent = new.directory_beside("volume");
@@ -355,6 +364,7 @@ impl Drop for Holder {
 
 /// And whom the owner could not end lives on.
 #[test]
+#[ignore = "long"]
 fn a_stop_does_not_fail_because_somebody_holds_the_lock() {
     for (flock, is_roots) in [(as_owner_of_files("flock"), false), (Command::new("flock"), true)] {
         let Diverged { old, .. } = diverged();
@@ -371,6 +381,7 @@ fn own_by_root(path: &Path, group: Option<u32>, mode: u32) {
 
 /// As Debian's `ssl-cert` has it. A server refuses a key of its own that a group may read.
 #[test]
+#[ignore = "long"]
 fn a_key_of_root_that_the_owners_group_may_read_is_the_owners_alone_afterwards() {
     let Diverged { old, new, .. } = diverged();
     let group = crate::support::node::owner().gid.as_raw();
@@ -386,6 +397,7 @@ fn a_key_of_root_that_the_owners_group_may_read_is_the_owners_alone_afterwards()
 }
 
 #[test]
+#[ignore = "long"]
 fn a_file_that_the_owner_may_not_read_is_named_and_a_clone_leaves_it_where_it_is_kept() {
     let Diverged { old, new, .. } = diverged();
     old.write("roots", "roots");
@@ -413,6 +425,7 @@ fn abandon(path: &Path) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_return_is_ended_by_the_path_that_the_agent_has_whatever_it_leads_to() {
     let Diverged { old, new: _new, .. } = diverged_with(NO_REWIND);
     let real = old.directory_beside("volume").join("main");
@@ -436,6 +449,7 @@ fn a_return_is_ended_by_the_path_that_the_agent_has_whatever_it_leads_to() {
 
 /// What is kept does not take room on it.
 #[test]
+#[ignore = "long"]
 fn a_data_directory_that_is_a_volume_of_its_own_is_rewound_with_little_room() {
     let Diverged { old, new, .. } = diverged();
     let volume = crate::support::volume::SmallVolume::at_the_place_of(&old, "512m");
@@ -447,6 +461,7 @@ fn a_data_directory_that_is_a_volume_of_its_own_is_rewound_with_little_room() {
 
 /// It cannot be renamed to where things are kept.
 #[test]
+#[ignore = "long"]
 fn what_a_person_has_put_into_a_half_rewound_volume_is_kept() {
     let Diverged { old, new, .. } = diverged();
     let _volume = crate::support::volume::SmallVolume::at_the_place_of(&old, "512m");
@@ -466,6 +481,7 @@ fn what_a_person_has_put_into_a_half_rewound_volume_is_kept() {
 
 /// The primary's logs, say, which the first attempt has brought, and what only root may read.
 #[test]
+#[ignore = "long"]
 fn what_cannot_be_kept_of_a_half_rewound_volume_holds_up_nothing() {
     let Diverged { old, new, .. } = diverged();
     let _volume = crate::support::volume::SmallVolume::at_the_place_of(&old, "512m");

@@ -85,6 +85,7 @@ fn what_a_standby_has_received_and_not_replayed_is_kept_aside() {
 
 /// It may go before one that has rows when there are many.
 #[test]
+#[ignore = "long"]
 fn what_is_kept_of_a_primary_that_committed_nothing_alone_says_so() {
     let alone = |old: &Node| {
         old.sql("select pg_logical_emit_message(false, '', '')");
@@ -99,6 +100,7 @@ fn what_is_kept_of_a_primary_that_committed_nothing_alone_says_so() {
 
 /// After a boot the number of a server that lost its power may be that of anything, the agent's own worker included.
 #[test]
+#[ignore = "long"]
 fn the_number_of_a_server_that_is_gone_may_be_another_process_of_its_owner() {
     let Diverged { old, new, .. } = diverged();
     let mut other = as_owner_of_files("sleep").arg("600").spawn().unwrap();
@@ -179,6 +181,7 @@ fn cut_rewind_short(old: &Node, kilobytes: u32) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_pg_rewind_that_dies_while_it_copies_is_resumed_even_on_another_disk() {
     for kilobytes in [4, 8192] {
         let Diverged { old, new, .. } = diverged();
@@ -193,6 +196,7 @@ fn a_pg_rewind_that_dies_while_it_copies_is_resumed_even_on_another_disk() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_snapshot_of_the_source_is_not_taken_for_a_pg_rewind_that_died() {
     let Diverged { old, new, .. } = diverged();
     cut_rewind_short(&old, 8192);
@@ -217,6 +221,7 @@ fn a_worker_outlives_the_action_and_the_monitor_starts_the_server() {
 
 /// Somebody has turned them on node by node, and not yet here.
 #[test]
+#[ignore = "long"]
 fn an_instance_without_the_primarys_checksums_is_not_rewound() {
     let Diverged { old, new, .. } = diverged();
     new.stop_fast();
@@ -324,6 +329,7 @@ fn a_running_standby_that_has_diverged_is_rewound_by_its_monitor() {
 
 /// Somebody may give the return up, and start the server by hand.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_was_recovered_for_a_rewind_in_vain_is_still_a_standby() {
     let Diverged { old, new: _new, .. } = diverged();
     old.write("standby.signal", "");
@@ -353,6 +359,7 @@ fn a_server_that_the_agent_starts_can_be_rewound_later() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_running_standby_that_may_not_be_rewound_says_so_once_and_shows_it() {
     let Diverged { cluster, old, .. } = diverged();
     old.write("standby.signal", "");
@@ -411,6 +418,7 @@ fn a_standby_whose_wal_is_gone_is_cloned_when_that_is_allowed() {
 
 /// A checkpoint removes WAL that a standby may need which comes back by itself. The slot is that of a rewind.
 #[test]
+#[ignore = "long"]
 fn a_primary_makes_a_checkpoint_for_a_node_that_is_rewound_and_for_nobody_else() {
     let Diverged { cluster, new, .. } = diverged();
     cluster.attributes.set_score("srv1", "-1000000");
@@ -458,6 +466,7 @@ fn behind_with_an_archive() -> (Node, Node, std::path::PathBuf) {
 
 /// Somebody has promoted a third node for a moment, and that has archived its history.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_is_too_far_behind_leaves_a_foreign_timeline_to_catch_up() {
     let (primary, standby, gate) = behind_with_an_archive();
     let fork = standby.sql("select pg_last_wal_replay_lsn()");
@@ -473,6 +482,7 @@ fn a_standby_that_is_too_far_behind_leaves_a_foreign_timeline_to_catch_up() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_can_catch_up_from_its_archive_is_not_cloned() {
     let (primary, standby, gate) = behind_with_an_archive();
     let monitor = || standby.call("monitor").parameter("rejoin", "clone").timeout(10_000).run().expect_code(0);
@@ -492,6 +502,7 @@ fn a_standby_that_can_catch_up_from_its_archive_is_not_cloned() {
 
 /// Its archive may be back in a moment.
 #[test]
+#[ignore = "long"]
 fn a_standby_that_was_started_without_an_archive_that_hangs_is_not_cloned_at_once() {
     let cluster = Cluster::new();
     cluster.attributes.set_members(&["srv1", "srv2"]);
@@ -524,6 +535,7 @@ fn keepalives_of_port(table: &str, port: u16) -> Vec<u64> {
 
 /// A node that loses its power ends no connection: the primary has to find out that nobody is there.
 #[test]
+#[ignore = "long"]
 fn the_hold_of_a_node_that_is_lost_ends_soon() {
     let tcp = "listen_addresses = '127.0.0.1'";
     let Diverged { old, new, .. } = diverged();
@@ -590,6 +602,7 @@ fn crowded(settings: &str) -> (Diverged, Vec<JoinHandle<bool>>) {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_instance_is_cloned_while_clients_that_wait_for_it_have_all_connections() {
     let (Diverged { old, new, .. }, waiting) = crowded("wal_log_hints = off");
     old.call("start").parameter("rejoin", "clone").timeout(60_000).run_to_the_end().expect_code(0);
@@ -598,6 +611,7 @@ fn an_instance_is_cloned_while_clients_that_wait_for_it_have_all_connections() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_instance_is_rewound_as_soon_as_one_client_has_gone() {
     let (Diverged { cluster, old, new }, waiting) = crowded("");
     let start = old.call("start").timeout(10_000).run();

@@ -115,6 +115,7 @@ fn wal_and_tablespaces_elsewhere_are_kept_aside_and_made_anew_at_the_same_place(
 }
 
 #[test]
+#[ignore = "long"]
 fn a_clone_that_was_killed_anywhere_is_done_again_and_nothing_is_lost() {
     let scene = scene();
     for ms in [5, 20, 40, 60, 80, 100, 130, 160, 200, 300, 450, 600, 800] {
@@ -128,6 +129,7 @@ fn a_clone_that_was_killed_anywhere_is_done_again_and_nothing_is_lost() {
 }
 
 #[test]
+#[ignore = "long"]
 fn what_a_removed_directory_leads_to_is_removed_with_it() {
     let scene = scene();
     scene.start().parameter("start_opts", "-c wal_log_hints=off").run_to_the_end().expect_code(0);
@@ -155,6 +157,7 @@ fn expect_untouched(scene: &Scene, reason: &[&str]) {
 
 /// What the source has not a rewind removes: a fallback of before an upgrade, or an archive. Of the latter some are made anew all the time.
 #[test]
+#[ignore = "long"]
 fn what_others_have_in_its_directories_is_in_the_way_of_a_rewind() {
     let scene = scene_with("");
     let (fallback, archive) = (scene.space.join("PG_12_201909212"), scene.wal.join("archive"));
@@ -175,6 +178,7 @@ fn what_others_have_in_its_directories_is_in_the_way_of_a_rewind() {
 }
 
 #[test]
+#[ignore = "long"]
 fn wal_that_the_owner_may_not_rename_is_refused_before_anything_is_touched() {
     let scene = scene();
     let volume = scene.wal.parent().unwrap();
@@ -188,6 +192,7 @@ fn wal_that_the_owner_may_not_rename_is_refused_before_anything_is_touched() {
 
 /// It may be all that is left of the data.
 #[test]
+#[ignore = "long"]
 fn an_instance_that_could_not_be_moved_aside_is_what_it_was_and_votes_when_the_primary_is_lost() {
     let scene = scene();
     let (old, volume) = (&scene.old, scene.wal.parent().unwrap());
@@ -221,6 +226,7 @@ fn a_mount_point_is_refused_before_anything_is_touched() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_new_tablespace_whose_place_is_taken_here_is_refused_with_the_place() {
     let Diverged { old, new, .. } = diverged_with(NO_REWIND);
     let taken = new.directory_beside("taken");
@@ -235,6 +241,7 @@ fn a_new_tablespace_whose_place_is_taken_here_is_refused_with_the_place() {
 
 /// The copy would be covered with the old files at the next boot.
 #[test]
+#[ignore = "long"]
 fn an_instance_is_not_cloned_before_the_volume_of_its_tablespace_is_mounted() {
     let Scene { cluster: _cluster, old, new: _new, space, .. } = scene_with(NO_REWIND);
     fs::rename(&space, space.with_file_name("not-mounted")).unwrap();

@@ -77,6 +77,7 @@ fn await_archived(archive: &Archive, segments: &[String], node: &Node, code: i32
 }
 
 #[test]
+#[ignore = "long"]
 fn a_lost_primary_that_can_follow_has_its_wal_archived_when_the_archive_is_back() {
     let archive = Archive::new();
     let Diverged { old, new, .. } = diverged_by(&archive.settings(), |old| write_segments(old, 3), |_| {});

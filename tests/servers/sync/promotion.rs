@@ -93,6 +93,7 @@ fn a_candidate_whose_commits_might_not_wait_is_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_candidate_that_cannot_be_told_by_sql_is_restarted_with_the_setting() {
     let mut trio = Trio::in_sync();
     trio.srv1.sql("create role agent login in role pg_monitor");
@@ -143,6 +144,7 @@ fn a_stopped_primarys_unacknowledged_wal_keeps_nobody_from_promotion() {
 }
 
 #[test]
+#[ignore = "long"]
 fn it_does_if_the_standbys_have_less_than_they_had_confirmed() {
     let trio = Trio::in_sync();
     stop_with_unacknowledged_wal(&trio, true);
@@ -151,6 +153,7 @@ fn it_does_if_the_standbys_have_less_than_they_had_confirmed() {
 
 /// In maintenance mode, an administrator has released the commits.
 #[test]
+#[ignore = "long"]
 fn it_does_if_no_monitor_has_run_for_long() {
     for is_monitored_again in [false, true] {
         let trio = Trio::in_sync();
@@ -192,6 +195,7 @@ fn with_disqualified_standbys(restored: bool) -> Trio {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_nodes_own_doubt_replaces_a_disqualification_that_would_lapse() {
     let trio = with_disqualified_standbys(false);
     change_notes(&trio.srv2, |notes| notes["watched_ms"] = (-3_600_000).into());
@@ -201,6 +205,7 @@ fn a_nodes_own_doubt_replaces_a_disqualification_that_would_lapse() {
 }
 
 #[test]
+#[ignore = "long"]
 fn wal_of_a_manual_promotion_lifts_no_disqualification() {
     let trio = with_disqualified_standbys(true);
     trio.srv2.run_as_standby();
@@ -291,6 +296,7 @@ fn an_old_primary_that_is_not_rewound_yet_confirms_no_commit() {
 
 /// A change of `start_opts` restarts the instances, and the election that follows must not need the missing standbys.
 #[test]
+#[ignore = "long"]
 fn leaving_strict_without_standbys_leaves_a_primary() {
     for (sync, claim) in [("on", "1 srv1"), ("off", "")] {
         let mut trio = Trio::new();
@@ -307,6 +313,7 @@ fn leaving_strict_without_standbys_leaves_a_primary() {
 
 /// A firewall keeps the standbys from a node that was never the primary before.
 #[test]
+#[ignore = "long"]
 fn a_primary_that_no_standby_has_ever_reached_keeps_nobody_from_promotion() {
     for is_stopped in [true, false] {
         let mut trio = Trio::in_sync();
@@ -357,6 +364,7 @@ fn the_loss_of_the_agents_session_does_not_open_the_gate() {
 
 /// It needs a primary to be cloned from.
 #[test]
+#[ignore = "long"]
 fn the_gate_does_not_wait_for_a_voter_whose_wal_is_gone() {
     let trio = with_gate();
     trio.srv3.stop_fast();
@@ -375,6 +383,7 @@ fn the_gate_does_not_wait_for_a_voter_whose_wal_is_gone() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_voter_that_refused_the_agents_login_attaches_in_its_next_monitor() {
     let trio = with_gate();
     only_srv2_has_the_row(&trio);

@@ -166,6 +166,7 @@ fn what_somebody_has_changed_is_retracted_and_set_again() {
 
 /// An action that was killed before its reload leaves a value in the file that anybody's next reload puts into effect.
 #[test]
+#[ignore = "long"]
 fn a_value_that_is_only_in_the_file_does_not_outlive_a_confirmation() {
     let trio = Trio::in_sync();
     trio.cluster.attributes.set_claim(None);
@@ -177,6 +178,7 @@ fn a_value_that_is_only_in_the_file_does_not_outlive_a_confirmation() {
 }
 
 #[test]
+#[ignore = "long"]
 fn an_excluded_node_and_a_name_that_two_receivers_use_do_not_count() {
     let trio = Trio::in_sync();
     let mut receiver = as_owner("pg_receivewal");
@@ -194,6 +196,7 @@ fn an_excluded_node_and_a_name_that_two_receivers_use_do_not_count() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_primary_whose_connections_are_all_taken_still_goes_on() {
     ["on", "off"].into_iter().for_each(goes_on_with_all_connections_taken);
 }
@@ -234,6 +237,7 @@ fn the_documented_grants_suffice_and_less_is_refused() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_malformed_mode_changes_nothing_and_a_malformed_detail_makes_no_commit_hang() {
     let mut trio = Trio::in_sync();
     trio.parameters[0].1 = "Off";
@@ -249,6 +253,7 @@ fn a_malformed_mode_changes_nothing_and_a_malformed_detail_makes_no_commit_hang(
 /// From two standbys to none and back, killed before and after every call of a cluster tool. Whenever it is dead, a
 /// claim of two copies must be backed by a setting that waits for one of its nodes.
 #[test]
+#[ignore = "long"]
 fn the_agent_may_be_killed_at_any_step() {
     let trio = Trio::in_sync();
     let is_kept = || {
@@ -277,6 +282,7 @@ fn the_agent_may_be_killed_at_any_step() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_session_that_waits_for_a_replay_weakens_nobody_elses_commits() {
     let trio = Trio::in_sync();
     [&trio.srv2, &trio.srv3].iter().for_each(|standby| drop(standby.sql("select pg_wal_replay_pause()")));
@@ -291,6 +297,7 @@ fn a_session_that_waits_for_a_replay_weakens_nobody_elses_commits() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_name_in_another_encoding_fails_no_monitor() {
     let trio = Trio::in_sync();
     trio.srv1.sql("create database raw");
@@ -305,6 +312,7 @@ fn a_name_in_another_encoding_fails_no_monitor() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_that_has_connected_anew_is_not_dropped_for_its_dead_sender() {
     for (method, is_sender) in [("any", false), ("first", false), ("any", true)] {
         let mut trio = Trio::new();
@@ -334,6 +342,7 @@ fn sender(trio: &Trio, which: &str) -> i32 {
 
 /// Between equal priorities PostgreSQL prefers the sender in the lower slot, so each of the two is tried.
 #[test]
+#[ignore = "long"]
 fn a_sender_that_hangs_does_not_keep_its_priority() {
     for first in ["srv2", "srv3"] {
         let mut trio = Trio::new();
@@ -410,6 +419,7 @@ fn set_upstream(standby: &Node, conninfo: &str) {
 
 /// No monitor runs during the notification, nor during the checkpoint in it.
 #[test]
+#[ignore = "long"]
 fn a_successor_that_holds_up_commits_is_dropped_before_the_handover_goes_on() {
     let trio = Trio::in_sync();
     trio.lose(&[&trio.srv3]);

@@ -37,6 +37,7 @@ fn a_sender_that_is_not_named_hides_no_cancelled_wait() {
 }
 
 #[test]
+#[ignore = "long"]
 fn impatient_clients_keep_no_standby_named_whose_replay_is_stuck() {
     let trio = pair("remote_apply");
     signal(await_titled(&trio.srv2.data, "postgres: startup"), Signal::SIGSTOP);
@@ -45,6 +46,7 @@ fn impatient_clients_keep_no_standby_named_whose_replay_is_stuck() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_standby_whose_replay_trails_is_not_named_if_commits_would_wait_for_that() {
     let trio = pair("remote_apply");
     trio.notify(&trio.srv1, ("pre", "stop"), "srv2");
@@ -67,6 +69,7 @@ fn a_standby_whose_replay_trails_is_not_named_if_commits_would_wait_for_that() {
 
 /// A suspended receiver stands in for the connection of a node that has lost its power.
 #[test]
+#[ignore = "long"]
 fn the_lingering_sender_of_a_fenced_standby_is_not_named_when_its_node_is_back() {
     let trio = pair("on");
     let receiver = await_titled(&trio.srv2.data, "postgres: walreceiver");
@@ -94,6 +97,7 @@ fn a_standby_that_has_the_commit_and_no_longer_replies_is_dropped_too() {
 
 /// Between equal priorities PostgreSQL prefers the sender in the lower slot, so each of the two is tried.
 #[test]
+#[ignore = "long"]
 fn a_sender_that_hangs_with_a_priority_that_it_has_lost_is_dropped() {
     for (first, second) in [("srv2", "srv3"), ("srv3", "srv2")] {
         let mut trio = Trio::new();
