@@ -10,6 +10,8 @@
 THREADS ?= $(shell echo $$(($$(nproc) * 2)))
 CARGO_TEST = $(CARGO) test --locked --no-fail-fast $(ONLY:%=--package %)
 SANDBOX_RUNNER = --config 'target."cfg(unix)".runner=["$(abspath $(LAB))","sandbox","--"]'
+# The sandbox has no control groups, so these run outside of it.
+CGROUP_TESTS = sys::cgroup::
 LONG_TESTS = $(if $(SHORT),,--include-ignored)
 # Without the colons, "sync" would match every test that has the word in its name.
 SUBJECT_FILTERS = $(foreach subject,$(SUBJECT),$(subject)$(if $(findstring ::,$(subject)),,::))
@@ -18,7 +20,8 @@ SUBJECT_FILTERS = $(foreach subject,$(SUBJECT),$(subject)$(if $(findstring ::,$(
 test-agent: lab-deps lab-build
 ifeq ($(SUBJECT),)
 	$(if $(ONLY),,$(CARGO_TEST) --package pgbaton-lab)
-	$(CARGO_TEST) $(SANDBOX_RUNNER) -- --include-ignored
+	$(CARGO_TEST) $(SANDBOX_RUNNER) -- --include-ignored --skip $(CGROUP_TESTS)
+	$(CARGO_TEST) --lib -- --include-ignored $(CGROUP_TESTS)
 endif
 ifeq ($(filter-out pgbaton,$(ONLY)),)
 	$(CARGO_TEST) $(SANDBOX_RUNNER) --test servers -- --test-threads $(THREADS) $(LONG_TESTS) $(SUBJECT_FILTERS)
