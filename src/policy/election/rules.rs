@@ -4,8 +4,8 @@
 //! last promotion, so no vote is older than that. The rules, in their order:
 //!
 //! 0. before the votes are compared ([`super::count`]): an entry that matters is in a newer format
-//!    ([`super::ballots`]), or the last primary has published nothing and may still take writes
-//!    ([`super::ballots`]) → refuse.
+//!    ([`super::ballots::unreadable_objection`]), or the last primary has published nothing and may still take writes
+//!    ([`super::ballots::unheard_primary`]) → refuse.
 //! 1. a present node takes writes → refuse: two primaries are worse than none.
 //! 2. a present node has a higher position → yield to the highest. If that node may not be promoted (Pacemaker picks
 //!    the candidate again despite the scores), should not be (it says why), or would take far longer → the candidate
