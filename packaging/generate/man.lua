@@ -42,14 +42,15 @@ local function fits(simple)
   return width <= WIDTH
 end
 
--- pandoc would make each cell a text block, which tbl wraps although there is room.
+-- pandoc would make each cell a text block, which tbl wraps although there is room. Without nokeep, groff 1.22
+-- warns of a row at the end of a page.
 local function plain_table(simple)
   local function line(row)
     local cells = pandoc.List(row):map(function(cell) return "\\&" .. stringify(cell):gsub(".", ESCAPES) end)
     return table.concat(cells, "\t")
   end
   local columns = #simple.headers
-  local lines = pandoc.List({ ".PP", ".TS", ("lb "):rep(columns), ("l "):rep(columns) .. "." })
+  local lines = pandoc.List({ ".PP", ".TS", "nokeep;", ("lb "):rep(columns), ("l "):rep(columns) .. "." })
   lines:extend({ line(simple.headers), "_" })
   lines:extend(pandoc.List(simple.rows):map(line))
   return pandoc.RawBlock("man", table.concat(lines, "\n") .. "\n.TE")
@@ -82,7 +83,7 @@ end
 
 local function code_block(element)
   local lines = ("\n" .. element.text):gsub(".", ESCAPES):gsub("\n%.", "\n\\&.")
-  return pandoc.RawBlock("man", '.IP "" 2\n.EX' .. lines .. "\n.EE")
+  return pandoc.RawBlock("man", ".PP\n.RS 2\n.EX" .. lines .. "\n.EE\n.RE")
 end
 
 -- A line does not break within the name of a page.
