@@ -1,10 +1,10 @@
 //! The running server, asked by SQL.
 
 pub mod archiver;
-pub mod configuration;
 pub mod connect;
 pub mod error;
 pub mod failover_slots;
+pub mod loaded;
 pub mod login;
 pub mod observe;
 pub mod replay;
@@ -18,7 +18,7 @@ pub mod upstream;
 
 // The paths of earlier releases.
 #[doc(hidden)]
-pub use self::{configuration as loaded, configuration as sizes, login as first_reply, replay as conflict};
+pub use self::{loaded as sizes, login as first_reply, replay as conflict};
 #[doc(hidden)]
 pub mod following {
     pub use crate::instance::server::upstream::{Following, following as status, recovery_from_archive};
