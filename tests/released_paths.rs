@@ -327,7 +327,12 @@ released! {
 
 // From the release before it. Only the paths hold: some of these items have had other fields or signatures since.
 released! {
+    action { Outcome rejoin run }
     cluster { Paper Record }
+    instance { PostmasterStatus }
+    instance::rejoin { Rejoining }
+    ocf { Degraded ExitCode Failure Follow Parameters UseSlots }
+    sys { sync_tells_errors }
     policy::aside { Back Old Outside Site Step next next_back refusal }
     policy::conninfo { Conninfo ConninfoError }
     policy::demote { Step gone_counts_as_demoted next }

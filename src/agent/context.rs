@@ -9,18 +9,18 @@ use crate::instance::process::progress;
 use crate::ocf::Request;
 use crate::survey::directory::Directory;
 use crate::survey::election::Count;
-use crate::survey::ledger::Ledger;
 use crate::survey::node::Node;
 use crate::survey::peers::Peers;
 use crate::survey::position::Positions;
 use crate::survey::primary::Primaries;
+use crate::survey::records::Records;
 use crate::survey::rejoin::Comparison;
 use crate::survey::timeline::Timelines;
 use crate::sys::{Deadline, for_terminal};
 use crate::types::{ExitCode, Failure, NodeName};
 
 /// What every action returns: an exit code that is not a failure, or a failure with its reason.
-pub(crate) type Outcome = Result<ExitCode, Failure>;
+pub type Outcome = Result<ExitCode, Failure>;
 
 /// The time reserved for returning a result: Pacemaker kills an action at its timeout, and the exit reason is lost.
 ///
@@ -111,8 +111,8 @@ impl Context {
         Primaries::new(&self.node)
     }
 
-    pub(crate) fn records(&self) -> Ledger<'_> {
-        Ledger::new(&self.node)
+    pub(crate) fn records(&self) -> Records<'_> {
+        Records::new(&self.node)
     }
 
     pub(crate) fn timelines(&self) -> Timelines<'_> {

@@ -16,8 +16,7 @@ use crate::instance::{Ending, Session};
 use crate::policy::lifecycle::demote::{
     Manner, Promotion, Step, gone_counts_as_demoted, is_the_clusters_primary, next, promotion, recovering,
 };
-use crate::policy::lifecycle::elsewhere::CLOSE;
-use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::progress::{CLOSE, STALLED};
 use crate::policy::lifecycle::stop::budget;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Pace, Running};

@@ -1,6 +1,6 @@
 //! What an action does when a fact is unavailable: it logs why, and continues with a value given by the caller.
 
-use crate::survey::fact::Fact;
+use crate::survey::node::Fact;
 
 pub(crate) trait Fallback<T> {
     /// The fact, or `None` after a warning.

@@ -18,7 +18,8 @@ use std::time::Duration;
 use crate::instance::process::mandate;
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
 use crate::types::{ExitCode, Failure, LogFormat, excerpt};
-use context::{Context, Outcome, print, reserve};
+pub use context::Outcome;
+use context::{Context, print, reserve};
 
 use steps::change::requests;
 use steps::election::catch_up;

@@ -12,7 +12,7 @@ use crate::policy::slots::plan::{self, BOUNDED_FROM};
 use crate::policy::sync::checks::{advice_on_retry, advice_on_status};
 use crate::policy::sync::target::Wish;
 use crate::survey::node::ONE_LOOK;
-use crate::survey::{advice, requirements};
+use crate::survey::requirements;
 use crate::types::{ExitCode, Follow};
 
 /// Checks the installation, the parameters and then the server's settings. Each problem is logged, and all of them
@@ -28,13 +28,13 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         advise_on_slots(cx);
         let nodes = || members::nodes(cx.deadline().at_most(ONE_LOOK)).unwrap_or_default();
         let on_node = [
-            advice::on_login(node),
-            advice::on_parent(node),
-            advice::on_hba(node),
-            Ok(advice::on_programs(node)),
-            advice::on_upstream(node, &nodes),
-            advice::on_listening(node),
-            session.map_or(Ok(None), |session| advice::on_commits(node, &session)),
+            requirements::advice_on_login(node),
+            requirements::advice_on_parent(node),
+            requirements::advice_on_hba(node),
+            Ok(requirements::advice_on_programs(node)),
+            requirements::advice_on_upstream(node, &nodes),
+            requirements::advice_on_listening(node),
+            session.map_or(Ok(None), |session| requirements::advice_on_commits(node, &session)),
         ];
         let others = [
             advice_on_interval(cx, "wal_retrieve_retry_interval", advice_on_retry),

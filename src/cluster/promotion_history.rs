@@ -194,7 +194,8 @@ pub fn write_with_record(
     record: &Record,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let earlier = found.promotions.as_ref().map_err(|why| ClusterError::Unreadable(format!("the ledger {why}")))?;
+    let earlier =
+        found.promotions.as_ref().map_err(|why| ClusterError::Unreadable(format!("the promotion history {why}")))?;
     let earlier = &earlier.entries[usize::from(earlier.of(record).is_some())..];
     let [record_id, history_id] = &found.ids;
     let record = property_xml(cluster, record_id.as_deref(), &record_name(cluster), &record.to_string());

@@ -111,3 +111,7 @@ impl Instance {
         self.parameters.bindir.join(name)
     }
 }
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::types::PostmasterStatus;

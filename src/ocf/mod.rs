@@ -9,3 +9,10 @@ pub use action::{ADVISED, Action, Advised};
 pub use exit::report;
 pub use metadata::{CLONE_ATTRIBUTES, DESCRIPTION, SUMMARY, meta_data};
 pub use request::{Environment, Meta, Moment, Notification, Operation, Request};
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::{
+    parameters::Parameters,
+    types::{Degraded, ExitCode, Failure, Follow, UseSlots},
+};

@@ -8,7 +8,7 @@ use super::context::Context;
 use super::error::{Error, Exit};
 use super::output::Tone;
 use crate::cluster::parameter::{self, Change};
-use crate::cluster::{about, scheduler};
+use crate::cluster::{reports, scheduler};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::condition::shows_streaming;
 use crate::policy::overview::pacemaker::Planned;
@@ -32,7 +32,7 @@ pub(super) fn wait_for(time: Duration, mut is_so: impl FnMut() -> Result<bool, E
 
 /// What the nodes tell about their instances.
 pub(super) fn abouts(context: &Context) -> Result<BTreeMap<NodeName, About>, Error> {
-    Ok(about::read_all(&context.cluster, context.options.deadline(5))?)
+    Ok(reports::read_about(&context.cluster, context.options.deadline(5))?)
 }
 
 /// The id of a node's last order, and what became of it.

@@ -10,8 +10,8 @@ use crate::cluster::{Cluster, members, scheduler};
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::{Member, Planned};
+use crate::survey::overview;
 use crate::survey::snapshot::{Snapshot, Unavailable, is_root};
-use crate::survey::{overview, published};
 use crate::sys::{Deadline, concurrently};
 use crate::types::{NodeName, excerpt, listed};
 
@@ -95,7 +95,7 @@ impl Context {
     /// As [`Self::overview`].
     pub fn everything(&self, deadline: Deadline) -> Result<(Overview, Published), Error> {
         let sooner = deadline.at_most(deadline.remaining() * 2 / 3);
-        let read = || published::gather(&self.snapshot, &self.definition.resource, sooner);
+        let read = || overview::gather_published(&self.snapshot, &self.definition.resource, sooner);
         let (published, overview) = concurrently(read, || self.overview(deadline));
         Ok((overview?, published))
     }

@@ -11,7 +11,7 @@ use super::output::{Output, Tone};
 use crate::ocf::ADVISED;
 use crate::policy::doctor::checks::{ALL, Check, Report, examine};
 use crate::policy::doctor::sheet::{Finding, Grade};
-use crate::survey::doctor::gather;
+use crate::survey::doctor;
 use crate::types::{excerpt, listed};
 
 /// Check PostgreSQL, Pacemaker, Corosync, fencing and systemd; changes nothing
@@ -38,7 +38,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let context = Context::to_look(options, deadline)?;
     let overview = context.overview(deadline.at_most(deadline.remaining() / 2))?;
     let advised = ADVISED.iter().map(|it| (it.action, Duration::from_secs(it.timeout.into()))).collect();
-    let facts = gather::facts(&context.snapshot.cib, overview, context.program(), advised, deadline);
+    let facts = doctor::facts(&context.snapshot.cib, overview, context.program(), advised, deadline);
     let reports = examine(&facts, &arguments.ignore);
     if options.json {
         context.json("doctor", json(&reports));

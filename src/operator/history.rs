@@ -8,8 +8,8 @@ use super::context::Context;
 use super::error::{Exit, Outcome};
 use super::options::Options;
 use super::output::Tone;
-use crate::cluster::kept;
-use crate::cluster::promotions::{self, Promotions};
+use crate::cluster::promotion_history::{self, Promotions};
+use crate::cluster::reports;
 use crate::policy::overview::facts::Source;
 use crate::sys::now;
 use crate::types::{KeptAside, Moment, NodeName, Promotion, Record, listed, span};
@@ -38,14 +38,16 @@ struct Term<'a> {
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let context = Context::to_look(options, options.deadline(3))?;
     let (cib, cluster) = (&context.snapshot.cib, &context.cluster);
-    let history = promotions::parse(&cib.property(&promotions::name(cluster)).unwrap_or_default()).map_err(|why| {
-        let remove = promotions::remove_command(cluster);
-        Exit::CannotTell
-            .because(format!("the promotion history {why}; upgrade pgbaton on this node, or remove it with: {remove}"))
-    })?;
+    let history = promotion_history::parse(&cib.property(&promotion_history::name(cluster)).unwrap_or_default())
+        .map_err(|why| {
+            let remove = promotion_history::remove_command(cluster);
+            Exit::CannotTell.because(format!(
+                "the promotion history {why}; upgrade pgbaton on this node, or remove it with: {remove}"
+            ))
+        })?;
     let unlisted = cib.durable(cluster)?.record.filter(|record| history.of(record).is_none());
     let until = (context.snapshot.source == Source::Live && unlisted.is_none()).then(|| now().into());
-    let kept = kept::of_nodes(cluster, cib);
+    let kept = reports::read_kept(cluster, cib);
     let mut terms = terms(&history.entries, until, &kept);
     terms.truncate(arguments.last.unwrap_or(usize::MAX));
     let remarks = remarks(&history, unlisted.as_ref(), context.snapshot.source);

@@ -10,7 +10,7 @@ use super::error::{Error, Exit, Outcome};
 use super::layout::paragraph;
 use super::options::Options;
 use super::output::{Tone, confirm};
-use crate::cluster::kept;
+use crate::cluster::reports;
 use crate::instance::Instance;
 use crate::instance::rejoin::inventory::{self, Item};
 use crate::policy::overview::facts::Source;
@@ -62,7 +62,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 }
 
 fn list(context: &Context) -> Exit {
-    let mut lists = kept::of_nodes(&context.cluster, &context.snapshot.cib);
+    let mut lists = reports::read_kept(&context.cluster, &context.snapshot.cib);
     if let (Some(here), Ok(own)) = (&context.snapshot.here, summaries(context)) {
         lists.retain(|(node, _)| node != here);
         lists.insert(0, (here.clone(), Some(own)));
@@ -176,7 +176,7 @@ fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
 /// Does what the next monitor would, since none may run here. A change without quorum could outrank the majority's.
 fn publish(context: &Context) -> Option<()> {
     let (list, now) = (summaries(context).ok()?, Context::to_change(&context.options).ok()?);
-    kept::publish(&now.cluster, now.snapshot.here.as_ref()?, &list, now.options.deadline(5)).ok()
+    reports::publish_kept(&now.cluster, now.snapshot.here.as_ref()?, &list, now.options.deadline(5)).ok()
 }
 
 fn local(context: &Context) -> Result<Instance, Error> {

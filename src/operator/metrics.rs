@@ -11,9 +11,9 @@ use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::Options;
 use super::output::Tone;
-use crate::cluster::kept;
+use crate::cluster::reports;
 use crate::instance::{Following, Instance, Receiver, Sending};
-use crate::survey::metrics::{Readings, gather};
+use crate::survey::monitoring::{Readings, metrics};
 use crate::survey::snapshot::is_root;
 use crate::sys::{replace_atomically, write_new};
 use crate::types::{Lsn, NodeName, Role};
@@ -62,7 +62,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 fn collect(options: &Options) -> Result<(Context, Vec<Sample>), Error> {
     let context = Context::to_look(options, options.deadline(3))?;
     let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
-    let readings = gather(instance, options.deadline(3));
+    let readings = metrics(instance, options.deadline(3));
     let mut samples = of_this_node(&readings, kept_bytes(&context));
     if let Some(sending) = &readings.sending {
         let nodes = context.snapshot.cib.node_attributes().into_iter().filter_map(|(name, _)| name.parse().ok());
@@ -74,7 +74,7 @@ fn collect(options: &Options) -> Result<(Context, Vec<Sample>), Error> {
 /// As the agent has published it: counting would read whole data directories each time.
 fn kept_bytes(context: &Context) -> Option<u64> {
     let here = context.snapshot.here.as_ref()?;
-    let own = kept::of_nodes(&context.cluster, &context.snapshot.cib).into_iter().find(|(node, _)| node == here);
+    let own = reports::read_kept(&context.cluster, &context.snapshot.cib).into_iter().find(|(node, _)| node == here);
     own.map_or(Some(0), |(_, all)| all?.iter().try_fold(0_u64, |sum, kept| sum.checked_add(kept.bytes?)))
 }
 

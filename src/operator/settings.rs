@@ -18,7 +18,7 @@ use crate::cluster::parameter::Change;
 use crate::cluster::scheduler;
 use crate::instance::files::shared_settings;
 use crate::instance::process::processes;
-use crate::policy::change::effect::Effect;
+use crate::policy::change::pending::Effect;
 use crate::policy::overview::facts::Source;
 use crate::survey::overview;
 use crate::types::{NodeName, SharedSettings, SyncMode, excerpt};

@@ -26,7 +26,6 @@ pub use self::{directory as stage, node as fact};
 #[doc(hidden)]
 pub mod ledger {
     pub use crate::survey::records::Records as Ledger;
-    pub(crate) use crate::survey::records::STEP;
 }
 #[doc(hidden)]
 pub mod health {
@@ -41,10 +40,4 @@ pub mod published {
     pub use crate::survey::overview::gather_published as gather;
 }
 #[doc(hidden)]
-pub mod advice {
-    pub(crate) use crate::survey::requirements::{
-        advice_on_commits as on_commits, advice_on_hba as on_hba, advice_on_listening as on_listening,
-        advice_on_login as on_login, advice_on_parent as on_parent, advice_on_programs as on_programs,
-        advice_on_upstream as on_upstream,
-    };
-}
+pub mod advice {}

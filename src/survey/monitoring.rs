@@ -8,7 +8,7 @@ use crate::instance::listener::{Socket, instance_at};
 use crate::instance::peer::{Route, SQL};
 use crate::instance::process::{mandate, processes};
 use crate::instance::server::observe::{self, observe};
-use crate::instance::server::{following, loaded, standbys, upstream};
+use crate::instance::server::{loaded, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
 use crate::policy::health::{Facts, Replication, Wanted};
 use crate::sys::{Deadline, in_time};
@@ -65,7 +65,7 @@ fn has_quorum(patience: Duration) -> Result<bool, String> {
 /// By its `application_name`, a standby sees whether it streams from itself.
 pub(super) fn replication_status(session: &Session, deadline: Deadline) -> Result<Following, SqlError> {
     let name = upstream::read(session, deadline)?.as_ref().and_then(application_name);
-    following::status(session, name.as_ref(), deadline)
+    upstream::following(session, name.as_ref(), deadline)
 }
 
 fn application_name(upstream: &Upstream) -> Option<NodeName> {

@@ -5,12 +5,11 @@ use std::time::Duration;
 use super::directory::Directory;
 use super::node::{Node, ONE_LOOK};
 use crate::instance::files::control;
-use crate::instance::position::{by_files, by_replication, by_server};
 use crate::instance::process::processes;
 use crate::instance::rejoin::supervisor::{self, Rejoining};
 use crate::instance::server::observe;
 use crate::instance::wal::reach;
-use crate::instance::{Instance, Session};
+use crate::instance::{Instance, Session, position};
 use crate::policy::election::ballots::{VoteSource, vote_source};
 use crate::policy::lifecycle::promote::is_done;
 use crate::sys::Deadline;
@@ -40,7 +39,7 @@ impl<'a> Positions<'a> {
         let control = control::read(self.instance, self.deadline);
         let follows =
             reach::recovers_as_standby(self.instance) && control.is_ok_and(|control| control.is_in_archive_recovery());
-        follows && is_done(&by_files::vote(self.instance, self.deadline.at_most(ONE_ATTEMPT)))
+        follows && is_done(&position::vote_by_files(self.instance, self.deadline.at_most(ONE_ATTEMPT)))
     }
 
     /// This node's current vote, and whether another attempt may yield more. The connection is kept in `session`.
@@ -51,7 +50,7 @@ impl<'a> Positions<'a> {
                 return (Vote::Void, false);
             }
             if matches!(supervisor::rejoining(self.instance), Ok(Rejoining::UnderWay(_))) {
-                let at_least = by_files::vote(self.instance, self.deadline.at_most(ONE_ATTEMPT)).at_least();
+                let at_least = position::vote_by_files(self.instance, self.deadline.at_most(ONE_ATTEMPT)).at_least();
                 let why = "it is about to be rewound or cloned, and the worker for that has not exited".to_owned();
                 return (Vote::Unknown { why, at_least }, true);
             }
@@ -61,7 +60,7 @@ impl<'a> Positions<'a> {
         }
         // A disk may be slow.
         let disk = self.deadline.at_most(ONE_ATTEMPT);
-        match session.as_ref().map(|session| by_server::vote(self.instance, session, disk)) {
+        match session.as_ref().map(|session| position::vote(self.instance, session, disk)) {
             Some(Ok(vote)) => {
                 let may_change = vote.may_change();
                 (vote, may_change)
@@ -81,9 +80,9 @@ impl<'a> Positions<'a> {
         let found = match vote_source(state, reach::recovers_as_standby(self.instance)) {
             VoteSource::Primary => return (Vote::Primary, false),
             VoteSource::Nothing(why) => unknown(why, None),
-            VoteSource::Replication => by_replication::vote(self.instance, disk),
-            VoteSource::Files => by_files::vote(self.instance, disk),
-            VoteSource::AtLeastFiles(why) => unknown(why, by_files::vote(self.instance, disk).at_least()),
+            VoteSource::Replication => position::vote_by_replication(self.instance, disk),
+            VoteSource::Files => position::vote_by_files(self.instance, disk),
+            VoteSource::AtLeastFiles(why) => unknown(why, position::vote_by_files(self.instance, disk).at_least()),
         };
         let may_change = matches!(found, Vote::Unknown { .. }) && !matches!(state, State::Stopped | State::Absent(_));
         (found, may_change)
@@ -91,11 +90,11 @@ impl<'a> Positions<'a> {
 
     /// Whether the server has no WAL left to replay, either locally or in its archive; false if unknown.
     pub fn has_no_wal_left(&self, session: &Session) -> bool {
-        by_server::waits_for_wal(session, self.deadline.at_most(ONE_LOOK)).unwrap_or(false)
+        position::waits_for_wal(session, self.deadline.at_most(ONE_LOOK)).unwrap_or(false)
     }
 
     /// The timeline and WAL position of this running standby, if they can be determined.
     pub fn current_position(&self, session: &Session) -> Option<Position> {
-        by_server::end_of_wal(self.instance, session, self.deadline.at_most(ONE_LOOK))
+        position::end_of_wal(self.instance, session, self.deadline.at_most(ONE_LOOK))
     }
 }

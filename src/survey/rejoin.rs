@@ -6,10 +6,9 @@ use super::node::{Fact, Node, Unknown};
 use super::primary::Primaries;
 use crate::cluster::{Cluster, record, wal_retention};
 use crate::instance::files::{control, data_directory, promise, settings};
-use crate::instance::position::by_server;
 use crate::instance::rejoin::{Found, Marker, Task};
 use crate::instance::wal::{gap, reach, timelines};
-use crate::instance::{ControlData, Instance, Session};
+use crate::instance::{ControlData, Instance, Session, position};
 use crate::policy::rejoin::attempt::{
     Attempted, Facts, FirstRewind, Progress, Source, is_futile, may_be_behind, source,
 };
@@ -180,7 +179,7 @@ impl<'a> Comparison<'a> {
     ) -> Result<Option<Trouble>, Failure> {
         let failed =
             |why: String| Failure::generic(format!("cannot compare this instance with {}: {why}", primary.primary));
-        let Some(position) = by_server::end_of_wal(self.instance, session, deadline) else { return Ok(None) };
+        let Some(position) = position::end_of_wal(self.instance, session, deadline) else { return Ok(None) };
         let control = control::read(self.instance, deadline).map_err(|e| failed(e.to_string()))?;
         let history = timelines::history_of(self.instance, position.timeline, control.segment_size, deadline);
         let history = history.map_err(|e| failed(e.to_string()))?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::node::{Fact, Node, Unknown};
 use crate::instance::files::signal_file;
 use crate::instance::process::progress;
-use crate::instance::server::{following, observe, replay, sizes};
+use crate::instance::server::{loaded, observe, replay, upstream};
 use crate::instance::{Following, Instance, Session, Watch};
 use crate::policy::condition::{Condition, Replay};
 use crate::policy::lifecycle::monitor::{Answer, answer};
@@ -63,7 +63,7 @@ pub(crate) fn recovery_makes_progress(instance: &Instance, watch: &mut Watch) ->
 
 /// What a standby reports about receiving and replaying WAL.
 pub(crate) fn following_of(node: &Node, session: &Session, deadline: Deadline) -> Fact<Following> {
-    following::status(session, node.name().ok().as_ref(), deadline)
+    upstream::following(session, node.name().ok().as_ref(), deadline)
         .map_err(|error| Unknown(format!("cannot read the replication state of this standby: {error}")))
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn replay_condition(
 ) -> Condition {
     let Following { streams, from_itself, paused, .. } = *following;
     let target = paused.then(|| replay::target_in_effect(instance, Some(session), deadline)).flatten();
-    let lower = if paused { sizes::pausing(instance, Some(session), deadline) } else { Vec::new() };
+    let lower = if paused { loaded::pausing(instance, Some(session), deadline) } else { Vec::new() };
     let end = following.received.max(following.primary_end);
     let behind = end.zip(following.replayed).map_or(0, |(end, replayed)| end.bytes_beyond(replayed));
     let replay = Replay { streams, from_itself, paused, lower: &lower, target: target.as_deref(), behind };

@@ -41,3 +41,5 @@ pub use threads::{Background, concurrently, in_time};
 pub fn read_object<T: serde::de::DeserializeOwned>(text: &str) -> serde_json::Result<T> {
     serde_json::from_str::<serde_json::Map<_, _>>(text).and_then(|_| serde_json::from_str(text))
 }
+#[doc(hidden)]
+pub use filesystems::sync_reports_errors as sync_tells_errors;

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use pgbaton::policy::election::candidacy::{Disqualification, OnRecord};
+use pgbaton::policy::election::candidacy::{self, Disqualification, OnRecord, doubts_on_return};
 use pgbaton::policy::election::coverage::covered;
-use pgbaton::policy::election::doubt::{self, doubts_on_return};
 use pgbaton::policy::election::rules::{Poll, Verdict, judge};
-use pgbaton::policy::sync::known::Known;
-use pgbaton::policy::sync::membership::{Membership, obstacle};
-use pgbaton::policy::sync::{guards, next, target};
-use pgbaton::types::{self, Lsn, NodeName, Nodes, Position, Rank, Recorded, StandbyNames, SyncMethod, SystemId};
-use pgbaton::types::{Timeline, Vote};
+use pgbaton::policy::sync::guards::{self, Membership, obstacle};
+use pgbaton::policy::sync::next;
+use pgbaton::policy::sync::target::{self, Known};
+use pgbaton::types::{
+    self, Lsn, NodeName, Nodes, Position, Rank, Recorded, StandbyNames, SyncMethod, SystemId, Timeline, Vote,
+};
 
 use crate::search::Memo;
 use crate::values::{Claim, Node, Record, Set, Setting, counts};
@@ -213,7 +213,8 @@ impl Real {
 
     /// Whether a node that has just come back disqualifies itself.
     pub(crate) fn doubts(&self, node: Node, present: Set, ledger: Ledger) -> bool {
-        let facts = doubt::Facts { own: &self.names[node.0], nodes: &self.names, on_record: &self.on_record(ledger) };
+        let facts =
+            candidacy::DoubtFacts { own: &self.names[node.0], nodes: &self.names, on_record: &self.on_record(ledger) };
         doubts_on_return::<()>(facts, None, || Ok(false), || Ok(self.list(present))).unwrap()
     }
 

@@ -7,7 +7,7 @@ use crate::agent::context::Context;
 use crate::agent::notes::Notes;
 use crate::instance::Session;
 use crate::instance::server::archiver;
-use crate::instance::wal::{partial, placeholder};
+use crate::instance::wal::{archive, history_files};
 use crate::policy::election::placeholders::{Facts, Step, in_doubt, next};
 use crate::sys::ms_since_boot;
 use crate::types::Role;
@@ -31,10 +31,10 @@ pub(crate) fn archive_placeholders(cx: &Context, session: &Session) {
 /// to archive too.
 pub(crate) fn doubt_placeholders(cx: &Context) {
     let deadline = cx.deadline().at_most(LOOK);
-    let files = placeholder::history_files(cx.instance()).unwrap_or_default();
+    let files = history_files::list(cx.instance()).unwrap_or_default();
     let doubted = in_doubt(&files)
         .into_iter()
-        .try_for_each(|number| placeholder::remove_archived_mark(cx.instance(), number, deadline));
+        .try_for_each(|number| history_files::remove_archived_mark(cx.instance(), number, deadline));
     doubted.unwrap_or_else(|error| log::warn!("the history files of skipped timelines may not be archived: {error}"));
 }
 
@@ -47,14 +47,14 @@ pub(crate) fn archive_past_placeholders(cx: &Context, session: &Session, fails_w
 
 /// Keeps a `.partial` segment that the archive refuses from blocking other files.
 pub(crate) fn archive_past_partial(cx: &Context, session: &Session) {
-    let (ready, deadline) = (partial::ready_partials(cx.instance()), cx.deadline().at_most(LOOK));
+    let (ready, deadline) = (archive::ready_partials(cx.instance()), cx.deadline().at_most(LOOK));
     let refused = if ready.is_empty() {
         None
     } else {
         archiver::status(session, deadline).ok().and_then(|archiver| archiver.last_failed_file)
     };
     let Some(name) = refused.filter(|name| ready.contains(name)) else { return };
-    match partial::leave_partial_to_archive(cx.instance(), &name, deadline) {
+    match archive::leave_partial_to_archive(cx.instance(), &name, deadline) {
         Ok(()) => log::warn!(
             "the archive refuses {name} and may have another file of that name; skipping it: the first segment of \
              the next timeline contains all of its WAL"
@@ -79,7 +79,7 @@ fn archive_next(cx: &Context, session: &Session, role: Role) {
 }
 
 fn archive_next_placeholder(cx: &Context, session: &Session, role: Role, notes: &mut Notes) -> Result<Step, String> {
-    let files = placeholder::history_files(cx.instance()).map_err(|e| format!("cannot read pg_wal: {e}"))?;
+    let files = history_files::list(cx.instance()).map_err(|e| format!("cannot read pg_wal: {e}"))?;
     if !files.iter().any(|file| file.is_placeholder) {
         return Ok(Step::Nothing);
     }
@@ -96,16 +96,16 @@ fn archive_next_placeholder(cx: &Context, session: &Session, role: Role, notes: 
         Step::Archive(number) | Step::ArchiveOnceMore(number) => {
             notes.placeholders.since_ms = Some(ms_since_boot());
             notes.placeholders.retried = matches!(step, Step::ArchiveOnceMore(_)).then_some(number);
-            placeholder::archive_history(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
+            history_files::archive_history(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
             log::info!(
                 "timeline {number} was skipped: archiving its history file, so that a restore finds later timelines"
             );
         }
         Step::SetAside(number) => {
-            placeholder::set_history_aside(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
+            history_files::set_history_aside(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
         }
         Step::GiveUp(number) => {
-            placeholder::leave_history_to_archive(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
+            history_files::leave_history_to_archive(cx.instance(), number, deadline).map_err(|e| e.to_string())?;
             log::warn!(
                 "the archive refuses {number:08X}.history, probably because it has another file of that name from \
                  a lost primary; skipping it so that it does not block other files"

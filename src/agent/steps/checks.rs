@@ -5,7 +5,7 @@ use crate::agent::context::Context;
 use crate::cluster::record;
 use crate::instance::Session;
 use crate::instance::process::shutdown;
-use crate::policy::lifecycle::misconfigured::{Verdict, verdict};
+use crate::policy::lifecycle::start::{SettingsVerdict, settings_verdict};
 use crate::policy::lifecycle::stop::budget;
 use crate::policy::settings::{NEEDED_TO_START, advice_on_order, complaints_of_clone};
 use crate::survey::node::ONE_LOOK;
@@ -44,23 +44,23 @@ pub(crate) fn stop_if_misconfigured(cx: &Context, session: Option<&Session>) -> 
     };
     complaints.extend(session.and_then(|session| complaint_of_privileges(&cx.node, session)));
     match verdict_on(cx, &complaints) {
-        Verdict::Usable => Ok(()),
-        Verdict::LeaveRunning => {
+        SettingsVerdict::Usable => Ok(()),
+        SettingsVerdict::LeaveRunning => {
             for complaint in &complaints {
                 log::warn!("{complaint}; leaving the server running: there is no primary, and its data may be needed");
             }
             Ok(())
         }
-        Verdict::Stop => stop_for(cx, &complaints),
+        SettingsVerdict::Stop => stop_for(cx, &complaints),
     }
 }
 
 /// What becomes of a server with these complaints. The cluster is asked only if there are any.
-fn verdict_on(cx: &Context, complaints: &[Failure]) -> Verdict {
+fn verdict_on(cx: &Context, complaints: &[Failure]) -> SettingsVerdict {
     let deadline = cx.deadline().at_most(ONE_LOOK);
     let has_had_one = || record::read(cx.cluster(), deadline).is_ok_and(|last| last.is_some());
     let has_none = || cx.primaries().promoted_nodes(deadline).is_ok_and(|promoted| promoted.is_empty());
-    verdict(!complaints.is_empty(), cx.request.in_cluster(), has_had_one, has_none)
+    settings_verdict(!complaints.is_empty(), cx.request.in_cluster(), has_had_one, has_none)
 }
 
 /// Stops a server with `hot_standby` off. It never accepts connections, so its configuration files are read

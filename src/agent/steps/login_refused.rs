@@ -11,7 +11,7 @@ use super::primary::disqualifications::{self, Look, away_for};
 use super::primary::publication;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
-use crate::cluster::{blind, finish, members, scores};
+use crate::cluster::{finish, heartbeats, members, scores};
 use crate::instance::process::progress;
 use crate::policy::condition::Condition;
 use crate::policy::election::scores::Connected;
@@ -42,7 +42,8 @@ fn publish_alive(cx: &Context, deadline: Deadline) -> Result<(), Failure> {
     if !cx.runs_promoted_server() {
         return Ok(());
     }
-    finish(blind::begin_publishing(cx.cluster(), &ms_since_boot().to_string()), deadline).map_err(Failure::of)?;
+    finish(heartbeats::begin_publishing_as_primary(cx.cluster(), &ms_since_boot().to_string()), deadline)
+        .map_err(Failure::of)?;
     keep_own_score(cx, &own, deadline)?;
     let mut notes = before.clone();
     let read = disqualifications::refresh_roster(cx, &own, None, &mut notes, deadline);

@@ -18,10 +18,11 @@ use std::time::Duration;
 use super::election::candidacy;
 use crate::agent::context::Context;
 use crate::agent::notes::Notes;
-use crate::cluster::{here, kept, state};
+use crate::cluster::{heartbeats, reports, state};
 use crate::instance::rejoin::inventory;
-use crate::policy::condition::{Condition, Showing, showing, shows_rejoin, shows_streaming};
-use crate::policy::degraded::{Memory, Step, step};
+use crate::policy::condition::{
+    Condition, DegradedMemory, DegradedStep, Showing, degraded_step, showing, shows_rejoin, shows_streaming,
+};
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::sys::ms_since_boot;
 use crate::types::{Degraded, ExitCode, Failure, Role};
@@ -126,8 +127,11 @@ fn republish_if_lost(cx: &Context, notes: &mut Notes) -> bool {
     // Everything else this node published vanished with it, including its score.
     if is_lost {
         (notes.standby.upstream_trusted_until_ms, notes.about.published) = (0, false);
-        let reported =
-            if notes.presence.established { here::publish(cx.cluster(), cx.deadline().at_most(CALL)) } else { Ok(()) };
+        let reported = if notes.presence.established {
+            heartbeats::publish_started(cx.cluster(), cx.deadline().at_most(CALL))
+        } else {
+            Ok(())
+        };
         reported.unwrap_or_else(|error| log::warn!("cannot republish that this node has been in the cluster: {error}"));
     }
     is_lost
@@ -138,8 +142,8 @@ fn republish_if_lost(cx: &Context, notes: &mut Notes) -> bool {
 fn report_if_degraded(cx: &Context, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
     let reason = condition.degraded.clone().filter(|_| reports_degraded(cx));
     let (seen, reported) = (notes.report.degraded_seen.take(), notes.report.degraded_reported.take());
-    let before = Memory { seen, reported, withdrawn: notes.report.degraded_withdrawn };
-    let Step { withdraws, reports, memory } = step(&before, reason, cx.request.meta.deep);
+    let before = DegradedMemory { seen, reported, withdrawn: notes.report.degraded_withdrawn };
+    let DegradedStep { withdraws, reports, memory } = degraded_step(&before, reason, cx.request.meta.deep);
     (notes.report.degraded_seen, notes.report.degraded_reported, notes.report.degraded_withdrawn) =
         (memory.seen, memory.reported, memory.withdrawn);
     if withdraws {
@@ -233,5 +237,5 @@ fn publish_kept(cx: &Context) -> Result<(), Failure> {
     let Node { instance, cluster, deadline, .. } = &cx.node;
     let items = inventory::list(instance, deadline.at_most(ONE_LOOK)).map_err(Failure::of)?;
     let list: Vec<_> = items.into_iter().map(|item| item.summary).collect();
-    kept::publish(cluster, &cx.node.name()?, &list, deadline.at_most(ONE_LOOK)).map_err(Failure::of)
+    reports::publish_kept(cluster, &cx.node.name()?, &list, deadline.at_most(ONE_LOOK)).map_err(Failure::of)
 }

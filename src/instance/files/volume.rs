@@ -12,7 +12,7 @@ use nix::sys::statvfs::{FsFlags, statvfs};
 use super::as_owner::{self, AsOwnerError};
 use super::control;
 use crate::instance::Instance;
-use crate::policy::lifecycle::space::space_needed;
+use crate::policy::lifecycle::promote::space_needed;
 use crate::policy::slots::view::Volume;
 use crate::sys::Deadline;
 

@@ -1,4 +1,4 @@
-//! What has become of the control file since a rewind kept it aside. [`crate::policy::rejoin::traces`] decides what that means.
+//! What has become of the control file since a rewind kept it aside. [`crate::policy::rejoin::marker`] decides what that means.
 
 use std::fs::{self, File};
 use std::io;
@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use crate::instance::files::io::read_bytes;
-use crate::policy::rejoin::traces::Control;
+use crate::policy::rejoin::marker::Control;
 
 /// Larger than any control file.
 const LONGEST: u64 = 1 << 16;

@@ -1,4 +1,4 @@
-//! The kept-aside directories of an instance: naming, listing and removing them. [`crate::policy::rejoin::retention`]
+//! The kept-aside directories of an instance: naming, listing and removing them. [`crate::policy::rejoin::aside`]
 //! decides which ones are removed.
 
 use std::collections::BTreeSet;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::paths::{entries, links, resolve};
 use crate::instance::files::io::{beside, replace};
-use crate::policy::rejoin::retention;
+use crate::policy::rejoin::aside;
 use crate::sys::now;
 use crate::types::{Lsn, Moment, Timeline};
 
@@ -117,7 +117,7 @@ pub(super) fn remove_oldest(data: &Path, keep: u32, spared: &[&Path], used: &[Pa
     // A removal can take long, so what is in use is looked up again for the second kind.
     for has_commits in [true, false] {
         let (all, facts): (Vec<_>, Vec<_>) = not_in_use(data, spared, used).into_iter().unzip();
-        let surplus = retention::surplus(keep, &facts).into_iter().map(|at| &all[at]);
+        let surplus = aside::surplus(keep, &facts).into_iter().map(|at| &all[at]);
         for kept in surplus.filter(|kept| kept.has_commits == has_commits) {
             log::info!("removing {}: more than keep_aside={keep} directories are kept", kept.path.display());
             kept.remove()?;
@@ -141,12 +141,12 @@ pub(super) fn remove_spare(data: &Path, spared: &[&Path], used: &[PathBuf]) -> i
 }
 
 /// The kept directories that are not in use, oldest first, each with the facts that the retention rule needs.
-fn not_in_use(data: &Path, spared: &[&Path], used: &[PathBuf]) -> Vec<(Kept, retention::Directory)> {
+fn not_in_use(data: &Path, spared: &[&Path], used: &[PathBuf]) -> Vec<(Kept, aside::KeptDirectory)> {
     let (home, used) = (resolve(data), [used, &working_directories()].concat());
     let spared: Vec<_> = spared.iter().map(|path| resolve(path)).collect();
     let with_facts = |kept: Kept| {
         let directory = kept.directory();
-        let facts = retention::Directory { has_commits: kept.has_commits, is_current: spared.contains(&directory) };
+        let facts = aside::KeptDirectory { has_commits: kept.has_commits, is_current: spared.contains(&directory) };
         (!home.starts_with(&directory) && !is_worked_in(&directory, &used)).then_some((kept, facts))
     };
     all_kept(data).into_iter().filter(|kept| !kept.is_requested).filter_map(with_facts).collect()

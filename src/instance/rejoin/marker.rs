@@ -2,7 +2,7 @@
 //!
 //! It is stored beside the data directory, because `pg_rewind` removes every file that the source lacks. While it
 //! exists, the directory is not started: an interrupted rewind leaves files that only look like an instance.
-//! [`crate::policy::rejoin::version`] has the rules for markers of older and newer agents.
+//! [`crate::policy::rejoin::marker`] has the rules for markers of older and newer agents.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -15,9 +15,8 @@ use super::outside::{Move, Places};
 use super::paths::resolve;
 use crate::instance::files::io::{beside, read_up_to, replace, sync_parent};
 use crate::instance::files::layout::{identity, marker_path};
+use crate::policy::rejoin::marker::{self, Control, Label, Origin, Traces, Version};
 use crate::policy::rejoin::standing::Trouble;
-use crate::policy::rejoin::traces::{self, Control, Label, Origin, Traces};
-use crate::policy::rejoin::version::Version;
 use crate::types::{History, Lsn, NodeName, Rejoin};
 
 fn first_version() -> u64 {
@@ -322,7 +321,7 @@ impl Marker {
     fn origin(&self, data: &Path) -> Origin {
         let label = |name: &str| Label::of(&read_up_to(&data.join(name), LONGEST).unwrap_or_default());
         let kept = self.kept.as_ref().or(self.kept_before.as_ref());
-        traces::origin(&Traces {
+        marker::origin(&Traces {
             label: label("backup_label"),
             used: label("backup_label.old"),
             control: kept.map_or(Control::Unknown, |kept| control_file::compare(data, kept)),

@@ -32,3 +32,5 @@ pub use worker::work;
 // The paths of earlier releases.
 #[doc(hidden)]
 pub use self::source as passfile;
+#[doc(hidden)]
+pub use supervisor::Rejoining;

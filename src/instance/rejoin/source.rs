@@ -17,7 +17,7 @@ use crate::instance::files::{auto_conf, data_directory};
 use crate::instance::process::environment;
 use crate::instance::server::login::read_private;
 use crate::policy::follow::wanted;
-use crate::policy::login::passfile::{Wanted, password};
+use crate::policy::login::{PassfileKey, password};
 use crate::sys::{Deadline, Owner, Program};
 use crate::types::Conninfo;
 
@@ -357,7 +357,7 @@ pub(in crate::instance) fn password_for_replication_only(
     let (first, user) = (ports.next().unwrap_or(5432), conninfo.get("user").unwrap_or(user));
     let ports = std::iter::once(first).chain(ports.chain(std::iter::repeat(first)));
     let hosts = list("host").or_else(|| list("hostaddr"))?;
-    let find = |host, port, database| password(&text, &Wanted { host, port, database, user });
+    let find = |host, port, database| password(&text, &PassfileKey { host, port, database, user });
     hosts.zip(ports).find_map(|(host, port)| match find(host, port, database) {
         Some(_) => None,
         None => find(host, port, REPLICATION),

@@ -15,7 +15,7 @@ use super::target_archive;
 use crate::instance::Instance;
 use crate::instance::process::processes;
 use crate::instance::wal::unarchived;
-use crate::policy::rejoin::failure::RewindError;
+use crate::policy::rejoin::attempt::RewindError;
 use crate::sys::{Deadline, Pace, flush_log, served_below};
 use crate::types::Failure;
 

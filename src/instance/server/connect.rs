@@ -12,7 +12,7 @@ use crate::instance::files::data_directory;
 use crate::instance::files::io::read_small;
 use crate::instance::files::pidfile::{self, PidFile};
 use crate::instance::process::processes;
-use crate::policy::login::address::{Place, places};
+use crate::policy::login::{Place, places};
 use crate::sys::{Deadline, Program, ProgramError};
 use crate::types::Role;
 

@@ -14,8 +14,7 @@ use std::time::Duration;
 use postgres::{Client, Config, NoTls};
 
 use super::error::SqlError;
-use crate::policy::login::passfile::{Wanted, password};
-use crate::policy::login::refusal::{Meaning, meaning};
+use crate::policy::login::{ErrorMeaning, PassfileKey, error_meaning, password};
 
 /// The name of the password file in the owner's home, where `psql` looks for it, too. Pacemaker sets no PGPASSFILE.
 const PASSWORD_FILE: &str = ".pgpass";
@@ -119,7 +118,7 @@ impl Login {
     fn password(&self) -> Result<String, String> {
         let file = self.home.join(PASSWORD_FILE);
         let (shown, Login { host, port, user, database, .. }) = (file.display(), self);
-        let wanted = Wanted { host, port: *port, database: name(database), user: name(user) };
+        let wanted = PassfileKey { host, port: *port, database: name(database), user: name(user) };
         let why = match read_private(&file) {
             Ok(text) => match password(&text, &wanted) {
                 Some(secret) => return Ok(secret),
@@ -136,10 +135,10 @@ impl Login {
     pub(super) fn classify(&self, error: &postgres::Error) -> SqlError {
         if let Some(server) = error.as_db_error() {
             let text = server.message().to_owned();
-            return match meaning(server.code().code()) {
-                Meaning::NotNow => SqlError::NotNow(text),
-                Meaning::LoginRefused => SqlError::Refused(text),
-                Meaning::Failing => SqlError::Failing(text),
+            return match error_meaning(server.code().code()) {
+                ErrorMeaning::NotNow => SqlError::NotNow(text),
+                ErrorMeaning::LoginRefused => SqlError::Refused(text),
+                ErrorMeaning::Failing => SqlError::Failing(text),
             };
         }
         if let Some(cause) = unsupported_authentication(error) {

@@ -10,8 +10,7 @@ use crate::instance::files::pidfile::{PidFile, read};
 use crate::instance::files::{control, data_directory, volume};
 use crate::instance::process::processes;
 use crate::instance::process::procfs::{is_suspended, postmaster_among};
-use crate::policy::login::refusal::other_database;
-use crate::policy::login::unanswered::{Attempt, Diagnosis, diagnose};
+use crate::policy::login::{Attempt, Diagnosis, diagnose, other_database};
 use crate::sys::Deadline;
 use crate::types::{PostmasterStatus, State};
 

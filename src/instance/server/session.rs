@@ -17,7 +17,7 @@ use super::row::Row;
 use crate::instance::Instance;
 use crate::instance::files::{as_owner, data_directory};
 use crate::instance::process::processes;
-use crate::policy::login::address::Place;
+use crate::policy::login::Place;
 use crate::policy::settings::Settings;
 use crate::sys::Deadline;
 use crate::types::Role;

@@ -10,7 +10,7 @@ use crate::instance::Instance;
 use crate::instance::files::as_owner::AsOwnerError;
 use crate::instance::files::{control, settings};
 use crate::instance::process::environment;
-use crate::policy::rejoin::unarchived::command_for;
+use crate::policy::rejoin::archive::archive_command_for;
 use crate::sys::{Deadline, Owner, Program, ProgramError};
 use crate::types::Position;
 
@@ -48,7 +48,7 @@ pub(in crate::instance) fn restore_segment(instance: &Instance, owner: &Owner, n
 
 fn restore(instance: &Instance, owner: &Owner, name: &str, afterwards: &str, longest: Duration) -> bool {
     let command = settings::read_one(instance, "restore_command", Deadline::after(READ_SETTING)).unwrap_or_default();
-    let command = command_for(&command.replace("%r", name), RESTORED, name);
+    let command = archive_command_for(&command.replace("%r", name), RESTORED, name);
     let command = format!("(\n{command}\n) && {afterwards}");
     let seconds = longest.as_secs().to_string();
     // A process that reads a hung volume may ignore all signals.

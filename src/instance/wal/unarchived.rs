@@ -1,5 +1,5 @@
 //! WAL that is not archived yet, set aside in `pg_wal/unarchived` where no restartpoint removes it.
-//! [`crate::policy::rejoin::unarchived`] decides what happens to it and when.
+//! [`crate::policy::rejoin::archive`] decides what happens to it and when.
 //!
 //! The directory mirrors `pg_wal` and has its own `archive_status`, because some archive commands look there for more
 //! work. It is on the WAL volume, so nothing is copied and no free space is needed. A symbolic link replaces each
@@ -21,7 +21,7 @@ use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::io::{in_place_of, read_small, remove_file, replace, sync_directory};
 use crate::instance::files::layout::marker_path;
 use crate::instance::files::{data_directory, settings, signal_file};
-use crate::policy::rejoin::unarchived::command_for;
+use crate::policy::rejoin::archive::archive_command_for;
 use crate::sys::{Deadline, ProgramError};
 
 pub(in crate::instance) const ASIDE: &str = "unarchived";
@@ -127,7 +127,7 @@ pub(in crate::instance) fn archive_unarchived(instance: &Instance) -> io::Result
 
 fn archive(instance: &Instance, command: &str, pg_wal: &Path, name: &str) -> Result<(), String> {
     let owner = instance.owner().map_err(|e| e.to_string())?;
-    let command = command_for(command, &format!("pg_wal/{ASIDE}/{name}"), name);
+    let command = archive_command_for(command, &format!("pg_wal/{ASIDE}/{name}"), name);
     match as_server_would(instance, &owner, &command, LONGEST).run(Deadline::after(DAY)) {
         Ok(_) => release(pg_wal, name).map_err(|e| format!("{name} is archived, and cannot be moved: {e}")),
         Err(ProgramError::Failed { status, message, .. }) => {

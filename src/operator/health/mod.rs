@@ -13,7 +13,7 @@ use super::options::Options;
 use super::output::{Output, Tone};
 use crate::instance::listener::Socket;
 use crate::policy::health::{Facts, Health, Wanted, judge};
-use crate::survey::health::gather;
+use crate::survey::monitoring::health_facts;
 use crate::sys::{Deadline, in_time};
 use crate::types::{Role, parse_size};
 
@@ -99,7 +99,7 @@ struct Check {
 
 impl Check {
     fn make(socket: Socket, wanted: Wanted, deadline: Deadline) -> Self {
-        let facts = gather(socket, wanted, deadline);
+        let facts = health_facts(socket, wanted, deadline);
         let (health, reason) = facts.as_ref().map_or_else(|why| (Health::Down, why.clone()), |it| judge(&wanted, it));
         Check { health, reason, facts: facts.ok() }
     }

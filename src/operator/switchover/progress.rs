@@ -6,12 +6,12 @@
 use std::time::{Duration, Instant};
 
 use super::plan::{Plan, refused};
-use crate::cluster::{handover, preference};
+use crate::cluster::{preference, promotion_history};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::switchover::{is_established, lack, setback};
-use crate::survey::published;
+use crate::survey::overview;
 use crate::sys::{Deadline, Interrupts};
 use crate::types::{Intent, NodeName, Role, span};
 
@@ -83,7 +83,7 @@ impl Run<'_> {
 
     /// Only the history depends on it.
     fn leave_intent(&self, intent: Option<&Intent>) {
-        let _ = handover::set_intent(&self.context.cluster, &self.plan.to, intent, self.limit());
+        let _ = promotion_history::set_intent(&self.context.cluster, &self.plan.to, intent, self.limit());
     }
 
     /// Returns when the constraint has done its work, or with the reason to give it up. Once the demotion has begun, the
@@ -146,7 +146,8 @@ impl Run<'_> {
                 }
                 if seen.status.member(from.as_str()).is_some_and(|old| seen.streams(old)) {
                     self.tell(format!("{from} streams from {to}"));
-                    let entry = published::gather(&now.snapshot, &now.definition.resource, self.limit()).promotion;
+                    let entry =
+                        overview::gather_published(&now.snapshot, &now.definition.resource, self.limit()).promotion;
                     return Ok(entry.filter(|entry| entry.node == *to).and_then(|entry| entry.without));
                 }
             }

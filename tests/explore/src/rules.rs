@@ -1,11 +1,9 @@
 //! The rules that are explored: the agent's own functions, and any of them may be replaced, to show that it is missed.
 
 use pgbaton::policy::election::candidacy::{self, Objection, OnRecord};
-use pgbaton::policy::election::disqualification;
-use pgbaton::policy::election::final_position;
 use pgbaton::policy::election::rules::{self as election, Poll, Verdict};
 use pgbaton::policy::election::scores::{self, Plan, View};
-use pgbaton::policy::election::{correction, origin};
+use pgbaton::policy::election::{disqualification, final_position, origin};
 use pgbaton::policy::rejoin::standing::{self as rejoin, OwnWal, Reference, Remedy, Standing, Trouble};
 use pgbaton::types::{NodeName, Position, Rejoin, Role, Score, Timeline, Vote};
 
@@ -79,7 +77,7 @@ impl Default for Rules {
     fn default() -> Self {
         Rules {
             judge: election::judge,
-            correct: |about| correction::correct(about.verdict, about.candidate, about.corrected),
+            correct: |about| scores::correct(about.verdict, about.candidate, about.corrected),
             plan: scores::plan,
             disqualify: disqualification::plan,
             objection: candidacy::objection,

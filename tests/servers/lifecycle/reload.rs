@@ -8,7 +8,7 @@ use crate::support::cluster::Cluster;
 use crate::support::node::{Node, Seen, own, run};
 use crate::support::rejoin::primary_and_standby;
 use crate::support::transition::Promotion;
-use pgbaton::cluster::about;
+use pgbaton::cluster::reports;
 use pgbaton::sys::now;
 use pgbaton::types::{About, Pending, Reply};
 
@@ -20,7 +20,7 @@ fn monitor(node: &Node) -> Call {
 
 fn about(node: &Node) -> About {
     let all = node.cluster.attributes.all(&format!("pgbaton-{}-about", node.cluster.resource));
-    about::parse(&all[&node.name]).unwrap()
+    reports::parse_about(&all[&node.name]).unwrap()
 }
 
 fn add_line(node: &Node, line: &str) {

@@ -2,7 +2,7 @@
 
 use crate::agent::context::Context;
 use crate::agent::notes::Notes;
-use crate::cluster::about;
+use crate::cluster::reports;
 use crate::policy::change::pending::UPGRADE;
 use crate::survey::node::ONE_LOOK;
 use crate::types::{About, Timeline};
@@ -11,19 +11,19 @@ const AGENT: &str = env!("CARGO_PKG_VERSION");
 
 /// Whether this version of the agent has published it, with these facts.
 pub(crate) fn is_up_to_date(notes: &Notes, timeline: Option<Timeline>, is_upgraded: bool) -> bool {
-    let about = about::parse(&notes.about.text).unwrap_or_default();
+    let about = reports::parse_about(&notes.about.text).unwrap_or_default();
     let tells_upgrade = about.pending.iter().any(|it| it.name == UPGRADE);
     notes.about.published && about.timeline == timeline && about.agent == AGENT && tells_upgrade == is_upgraded
 }
 
 /// What is published, or is about to be.
 pub(crate) fn noted(cx: &Context) -> About {
-    about::parse(&cx.notes.load().about.text).unwrap_or_default()
+    reports::parse_about(&cx.notes.load().about.text).unwrap_or_default()
 }
 
 /// Notes what the next [`publish`] tells.
 pub(crate) fn note(cx: &Context, about: About) {
-    let text = about::text(&About { agent: AGENT.to_owned(), ..about });
+    let text = reports::about_text(&About { agent: AGENT.to_owned(), ..about });
     cx.notes.change(|notes| {
         notes.about.published &= notes.about.text == text;
         notes.about.text = text;
@@ -34,7 +34,7 @@ pub(crate) fn note(cx: &Context, about: About) {
 pub(crate) fn publish(cx: &Context) {
     let notes = cx.notes.load();
     let is_due = !notes.about.published && !notes.about.text.is_empty();
-    if is_due && about::publish(cx.cluster(), &notes.about.text, cx.deadline().at_most(ONE_LOOK)).is_ok() {
+    if is_due && reports::publish_about(cx.cluster(), &notes.about.text, cx.deadline().at_most(ONE_LOOK)).is_ok() {
         cx.notes.change(|notes| notes.about.published = true);
     }
 }

@@ -9,7 +9,7 @@ use crate::agent::steps::server::takeover::Check;
 use crate::agent::steps::server::{startup, stopping};
 use crate::instance::Session;
 use crate::instance::files::{settings, signal_file};
-use crate::instance::process::{launch, progress, stale_pid};
+use crate::instance::process::{launch, progress};
 use crate::instance::server::error::SqlError;
 use crate::instance::server::{connect, loaded, observe, standbys};
 use crate::policy::change::orders::objection_to_restart;
@@ -87,7 +87,7 @@ fn restart_primary(cx: &Context, session: Option<Session>) -> Result<(), Failure
 
 /// Waits until the server answers, or returns its last words.
 fn launch_primary(cx: &Context) -> Result<Option<String>, Failure> {
-    stale_pid::remove(cx.instance(), cx.deadline()).map_err(Failure::of)?;
+    launch::remove_stale_pid_file(cx.instance(), cx.deadline()).map_err(Failure::of)?;
     log::info!("starting the server again as the primary");
     let mut server = launch::spawn(cx.instance(), &[]).map_err(Failure::of)?;
     let patience = cx.deadline().at_most(cx.deadline().remaining().saturating_sub(ONE_LOOK));

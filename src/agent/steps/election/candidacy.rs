@@ -5,16 +5,15 @@ use std::time::Duration;
 use super::exclusion::{self, QUESTIONS};
 use super::final_position;
 use crate::agent::context::Context;
-use crate::cluster::{Cluster, ClusterError, attributes, here, ledger, members, scores};
+use crate::cluster::{Cluster, ClusterError, attributes, heartbeats, members, safety_records, scores};
 use crate::instance::files::data_directory;
-use crate::instance::position::by_files;
+use crate::instance::position;
 use crate::instance::process::progress;
-use crate::policy::election::candidacy::{Objection, score_at_start, stands_again};
+use crate::policy::election::ballots::objection_to_all;
+use crate::policy::election::candidacy::{EligibilityFacts, Objection, is_eligible, score_at_start, stands_again};
 use crate::policy::election::coverage::uncovered;
 use crate::policy::election::durable::Durable;
-use crate::policy::election::eligibility::{Facts, is_eligible};
 use crate::policy::election::patience::{Noted, may_stand_again};
-use crate::policy::election::unreadable::objection_to_all;
 use crate::policy::election::words::objection_in_words;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::policy::stream;
@@ -58,7 +57,7 @@ fn update_own_score(
         return scores::write(cx.cluster(), &[(own, None)], deadline).map_err(Failure::of);
     }
     let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
-    let facts = Facts { own: &own, scores: &scores, has_instance, knows_record: durable.is_some() };
+    let facts = EligibilityFacts { own: &own, scores: &scores, has_instance, knows_record: durable.is_some() };
     let mut may_stand = is_eligible(facts, || cx.primaries().promoted_nodes(deadline).ok());
     if let Some(durable) = durable.filter(|_| may_stand) {
         if let Some(found) = exclusion::settle_objection(cx, &own, durable, deadline)? {
@@ -68,7 +67,8 @@ fn update_own_score(
     }
     // A node is not back until it has an instance (see `reinstates_itself`) and has checked the record.
     let has_come = has_instance && durable.is_some_and(|durable| objection_to_all(durable).is_none());
-    let noted = if has_come { here::publish(cx.cluster(), deadline).map_err(Failure::of) } else { Ok(()) };
+    let noted =
+        if has_come { heartbeats::publish_started(cx.cluster(), deadline).map_err(Failure::of) } else { Ok(()) };
     let written = match score_at_start(scores.get(&own).copied(), may_stand) {
         Some(score) if durable.is_some_and(|durable| durable.remote.contains(&own)) => {
             scores::write_remote(cx.cluster(), &own, score, deadline)
@@ -86,7 +86,7 @@ pub(crate) fn note_here(cx: &Context, role: Role, timeline: Option<Timeline>) {
     if cx.notes.load().presence.established {
         return;
     }
-    if let Err(error) = here::publish(cx.cluster(), cx.deadline().at_most(QUESTIONS / 4)) {
+    if let Err(error) = heartbeats::publish_started(cx.cluster(), cx.deadline().at_most(QUESTIONS / 4)) {
         return log::warn!("cannot mark this node as established in the cluster: {error}");
     }
     match final_position::withdraw(cx, role, timeline) {
@@ -139,7 +139,7 @@ pub(crate) fn stand_while_recovering(cx: &Context) -> Option<String> {
     if !is_away && !cx.notes.load().election.candidate {
         return None;
     }
-    stand_if(cx, &|| has_replayed(&by_files::vote(cx.instance(), cx.deadline().at_most(REPLAY))))
+    stand_if(cx, &|| has_replayed(&position::vote_by_files(cx.instance(), cx.deadline().at_most(REPLAY))))
 }
 
 /// For a standby that is not streaming: stands for election if no node is promoted and there is no objection to
@@ -184,7 +184,7 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
     if !stands_again(now, promoted.iter().any(|node| *node != own), false) || !is_ready() {
         return Ok(Standing::NotNow);
     }
-    let durable = ledger::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let durable = safety_records::read(cx.cluster(), deadline).map_err(Failure::of)?;
     let why = match exclusion::settle_objection(cx, &own, &durable, deadline)? {
         None => "no objection to this node is on record",
         Some(found) if exclusion::can_fetch_missing_wal(cx, &own, &found, &durable, deadline)? => {

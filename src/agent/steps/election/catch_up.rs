@@ -10,11 +10,10 @@ use crate::agent::context::Context;
 use crate::agent::steps::follow::{self, FIXED, Problem, parsed, problem};
 use crate::agent::steps::server::recovery;
 use crate::cluster::{ballots, members};
-use crate::instance::position::by_server;
 use crate::instance::process::progress;
-use crate::instance::server::{following, replay, temporary_upstream, upstream};
+use crate::instance::server::{replay, temporary_upstream, upstream};
 use crate::instance::wal::reach;
-use crate::instance::{Session, TemporaryUpstream, peer};
+use crate::instance::{Session, TemporaryUpstream, peer, position};
 use crate::policy::follow::address;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Ballot, Conninfo, Lsn, NodeName, Position, Vote};
@@ -110,13 +109,13 @@ fn fetched_so_far(cx: &Context, session: Option<&Session>, deadline: Deadline) -
     let Some(session) = session else {
         return Ok(reach::recovery_by_files(cx.instance(), deadline).unwrap_or((Lsn(0), Lsn(0))));
     };
-    let following = following::status(session, None, deadline).map_err(problem)?;
+    let following = upstream::following(session, None, deadline).map_err(problem)?;
     let replayed = following.replayed.unwrap_or(Lsn(0));
     Ok((following.received.map_or(replayed, |received| received.max(replayed)), replayed))
 }
 
 fn reaches(cx: &Context, theirs: Position, session: Option<&Session>, deadline: Deadline) -> Result<bool, Problem> {
-    let vote = by_server::vote_with_fallback(cx.instance(), session, deadline).map_err(problem)?;
+    let vote = position::vote_with_fallback(cx.instance(), session, deadline).map_err(problem)?;
     Ok(matches!(vote, Vote::At(reach) if reach.position >= theirs))
 }
 
@@ -136,7 +135,7 @@ fn why_nothing_comes(
     deadline: Deadline,
 ) -> Problem {
     let streams = match session {
-        Some(session) => following::status(session, None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams),
+        Some(session) => upstream::following(session, None, deadline.at_most(BETWEEN_LOOKS)).is_ok_and(|it| it.streams),
         None => progress::streams_by_title(cx.instance()) == Some(true),
     };
     match streams {
@@ -178,7 +177,7 @@ pub(crate) fn restore_interrupted(cx: &Context) {
 }
 
 fn end_pause(session: &Session, deadline: Deadline) -> Result<(), Problem> {
-    if following::status(session, None, deadline).map_err(problem)?.paused {
+    if upstream::following(session, None, deadline).map_err(problem)?.paused {
         replay::resume(session, deadline).map_err(|e| format!("its replay is paused and cannot be resumed: {e}"))?;
     }
     Ok(())

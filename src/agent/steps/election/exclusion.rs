@@ -6,17 +6,18 @@ use super::lineage;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::{NotStreamingNote, time_since};
-use crate::cluster::{blind, finish, here, ledger, members, not_streaming, scores};
+use crate::cluster::{finish, heartbeats, members, safety_records, scores};
 use crate::instance::files::{data_directory, promise};
-use crate::instance::position::by_files;
-use crate::policy::election::absence::came_back;
-use crate::policy::election::candidacy::{Disqualification, Objection, OnRecord, may_fetch, objection};
-use crate::policy::election::confirmed::{lapsed_at, lapses_at};
-use crate::policy::election::doubt::{Facts, doubts_in_minority, doubts_on_return};
+use crate::instance::position;
+use crate::policy::election::ballots::objection_to_all;
+use crate::policy::election::candidacy::{
+    Disqualification, DoubtFacts, Objection, OnRecord, came_back, doubts_in_minority, doubts_on_return, may_fetch,
+    objection,
+};
+use crate::policy::election::coverage::{lapsed_at, lapses_at};
+use crate::policy::election::disqualification::{StandbyStep, standby_step};
 use crate::policy::election::durable::Durable;
-use crate::policy::election::not_streaming::{Step, step};
 use crate::policy::election::scores::GRACE;
-use crate::policy::election::unreadable::objection_to_all;
 use crate::policy::follow::FIRST_RELOADABLE_VERSION;
 use crate::policy::sync::target::Wish;
 use crate::sys::{Deadline, ms_since_boot, now};
@@ -40,16 +41,16 @@ pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
     let asks = streams == Some(false) && away >= GRACE;
     if asks && Wish::is_on(&cx.request.parameters) {
         // The primary may take something else for this standby. The next monitor tries again.
-        let _ = not_streaming::publish(cx.cluster(), cx.deadline().at_most(TIME / 3));
+        let _ = heartbeats::publish_as_standby(cx.cluster(), cx.deadline().at_most(TIME / 3));
     }
-    let said = if asks { blind::heartbeats(cx.cluster(), cx.deadline().at_most(TIME)).ok() } else { None };
+    let said = if asks { heartbeats::of_primaries(cx.cluster(), cx.deadline().at_most(TIME)).ok() } else { None };
     let said = said.unwrap_or_else(|| note.words.clone());
-    let after = match step(streams, away, &note.words, &said) {
-        Step::Reset => None,
-        Step::Wait if streams.is_none() => before.clone(),
-        Step::Wait => Some(note),
-        Step::Remember => Some(NotStreamingNote { words: said, ..note }),
-        Step::Disqualify(primary) => {
+    let after = match standby_step(streams, away, &note.words, &said) {
+        StandbyStep::Reset => None,
+        StandbyStep::Wait if streams.is_none() => before.clone(),
+        StandbyStep::Wait => Some(note),
+        StandbyStep::Remember => Some(NotStreamingNote { words: said, ..note }),
+        StandbyStep::Disqualify(primary) => {
             let s = GRACE.as_secs();
             let why = format!(
                 "it had not streamed for {s} s, while {primary} continued as the primary and could not see that"
@@ -68,13 +69,14 @@ pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
 /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
 pub(crate) fn disqualify_self(cx: &Context, why: String, deadline: Deadline) -> Result<(), Failure> {
     let own = cx.node.name()?;
-    let durable = ledger::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let durable = safety_records::read(cx.cluster(), deadline).map_err(Failure::of)?;
     if durable.lacks.contains_key(&own) && lapses_at(&own, &durable).is_none() {
         return Ok(());
     }
     let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
     log::warn!("{own} is not to be promoted: {lacks}");
-    finish(ledger::begin_writing_disqualification(cx.cluster(), &own, Some(&lacks)), deadline).map_err(Failure::of)?;
+    finish(safety_records::begin_writing_disqualification(cx.cluster(), &own, Some(&lacks)), deadline)
+        .map_err(Failure::of)?;
     scores::write(cx.cluster(), &[(own, Some(Score::NEVER))], deadline).map_err(Failure::of)
 }
 
@@ -97,7 +99,7 @@ pub(crate) fn settle_objection(
     if is_judged && may_have_been_passed_over(cx, own, durable, &on_record, deadline)? {
         let lacks = record_doubt(cx, own, came_back(own, &on_record), &on_record, deadline)?;
         // Only once, so that an administrator can reinstate the node.
-        here::publish(cx.cluster(), deadline).map_err(Failure::of)?;
+        heartbeats::publish_started(cx.cluster(), deadline).map_err(Failure::of)?;
         on_record.lacks.insert(own.clone(), lacks);
     } else if cx.records().may_reinstate_itself(own, durable, &on_record, deadline)? {
         reinstate(cx, own, &mut on_record, deadline)?;
@@ -127,12 +129,12 @@ pub(crate) fn settle_objection(
 
 fn reinstate(cx: &Context, own: &NodeName, on_record: &mut OnRecord, deadline: Deadline) -> Result<(), Failure> {
     on_record.lacks.remove(own);
-    finish(ledger::begin_writing_disqualification(cx.cluster(), own, None), deadline).map_err(Failure::of)
+    finish(safety_records::begin_writing_disqualification(cx.cluster(), own, None), deadline).map_err(Failure::of)
 }
 
 /// WAL of a manually created timeline does not count.
 fn reached(cx: &Context, durable: &Durable, deadline: Deadline) -> Option<Position> {
-    let found = by_files::vote(cx.instance(), deadline.at_most(TIME / 2));
+    let found = position::vote_by_files(cx.instance(), deadline.at_most(TIME / 2));
     Some(lineage::limit_to_cluster_history(cx, found, durable).reach()?.position)
 }
 
@@ -154,8 +156,9 @@ fn may_have_been_passed_over(
     let notes = cx.notes.load();
     // The attribute is also lost when its daemon restarts; the note is cleared by the probe or start with which a
     // node comes back.
-    let is_established = || Ok(notes.presence.established || here::nodes(cx.cluster(), deadline)?.contains(own));
-    let facts = Facts { own, nodes: &durable.nodes, on_record };
+    let is_established =
+        || Ok(notes.presence.established || heartbeats::started_nodes(cx.cluster(), deadline)?.contains(own));
+    let facts = DoubtFacts { own, nodes: &durable.nodes, on_record };
     doubts_on_return(facts, notes.presence.cut_off_ms.map(time_since), is_established, || members::present(deadline))
         .map_err(Failure::of)
 }
@@ -173,7 +176,7 @@ pub(crate) fn disqualify_if_in_minority(
     let doubted = || cx.notes.load().presence.doubted_timeline.map(Timeline);
     let covers_them = || cx.records().last_primary_covers_absent((own, vote.at_least()), among, &durable);
     let present = || members::present(cx.deadline()).map_err(Failure::of);
-    let facts = Facts { own, nodes: &durable.nodes, on_record: &on_record };
+    let facts = DoubtFacts { own, nodes: &durable.nodes, on_record: &on_record };
     if doubts_in_minority(facts, among, doubted, covers_them, present)? {
         let why = format!("{own} is among fewer than half of the nodes, and an absent standby may have more WAL");
         durable.lacks.insert(own.clone(), record_doubt(cx, own, why, &on_record, cx.deadline())?);
@@ -189,7 +192,8 @@ fn record_doubt(
     deadline: Deadline,
 ) -> Result<Disqualification, Failure> {
     let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
-    finish(ledger::begin_writing_disqualification(cx.cluster(), own, Some(&lacks)), deadline).map_err(Failure::of)?;
+    finish(safety_records::begin_writing_disqualification(cx.cluster(), own, Some(&lacks)), deadline)
+        .map_err(Failure::of)?;
     cx.notes.change(|notes| notes.presence.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));
     Ok(lacks)
 }

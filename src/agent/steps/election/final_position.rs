@@ -8,17 +8,16 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::steps::primary::disqualifications;
 use crate::agent::steps::server::{stopping, takeover};
-use crate::cluster::{ballots, finish, ledger, scores};
+use crate::cluster::{ballots, finish, safety_records, scores};
 use crate::instance::files::{control, data_directory};
-use crate::instance::position::by_files;
-use crate::instance::{ControlData, Ending};
+use crate::instance::{ControlData, Ending, position};
 use crate::policy::election::durable::Durable;
 use crate::policy::election::final_position::{
     Facts, FinalPosition, final_position, is_overtaken, is_permanent, last_before,
 };
 use crate::policy::election::stopped::{Data, data, last_on_disk, lower_bound};
 use crate::policy::lifecycle::progress::STALLED;
-use crate::survey::ledger::STEP;
+use crate::survey::records::STEP;
 use crate::sys::{Running, concurrently};
 use crate::types::{Ballot, Failure, Lsn, NodeName, Position, Role, Score, Stored, SystemId, Timeline, Vote};
 
@@ -209,7 +208,7 @@ fn find(
 /// The end of the WAL. If that cannot be found in time, the later of the last checkpoint and the last position
 /// seen.
 fn end_of_stopped(cx: &Context, control: &ControlData, seen: Option<Position>, durable: &Durable) -> Position {
-    let found = by_files::vote(cx.instance(), cx.deadline().at_most(time_for_wal(cx)));
+    let found = position::vote_by_files(cx.instance(), cx.deadline().at_most(time_for_wal(cx)));
     let found = lineage::limit_to_cluster_history(cx, found, durable);
     if let Vote::Unknown { why, .. } | Vote::Incomplete { why, .. } = &found {
         log::warn!("the end of this instance's WAL is not known: {why}; recording a lower bound as the final position");
@@ -241,7 +240,7 @@ fn record_permanently(
     confirmed: Option<Position>,
 ) {
     match finish(
-        ledger::begin_writing_final_position(cx.cluster(), own, Some((at, system, confirmed))),
+        safety_records::begin_writing_final_position(cx.cluster(), own, Some((at, system, confirmed))),
         cx.deadline().at_most(2 * STEP),
     ) {
         Ok(()) => {
@@ -279,7 +278,7 @@ fn begin_lowering_score(cx: &Context, own: &NodeName) -> Option<Running> {
 pub(crate) fn withdraw(cx: &Context, role: Role, timeline: Option<Timeline>) -> Result<bool, Failure> {
     let (own, shortly) = (cx.node.name()?, cx.deadline().at_most(3 * STEP));
     let (durable, ballots) =
-        concurrently(|| ledger::read(cx.cluster(), shortly), || ballots::read_all(cx.cluster(), shortly));
+        concurrently(|| safety_records::read(cx.cluster(), shortly), || ballots::read_all(cx.cluster(), shortly));
     let (ballots, durable) = (ballots.map_err(Failure::of)?, durable.map_err(Failure::of)?);
     let is_private = ballots.iter().any(|(node, ballot)| *node == own && matches!(ballot, Ballot::Final(..)));
     if !is_private && !durable.has_final_position(&own) {
@@ -296,7 +295,7 @@ pub(crate) fn withdraw(cx: &Context, role: Role, timeline: Option<Timeline>) -> 
     }
     if durable.has_final_position(&own) {
         warn_if_unreadable(&own, &durable);
-        finish(ledger::begin_writing_final_position(cx.cluster(), &own, None), shortly).map_err(Failure::of)?;
+        finish(safety_records::begin_writing_final_position(cx.cluster(), &own, None), shortly).map_err(Failure::of)?;
     }
     Ok(true)
 }

@@ -7,7 +7,7 @@ use crate::agent::fallback::Fallback;
 use crate::cluster::reserved;
 use crate::instance::files::promise;
 use crate::policy::election::durable::Durable;
-use crate::policy::election::lineage::{Descent, Evidence, Facts, descent};
+use crate::policy::election::origin::{Descent, Evidence, TimelineFacts, descent};
 use crate::survey::timeline::QUESTIONS;
 use crate::types::{Failure, History, Position, Record, Timeline, Vote};
 
@@ -43,7 +43,7 @@ pub(crate) fn known_cluster_timeline(cx: &Context) -> Option<Timeline> {
 pub(crate) fn fork_of(cx: &Context, timeline: Timeline, durable: &Durable) -> Option<Position> {
     let record = durable.record.as_ref()?;
     let (by_hand, wrote_on) = (promise::timeline_by_hand(cx.instance()), promise::wrote_on(cx.instance()));
-    let facts = Facts { timeline, record: &record.history, by_hand, wrote_on };
+    let facts = TimelineFacts { timeline, record: &record.history, by_hand, wrote_on };
     match descent(&facts, &Inquiry { cx, timeline, durable, record }) {
         Descent::Cluster => None,
         Descent::Continued => {

@@ -8,7 +8,7 @@ use crate::agent::context::Context;
 use crate::cluster::{record, reserved};
 use crate::instance::Session;
 use crate::instance::server::standbys;
-use crate::instance::wal::placeholder;
+use crate::instance::wal::history_files;
 use crate::policy::election::origin::next_timeline;
 use crate::sys::concurrently;
 use crate::types::{Failure, NodeName, Timeline};
@@ -58,7 +58,7 @@ pub(crate) fn reserve_timeline(
     if let Some(used) = skipped.last() {
         log::info!("timeline {used} was used by a primary unknown to this instance; skipping to {next}");
     }
-    let placeholders = placeholder::write(cx.instance(), &skipped, cx.deadline());
+    let placeholders = history_files::write_placeholders(cx.instance(), &skipped, cx.deadline());
     placeholders.map_err(|e| Failure::generic(format!("cannot skip the numbers of used timelines: {e}")))?;
     Ok(Reserved { timeline: next, keepers, promised })
 }
@@ -95,7 +95,7 @@ pub(crate) fn reserve_what_was_taken(cx: &Context, session: Option<&Session>, re
     let Some(taken) = taken.filter(|taken| *taken > reserved.timeline) else { return };
     let skipped: Vec<Timeline> = (reserved.timeline.0..taken.0).map(Timeline).collect();
     log::warn!("the server chose timeline {taken}: its archive has a history file for timeline {}", reserved.timeline);
-    let placeholders = placeholder::write(cx.instance(), &skipped, deadline).map_err(Failure::of);
+    let placeholders = history_files::write_placeholders(cx.instance(), &skipped, deadline).map_err(Failure::of);
     if let Err(why) = keep_number(cx, taken, &reserved.keepers).and(placeholders.map(|()| true)) {
         log::warn!("timeline {taken} is not reserved until this primary's first monitor: {why}");
     }

@@ -9,7 +9,7 @@ use crate::agent::notes::now;
 use crate::cluster::{members, record};
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
-use crate::policy::election::not_streaming::{may_have_gone_on, went_unmonitored};
+use crate::policy::election::disqualification::{may_have_gone_on, went_unmonitored};
 use crate::sys::Deadline;
 use crate::types::{Failure, Record};
 

@@ -6,11 +6,10 @@ use super::{exclusion, lineage};
 use crate::agent::context::Context;
 use crate::agent::steps::rejoin;
 use crate::cluster::ballots;
-use crate::instance::Session;
 use crate::instance::files::volume;
-use crate::instance::position::by_server;
 use crate::instance::process::progress;
-use crate::instance::server::{conflict, replay};
+use crate::instance::server::replay;
+use crate::instance::{Session, position};
 use crate::policy::election::ballots::published_minimum;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::rules::REPLAY_TOLERANCE;
@@ -139,7 +138,7 @@ fn unblock_and_time_replay(
     };
     // A promotion would terminate them too, and only then find out how much there is to replay.
     if cx.is_candidate()
-        && conflict::terminate_blocking_clients(cx.instance(), session, cx.deadline().at_most(REPLAY))
+        && replay::terminate_blocking_clients(cx.instance(), session, cx.deadline().at_most(REPLAY))
             .is_ok_and(|ended| ended > 0)
     {
         log::warn!("terminated client connections whose queries hold up replay on this candidate");
@@ -164,7 +163,7 @@ fn unblock_and_time_replay(
 /// replay.
 pub(crate) fn unblock_and_await_position(cx: &Context, session: Option<&Session>) -> Result<Vote, Failure> {
     let mut pace = Pace::up_to(Duration::from_millis(50));
-    let look = || by_server::vote_with_fallback(cx.instance(), session, cx.deadline());
+    let look = || position::vote_with_fallback(cx.instance(), session, cx.deadline());
     loop {
         let vote = look().map_err(Failure::of)?;
         if !vote.may_change() || !pace.step(cx.deadline()) {

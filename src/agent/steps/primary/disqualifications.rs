@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notes, Roster};
-use crate::cluster::{finish, ledger, members, record};
+use crate::cluster::{finish, members, record, safety_records};
 use crate::instance::Session;
 use crate::instance::server::standbys;
 use crate::instance::wal::timelines;
@@ -85,7 +85,7 @@ pub(crate) fn refresh_roster(
     if notes.scoring.roster.as_ref().is_some_and(Roster::is_fresh) {
         return None;
     }
-    let durable = ledger::read(cx.cluster(), deadline);
+    let durable = safety_records::read(cx.cluster(), deadline);
     let durable = durable.map_err(|error| log::warn!("cannot see which nodes are disqualified: {error}")).ok()?;
     let is_old = |timeline| is_out_of_date(cx, &durable, own, timeline, deadline);
     if notes.published.timeline.is_some() && timeline.is_some_and(is_old) {
@@ -109,9 +109,10 @@ fn confirm_disqualifications(cx: &Context, durable: &Durable, deadline: Deadline
         return;
     }
     for (node, lacks) in disqualifications {
-        if let Err(error) =
-            finish(ledger::begin_writing_disqualification(cx.cluster(), node, Some(&lacks)), deadline.at_most(WRITE))
-        {
+        if let Err(error) = finish(
+            safety_records::begin_writing_disqualification(cx.cluster(), node, Some(&lacks)),
+            deadline.at_most(WRITE),
+        ) {
             return log::warn!("cannot confirm the disqualification of {node} yet: {error}");
         }
     }
@@ -149,7 +150,8 @@ pub(crate) fn disqualified_but_streaming(cx: &Context, session: &Session) -> Vec
 /// record. The cluster continues with them, and this node must know that if it comes back alone.
 pub(crate) fn reinstate_after_handover(cx: &Context, deadline: Deadline) {
     for node in parsed(&cx.notes.load().wal.handed_to) {
-        match finish(ledger::begin_writing_disqualification(cx.cluster(), &node, None), deadline.at_most(WRITE)) {
+        match finish(safety_records::begin_writing_disqualification(cx.cluster(), &node, None), deadline.at_most(WRITE))
+        {
             Ok(()) => log::info!("{node} received all of this primary's WAL: it may be promoted again"),
             Err(error) => {
                 log::warn!("{node} stays disqualified although it received all of this primary's WAL: {error}")
@@ -178,7 +180,7 @@ fn write_changes(
                 Some(lacks) => log::warn!("{node} is not to be promoted: {lacks}"),
                 None => log::info!("{node} has caught up with this primary: it may be promoted again"),
             }
-            let writing = ledger::begin_writing_disqualification(cx.cluster(), &node, lacks.as_ref());
+            let writing = safety_records::begin_writing_disqualification(cx.cluster(), &node, lacks.as_ref());
             (node, lacks.is_some(), writing)
         })
         .collect();

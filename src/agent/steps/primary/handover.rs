@@ -9,8 +9,8 @@ use crate::instance::process::progress;
 use crate::instance::server::{connect, observe, standbys};
 use crate::instance::{Session, SqlError};
 use crate::policy::election::origin::Origin;
-use crate::policy::lifecycle::handover::{
-    Checkpoint, Demoted, Facts, REST, checkpoint, defends_score, repeats_checkpoint,
+use crate::policy::lifecycle::demote::{
+    AFTER_CHECKPOINT, Checkpoint, CheckpointFacts, Demoted, checkpoint, defends_score, repeats_checkpoint,
 };
 use crate::policy::lifecycle::progress::STALLED;
 use crate::survey::timeline::QUESTIONS;
@@ -50,7 +50,7 @@ pub(crate) fn prepare_demotion(cx: &Context) -> Option<NodeName> {
     let next = (serves && in_service).then(|| successor.unwrap_or(&own).clone());
     let Some(session) = serving else { return next };
     let origin = origin::settle(cx, &session, cx.deadline().at_most(QUESTIONS));
-    let facts = Facts {
+    let facts = CheckpointFacts {
         by_hand: matches!(origin, Ok(Origin::ByHand)),
         wal_hangs: scoring::hanging_wal(cx).is_some(),
         has_successor: successor.is_some(),
@@ -87,7 +87,7 @@ fn run_checkpoints(cx: &Context) {
 /// Runs a checkpoint for as long as the notification allows: clients are served during this one, but not during the
 /// shutdown checkpoint.
 fn checkpoint_before_demotion(cx: &Context) -> Result<(), SqlError> {
-    let deadline = cx.deadline().at_most(cx.deadline().remaining().saturating_sub(REST));
+    let deadline = cx.deadline().at_most(cx.deadline().remaining().saturating_sub(AFTER_CHECKPOINT));
     let mut watch = progress::watch_checkpointer(cx.instance());
     connect::connect(cx.instance(), deadline)?.checkpoint_while(|| watch.idle_for() < STALLED, deadline)
 }

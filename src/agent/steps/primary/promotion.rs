@@ -11,8 +11,8 @@ use crate::agent::steps::server::overrides;
 use crate::agent::steps::server::recovery::{self, HELD_UP};
 use crate::agent::steps::server::relaunch::{self, Launching};
 use crate::instance::files::{data_directory, volume};
-use crate::instance::process::{pg_ctl, progress};
-use crate::instance::server::{replay, sizes};
+use crate::instance::process::{processes, progress};
+use crate::instance::server::{loaded, replay};
 use crate::instance::wal::archive;
 use crate::instance::{Session, Watch};
 use crate::policy::lifecycle::overrides::{Archive, holds_up_promotion};
@@ -95,7 +95,7 @@ fn would_leave_archived(cx: &Context, session: Option<&Session>) -> bool {
 
 /// The settings that made this server pause replay. It would shut down if asked to promote.
 fn lower_settings(cx: &Context, session: Option<&Session>) -> Vec<Lower> {
-    sizes::pausing(cx.instance(), session, cx.deadline().at_most(ONE_LOOK))
+    loaded::pausing(cx.instance(), session, cx.deadline().at_most(ONE_LOOK))
 }
 
 fn elect_and_promote(
@@ -126,7 +126,7 @@ fn elect_and_promote(
         let resumed = replay::resume(session, cx.deadline().at_most(ONE_LOOK));
         resumed.unwrap_or_else(|error| log::warn!("cannot resume replay: {error}"));
     }
-    let ordered = pg_ctl::promote(cx.instance(), cx.deadline());
+    let ordered = processes::promote(cx.instance(), cx.deadline());
     let ordered = unblock_until_promoted(cx, session, ordered, stand_ins)?;
     if !matches!(ordered, Ordered::Promoted) {
         return Ok(ordered);

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
-use crate::cluster::{ClusterError, handover, promotions};
+use crate::cluster::{ClusterError, promotion_history};
 use crate::policy::succession::{Facts, entry};
 use crate::sys::{Deadline, now};
 use crate::types::{NodeName, Record, Timeline};
@@ -30,7 +30,9 @@ pub(crate) fn call_off_handover(cx: &Context) {
 }
 
 fn tell(cx: &Context, successor: &NodeName, handover: Option<(Timeline, Duration)>) {
-    if let Err(error) = handover::announce(cx.cluster(), successor, handover, cx.deadline().at_most(BRIEFLY)) {
+    if let Err(error) =
+        promotion_history::announce_handover(cx.cluster(), successor, handover, cx.deadline().at_most(BRIEFLY))
+    {
         log::warn!("the promotion history may confuse a switchover with a failover: {error}");
     }
 }
@@ -50,13 +52,13 @@ fn enter(
     before: Option<&Record>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let found = promotions::read(cx.cluster(), &before.unwrap_or(record).primary, &record.primary, deadline)?;
+    let found = promotion_history::read(cx.cluster(), &before.unwrap_or(record).primary, &record.primary, deadline)?;
     let facts = Facts {
         at,
         seen_promoted: cx.notes.load().history.seen_promoted,
-        handovers: handover::announced(cx.cluster(), deadline)?,
-        intents: handover::intents(cx.cluster(), deadline).unwrap_or_default(),
+        handovers: promotion_history::announced_handover(cx.cluster(), deadline)?,
+        intents: promotion_history::intents(cx.cluster(), deadline).unwrap_or_default(),
         causes: found.causes.clone(),
     };
-    promotions::write_with_record(cx.cluster(), &found, &entry(record, before, facts), record, deadline)
+    promotion_history::write_with_record(cx.cluster(), &found, &entry(record, before, facts), record, deadline)
 }

@@ -6,7 +6,7 @@ use super::promotion_history;
 use crate::agent::context::Context;
 use crate::agent::notes::{Notes, time_since};
 use crate::agent::steps::checks;
-use crate::cluster::{finish, lag, oldest, record};
+use crate::cluster::{finish, record, reports, wal_retention};
 use crate::instance::files::control;
 use crate::instance::server::{archiver, standbys};
 use crate::instance::wal::timelines;
@@ -68,7 +68,7 @@ fn write_record(cx: &Context, timeline: Timeline, read: Option<Durable>, deadlin
 pub(crate) fn withdraw(cx: &Context) {
     let has_oldest = cx.request.in_cluster() && cx.notes.load().published.oldest.is_some();
     let mut started = begin_withdrawing(cx);
-    started.extend(has_oldest.then(|| oldest::begin_publishing(cx.cluster(), None).ok()).flatten());
+    started.extend(has_oldest.then(|| wal_retention::begin_publishing_oldest(cx.cluster(), None).ok()).flatten());
     finish_withdrawing(cx, started);
     cx.notes.change(|notes| notes.published.oldest = None);
 }
@@ -112,7 +112,7 @@ pub(crate) fn publish_oldest(cx: &Context, session: &Session, sending: &Sending,
     if before.published.oldest.as_deref() == Some(oldest.as_str()) {
         return;
     }
-    match finish(oldest::begin_publishing(cx.cluster(), Some(&oldest)), deadline) {
+    match finish(wal_retention::begin_publishing_oldest(cx.cluster(), Some(&oldest)), deadline) {
         Ok(()) => cx.notes.change(|notes| notes.published.oldest = Some(oldest)),
         Err(error) => log::warn!("the oldest WAL was not published: {error}"),
     }
@@ -120,11 +120,11 @@ pub(crate) fn publish_oldest(cx: &Context, session: &Session, sending: &Sending,
 
 /// Publishes the standbys' lag if that is due. After a failure the next monitor tries again.
 pub(crate) fn publish_lag(cx: &Context, lags: &[Lag], before: &Notes, deadline: Deadline) {
-    if !is_due(&lag::parse(&before.published.lag), time_since(before.published.lag_ms), lags) {
+    if !is_due(&reports::parse_lag(&before.published.lag), time_since(before.published.lag_ms), lags) {
         return;
     }
-    let text = lag::text(lags);
-    if lag::publish(cx.cluster(), &text, deadline.at_most(Duration::from_millis(500))).is_ok() {
+    let text = reports::lag_text(lags);
+    if reports::publish_lag(cx.cluster(), &text, deadline.at_most(Duration::from_millis(500))).is_ok() {
         cx.notes.change(|notes| (notes.published.lag, notes.published.lag_ms) = (text, ms_since_boot()));
     }
 }

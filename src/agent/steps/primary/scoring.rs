@@ -19,8 +19,8 @@ use crate::policy::election::followers::{
 };
 use crate::policy::election::scores::{Connected, Plan, View, plan};
 use crate::policy::lag;
-use crate::policy::lifecycle::elsewhere::{ALL, CLOSE};
-use crate::policy::lifecycle::flush::{HANGS, Seen, since};
+use crate::policy::lifecycle::monitor::{FLUSH_HANGS, FlushSeen, unflushed_since};
+use crate::policy::lifecycle::progress::{ALL, CLOSE};
 use crate::survey::peers::{connected_as, names_of_close};
 use crate::sys::{Deadline, Pace, ms_since_boot};
 use crate::types::{ExitCode, Failure, Lsn, NodeName, Position, Score};
@@ -95,16 +95,16 @@ fn try_update(cx: &Context, session: &Session, deadline: Deadline) -> Result<Con
     written.map(|()| Condition::of_primary(count_streaming(&expected, &connected), expected.len()))
 }
 
-fn unflushed(cx: &Context, sending: &Sending, before: Option<(Seen, u64)>) -> Option<(Seen, u64)> {
+fn unflushed(cx: &Context, sending: &Sending, before: Option<(FlushSeen, u64)>) -> Option<(FlushSeen, u64)> {
     let server = progress::postmaster_identity(cx.instance()).filter(|_| sending.is_awaited);
-    since(before, server.map(|server| (server, sending.end.0)), ms_since_boot())
+    unflushed_since(before, server.map(|server| (server, sending.end.0)), ms_since_boot())
 }
 
 /// The flushed position and how long it has been stuck, if that is too long.
 pub(crate) fn hanging_wal(cx: &Context) -> Option<(Lsn, Duration)> {
     let ((_, end), since) = cx.notes.load().scoring.unflushed?;
     let lasts = Duration::from_millis(ms_since_boot().saturating_sub(since));
-    (lasts >= HANGS).then_some((Lsn(end), lasts))
+    (lasts >= FLUSH_HANGS).then_some((Lsn(end), lasts))
 }
 
 /// Fails the monitor if WAL cannot be flushed and another node has all of this primary's WAL. Such a primary

@@ -12,9 +12,9 @@ use crate::instance::files::data_directory;
 use crate::instance::rejoin::supervisor::{self, Rejoining};
 use crate::instance::rejoin::{Marker, Task};
 use crate::policy::rejoin::attempt::{self, Attempt};
-use crate::policy::rejoin::next::{AtStart, at_start};
+use crate::policy::rejoin::marker::{AtStart, at_start};
 use crate::policy::rejoin::standing::Trouble;
-use crate::survey::stage::{change_of, stage_of};
+use crate::survey::directory::{change_of, stage_of};
 use crate::types::{Failure, Record};
 
 /// The result of comparing this instance with the primary.

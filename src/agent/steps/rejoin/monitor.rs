@@ -17,9 +17,9 @@ use crate::instance::process::processes;
 use crate::instance::rejoin::{Found, Marker, Task, supervisor};
 use crate::policy::condition::Condition;
 use crate::policy::rejoin::attempt::{self, Attempt};
-use crate::policy::rejoin::next::{AtMonitor, at_monitor, is_due, started_by_hand};
+use crate::policy::rejoin::marker::{AtMonitor, at_monitor, is_due, started_by_hand};
 use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
-use crate::survey::stage::{change_of, stage_of};
+use crate::survey::directory::{change_of, stage_of};
 use crate::types::{ExitCode, Failure, State};
 
 /// The state attribute and its reason while a half rewound or cloned instance has no primary to continue from.

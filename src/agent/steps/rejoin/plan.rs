@@ -15,8 +15,7 @@ use crate::policy::follow::address;
 use crate::policy::lifecycle::overrides::Override;
 use crate::policy::lifecycle::start::RETURN;
 use crate::policy::rejoin::attempt::Attempt;
-use crate::policy::rejoin::diagnosis::after_attempt;
-use crate::policy::rejoin::standing::{Remedy, Trouble, remedy};
+use crate::policy::rejoin::standing::{Remedy, Trouble, after_attempt, remedy};
 use crate::sys::Pace;
 use crate::types::{About, ExitCode, Failure, Follow, NodeName, Record, Rejoin, Reply};
 

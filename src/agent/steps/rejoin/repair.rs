@@ -12,22 +12,19 @@ use crate::agent::steps::server::overrides::{self, QUESTIONS};
 use crate::agent::steps::server::relaunch::{self, Launching};
 use crate::agent::steps::server::takeover::Check;
 use crate::agent::steps::server::{startup, stopping};
-use crate::instance::Session;
 use crate::instance::files::settings;
-use crate::instance::position::by_files;
-use crate::instance::process::{options, progress};
+use crate::instance::process::{processes, progress};
 use crate::instance::rejoin::Marker;
-use crate::instance::server::{conflict, following};
-use crate::instance::wal::{misleading, reach, timelines};
+use crate::instance::server::{replay, upstream};
+use crate::instance::wal::{history_files, reach, timelines};
+use crate::instance::{Session, position};
 use crate::policy::condition::Condition;
-use crate::policy::lifecycle::overrides::Override;
+use crate::policy::lifecycle::overrides::{Override, abandoned_timeline};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::has_replayed;
-use crate::policy::lifecycle::target_timeline::abandoned;
 use crate::policy::rejoin::archive::{Before, FromArchive, Look, from_archive};
-use crate::policy::rejoin::diagnosis::was_cloned_in_vain;
 use crate::policy::rejoin::repair::{self, Step};
-use crate::policy::rejoin::standing::Trouble;
+use crate::policy::rejoin::standing::{Trouble, was_cloned_in_vain};
 use crate::sys::Deadline;
 use crate::types::{Failure, Lsn, Record};
 
@@ -39,10 +36,10 @@ fn restart_for_timeline(cx: &Context, primary: &Record, session: &Session) -> Re
     }
     let Some(own) = cx.positions().current_position(session) else { return Ok(None) };
     let wanted = primary.history.last().timeline;
-    let younger = misleading::younger_timelines(cx.instance(), own.timeline);
-    let Some(given_up) = abandoned(own, &younger, &primary.history) else { return Ok(None) };
+    let younger = history_files::younger_timelines(cx.instance(), own.timeline);
+    let Some(given_up) = abandoned_timeline(own, &younger, &primary.history) else { return Ok(None) };
     let restarts = repair::targets_timeline(
-        options::keeps_to(cx.instance(), wanted),
+        processes::keeps_to(cx.instance(), wanted),
         || timelines::lineage_of(cx.instance(), wanted).is_ok(),
         || cx.positions().has_no_wal_left(session),
         || cx.primaries().is_promoted(&primary.primary),
@@ -96,7 +93,7 @@ fn restart(cx: &Context, launching: Launching) -> Result<Option<Condition>, Fail
 /// Drops the overrides of a standby that has replayed all its WAL and still accepts no connections. It may be
 /// waiting for the end of a transaction that only a later timeline contains.
 fn drop_overrides_if_closed(cx: &Context) -> Result<Option<Condition>, Failure> {
-    if options::overrides(cx.instance()).is_none() || !cx.positions().is_replayed_but_closed() {
+    if processes::overrides(cx.instance()).is_none() || !cx.positions().is_replayed_but_closed() {
         return Ok(None);
     }
     let primary = cx.primaries().published(cx.deadline().at_most(QUESTIONS)).or_warn(None);
@@ -109,7 +106,7 @@ fn drop_overrides(cx: &Context, primary: &Record, needs_archive: bool) -> Result
     let waited = if needs_archive { progress::age(cx.instance()) } else { None };
     let (timeline, start_opts) = (primary.history.last().timeline, &cx.request.parameters.start_opts);
     let is_in_the_way = |overrides: &Override| repair::drops_overrides(*overrides, timeline, waited, start_opts);
-    let Some(overrides) = options::overrides(cx.instance()).filter(is_in_the_way) else { return Ok(None) };
+    let Some(overrides) = processes::overrides(cx.instance()).filter(is_in_the_way) else { return Ok(None) };
     if !cx.primaries().is_promoted(&primary.primary)? {
         return Ok(None);
     }
@@ -158,7 +155,7 @@ pub(crate) fn repair_recovering(cx: &Context, marker: &Marker) -> Result<Option<
     }
     let deadline = cx.deadline().at_most(Duration::from_secs(5));
     let Some(primary) = cx.primaries().promoted().or_warn(None) else {
-        let vote = by_files::vote(cx.instance(), deadline);
+        let vote = position::vote_by_files(cx.instance(), deadline);
         return Ok(candidacy::stand_if(cx, &|| has_replayed(&vote)).map(Condition::not_to_be_promoted));
     };
     let Ok((end, replayed)) = reach::recovery_by_files(cx.instance(), deadline) else { return Ok(None) };
@@ -216,9 +213,9 @@ pub(crate) fn track_catch_up(
     if !matches!(trouble, Trouble::TooFarBehind { .. }) {
         return None;
     }
-    let look = following::recovery_from_archive(session, deadline);
+    let look = upstream::recovery_from_archive(session, deadline);
     let look = look.map_err(|e| log::warn!("cannot check whether this standby has an archive: {e}")).ok()?;
-    let is_paused = look.is_paused || conflict::replay_waits_for_clients(cx.instance());
+    let is_paused = look.is_paused || replay::replay_waits_for_clients(cx.instance());
     track_progress(cx, trouble, Look { is_paused, ..look })
 }
 

@@ -10,7 +10,7 @@ use super::words::in_words;
 use crate::agent::context::Context;
 use crate::agent::steps::report;
 use crate::agent::steps::server::stopping;
-use crate::cluster::{ledger, members, retry, state};
+use crate::cluster::{members, retry, safety_records, state};
 use crate::instance::files::{control, data_directory, signal_file};
 use crate::instance::process::{processes, progress};
 use crate::instance::rejoin::supervisor::{self, Rejoining};
@@ -65,7 +65,7 @@ fn plan(cx: &Context, source: Option<&NodeName>) -> Result<Marker, Failure> {
         is_at_work: supervisor::is_at_work(cx.instance()),
         standby: standby.map(|node| (node, *node != own && streams(node))),
         is_synchronous: cx.node.parameters.sync()? != SyncMode::Off
-            || ledger::read(cluster, cx.deadline()).map_err(Failure::of)?.claim != Recorded::Absent,
+            || safety_records::read(cluster, cx.deadline()).map_err(Failure::of)?.claim != Recorded::Absent,
     };
     let marker = marker(cx, permit(facts).map_err(Failure::generic)?)?;
     let Some(standby) = standby else { return Ok(marker) };

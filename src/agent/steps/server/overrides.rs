@@ -6,7 +6,7 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::steps::election::{exclusion, lineage};
 use crate::instance::files::{control, settings};
-use crate::instance::process::{options, progress};
+use crate::instance::process::{processes, progress};
 use crate::instance::wal::timelines;
 use crate::policy::election::candidacy::{Objection, objection};
 use crate::policy::election::durable::Durable;
@@ -107,5 +107,5 @@ pub(crate) fn gives_up_archive(cx: &Context) -> bool {
 
 /// Whether the running server was started without its archive.
 pub(crate) fn runs_without_archive(cx: &Context) -> bool {
-    matches!(options::overrides(cx.instance()), Some(Override::WithoutArchive(_)))
+    matches!(processes::overrides(cx.instance()), Some(Override::WithoutArchive(_)))
 }

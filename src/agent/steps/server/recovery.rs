@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use crate::agent::context::Context;
 use crate::agent::notes::RecoveryNote;
 use crate::instance::process::progress;
-use crate::instance::server::conflict;
+use crate::instance::server::replay;
 use crate::instance::{Session, Watch};
 use crate::survey::node::ONE_LOOK;
 use crate::survey::server::recovery_makes_progress;
@@ -60,7 +60,7 @@ pub(crate) fn terminate_blocking_clients(
     }
     *looked = Instant::now();
     progress::terminate_slot_sync(cx.instance());
-    let ended = conflict::terminate_blocking_clients(cx.instance(), session, cx.deadline().at_most(ONE_LOOK));
+    let ended = replay::terminate_blocking_clients(cx.instance(), session, cx.deadline().at_most(ONE_LOOK));
     if let Ok(clients @ 1..) = ended {
         log::warn!("a query blocks replay on this standby; terminated the connections of its {clients} clients");
     }

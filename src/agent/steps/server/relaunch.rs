@@ -11,13 +11,12 @@ use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::RelaunchNote;
 use crate::instance::files::control;
-use crate::instance::process::{options, progress, shutdown};
-use crate::instance::wal::{misleading, timelines};
+use crate::instance::process::{processes, progress, shutdown};
+use crate::instance::wal::{history_files, timelines};
 use crate::instance::{Launched, Session};
-use crate::policy::lifecycle::overrides::{Override, without_upstream};
+use crate::policy::lifecycle::overrides::{Override, hides_checkpoint, timeline_ahead, without_upstream};
 use crate::policy::lifecycle::raised::{self, Lower, in_words};
 use crate::policy::lifecycle::stop::budget;
-use crate::policy::lifecycle::target_timeline::{ahead, hides_checkpoint};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
 use crate::types::{Failure, Lsn, Position, Timeline};
@@ -158,9 +157,9 @@ pub(crate) fn raise(cx: &Context, launching: &mut Launching, lower: Vec<Lower>) 
 /// their fork point. WAL from the archive is replayed first.
 pub(crate) fn targets_abandoned(cx: &Context, session: &Session) -> Option<Timeline> {
     let own = cx.positions().current_position(session)?;
-    let younger = misleading::younger_timelines(cx.instance(), own.timeline);
-    let elsewhere = ahead(own, &younger)?;
-    if options::keeps_to(cx.instance(), own.timeline) {
+    let younger = history_files::younger_timelines(cx.instance(), own.timeline);
+    let elsewhere = timeline_ahead(own, &younger)?;
+    if processes::keeps_to(cx.instance(), own.timeline) {
         return None;
     }
     // It may be reading from its archive right now.
@@ -180,12 +179,12 @@ pub(crate) fn targets_abandoned(cx: &Context, session: &Session) -> Option<Timel
 /// The own timeline of a starting server, if it waits for its checkpoint on an abandoned one.
 pub(crate) fn misses_checkpoint(cx: &Context) -> Option<Timeline> {
     let age = progress::age(cx.instance()).filter(|age| *age >= TO_BEGIN)?;
-    let target = misleading::target_before_recovery(cx.instance(), age)?;
+    let target = history_files::target_before_recovery(cx.instance(), age)?;
     let control = control::read(cx.instance(), cx.deadline().at_most(ONE_LOOK)).ok()?;
     let checkpoint = Position { timeline: control.timeline, end: Lsn(control.checkpoint.0 + 1) };
     let foreign = hides_checkpoint(checkpoint, &target).then(|| target.last().timeline)?;
     let own = timelines::youngest_timeline(cx.instance(), &control);
-    (!options::keeps_to(cx.instance(), own)).then(|| {
+    (!processes::keeps_to(cx.instance(), own)).then(|| {
         log::warn!(
             "the server waits for its checkpoint; restarting it on timeline {own} only: restore_command finds \
              {:08X}.history, of a timeline foreign to this instance",

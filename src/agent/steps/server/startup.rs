@@ -12,9 +12,9 @@ use crate::agent::steps::rejoin::plan::Preparation;
 use crate::agent::steps::{checks, rejoin};
 use crate::instance::ControlData;
 use crate::instance::files::{control, data_directory, signal_file};
-use crate::instance::process::{launch, progress, shutdown, stale_pid};
-use crate::instance::server::{observe, sizes};
-use crate::instance::wal::{first_segment, misleading};
+use crate::instance::process::{launch, progress, shutdown};
+use crate::instance::server::{loaded, observe};
+use crate::instance::wal::{first_segment, history_files};
 use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
@@ -164,7 +164,7 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
 }
 
 fn prepare_files(cx: &Context, was_primary: bool) -> Result<(), Failure> {
-    stale_pid::remove(cx.instance(), cx.deadline()).map_err(Failure::of)?;
+    launch::remove_stale_pid_file(cx.instance(), cx.deadline()).map_err(Failure::of)?;
     match control::read(cx.instance(), cx.deadline()) {
         Ok(control) => clear_way_for_recovery(cx, &control)?,
         Err(why) => log::warn!("{why}; starting the server without checking its WAL"),
@@ -174,7 +174,7 @@ fn prepare_files(cx: &Context, was_primary: bool) -> Result<(), Failure> {
 
 /// Chooses other options for a server that exited, or fails if none would help.
 fn launch_otherwise(cx: &Context, launched: &mut Launching, status: ExitStatus, words: &str) -> Result<(), Failure> {
-    let lower = sizes::configured_lower(cx.instance(), cx.deadline().at_most(ONE_LOOK));
+    let lower = loaded::configured_lower(cx.instance(), cx.deadline().at_most(ONE_LOOK));
     let again = match after_exit(&lower, &launched.raised, launched.again) {
         AfterExit::Raise => {
             launched.note_raised(lower);
@@ -194,7 +194,7 @@ fn launch_otherwise(cx: &Context, launched: &mut Launching, status: ExitStatus, 
 
 /// Removes from `pg_wal` what would keep the server from starting or lead it to the wrong timeline.
 fn clear_way_for_recovery(cx: &Context, control: &ControlData) -> Result<(), Failure> {
-    let misleading = misleading::remove_misleading_histories(cx.instance(), control, cx.deadline());
+    let misleading = history_files::remove_misleading_histories(cx.instance(), control, cx.deadline());
     let misleading = misleading.map_err(|e| {
         Failure::generic(format!("cannot remove the history files of timelines foreign to this instance: {e}"))
     })?;

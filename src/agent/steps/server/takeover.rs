@@ -7,8 +7,7 @@ use crate::agent::context::Context;
 use crate::cluster::scores;
 use crate::instance::SignalFileError;
 use crate::instance::files::{signal_file, volume};
-use crate::policy::lifecycle::elsewhere::successor;
-use crate::policy::lifecycle::progress::STALLED;
+use crate::policy::lifecycle::progress::{STALLED, successor};
 use crate::survey::peers::QUESTION;
 use crate::types::{ExitCode, Failure, NodeName, State};
 

@@ -8,7 +8,7 @@ use crate::instance::files::{control, settings};
 use crate::instance::rejoin::supervisor;
 use crate::instance::server::archiver;
 use crate::instance::wal::unarchived;
-use crate::policy::rejoin::unarchived::{Step, next};
+use crate::policy::rejoin::archive::{UnarchivedStep, unarchived_step};
 use crate::types::{Failure, Role};
 
 /// The time limit within a monitor.
@@ -70,14 +70,16 @@ pub(crate) fn look_after(cx: &Context, session: &Session, role: Role, streams: b
     let deadline = cx.deadline().at_most(LOOK);
     let looked_after = || {
         let mode = archiver::mode(session, deadline).map_err(|e| e.to_string())?;
-        match next(&mode, role == Role::Primary, streams) {
+        match unarchived_step(&mode, role == Role::Primary, streams) {
             // Let a running command finish first: the archive must not get a file from two senders at once.
-            Step::Archive | Step::GiveBack if supervisor::is_at_work(cx.instance()) => Ok(()),
-            Step::GiveBack => unarchived::give_unarchived_back(cx.instance(), deadline).map_err(|e| e.to_string()),
-            Step::Archive if unarchived::archiving_is_due(cx.instance()) => {
+            UnarchivedStep::Archive | UnarchivedStep::GiveBack if supervisor::is_at_work(cx.instance()) => Ok(()),
+            UnarchivedStep::GiveBack => {
+                unarchived::give_unarchived_back(cx.instance(), deadline).map_err(|e| e.to_string())
+            }
+            UnarchivedStep::Archive if unarchived::archiving_is_due(cx.instance()) => {
                 supervisor::start_archiving(cx.instance(), &cx.request.resource).map_err(|e| e.to_string())
             }
-            Step::Archive | Step::Wait => Ok(()),
+            UnarchivedStep::Archive | UnarchivedStep::Wait => Ok(()),
         }
     };
     looked_after().unwrap_or_else(|why: String| {

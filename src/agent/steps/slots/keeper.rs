@@ -5,14 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::agent::notes::{SlotNotes, now, time_since};
-use crate::cluster::{Cluster, ClusterError, hold, ledger, members, scores};
+use crate::cluster::{Cluster, ClusterError, members, safety_records, scores, wal_retention};
 use crate::instance::files::volume;
 use crate::instance::server::standbys;
 use crate::instance::{Instance, Receiver, Session, SlotFacts, SqlError};
-use crate::policy::slots::members::{Known, asks_again};
 use crate::policy::slots::plan::{left_behind, needs_look};
 use crate::policy::slots::primary_slot::{View, needs_published_hold};
-use crate::policy::slots::view::Volume;
+use crate::policy::slots::view::{KnownMembers, Volume, asks_for_members};
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::{Hold, Lsn, Members, NodeName, Role, SlotName};
 
@@ -91,12 +90,12 @@ pub(super) fn refresh_surroundings(keeper: &mut Keeper<'_>, role: Role, somebody
 
 /// The nodes of the cluster, or `None` if unknown. Asks the cluster when that is due, and notes its answer.
 fn refresh_members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Members> {
-    let known = Known {
+    let known = KnownMembers {
         age: keeper.notes.nodes_asked_ms.map(time_since),
         misses_node: somebody_is_away || !keeper.notes.left.is_empty(),
         misses_instance: keeper.notes.instances.len() < keeper.notes.nodes.len(),
     };
-    if asks_again(known) && !failed_lately(keeper, READ_NODES) {
+    if asks_for_members(known) && !failed_lately(keeper, READ_NODES) {
         match ask_for_members(keeper) {
             Ok(members) => note(keeper, &members),
             Err(error) => warn_of_cluster(&mut keeper.notes, READ_NODES, &error),
@@ -111,7 +110,7 @@ fn refresh_members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Me
 fn ask_for_members(keeper: &Keeper<'_>) -> Result<Members, ClusterError> {
     let cluster = keeper.cluster;
     let mut nodes: BTreeSet<_> = members::nodes(keeper.deadline.at_most(QUESTION))?.into_iter().collect();
-    nodes.extend(ledger::read(cluster, keeper.deadline.at_most(QUESTION))?.remote);
+    nodes.extend(safety_records::read(cluster, keeper.deadline.at_most(QUESTION))?.remote);
     if !nodes.contains(&keeper.own) {
         return Err(ClusterError::Output("crm_node -l"));
     }
@@ -175,7 +174,7 @@ pub(super) fn refresh_hold(
     if !(for_slots || for_name) || failed_lately(keeper, READ_HOLD) {
         return None;
     }
-    let word = hold::of_primary(keeper.cluster, keeper.deadline.at_most(QUESTION));
+    let word = wal_retention::read_hold(keeper.cluster, keeper.deadline.at_most(QUESTION));
     let word = word.map_err(|error| warn_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
     keeper.notes.refused.remove(READ_HOLD);
     if for_name {

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use super::keeper::{self, Connection, Keeper, QUESTION, warn_of_cluster, warn_once};
-use crate::cluster::hold;
+use crate::cluster::wal_retention;
 use crate::instance::process::processes;
 use crate::instance::server::{connect, slots, standbys};
 use crate::instance::{Instance, Session, SqlError};
-use crate::policy::slots::plan::{BOUNDED_FROM, Step, of_rejoins};
-use crate::policy::slots::rejoining::to_give_up;
+use crate::policy::slots::plan::{BOUNDED_FROM, Step, of_rejoins, rejoin_slots_to_give_up};
 use crate::sys::{Deadline, ms_since_boot};
 use crate::types::SlotName;
 
@@ -113,7 +112,8 @@ pub(super) fn serve_rejoins(keeper: &mut Keeper<'_>) -> Connection {
 fn give_up_rejoins(keeper: &mut Keeper<'_>) -> Connection {
     let facts = &keeper.facts;
     let volume = || keeper::check_volume(keeper.instance, &mut keeper.notes);
-    let Some((held, free)) = to_give_up(&facts.slots, facts.end, facts.segment, facts.bound, volume) else {
+    let Some((held, free)) = rejoin_slots_to_give_up(&facts.slots, facts.end, facts.segment, facts.bound, volume)
+    else {
         return Connection::Usable;
     };
     for (name, pid) in held {
@@ -170,7 +170,7 @@ pub(super) fn publish(keeper: &mut Keeper<'_>, word: Option<String>) {
         return;
     }
     let deadline = keeper.deadline.at_most(QUESTION);
-    let published = hold::begin_publishing(keeper.cluster, word.as_deref());
+    let published = wal_retention::begin_publishing_hold(keeper.cluster, word.as_deref());
     let published = crate::cluster::finish(published, deadline);
     match published {
         Ok(()) => {

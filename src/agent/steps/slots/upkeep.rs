@@ -7,7 +7,7 @@ use super::keeper::{self, Connection, Keeper, Surroundings, warn_once};
 use super::{failover, orders};
 use crate::agent::context::Context;
 use crate::agent::notes::{SlotNotes, time_since};
-use crate::cluster::hold;
+use crate::cluster::wal_retention;
 use crate::instance::server::slots;
 use crate::instance::{Session, SqlError};
 use crate::policy::slots::failover::{FIRST_VERSION, awaited, of_the_administrator, releases_subscribers};
@@ -67,7 +67,7 @@ fn forget_published_hold(cx: &Context) {
 /// Starts withdrawing the hold that this node published as the primary.
 pub(crate) fn begin_withdrawing_hold(cx: &Context) -> Option<Running> {
     cx.notes.load().slots.published?;
-    let begun = hold::begin_publishing(cx.cluster(), None);
+    let begun = wal_retention::begin_publishing_hold(cx.cluster(), None);
     begun.map_err(|e| log::warn!("cannot withdraw what this node published about slots: {e}")).ok()
 }
 

@@ -6,10 +6,9 @@ use super::orders::{self, with_cure};
 use crate::agent::context::Context;
 use crate::agent::steps::follow::{Problem, problem};
 use crate::instance::Session;
-use crate::instance::files::{settings, standby_names};
+use crate::instance::files::{auto_conf, settings};
 use crate::instance::server::sync::{self, SetError};
-use crate::policy::sync::known::Known;
-use crate::policy::sync::target::{Wish, at_promotion};
+use crate::policy::sync::target::{Known, Wish, at_promotion};
 use crate::survey;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
@@ -96,7 +95,7 @@ fn put_into_effect(
         Ok(()) => orders::require_waiting_commits(cx, deadline).map(|()| true),
         Err(error @ SetError::NoEffect) => Err(error.to_string()),
         Err(SetError::Sql(error)) => {
-            let is_started_with = standby_names::write(instance, names, deadline).map_err(problem)?;
+            let is_started_with = auto_conf::write_standby_names(instance, names, deadline).map_err(problem)?;
             // This also shows that the server would start again.
             let read = settings::read_one(instance, "synchronous_standby_names", deadline);
             if read != Some(names.to_string()) {

@@ -9,9 +9,8 @@ use crate::instance::server::{standbys, sync};
 use crate::instance::{Session, SqlError};
 use crate::policy::election::ballots::{others_among, vote_of};
 use crate::policy::election::count::Round;
-use crate::policy::election::grounds::Grounds;
-use crate::policy::sync::gate::{self, attaches, gate};
-use crate::policy::sync::target::Wish;
+use crate::policy::election::rules::Grounds;
+use crate::policy::sync::target::{self, Wish, attaches, gate};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Deadline, Pace};
 use crate::types::{Failure, NodeName, Position, Vote, listed};
@@ -69,9 +68,9 @@ pub(crate) fn await_enough(
     let votes = others_among(round.candidate, round.among, round.ballots);
     let oldest = || standbys::oldest_wal(session?, deadline.at_most(ONE_LOOK)).ok()?;
     let (lack, refuses) = match gate(claim, ours, &votes, oldest) {
-        gate::Gate::Open => return Ok(()),
-        gate::Gate::Unattainable => ("too few standbys can fetch it now".to_owned(), false),
-        gate::Gate::Awaits(needed, nodes) => {
+        target::Gate::Open => return Ok(()),
+        target::Gate::Unattainable => ("too few standbys can fetch it now".to_owned(), false),
+        target::Gate::Awaits(needed, nodes) => {
             let patience = if wish.is_strict { deadline } else { deadline.at_most(FETCHING) };
             match await_holders(cx, (needed, &nodes), ours, session, patience) {
                 Ok(true) => return Ok(()),

@@ -9,7 +9,7 @@ use crate::instance::process::{processes, progress};
 use crate::instance::server::sync::{self, SetError};
 use crate::instance::{Session, SqlError};
 use crate::policy::sync::checks::PRIVILEGES;
-use crate::policy::sync::membership::obstacle;
+use crate::policy::sync::guards::obstacle;
 use crate::policy::sync::sending::{Look, Sender};
 use crate::survey;
 use crate::sys::{Deadline, Pace};

@@ -16,15 +16,12 @@ use crate::instance::server::sync;
 use crate::policy::condition::Condition;
 use crate::policy::sync::checks::{PRIVILEGES, complaint_of_instance};
 use crate::policy::sync::guards::covers;
-use crate::policy::sync::identity::Answer;
-use crate::policy::sync::known::Known;
 use crate::policy::sync::memory::Memory;
 use crate::policy::sync::next::Step;
 use crate::policy::sync::plan::{Facts, Occasion, Plan, plan};
-use crate::policy::sync::sending::Look;
-use crate::policy::sync::standbys::Out;
-use crate::policy::sync::target::Wish;
-use crate::policy::sync::waits::has_lasted;
+use crate::policy::sync::sending::{Look, has_lasted};
+use crate::policy::sync::standbys::{IdentityAnswer, Out};
+use crate::policy::sync::target::{Known, Wish};
 use crate::policy::sync::words::{Outcome, absentee};
 use crate::survey;
 use crate::survey::node::ONE_LOOK;
@@ -257,7 +254,7 @@ fn ask_about_senders(cx: &Context, run: &mut Run, running: &Nodes) {
     let Some([states, heartbeats]) = run.memory.doubts_senders(now).then(ask).and_then(Fallback::known) else {
         return;
     };
-    let answer = |node: &NodeName| Answer {
+    let answer = |node: &NodeName| IdentityAnswer {
         runs: running.contains(node),
         state: states.get(node),
         heartbeat: heartbeats.get(node),

@@ -19,8 +19,7 @@ use crate::instance::wal::segments::{name_of_segment, parse_segment_name};
 use crate::instance::wal::timelines::read_history_by;
 use crate::instance::wal::unarchived::ASIDE;
 use crate::instance::wal::{archive, gap, reach};
-use crate::policy::rejoin::attempt::first_gap;
-use crate::policy::rejoin::failure::{self, RewindError};
+use crate::policy::rejoin::attempt::{self, RewindError, first_gap};
 use crate::sys::Deadline;
 use crate::types::{History, Lsn, ParsePositionError, Timeline};
 
@@ -28,7 +27,7 @@ use crate::types::{History, Lsn, ParsePositionError, Timeline};
 /// may lead elsewhere by now.
 pub(super) fn refuse_unfit_source(rewind: &Rewind<'_>, marker: &Marker) -> Result<(), RewindError> {
     let sql = "select system_identifier || ' ' || pg_is_in_recovery() from pg_control_system()";
-    let answer = rewind.ask(sql, Deadline::after(SHORT)).map_err(failure::of_query)?;
+    let answer = rewind.ask(sql, Deadline::after(SHORT)).map_err(attempt::error_of_query)?;
     // A control file that an interrupted rewind left half written is restored later.
     let own = rewind.control_data().map_or(marker.system.clone(), |control| control.system.to_string());
     match answer.split_once(' ') {
@@ -46,7 +45,7 @@ pub(super) fn refuse_unfit_source(rewind: &Rewind<'_>, marker: &Marker) -> Resul
 
 /// `pg_rewind` copies the source's control file, which would declare checksums that the pages it does not copy lack.
 pub(super) fn refuse_without_checksums(rewind: &Rewind<'_>, control: &ControlData) -> Result<(), RewindError> {
-    let theirs = rewind.ask("show data_checksums", Deadline::after(SHORT)).map_err(failure::of_query)?;
+    let theirs = rewind.ask("show data_checksums", Deadline::after(SHORT)).map_err(attempt::error_of_query)?;
     if control.checksums || theirs != "on" {
         return Ok(());
     }
@@ -66,7 +65,7 @@ pub(super) fn refuse_unreadable_source(rewind: &Rewind<'_>) -> Result<(), Rewind
         from files, pg_ls_dir(path, true, false) name where is_directory) \
         select count(*) + length(pg_read_binary_file('PG_VERSION', 0, 1, true)) from files";
     let answer = rewind.ask(ALL, Deadline::after(LONG));
-    answer.map(drop).map_err(failure::of_query)
+    answer.map(drop).map_err(attempt::error_of_query)
 }
 
 /// `pg_rewind` copies all of the source's WAL before it removes any here, and cannot be undone halfway. Hard-linked

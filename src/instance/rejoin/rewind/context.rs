@@ -8,7 +8,7 @@ use crate::instance::files::settings;
 use crate::instance::rejoin::lock::Lock;
 use crate::instance::rejoin::marker::Marker;
 use crate::instance::rejoin::source::Source;
-use crate::policy::rejoin::failure::{self, RewindError};
+use crate::policy::rejoin::attempt::{self, RewindError};
 use crate::sys::{Deadline, Owner};
 use crate::types::ParsePositionError;
 
@@ -52,7 +52,7 @@ impl Rewind<'_> {
     pub(super) fn history_of_source(&self, marker: &Marker) -> Result<String, RewindError> {
         let file = format!("pg_wal/{:08X}.history", marker.timeline);
         let sql = format!("select encode(pg_read_binary_file('{file}', 0, 1000000, true), 'escape')");
-        self.ask(&sql, Deadline::after(SHORT)).map_err(failure::of_query)
+        self.ask(&sql, Deadline::after(SHORT)).map_err(attempt::error_of_query)
     }
 
     pub(super) fn control_data(&self) -> Result<ControlData, String> {

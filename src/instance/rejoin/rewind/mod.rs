@@ -31,7 +31,7 @@ use crate::instance::files::layout::identity;
 use crate::instance::files::{auto_conf, settings, signal_file};
 use crate::instance::server::standbys::WRITE_A_RECORD;
 use crate::instance::wal::timelines;
-use crate::policy::rejoin::failure::RewindError;
+use crate::policy::rejoin::attempt::RewindError;
 use crate::sys::{Deadline, Pace};
 use crate::types::{SlotName, Timeline};
 use checks::{

@@ -13,7 +13,7 @@ use crate::instance::rejoin::marker::{Marker, Phase};
 use crate::instance::rejoin::own_wal;
 use crate::instance::wal::segments::name_of_segment;
 use crate::instance::wal::{archive, reach, timelines, unarchived};
-use crate::policy::rejoin::failure::RewindError;
+use crate::policy::rejoin::attempt::RewindError;
 use crate::sys::Deadline;
 use crate::types::{Common, History, Lsn, Timeline};
 

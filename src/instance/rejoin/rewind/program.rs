@@ -12,7 +12,7 @@ use crate::instance::rejoin::own_wal;
 use crate::instance::rejoin::paths::links;
 use crate::instance::rejoin::target_archive::{self, TemporaryConfig};
 use crate::instance::wal::unarchived;
-use crate::policy::rejoin::failure::{self, RewindError};
+use crate::policy::rejoin::attempt::{self, RewindError};
 use crate::sys::{Deadline, Output, Pace, Program, ProgramError, sync_filesystem_of, sync_reports_errors};
 use crate::types::{Lsn, Timeline};
 
@@ -60,7 +60,7 @@ pub(super) fn rewind_durably(
     if !output.status.success() {
         let taken = marker.kept.iter().try_for_each(|kept| take_away_of_source(kept, rewind.instance.data_directory()));
         taken.unwrap_or_else(|why| log::warn!("cannot remove the extra files that pg_rewind copied: {why}"));
-        return Err(failure::of_pg_rewind(&output.status.to_string(), &output.stderr, || rewind.has_archive()));
+        return Err(attempt::error_of_pg_rewind(&output.status.to_string(), &output.stderr, || rewind.has_archive()));
     }
     if output.stderr.contains(NOT_REQUIRED) {
         return Err(RewindError::Temporary(format!(
@@ -129,7 +129,7 @@ pub(super) fn plan_by_dry_run(rewind: &Rewind<'_>, marker: &mut Marker) -> Resul
     note(unarchived::mark_rest_done)?;
     match Plan::parse(&output.stderr) {
         None if !output.status.success() => {
-            Err(failure::of_pg_rewind(&output.status.to_string(), &output.stderr, || rewind.has_archive()))
+            Err(attempt::error_of_pg_rewind(&output.status.to_string(), &output.stderr, || rewind.has_archive()))
         }
         plan => Ok(plan),
     }

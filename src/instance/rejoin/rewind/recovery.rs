@@ -11,7 +11,7 @@ use crate::instance::process::launch::{self, REWINDABLE};
 use crate::instance::rejoin::marker::{Marker, Phase};
 use crate::instance::rejoin::own_wal;
 use crate::instance::wal::reach;
-use crate::policy::rejoin::failure::RewindError;
+use crate::policy::rejoin::attempt::RewindError;
 use crate::sys::{Deadline, Program, sync_reports_errors};
 
 /// Whether there is WAL that was not replayed, as on a delayed or paused standby. `pg_rewind` goes by what was
