@@ -60,14 +60,8 @@ pub(super) fn parse(line: &str, given: Wanted) -> Result<Request, Status> {
 /// The headers are left out of `head`, so that none can make a check fail.
 fn method_and_target(head: &str) -> Option<(&str, &str)> {
     let mut request = httparse::Request::new(&mut []);
-    if request.parse(head.as_bytes()).is_ok() {
-        return request.method.zip(request.path);
-    }
-    // A check that is written by hand may have an empty target or a stray character, which `httparse` refuses.
-    match head.lines().next()?.split(' ').collect::<Vec<_>>()[..] {
-        [method, target, "HTTP/1.0" | "HTTP/1.1"] => Some((method, target)),
-        _ => None,
-    }
+    request.parse(head.as_bytes()).ok()?;
+    request.method.zip(request.path)
 }
 
 fn by_path(path: &str, given: Wanted) -> Result<Wanted, Status> {
@@ -134,9 +128,9 @@ mod tests {
     }
 
     #[test]
-    fn the_root_and_an_empty_target_ask_for_the_primary() {
+    fn the_root_asks_for_the_primary() {
         let wanted = Some(Wanted { role: Some(Role::Primary), ..Wanted::default() });
-        for line in ["OPTIONS / HTTP/1.0", "OPTIONS  HTTP/1.0"] {
+        for line in ["OPTIONS / HTTP/1.0", "OPTIONS / HTTP/1.1"] {
             assert_eq!(parse(line, Wanted::default()), Ok(Request { wanted, wants_body: false }), "{line}");
         }
     }
@@ -146,7 +140,7 @@ mod tests {
         for (line, status) in [
             ("", MALFORMED),
             ("GET /", MALFORMED),
-            ("GET /\t HTTP/1.0", NOT_FOUND),
+            ("GET /\t HTTP/1.0", MALFORMED),
             ("PRI * HTTP/2.0", MALFORMED),
             ("POST /switchover HTTP/1.1", NOT_ALLOWED),
             ("GET /../primary HTTP/1.1", NOT_FOUND),
