@@ -110,7 +110,7 @@ fn has_unsafe(tokens: TokenStream) -> bool {
 pub(crate) fn long_files_and_functions(tree: &Tree) -> Vec<String> {
     let mut found = Vec::new();
     for source in tree.0.values() {
-        let lines = source.text.lines().take_while(|line| *line != "#[cfg(test)]").count();
+        let lines = source.text.lines().take_while(|line| !line.ends_with("mod tests {")).count();
         found.extend((lines > LONGEST_FILE && !source.is_tests()).then(|| source.path.clone()));
         let mut long = LongFunctions(Vec::new());
         long.visit_file(&source.syntax);
