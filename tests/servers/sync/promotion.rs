@@ -144,7 +144,6 @@ fn a_stopped_primarys_unacknowledged_wal_keeps_nobody_from_promotion() {
 }
 
 #[test]
-#[ignore = "long"]
 fn it_does_if_the_standbys_have_less_than_they_had_confirmed() {
     let trio = Trio::in_sync();
     stop_with_unacknowledged_wal(&trio, true);
@@ -153,7 +152,6 @@ fn it_does_if_the_standbys_have_less_than_they_had_confirmed() {
 
 /// In maintenance mode, an administrator has released the commits.
 #[test]
-#[ignore = "long"]
 fn it_does_if_no_monitor_has_run_for_long() {
     for is_monitored_again in [false, true] {
         let trio = Trio::in_sync();
