@@ -14,8 +14,7 @@ fn ledger_file(node: &Node) -> PathBuf {
 fn ledger_after(meanwhile: impl Fn(&Node, &Node)) -> String {
     let (cluster, primary, standby) = primary_and_standby();
     let notify = |node: &Node, moment| {
-        let call = node.call("notify").meta("notify_type", moment).meta("notify_operation", "demote");
-        let call = call.meta("notify_promoted_uname", "srv1").meta("notify_demote_uname", "srv1");
+        let call = node.call("notify").demotion_of("srv1", moment).meta("notify_promoted_uname", "srv1");
         call.meta("notify_promote_uname", "srv2").run().expect_code(0);
     };
     cluster.attributes.set(&format!("pgbaton-{}-intent", cluster.resource), "srv2", "1 2999-01-01T00:00:00Z al <why>");

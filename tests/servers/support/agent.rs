@@ -41,6 +41,11 @@ impl Call {
         self.variable(&format!("OCF_RESKEY_CRM_meta_{name}"), value)
     }
 
+    /// Makes a notification tell of this node's demotion; `moment` is "pre" or "post".
+    pub(crate) fn demotion_of(self, node: &str, moment: &str) -> Call {
+        self.meta("notify_type", moment).meta("notify_operation", "demote").meta("notify_demote_uname", node)
+    }
+
     /// The action's timeout in milliseconds. The agent has to answer before it.
     pub(crate) fn timeout(mut self, ms: u64) -> Call {
         self.timeout = Duration::from_millis(ms);

@@ -306,8 +306,7 @@ impl Node {
 
     /// The notification that this node gets before its own demotion.
     pub(crate) fn pre_demote(&self) -> Call {
-        let notify = self.call("notify").meta("notify_type", "pre").meta("notify_operation", "demote");
-        notify.meta("notify_demote_uname", &self.name)
+        self.call("notify").demotion_of(&self.name, "pre")
     }
 }
 

@@ -302,8 +302,8 @@ fn leaving_strict_without_standbys_leaves_a_primary() {
         trio.await_claim("2 srv1,srv2,srv3");
         trio.lose(&[&trio.srv2, &trio.srv3]);
         trio.parameters[0].1 = sync;
-        let call = trio.call(&trio.srv1, "notify").meta("notify_type", "pre").meta("notify_operation", "demote");
-        let lists = ["active", "demote", "stop", "start", "promote"];
+        let call = trio.call(&trio.srv1, "notify").demotion_of("srv1", "pre");
+        let lists = ["active", "stop", "start", "promote"];
         lists.iter().fold(call, |call, list| call.meta(&format!("notify_{list}_uname"), "srv1")).run().expect_code(0);
         assert_eq!(trio.claim(), claim);
     }

@@ -427,10 +427,8 @@ fn a_successor_that_holds_up_commits_is_dropped_before_the_handover_goes_on() {
     signal(receiver, Signal::SIGSTOP);
     let commit = waiting_commit(&trio.srv1, 1);
     trio.monitor_until("the commit", || commit.is_finished());
-    let told = [("type", "pre"), ("operation", "demote"), ("promote_uname", "srv2"), ("active_uname", "srv1 srv2")];
-    let call = told.iter().chain(&[("demote_uname", "srv1"), ("stop_uname", "srv1")]);
-    let call =
-        call.fold(trio.call(&trio.srv1, "notify"), |call, (name, value)| call.meta(&format!("notify_{name}"), value));
+    let call = trio.call(&trio.srv1, "notify").demotion_of("srv1", "pre").meta("notify_stop_uname", "srv1");
+    let call = call.meta("notify_promote_uname", "srv2").meta("notify_active_uname", "srv1 srv2");
     let notification = call.timeout(60_000);
     let longest = std::thread::scope(|scope| {
         let notifying = scope.spawn(|| notification.run().expect_code(0));
