@@ -50,7 +50,8 @@ impl Lab {
 
     /// Commits go on, and since that many were acknowledged the client has never waited as long as the limit and the margin.
     pub(crate) fn assert_commits_below(&self, client: &Client, from: usize, when: &str, limit: Duration) -> Result<()> {
-        let limit = limit + wait::MARGIN;
+        // Where no wait is promised, the whole margin would hide one that lasts until the next monitor.
+        let limit = limit + limit.clamp(Duration::from_secs(1), wait::MARGIN);
         let waited = client.wait_for_rows_within(20, limit + Duration::from_secs(20));
         waited.or_else(|error| unexpected(format!("commits hang {when}: {error}; {}", self.sync_in_words())))?;
         let (commit, gap) = (client.longest_commit(from).as_millis(), client.longest_gap(from).as_millis());
