@@ -70,12 +70,13 @@ install:
 # What a package has besides.
 PACKAGE = resource-agents-pgbaton
 DOC_DIR = $(DESTDIR)$(PREFIX)/share/doc/$(PACKAGE)
+DOCUMENTS = README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md
 .PHONY: install-packaged
 install-packaged: install
 	$(INSTALL) -d -m 0750 $(DESTDIR)/var/log/pgbaton
 	$(INSTALL) -D -m 0644 packaging/logrotate $(DESTDIR)/etc/logrotate.d/$(PACKAGE)
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/libexec/pgbaton packaging/check-removal
-	$(INSTALL) -D -m 0644 -t $(DOC_DIR) README.md $(or $(wildcard $(TARGET)/release/doc/*),$(wildcard THIRD-PARTY))
+	$(INSTALL) -D -m 0644 -t $(DOC_DIR) $(DOCUMENTS) $(or $(wildcard $(TARGET)/release/doc/*),$(wildcard THIRD-PARTY))
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/docs docs/*.md
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/examples packaging/examples/*
 	$(INSTALL) -D -m 0755 -t $(DOC_DIR)/pcs-examples pcs-examples/*

@@ -35,7 +35,6 @@ make build
 
 %install
 make install-packaged DESTDIR=%{buildroot} PREFIX=%{_prefix} ZSH_DIR=%{_datadir}/zsh/site-functions
-install -m 0644 CHANGELOG.md %{buildroot}%{_datadir}/doc/%{name}
 
 %preun
 if [ "$1" = 0 ] && [ -x %{_prefix}/libexec/pgbaton/check-removal ]; then
