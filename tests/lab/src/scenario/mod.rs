@@ -124,12 +124,13 @@ const fn spoiling(name: &'static str, tell: fn(&Lab) -> Verdict, version: Versio
 const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
     "doctor_accepts_the_example",
+    // Before any failure is cleaned up: Pacemaker restarts a probed instance instead of reloading it.
+    "settings_mistakes",
     "return_by_rewind",
     "switchover_by_command",
     "sigkill_of_the_primarys_processes",
     "sigstop_of_the_primarys_postmaster",
     "sigkill_of_a_standbys_processes",
-    "settings_mistakes",
     "broken_nobody_may_be_promoted",
     "power_loss_while_a_standby_is_behind",
     "best_node_is_banned",
@@ -141,7 +142,6 @@ const SHORT: &[&str] = &[
     "sync_strict_waits",
     "sync_failover_without_cib_write",
     "sync_degraded_primary_lost",
-    "wal_volume_full_where_most_wal_is",
     "readme_from_bare_machines",
 ];
 
