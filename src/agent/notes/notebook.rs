@@ -3,7 +3,7 @@
 //! No such failure fails an action: a failed `stop` has the node fenced, and a failed `monitor` ends a primary that serves
 //! its clients. The rules allow for missing notes, since a boot erases them, but they believe the notes that they find.
 //! So a file that cannot be replaced is overwritten, which needs no free space. If that fails too, and a note that safety
-//! depends on has changed, the file is removed.
+//! depends on has changed, only the notes that cannot be found out again are kept. Failing that, the file is removed.
 //!
 //! Notes in a newer format, or malformed ones, are dropped with a warning, except for the field of [`Lasting`].
 
@@ -74,9 +74,10 @@ impl Notebook {
         if notes.safety() == before.safety() {
             return log::warn!("cannot write {path}: {cause}; continuing without it");
         }
-        let left = match fs::remove_file(&self.path) {
+        let fewest = Notes { origin: notes.origin.clone(), presence: notes.presence.clone(), ..Notes::default() };
+        let left = match self.write(&fewest).or_else(|_| fs::remove_file(&self.path)) {
             Err(_) if self.path.exists() => "outdated",
-            _ => "no",
+            _ => "incomplete",
         };
         log::error!(
             "cannot write {path}: {cause}; with {left} notes, a standby that lacks WAL may not be disqualified; make \
@@ -131,10 +132,17 @@ impl Notebook {
         if found.uid() != geteuid().as_raw() || found.nlink() != 1 {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
-        let mut bytes = text.as_bytes().to_vec();
-        bytes.resize(bytes.len().max(found.len().try_into().map_err(io::Error::other)?), b' ');
-        let length = bytes.len().try_into().map_err(io::Error::other)?;
-        fallocate(&file, FallocateFlags::FALLOC_FL_KEEP_SIZE, 0, length)?;
+        let (mut bytes, length) = (text.as_bytes().to_vec(), found.len().try_into().map_err(io::Error::other)?);
+        if bytes.len() > length {
+            fallocate(
+                &file,
+                FallocateFlags::FALLOC_FL_KEEP_SIZE,
+                0,
+                bytes.len().try_into().map_err(io::Error::other)?,
+            )?;
+        } else {
+            bytes.resize(length, b' ');
+        }
         file.write_all(&bytes).map(|()| file)
     }
 }

@@ -99,7 +99,11 @@ fn a_full_volume_leaves_safety_notes_current_or_absent() {
     assert_eq!((stored().checkpointer.commits_wait_on, stored().origin.by_hand), (None, true));
     notebook.change(|notes| notes.logged.warning = Some(too_long.clone()));
     assert!(stored().origin.by_hand);
-    notebook.change(|notes| notes.wal.close = vec![too_long]);
+    notebook.change(|notes| notes.wal.close = vec!["srv2".to_owned()]);
+    notebook.change(|notes| notes.wal.close = vec![too_long.clone()]);
+    assert!(stored().origin.by_hand && stored().wal.close.is_empty());
+    let words = [("srv2".to_owned(), too_long)].into();
+    notebook.change(|notes| notes.presence.not_streaming = Some(NotStreamingNote { since_ms: 1, words }));
     assert_eq!(notebook.load(), Notes::default());
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
     run(Command::new("umount").arg("--lazy"));
