@@ -79,9 +79,11 @@ impl Cib {
     /// # Errors
     /// When it cannot be parsed.
     pub fn durable(&self, cluster: &Cluster) -> Result<Durable, ClusterError> {
-        let parts = [self.root.at("configuration/crm_config"), self.root.at("configuration/nodes")].concat();
-        let both = parts.into_iter().cloned().fold(Element::new("parts", &[]), Element::with);
-        safety_records::read_durable(cluster, &both.to_string())
+        let parts =
+            ["configuration/crm_config", "configuration/nodes", "status/pgbaton"].map(|path| self.root.at(path));
+        let all = parts.into_iter().flatten().cloned().fold(Element::new("parts", &[]), Element::with);
+        let admin_epoch = || Ok(self.root.get("admin_epoch").parse().unwrap_or(0));
+        safety_records::read_durable(cluster, &all.to_string(), admin_epoch).map(|(durable, _)| durable)
     }
 
     /// The definition of the primitive with this id, of whichever agent.

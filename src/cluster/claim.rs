@@ -1,16 +1,27 @@
 //! The record of synchronous commits: the property `pgbaton-<resource>-sync`, as `<system identifier> <copies> <node,...>`.
 //! A permanent node attribute of the same name is `no`, or a priority. [`super::safety_records`] reads both.
+//!
+//! The property `-sync-epoch` has the `admin_epoch` of the record's last write, and `-sync-copy` in the status section is
+//! `<admin_epoch> <record>`. Earlier agents ignore them; [`crate::policy::sync::rollback`] has their reason.
 
 use std::path::Path;
 use std::time::Duration;
 
-use super::record::{property_tool, property_words, property_xml, write_properties};
+use super::record::{configuration_xml, modify, property_tool, property_words, property_xml};
 use super::{Cluster, ClusterError, attributes, bounded, complete};
+use crate::policy::sync::rollback::Found;
 use crate::sys::{Deadline, Pace, Program, ms_since_boot, read_text};
 use crate::types::{Claim, NodeName, Rank, Recorded, SystemId, excerpt, listed};
 
 /// This node's copy of the configuration. A child of the daemon writes it after the change was confirmed.
 const ON_DISK: &str = "/var/lib/pacemaker/cib/cib.xml";
+
+const EPOCH: &str = "-sync-epoch";
+const COPY: &str = "-sync-copy";
+
+/// Selects the epochs and copies of all resources.
+pub(super) const EPOCHS_AND_COPIES: &str =
+    "/cib/configuration/crm_config//nvpair[contains(@name,'-sync-epoch')]|/cib/status/pgbaton";
 
 /// The name of the property, and of the node attribute.
 pub(super) fn name(cluster: &Cluster) -> String {
@@ -28,6 +39,28 @@ pub(super) fn parse(text: &str) -> Recorded {
     claim().unwrap_or_else(|| Recorded::Unreadable(excerpt(text)))
 }
 
+/// Enters a pair if it is the epoch or the copy of any resource's record. One that cannot be read counts as missing.
+pub(super) fn enter_epoch_or_copy(cluster: &Cluster, name: &str, value: &str, found: &mut Found) {
+    let resource = |suffix| name.strip_prefix("pgbaton-")?.strip_suffix(suffix);
+    let (epoch, record) = value.split_once(' ').unwrap_or((value, ""));
+    let Ok(epoch) = epoch.parse() else { return };
+    if let Some(resource) = resource(EPOCH) {
+        found.epochs.push(epoch);
+        if resource == cluster.resource {
+            found.epoch = Some(epoch);
+        }
+    } else if let (Some(resource), Recorded::Claim(system, claim)) = (resource(COPY), parse(record)) {
+        found.copied_epochs.push(epoch);
+        if resource == cluster.resource {
+            found.copy = Some((epoch, system, claim));
+        }
+    }
+}
+
+fn epoch_and_copy_names(cluster: &Cluster) -> [String; 2] {
+    [EPOCH, COPY].map(|suffix| format!("pgbaton-{}{suffix}", cluster.resource))
+}
+
 pub(super) fn parse_rank(text: &str) -> Option<Rank> {
     if text.eq_ignore_ascii_case("no") { Some(Rank::Excluded) } else { text.parse().ok().map(Rank::Priority) }
 }
@@ -43,16 +76,28 @@ fn text(system: SystemId, claim: &Claim) -> String {
 /// # Errors
 /// When the write fails. It may still take effect.
 pub fn write(cluster: &Cluster, system: SystemId, claim: &Claim, deadline: Deadline) -> Result<(), ClusterError> {
-    let version = admin_epoch(deadline)?.saturating_add(1);
-    write_properties(
-        cluster,
-        &property_xml(cluster, None, &name(cluster), &text(system, claim)),
-        Some(version),
-        deadline,
-    )
+    write_at(cluster, admin_epoch(deadline)?.saturating_add(1), system, claim, deadline)
 }
 
-fn admin_epoch(deadline: Deadline) -> Result<u32, ClusterError> {
+/// Writes the record, its epoch and their copy in one change. Pacemaker refuses to lower `admin_epoch`
+/// (`cib_perform_op`), so this cannot undo a later write.
+pub(crate) fn write_at(
+    cluster: &Cluster,
+    admin_epoch: u32,
+    system: SystemId,
+    claim: &Claim,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let (record, [epoch_name, copy_name]) = (text(system, claim), epoch_and_copy_names(cluster));
+    let pair = |name: &str, value: &str| property_xml(cluster, None, name, value);
+    let configuration =
+        configuration_xml(cluster, &(pair(&name(cluster), &record) + &pair(&epoch_name, &admin_epoch.to_string())));
+    let copy = pair(&copy_name, &format!("{admin_epoch} {record}"));
+    let status = format!(r#"<status><pgbaton id="pgbaton.copies">{copy}</pgbaton></status>"#);
+    modify(&format!(r#"<cib admin_epoch="{admin_epoch}">{configuration}{status}</cib>"#), deadline)
+}
+
+pub(crate) fn admin_epoch(deadline: Deadline) -> Result<u32, ClusterError> {
     let xml = Program::new("cibadmin").args(["--query", "--xpath", "/cib", "--no-children"]).run(bounded(deadline))?;
     let read = || roxmltree::Document::parse(&xml).ok()?.root_element().attribute("admin_epoch")?.parse().ok();
     read().ok_or(ClusterError::Output("cibadmin --query"))
@@ -63,6 +108,9 @@ fn admin_epoch(deadline: Deadline) -> Result<u32, ClusterError> {
 /// # Errors
 /// When the write fails.
 pub fn remove(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+    let [epoch, copy] = epoch_and_copy_names(cluster);
+    let path = format!("//nvpair[@name='{epoch}' or @name='{copy}']");
+    Program::new("cibadmin").args(["--delete-all", "--xpath", &path, "--force"]).run(bounded(deadline))?;
     Ok(property_tool(cluster, &name(cluster)).arg("--delete").run(bounded(deadline)).map(drop)?)
 }
 

@@ -26,6 +26,7 @@
 //! | `-about` | [`super::reports`] | ignored with a warning: only the operator's commands read it |
 //! | `-hold` | [`super::wal_retention`] | ignored with a warning: the standbys' slots stay where they are |
 //! | `-sync` | [`super::claim`] | no promotion, and the same for a malformed one; a primary replaces it before it changes its setting |
+//! | `-sync-epoch`, `-sync-copy` | [`super::claim`] | it counts as missing |
 //! | `-ledger` | [`super::promotion_history`] | it is neither shown nor replaced: promotions are not entered |
 //! | `-handover`, `-intent` | [`super::promotion_history`] | ignored: the entry in the promotion history says less |
 //! | `-kept` | [`super::reports`] | it is not shown; its node replaces it |

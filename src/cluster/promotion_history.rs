@@ -200,7 +200,7 @@ pub fn write_with_record(
     let [record_id, history_id] = &found.ids;
     let record = property_xml(cluster, record_id.as_deref(), &record_name(cluster), &record.to_string());
     let history = property_xml(cluster, history_id.as_deref(), &name(cluster), &history_text(entry, earlier));
-    write_properties(cluster, &(record + &history), None, deadline)
+    write_properties(cluster, &(record + &history), deadline)
 }
 
 /// Tells `successor` that the primary of a timeline is demoted at this time. `None` takes that back.

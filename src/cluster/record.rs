@@ -138,17 +138,19 @@ pub(super) fn property_xml(cluster: &Cluster, id: Option<&str>, name: &str, valu
     format!(r#"<nvpair id="{id}" name="{name}" value="{value}"/>"#)
 }
 
-/// Writes properties of the resource's own set in one change, with the configuration's `admin_epoch` if one is given.
-pub(super) fn write_properties(
-    cluster: &Cluster,
-    pairs: &str,
-    admin_epoch: Option<u32>,
-    deadline: Deadline,
-) -> Result<(), ClusterError> {
-    let version = admin_epoch.map(|epoch| format!(r#" admin_epoch="{epoch}""#)).unwrap_or_default();
+/// Writes properties of the resource's own set in one change.
+pub(super) fn write_properties(cluster: &Cluster, pairs: &str, deadline: Deadline) -> Result<(), ClusterError> {
+    modify(&format!("<cib>{}</cib>", configuration_xml(cluster, pairs)), deadline)
+}
+
+/// The configuration section of a change to these properties.
+pub(super) fn configuration_xml(cluster: &Cluster, pairs: &str) -> String {
     let set = format!(r#"<cluster_property_set id="{}">{pairs}</cluster_property_set>"#, for_xml(&set_name(cluster)));
-    let change = format!("<cib{version}><configuration><crm_config>{set}</crm_config></configuration></cib>");
-    Ok(Program::new("cibadmin").args(["--modify", "--xml-text", &change]).run(bounded(deadline)).map(drop)?)
+    format!("<configuration><crm_config>{set}</crm_config></configuration>")
+}
+
+pub(super) fn modify(change: &str, deadline: Deadline) -> Result<(), ClusterError> {
+    Ok(Program::new("cibadmin").args(["--modify", "--xml-text", change]).run(bounded(deadline)).map(drop)?)
 }
 
 fn record_tool(cluster: &Cluster) -> Program {

@@ -26,8 +26,9 @@ use super::{Cluster, ClusterError, ballots, bounded, claim, formats, record};
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::words::Commands;
+use crate::policy::sync::rollback::Found;
 use crate::sys::{Deadline, Program, Running, now};
-use crate::types::{Moment, NodeName, Position, Stored, SystemId, Timeline, is_true};
+use crate::types::{Moment, NodeName, Position, Recorded, Stored, SystemId, Timeline, is_true};
 
 /// Stands in place of the time in a final position that was given up.
 const GIVEN_UP: &str = "given-up";
@@ -40,14 +41,40 @@ const REMOTE: &str = "/cib/configuration/resources//*[@provider='pacemaker' and 
 /// # Errors
 /// When the cluster does not answer.
 pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Durable, ClusterError> {
-    let (record, announced) = (record::record_name(cluster), record::announced_name(cluster));
-    let names = format!("@name='{record}' or @name='{announced}' or @name='{}'", claim::name(cluster));
-    let path = format!("/cib/configuration/nodes|/cib/configuration/crm_config//nvpair[{names}]|{REMOTE}");
-    let text = Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))?;
-    read_durable(cluster, &text)
+    read_with_copy(cluster, deadline).map(|(durable, _)| durable)
 }
 
-pub(super) fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, ClusterError> {
+/// The same, with what was found of the record of synchronous commits.
+pub(crate) fn read_with_copy(cluster: &Cluster, deadline: Deadline) -> Result<(Durable, Found), ClusterError> {
+    let (record, announced) = (record::record_name(cluster), record::announced_name(cluster));
+    let names = format!("@name='{record}' or @name='{announced}' or @name='{}'", claim::name(cluster));
+    let path = format!(
+        "/cib/configuration/nodes|/cib/configuration/crm_config//nvpair[{names}]|{REMOTE}|{}",
+        claim::EPOCHS_AND_COPIES
+    );
+    let text = Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))?;
+    read_durable(cluster, &text, || claim::admin_epoch(deadline))
+}
+
+/// What is on record, with the record of synchronous commits that binds an election.
+pub(super) fn read_durable(
+    cluster: &Cluster,
+    xml: &str,
+    admin_epoch: impl FnOnce() -> Result<u32, ClusterError>,
+) -> Result<(Durable, Found), ClusterError> {
+    let mut found = Found::default();
+    let mut durable = parse(cluster, xml, &mut found)?;
+    found.recorded = durable.claim.clone();
+    found.nodes = durable.nodes.iter().chain(&durable.remote).cloned().collect();
+    if !found.is_intact() {
+        if let Some((system, claim)) = found.replacement(admin_epoch()?) {
+            durable.claim = Recorded::Claim(system, claim);
+        }
+    }
+    Ok((durable, found))
+}
+
+fn parse(cluster: &Cluster, xml: &str, found: &mut Found) -> Result<Durable, ClusterError> {
     let document = Document::parse(xml).map_err(|_| ClusterError::Output("cibadmin --query"))?;
     let mut durable = Durable::default();
     for pair in document.descendants().filter(|element| element.has_tag_name("nvpair")) {
@@ -58,6 +85,7 @@ pub(super) fn read_durable(cluster: &Cluster, xml: &str) -> Result<Durable, Clus
         } else if name == record::announced_name(cluster) {
             durable.announced = read_entry(cluster, &mut durable, Stored::Announced, (name, None), value, announced);
         }
+        claim::enter_epoch_or_copy(cluster, name, value, found);
         let holder = pair.ancestors().find(|element| element.has_tag_name("node"));
         if holder.is_none() && name == claim::name(cluster) {
             durable.claim = claim::parse(value);
@@ -277,7 +305,26 @@ mod tests {
 </xpath-query>"#;
 
     fn durable(xml: &str) -> Result<Durable, ClusterError> {
-        read_durable(&Cluster::new("pgsql"), xml)
+        read_durable(&Cluster::new("pgsql"), xml, || Ok(9)).map(|(durable, _)| durable)
+    }
+
+    #[test]
+    fn a_record_of_synchronous_commits_that_was_replaced_does_not_bind() {
+        for (others, binding) in [
+            ("", "2 of a, b"),
+            ("pgsql-sync-epoch=9", "2 of a, b"),
+            ("pgsql-sync-epoch=8", "1 of a, b, c"),
+            ("pgsql-sync-epoch=8;other-sync-epoch=9", "2 of a, b"),
+            ("pgsql-sync-epoch=8;pgsql-sync-copy=9 741 1 a", "1 of a"),
+            ("pgsql-sync-copy=8 741 1 a;other-sync-copy=9 5 1 c", "1 of a"),
+            ("pgsql-sync-copy=8 741 1 a", "1 of a, b, c"),
+            ("other-sync-copy=9 5 1 c", "2 of a, b"),
+        ] {
+            let pairs = others.split_terminator(';').chain(["pgsql-sync=741 2 a,b"]);
+            let pairs = pairs.map(|pair| format!("<nvpair name='pgbaton-{}'/>", pair.replace('=', "' value='")));
+            let xml = format!("<all><node uname='c'/>{}</all>", pairs.collect::<Vec<_>>().concat());
+            assert_eq!(durable(&xml).unwrap().claim.claim().unwrap().to_string(), binding, "{others}");
+        }
     }
 
     #[test]

@@ -8,6 +8,7 @@
 //! | [`rest`] | 2 to 4 | these steps soon come to an end, and commits are then acknowledged as promised |
 //! | [`logs`] | 3 and 4 | the voter with the highest position has every commit that any voter has |
 //! | [`copies`] | 2 and 3 | no election by an old copy of the record loses a commit, with two known exceptions |
+//! | [`replaced`] | 3 | a record that a tool has rolled back or erased is recognized, with two known exceptions |
 //!
 //! [`flaws`] removes one rule at a time, and expects a counterexample. `--nocapture` prints these, and the numbers of
 //! states.
@@ -24,6 +25,7 @@ mod flaws;
 mod guards;
 mod logs;
 mod real;
+mod replaced;
 mod rest;
 mod search;
 mod upkeep;

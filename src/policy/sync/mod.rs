@@ -10,6 +10,7 @@ pub mod guards;
 pub mod memory;
 pub mod next;
 pub mod plan;
+pub mod rollback;
 pub mod sending;
 pub mod standbys;
 pub mod target;

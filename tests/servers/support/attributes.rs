@@ -182,6 +182,15 @@ impl Attributes {
         text.map_or_else(|| fs::remove_file(self.claim_file()), |text| fs::write(self.claim_file(), text)).unwrap();
     }
 
+    /// Removes all properties and permanent attributes. The record's copy is in the status section, and stays.
+    pub(crate) fn erase_configuration(&self) {
+        let files = fs::read_dir(self.store.join("properties")).unwrap().map(|entry| entry.unwrap().path());
+        files
+            .filter(|file| !file.to_string_lossy().ends_with("-sync-copy"))
+            .for_each(|file| fs::remove_file(file).unwrap());
+        let _ = fs::remove_dir_all(self.store.join("permanent"));
+    }
+
     /// What comes first in the version of the configuration.
     pub(crate) fn admin_epoch(&self) -> String {
         fs::read_to_string(self.store.join("admin_epoch")).unwrap_or_default()

@@ -114,6 +114,10 @@ if [ "$1" = --modify ]; then
     exit
 fi
 if [ "$3" = /cib ]; then version=$(cat "$store/admin_epoch" 2>/dev/null); echo "<cib admin_epoch=\"${version:-0}\"/>"; exit 0; fi
+if [ "$1" = --delete-all ]; then
+    for file in "$store/properties"/*; do case $3 in *"'${file##*/}'"*) rm "$file" ;; esac; done
+    exit 0
+fi
 if [ "$1" = --delete ]; then
     name=${3#*@name=\'}
     file=$store/properties/${name%%\'*}

@@ -71,6 +71,19 @@ fn only_a_primary_that_was_left_alone_has_all_commits() {
 }
 
 #[test]
+fn an_erased_record_binds_and_is_restored() {
+    let trio = Trio::in_sync();
+    trio.notify(&trio.srv1, ("pre", "stop"), "srv2 srv3");
+    trio.lose(&[&trio.srv1]);
+    trio.cluster.attributes.erase_configuration();
+    trio.promote(&[&trio.srv2, &trio.srv3]).expect_code(1).expect_reason("only srv1 has all acknowledged commits");
+    wait_until("the record is restored", || {
+        trio.call(&trio.srv2, "monitor").run().expect_code(0);
+        trio.cluster.attributes.claim() == "1 srv1"
+    });
+}
+
+#[test]
 fn a_candidate_whose_commits_might_not_wait_is_refused() {
     let trio = Trio::in_sync();
     trio.call(&trio.srv3, "monitor").run().expect_code(0);

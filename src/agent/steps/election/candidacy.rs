@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::exclusion::{self, QUESTIONS};
 use super::final_position;
 use crate::agent::context::Context;
-use crate::cluster::{Cluster, ClusterError, attributes, heartbeats, members, safety_records, scores};
+use crate::agent::steps::sync::restoration;
+use crate::cluster::{Cluster, ClusterError, attributes, heartbeats, members, scores};
 use crate::instance::files::data_directory;
 use crate::instance::position;
 use crate::instance::process::progress;
@@ -184,7 +185,7 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
     if !stands_again(now, promoted.iter().any(|node| *node != own), false) || !is_ready() {
         return Ok(Standing::NotNow);
     }
-    let durable = safety_records::read(cx.cluster(), deadline).map_err(Failure::of)?;
+    let durable = restoration::read_and_restore(cx, Role::Standby, deadline).map_err(Failure::of)?;
     let why = match exclusion::settle_objection(cx, &own, &durable, deadline)? {
         None => "no objection to this node is on record",
         Some(found) if exclusion::can_fetch_missing_wal(cx, &own, &found, &durable, deadline)? => {

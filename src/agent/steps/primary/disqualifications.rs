@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::{Notes, Roster};
+use crate::agent::steps::sync::restoration;
 use crate::cluster::{finish, members, record, safety_records};
 use crate::instance::Session;
 use crate::instance::server::standbys;
@@ -16,7 +17,7 @@ use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::is_record_stale;
 use crate::policy::election::scores::Connected;
 use crate::sys::{Deadline, ms_since_boot, now};
-use crate::types::{Lsn, Moment, NodeName, Position, Score, Stored, Timeline};
+use crate::types::{Lsn, Moment, NodeName, Position, Role, Score, Stored, Timeline};
 
 /// How long one write may take.
 const WRITE: Duration = Duration::from_secs(2);
@@ -85,7 +86,7 @@ pub(crate) fn refresh_roster(
     if notes.scoring.roster.as_ref().is_some_and(Roster::is_fresh) {
         return None;
     }
-    let durable = safety_records::read(cx.cluster(), deadline);
+    let durable = restoration::read_and_restore(cx, Role::Primary, deadline);
     let durable = durable.map_err(|error| log::warn!("cannot see which nodes are disqualified: {error}")).ok()?;
     let is_old = |timeline| is_out_of_date(cx, &durable, own, timeline, deadline);
     if notes.published.timeline.is_some() && timeline.is_some_and(is_old) {

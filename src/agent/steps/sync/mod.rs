@@ -3,4 +3,5 @@
 pub(crate) mod candidate;
 pub(crate) mod copies;
 mod orders;
+pub(crate) mod restoration;
 pub(crate) mod upkeep;

@@ -142,6 +142,7 @@ const SHORT: &[&str] = &[
     "sync_strict_waits",
     "sync_failover_without_cib_write",
     "sync_degraded_primary_lost",
+    "sync_saved_configuration_pushed",
     "readme_from_bare_machines",
 ];
 
@@ -335,6 +336,9 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("sync_agent_killed_at_every_step", sync::interrupted::agent_killed_at_every_step),
     scenario("sync_failover_without_cib_write", sync::primary_lost::failover_without_cib_write),
     scenario("sync_degraded_primary_lost", sync::primary_lost::degraded_primary_lost),
+    scenario("sync_saved_configuration_pushed", sync::replaced::saved_configuration_pushed),
+    scenario("sync_configuration_pushed_after_restart", sync::replaced::pushed_after_restart),
+    scenario("sync_records_erased", sync::replaced::records_erased),
     scenario("sync_primary_stopped_while_commits_wait", sync::primary_lost::stopped_while_commits_wait),
     scenario("sync_strict_primary_lost_long_after_its_standbys", sync::primary_lost::lost_long_after_its_standbys),
     scenario("sync_primary_cut", sync::primary_lost::primary_cut),

@@ -101,7 +101,7 @@ pub(crate) fn record_of_a_fenced_node_wins(lab: &Lab) -> Verdict {
 
     lose_for_now(lab, &[&old])?;
     lab.plant_sync_record(&old, &foreign, epoch + AHEAD)?;
-    let new = lab.wait_for_another_primary(&old)?;
+    lab.wait_for_another_primary(&old)?;
     lab.wait_for_sync(ANY_ONE, &Vec::from_iter(lab.nodes().into_iter().filter(|node| *node != old)))?;
 
     let mark = lab.mark_logs()?;
@@ -111,7 +111,7 @@ pub(crate) fn record_of_a_fenced_node_wins(lab: &Lab) -> Verdict {
         JOIN_LIMIT,
         || Ok(lab.cib()?.epoch >= epoch + AHEAD),
     )?;
-    lab.wait_until_logged(&mark, &format!("{RECORD_IS_NOW} 1 of {new}"))?;
+    lab.wait_until_logged(&mark, &format!("restored it as 1 of {}", lab.nodes().join(", ")))?;
     lab.wait_for_full_strength()?;
     lab.wait_until_all_in_sync(ANY_ONE)?;
     lab.finish(client)

@@ -6,6 +6,7 @@ pub(super) mod interrupted;
 pub(super) mod meddling;
 pub(super) mod operating;
 pub(super) mod primary_lost;
+pub(super) mod replaced;
 pub(super) mod standbys;
 pub(super) mod versions;
 
