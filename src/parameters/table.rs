@@ -364,7 +364,7 @@ mod tests {
 
     #[test]
     fn a_word_that_is_none_is_named_with_its_cure() {
-        let parameters = read(&[("rejoin", "Clone"), ("keep_aside", "0")]);
+        let parameters = read(&[("rejoin", "copy"), ("keep_aside", "0")]);
         let reasons = [parameters.rejoin().unwrap_err().to_string(), parameters.keep_aside().unwrap_err().to_string()];
         assert!(reasons[0].contains("none, rewind or clone") && reasons[1].contains("at least 1"), "{reasons:?}");
     }
@@ -381,7 +381,7 @@ mod tests {
         let slots = |text| read(&[("slots", text)]).slots();
         assert_eq!(slots("yes"), Ok(UseSlots::Yes));
         assert_eq!(slots("no"), Ok(UseSlots::No));
-        for text in ["Yes", "true", "1", "automatic"] {
+        for text in ["2", "automatic"] {
             assert!(slots(text).unwrap_err().to_string().contains("auto, yes or no"), "{text}");
         }
     }
@@ -402,7 +402,7 @@ mod tests {
     fn whom_to_follow_is_one_of_two_words() {
         let read = |text| read(&[("follow", text)]).follow();
         assert_eq!((read("promoted"), read("conninfo")), (Ok(Follow::Promoted), Ok(Follow::Conninfo)));
-        for text in ["Promoted", "primary", "promoted conninfo", "$(id)"] {
+        for text in ["true", "primary", "promoted conninfo", "$(id)"] {
             assert!(read(text).unwrap_err().to_string().contains("'conninfo' or 'promoted'"), "{text}");
         }
     }
@@ -413,6 +413,24 @@ mod tests {
         assert_eq!(read(&user).pguser, "pg");
         let both = [("system_user", "pg"), ("pguser", "monitor")];
         assert_eq!(read(&both).pguser, "monitor");
+    }
+
+    #[test]
+    fn values_are_read_as_administrators_type_them() {
+        for (texts, sync, slots) in [
+            (["true", "yes", "Y", "1", "ON"], SyncMode::On, UseSlots::Yes),
+            (["False", "no", "n", "0", "off"], SyncMode::Off, UseSlots::No),
+        ] {
+            for text in texts {
+                let parameters = read(&[("sync", text), ("slots", text)]);
+                assert_eq!((parameters.sync(), parameters.slots()), (Ok(sync), Ok(slots)), "{text}");
+            }
+        }
+        let parameters = read(&[("sync_method", "ANY"), ("election_timeout", "1min"), ("maxlag", "16MB")]);
+        assert_eq!(parameters.sync_method(), Ok(SyncMethod::Any));
+        assert_eq!(parameters.election_timeout(), Ok(Duration::from_secs(60)));
+        assert_eq!(parameters.maxlag(), Ok(Some(16 << 20)));
+        assert!(read(&[("sync_timeout", "500ms")]).sync_timeout().is_err());
     }
 
     #[test]
