@@ -250,7 +250,7 @@ fn make_directory(path: &Path, mode: u32) -> io::Result<()> {
 }
 
 /// Removes the kept files that `pg_rewind` would fail on or write through: symbolic links ("different type in source
-/// and target") and hard-linked files.
+/// and target"), read-only files and hard-linked files.
 ///
 /// # Errors
 /// When one cannot be removed.
@@ -258,7 +258,8 @@ pub(super) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path) -> io::Resul
     for name in list {
         let (here, there) = (data.join(name), kept.join(name));
         let Ok(found) = fs::symlink_metadata(&here) else { continue };
-        let is_in_the_way = found.is_symlink() || gets_hard_link(&found);
+        let is_read_only = found.is_file() && found.mode() & 0o200 == 0;
+        let is_in_the_way = found.is_symlink() || is_read_only || gets_hard_link(&found);
         if is_in_the_way && fs::symlink_metadata(&there).is_ok() {
             remove_file(&here)?;
         }

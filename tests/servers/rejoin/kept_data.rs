@@ -260,6 +260,7 @@ fn what_belongs_to_the_node_is_the_same_after_a_rewind_and_a_clone() {
         run(Command::new("touch").args(["-d", "2020-02-02"]).arg(old.data.join(name)));
     }
     new.write("conf.d/own.conf", "# of srv2\n");
+    new.write("server.keytab", "of srv2");
     new.write("tls/ca", "of srv2, and longer than that of srv1");
     for name in ["linked.conf", "linked.d"] {
         let to = if name == "linked.d" { elsewhere.clone() } else { elsewhere.join(name) };
