@@ -4,7 +4,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
 use super::as_owner::{self, AsOwnerError};
@@ -41,8 +41,11 @@ pub(in crate::instance) fn write(data: &Path, text: &str) -> io::Result<()> {
 
 /// Appends a line in place, while no server runs. A missing file is created with `mode`, less the umask.
 pub(in crate::instance) fn append(data: &Path, line: &str, mode: u32) -> io::Result<()> {
-    let mut file = OpenOptions::new().append(true).create(true).mode(mode).open(data.join(NAME))?;
-    writeln!(file, "{line}")?;
+    let mut file = OpenOptions::new().read(true).append(true).create(true).mode(mode).open(data.join(NAME))?;
+    let mut last = [b'\n'];
+    file.read_at(&mut last, file.metadata()?.len().saturating_sub(1))?;
+    let separator = if last == [b'\n'] { "" } else { "\n" };
+    file.write_all(format!("{separator}{line}\n").as_bytes())?;
     file.sync_all()
 }
 
@@ -115,6 +118,16 @@ fn unwrapped(value: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_appended_line_begins_a_line() {
+        let data = tempfile::tempdir().unwrap();
+        for (before, after) in [("", "b = 2\n"), ("a = 1", "a = 1\nb = 2\n"), ("a = 1\n", "a = 1\nb = 2\n")] {
+            fs::write(data.path().join(NAME), before).unwrap();
+            append(data.path(), "b = 2", 0o600).unwrap();
+            assert_eq!(read(data.path()).unwrap(), after);
+        }
+    }
 
     #[test]
     fn the_administrators_value_is_kept_once() {
