@@ -175,16 +175,15 @@ pub(in crate::instance) fn open_log(instance: &Instance) -> io::Result<File> {
 /// Removes the `postmaster.pid` of a server that is gone; the caller has found no server process. PostgreSQL overwrites
 /// a file whose process is gone, but refuses to start when the same user has a process with that id (`CreateLockFile`).
 /// That may be another program after a reboot, a thread of the agent, or a postmaster that was killed and not yet
-/// reaped.
+/// reaped. It also refuses a file without a process id, which a loss of power can leave.
 ///
 /// # Errors
 /// When the file is in the way and cannot be removed.
 pub fn remove_stale_pid_file(instance: &Instance, deadline: Deadline) -> Result<(), SignalFileError> {
-    let Some(pid) = pidfile::read(instance).and_then(|file| file.pid) else { return Ok(()) };
-    if processes::is_running(instance) {
+    if pidfile::read(instance).is_none() || processes::is_running(instance) {
         return Ok(());
     }
-    log::info!("removing postmaster.pid: process {pid} is not a server of {}", instance.data_directory().display());
+    log::info!("removing postmaster.pid: no server runs in {}", instance.data_directory().display());
     let socket_lock = stale_socket_lock(instance);
     let remove = |directory: &Path| {
         socket_lock.map_or(Ok(()), fs::remove_file)?;

@@ -337,6 +337,17 @@ fn tools_that_fail_fail_no_action_but_promote() {
 }
 
 #[test]
+fn a_postmaster_pid_without_a_process_id_prevents_no_start() {
+    let node = Cluster::new().node("srv1");
+    for text in ["", "\0\0\0\0"] {
+        node.write("postmaster.pid", text);
+        node.call("start").run().expect_code(0);
+        assert_eq!(node.seen(), Seen::Standby);
+        node.call("stop").run().expect_code(0);
+    }
+}
+
+#[test]
 fn a_postmaster_pid_of_garbage_hides_no_running_server() {
     let own_pid = std::process::id().to_string();
     let long = "7".repeat(10_000);
