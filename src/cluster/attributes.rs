@@ -23,8 +23,9 @@ pub(super) fn read(name: &str, deadline: Deadline) -> Result<Vec<Entry>, Cluster
     if output.status.success() {
         return Ok(entries(&output.stdout));
     }
-    // No node has the attribute: the exit status for it was 6, then 78 (2.1.5), now 105.
-    if output.stderr.contains("attribute does not exist") {
+    // No node has the attribute: the exit status for it was 6, then 78 (2.1.5), now 105. Up to 2.1.4 there is another
+    // message once its last holder has left.
+    if ["attribute does not exist", "no host values"].iter().any(|words| output.stderr.contains(words)) {
         return Ok(Vec::new());
     }
     Err(ClusterError::Output("attrd_updater -Q"))

@@ -23,7 +23,7 @@ if [ -e "$store/broken" ]; then echo "Error: cluster is not available" >&2; exit
 "#;
 
 /// The options are those that Pacemaker 3.0.2 still has. The answer for an unknown name and the empty value of
-/// a removed one are those of 2.1.5.
+/// a removed one are those of 2.1.5; the answer for a name whose holders have left is that of 2.1.4.
 const ATTRD_UPDATER: &str = r#"
 name= node=$me action= value=
 while [ $# -gt 0 ]; do
@@ -47,6 +47,8 @@ case $action in
     query)
         if [ -e "$store/nonsense" ]; then cat "$store/nonsense"; exit 0; fi
         if [ ! -d "$all" ]; then echo "Could not query value of $name: attribute does not exist" >&2; exit 78; fi
+        set -- "$all"/*
+        if [ ! -e "$1" ]; then echo "Could not query value of $name: reply had attribute name but no host values" >&2; exit 78; fi
         for file in "$all"/*; do
             [ -e "$file" ] || continue
             IFS= read -r value <"$file"
