@@ -10,6 +10,9 @@ use crate::types::{for_shell, is_true, parse_span, span};
 /// The default of `SBD_WATCHDOG_TIMEOUT`.
 const WATCHDOG: Duration = Duration::from_secs(5);
 
+/// The default of `quorum.device.sync_timeout`.
+const DEVICE_SYNC: Duration = Duration::from_secs(30);
+
 pub(super) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let name = name_in_use(facts, "fencing-enabled", "stonith-enabled");
     let found = format!("{name} is false: two primaries can take writes at once");
@@ -90,12 +93,25 @@ pub(super) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if get(sbd, "SBD_DEVICE").is_empty() && get(&facts.corosync.as_ref()?.keys, "runtime.votequorum.two_node") == "1" {
         sheet.add(
             if timeout.is_some() { Grade::Error } else { Grade::Warning },
-            "with two_node both halves of a split keep quorum, so SBD without a disk cannot fence; add a quorum device \
-             or a disk".to_owned(),
+            "with two_node both halves of a split keep quorum, so SBD without a disk cannot fence; add a disk, or raise \
+             SBD_WATCHDOG_TIMEOUT to 35 and the watchdog timeout of Pacemaker to 70 before you add a quorum device".to_owned(),
         );
         return Ok(());
     }
     let fires = parse_span(get(sbd, "SBD_WATCHDOG_TIMEOUT")).unwrap_or(WATCHDOG);
+    if get(sbd, "SBD_DEVICE").is_empty() {
+        let keys = &facts.corosync.as_ref()?.keys;
+        let waits = get(keys, "quorum.device.sync_timeout").parse().map_or(DEVICE_SYNC, Duration::from_millis);
+        if keys.contains_key("quorum.device.model") && fires <= waits {
+            let (fires, waits, enough) = (span(fires), span(waits), waits.as_secs() + 5);
+            sheet.error(format!(
+                "SBD_WATCHDOG_TIMEOUT is {fires}, but the quorum device may take {waits}, so a node may be reset for \
+                 nothing or too late; set {name} to {}, then SBD_WATCHDOG_TIMEOUT to {enough} on all nodes, and restart \
+                 the cluster", 2 * enough
+            ));
+            return Ok(());
+        }
+    }
     let (grade, harm) = match timeout.map(parse_span) {
         None if !get(sbd, "SBD_DEVICE").is_empty() => return Ok(()),
         None => (Grade::Warning, "SBD without a disk does not count as fencing"),
