@@ -167,7 +167,7 @@ fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
 pub(super) fn clear_way(kept: &Path, data: &Path) -> Result<(), String> {
     let config = kept.join(CONFIG);
     let cleared = own_files::clear_way(&own_files::list(&config)?, &config, data);
-    cleared.map_err(|e| format!("cannot remove a link or read-only file before the rewind: {e}"))
+    cleared.map_err(|e| format!("cannot prepare a link or read-only file for the rewind: {e}"))
 }
 
 /// The directory that holds the node's own files within a kept directory: that directory itself, if it is a whole data

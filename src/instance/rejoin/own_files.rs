@@ -250,7 +250,7 @@ fn make_directory(path: &Path, mode: u32) -> io::Result<()> {
 }
 
 /// Removes the kept files that `pg_rewind` would fail on or write through: symbolic links ("different type in source
-/// and target"), read-only files and hard-linked files.
+/// and target") and hard-linked files. Read-only ones become writable instead, since the configuration is still read.
 ///
 /// # Errors
 /// When one cannot be removed.
@@ -258,10 +258,13 @@ pub(super) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path) -> io::Resul
     for name in list {
         let (here, there) = (data.join(name), kept.join(name));
         let Ok(found) = fs::symlink_metadata(&here) else { continue };
-        let is_read_only = found.is_file() && found.mode() & 0o200 == 0;
-        let is_in_the_way = found.is_symlink() || is_read_only || gets_hard_link(&found);
-        if is_in_the_way && fs::symlink_metadata(&there).is_ok() {
+        if fs::symlink_metadata(&there).is_err() {
+            continue;
+        }
+        if found.is_symlink() || gets_hard_link(&found) {
             remove_file(&here)?;
+        } else if found.is_file() && found.mode() & 0o200 == 0 {
+            fs::set_permissions(&here, Permissions::from_mode(found.mode() | 0o200))?;
         }
     }
     Ok(())
