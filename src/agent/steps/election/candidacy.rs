@@ -221,9 +221,11 @@ fn too_few_for_claim(
 pub(crate) fn note_stream(cx: &Context, streams: bool) -> bool {
     let looks = stream::monitors_without(cx.notes.load().standby.looks_without_stream, streams);
     cx.notes.change(|notes| {
+        // A WAL receiver that is about to be refused its WAL also streams for a moment.
+        notes.rejoin.cloned_behind &= !(streams && notes.standby.looks_without_stream == 0);
         notes.standby.looks_without_stream = looks;
         if streams {
-            (notes.logged.warning, notes.rejoin.cloned_behind, notes.server.relaunch) = (None, false, None);
+            (notes.logged.warning, notes.server.relaunch) = (None, None);
         } else {
             notes.standby.upstream_trusted_until_ms = 0;
         }
