@@ -322,7 +322,7 @@ mod tests {
         ] {
             let pairs = others.split_terminator(';').chain(["pgsql-sync=741 2 a,b"]);
             let pairs = pairs.map(|pair| format!("<nvpair name='pgbaton-{}'/>", pair.replace('=', "' value='")));
-            let xml = format!("<all><node uname='c'/>{}</all>", pairs.collect::<Vec<_>>().concat());
+            let xml = format!("<all><node uname='b'/><node uname='c'/>{}</all>", pairs.collect::<Vec<_>>().concat());
             assert_eq!(durable(&xml).unwrap().claim.claim().unwrap().to_string(), binding, "{others}");
         }
     }

@@ -43,6 +43,11 @@ impl Found {
         }
     }
 
+    /// Whether the record was removed without its epoch and copy, by an administrator or an earlier agent.
+    pub(crate) fn is_left_over(&self) -> bool {
+        self.recorded == Recorded::Absent && self.epoch.is_some() && self.is_intact()
+    }
+
     /// The record that takes the place of the configuration's, if that may have been rolled back or erased.
     #[must_use]
     pub fn replacement(&self, admin_epoch: u32) -> Option<(SystemId, Claim)> {

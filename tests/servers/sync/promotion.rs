@@ -71,6 +71,18 @@ fn only_a_primary_that_was_left_alone_has_all_commits() {
 }
 
 #[test]
+fn sync_off_leaves_no_copy_that_could_bring_a_removed_record_back() {
+    let mut trio = Trio::in_sync();
+    let copy = trio.cluster.home().join(format!("store/properties/pgbaton-{}-sync-copy", trio.cluster.resource));
+    assert!(copy.exists());
+    trio.cluster.attributes.set_claim(None);
+    trio.parameters.clear();
+    change_notes(&trio.srv1, |notes| notes["roster"] = serde_json::Value::Null);
+    trio.call(&trio.srv1, "monitor").run().expect_code(8);
+    assert!(!copy.exists());
+}
+
+#[test]
 fn an_erased_record_binds_and_is_restored() {
     let trio = Trio::in_sync();
     trio.notify(&trio.srv1, ("pre", "stop"), "srv2 srv3");

@@ -2,34 +2,43 @@
 //! that, but only then is the record on disk again, and can an administrator remove it to accept a loss.
 
 use crate::agent::context::Context;
-use crate::cluster::{ClusterError, claim, safety_records};
+use crate::cluster::{ClusterError, claim, members, safety_records};
 use crate::policy::election::durable::Durable;
 use crate::policy::sync::rollback::Found;
 use crate::policy::sync::target::Wish;
 use crate::sys::Deadline;
 use crate::types::Role;
 
-/// Reads what is on record, and restores the record of synchronous commits if needed. A primary also renews its copy.
+/// Reads what is on record, and restores the record of synchronous commits if needed. A primary also renews its copy, or
+/// under `sync=off` removes a copy that has outlasted the record.
 pub(crate) fn read_and_restore(cx: &Context, role: Role, deadline: Deadline) -> Result<Durable, ClusterError> {
     let (durable, found) = safety_records::read_with_copy(cx.cluster(), deadline)?;
-    let renews = role == Role::Primary && Wish::is_on(&cx.request.parameters) && found.recorded.claim().is_some();
-    if renews || !found.is_intact() {
-        let restored = restore(cx, &found, renews, deadline);
-        restored.unwrap_or_else(|error| log::warn!("cannot renew the record of synchronous commits: {error}"));
-    }
+    let maintained = match (role, Wish::of(&cx.request.parameters)) {
+        (Role::Primary, Ok(Some(_))) if durable.claim.claim().is_some() => restore(cx, &found, true, deadline),
+        (Role::Primary, Ok(None)) if found.is_left_over() => claim::remove(cx.cluster(), deadline),
+        _ if !found.is_intact() => restore(cx, &found, false, deadline),
+        _ => Ok(()),
+    };
+    maintained.unwrap_or_else(|error| log::warn!("cannot renew the record of synchronous commits: {error}"));
     Ok(durable)
 }
 
 fn restore(cx: &Context, found: &Found, renews: bool, deadline: Deadline) -> Result<(), ClusterError> {
     let epoch = claim::admin_epoch(deadline)?;
-    if let Some((system, claim)) = found.replacement(epoch) {
-        claim::write_at(cx.cluster(), epoch, system, &claim, deadline)?;
+    let due = |found: &Found| found.replacement(epoch).or(found.uncopied(epoch).filter(|_| renews));
+    // A write without quorum could make this copy of the configuration win against the majority's.
+    if due(found).is_none() || !members::has_quorum(deadline)? {
+        return Ok(());
+    }
+    // Read again after `admin_epoch`, so that a write in between has this one refused.
+    let (_, found) = safety_records::read_with_copy(cx.cluster(), deadline)?;
+    let Some((system, claim)) = due(&found) else { return Ok(()) };
+    claim::write_at(cx.cluster(), epoch, system, &claim, deadline)?;
+    if found.replacement(epoch).is_some() {
         log::warn!(
             "the record of synchronous commits may have been rolled back or erased with the configuration; restored it \
              as {claim}; see pgbaton-configuration-management(7)"
         );
-    } else if let Some((system, claim)) = found.uncopied(epoch).filter(|_| renews) {
-        claim::write_at(cx.cluster(), epoch, system, &claim, deadline)?;
     }
     Ok(())
 }
