@@ -52,10 +52,11 @@ pub fn uncovered(recorded: &Recorded, voters: &Nodes) -> Option<Objection> {
 }
 
 /// The verdict with the record taken into account. The rules have seen to it that no voter has more than the candidate
-/// has, or will have fetched.
+/// has, or will have fetched. A candidate does not yield to a node that would be refused too: it would keep its score,
+/// and Pacemaker would pick the two in turn without end.
 #[must_use]
 pub fn covered(mut verdict: Verdict, recorded: &Recorded, candidate: &NodeName, votes: &[(NodeName, Vote)]) -> Verdict {
-    if !matches!(verdict, Verdict::Promote(_) | Verdict::CatchUp { .. }) {
+    if !matches!(verdict, Verdict::Promote(_) | Verdict::CatchUp { .. } | Verdict::Yield { .. }) {
         return verdict;
     }
     let known = votes.iter().filter(|(_, vote)| vote.reach().is_some()).map(|(node, _)| node);
@@ -109,6 +110,19 @@ mod tests {
         let votes = [(name('a'), vote)];
         let verdict = Verdict::Promote(Grounds::of(AT, &votes, &[], &[]));
         matches!(covered(verdict, recorded, &name('q'), &votes), Verdict::Promote(_))
+    }
+
+    #[test]
+    fn no_candidate_yields_to_a_node_that_the_record_refuses() {
+        let (votes, verdict) = (
+            [(name('a'), Vote::At(AT.into()))],
+            Verdict::Yield { to: name('a'), theirs: AT, ours: Vote::At(AT.into()) },
+        );
+        let held_by = |node| {
+            covered(verdict.clone(), &Recorded::Claim(SystemId(7), Claim::alone(&name(node))), &name('q'), &votes)
+        };
+        assert_eq!(held_by('a'), verdict);
+        assert!(matches!(held_by('p'), Verdict::Barred { .. }));
     }
 
     #[test]
