@@ -209,9 +209,15 @@ fn a_snapshot_of_the_source_is_not_taken_for_a_pg_rewind_that_died() {
 #[test]
 fn a_worker_outlives_the_action_and_the_monitor_starts_the_server() {
     let Diverged { old, new, .. } = diverged();
-    // No time to wait for the worker.
-    let start = old.call("start").timeout(700).run();
-    assert!([0, 1].contains(&start.code), "{start:#?}");
+    let go = old.directory_beside("signals").join("go");
+    let bin = bindir_with(
+        &old,
+        "pg_rewind",
+        &format!("until [ -e {} ]; do sleep 0.1; done; exec $real \"$@\"", go.display()),
+    );
+    old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(10_000).run().expect_code(0);
+    assert_ne!(old.seen(), Seen::Standby);
+    fs::write(go, "").unwrap();
     wait_until("the monitor has started the server", || {
         old.call("monitor").run().expect_code(0);
         old.seen() == Seen::Standby

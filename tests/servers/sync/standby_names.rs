@@ -240,7 +240,7 @@ fn the_documented_grants_suffice_and_less_is_refused() {
 #[ignore = "long"]
 fn a_malformed_mode_changes_nothing_and_a_malformed_detail_makes_no_commit_hang() {
     let mut trio = Trio::in_sync();
-    trio.parameters[0].1 = "Off";
+    trio.parameters[0].1 = "of";
     let log = trio.await_state("primary, sync fails");
     assert!(log.contains("it must be off, on or strict"), "{log}");
     assert_eq!([setting(&trio.srv1), trio.claim()], [BOTH, FULL]);
