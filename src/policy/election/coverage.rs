@@ -60,7 +60,8 @@ pub fn covered(mut verdict: Verdict, recorded: &Recorded, candidate: &NodeName, 
         return verdict;
     }
     let known = votes.iter().filter(|(_, vote)| vote.reach().is_some()).map(|(node, _)| node);
-    if let Some(objection) = uncovered(recorded, &known.chain([candidate]).cloned().collect()) {
+    let has_position = !matches!(&verdict, Verdict::Yield { ours, .. } if ours.reach().is_none());
+    if let Some(objection) = uncovered(recorded, &known.chain(has_position.then_some(candidate)).cloned().collect()) {
         return Verdict::Barred { objection };
     }
     if let Verdict::Promote(grounds) = &mut verdict {
@@ -114,15 +115,13 @@ mod tests {
 
     #[test]
     fn no_candidate_yields_to_a_node_that_the_record_refuses() {
-        let (votes, verdict) = (
-            [(name('a'), Vote::At(AT.into()))],
-            Verdict::Yield { to: name('a'), theirs: AT, ours: Vote::At(AT.into()) },
-        );
+        let (votes, verdict) =
+            ([(name('a'), Vote::At(AT.into()))], Verdict::Yield { to: name('a'), theirs: AT, ours: Vote::Silent });
         let held_by = |node| {
             covered(verdict.clone(), &Recorded::Claim(SystemId(7), Claim::alone(&name(node))), &name('q'), &votes)
         };
         assert_eq!(held_by('a'), verdict);
-        assert!(matches!(held_by('p'), Verdict::Barred { .. }));
+        assert!(['p', 'q'].into_iter().all(|node| matches!(held_by(node), Verdict::Barred { .. })));
     }
 
     #[test]
