@@ -10,15 +10,13 @@ use crate::operator::change::wait_for;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
+use crate::policy::lifecycle::demote::LONG_CHECKPOINT;
 use crate::sys::Deadline;
 use crate::types::{NodeName, Role, span};
 
 /// Added to the monitor's interval.
 const NOTICING: Duration = Duration::from_secs(5);
 const LONGEST: Duration = Duration::from_secs(3600);
-
-/// During a checkpoint that takes longer, the clients leave enough to write for a second one.
-const QUICK: Duration = Duration::from_millis(250);
 
 /// Has the primary make a checkpoint, and waits so long for it.
 pub(in crate::operator) fn request(context: &Context, primary: &NodeName, wait: Duration) -> Result<(), Error> {
@@ -47,7 +45,7 @@ pub(super) fn make(context: &Context, instance: &Instance) {
     let (began, deadline) = (Instant::now(), Deadline::after(LONGEST));
     let made = connect::connect(instance, deadline).and_then(|session| {
         session.checkpoint(deadline)?;
-        if began.elapsed() > QUICK { session.checkpoint(deadline) } else { Ok(()) }
+        if began.elapsed() > LONG_CHECKPOINT { session.checkpoint(deadline) } else { Ok(()) }
     });
     match made {
         Ok(()) => log::info!("made a checkpoint before the pause of PgBouncer"),

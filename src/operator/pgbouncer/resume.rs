@@ -15,7 +15,7 @@ use crate::types::joined;
 pub(super) const ANSWER: Duration = Duration::from_secs(5);
 
 /// Usually the command is alive, and the workers would only slow its switchover down.
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+pub(super) const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 
 /// How long a worker tries to reach a PgBouncer. The next monitor starts another, with the parameters of that time.
 const TRYING: Duration = Duration::from_secs(120);

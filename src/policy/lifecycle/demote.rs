@@ -172,7 +172,7 @@ pub const AFTER_CHECKPOINT: Duration = Duration::from_secs(10);
 
 /// A checkpoint that takes this long is followed by a second one. Clients would wait for the buffers that were changed
 /// meanwhile.
-const LONG_CHECKPOINT: Duration = Duration::from_millis(250);
+pub(crate) const LONG_CHECKPOINT: Duration = Duration::from_millis(250);
 
 /// The primary that is to be demoted.
 #[derive(Clone, Copy, Debug)]
