@@ -13,7 +13,7 @@ use super::series::Outcome;
 use crate::cluster::build::{self, Wish};
 use crate::cluster::instances;
 use crate::error::{Doing, Error, Result, unexpected};
-use crate::harness::Lab;
+use crate::harness::{Lab, patroni};
 use crate::paths;
 use crate::wait::{self, Seen};
 
@@ -34,11 +34,9 @@ pub(super) fn build(contender: Contender, wish: &Wish) -> Result<Lab> {
     let plan = build::up_without_services(&Wish { nodes, ..wish.clone() })?;
     instances::tidy(&plan)?;
     let mut lab = Lab::attach()?;
+    let etcd = patroni::start_etcd(&lab, ETCD)?;
     lab.plan.nodes.retain(|node| node.name != ETCD);
 
-    let etcd = format!("{}:2379", plan.node(ETCD)?.address);
-    let urls = format!("--listen-client-urls http://{etcd} --advertise-client-urls http://{etcd}");
-    lab.expect(ETCD, &format!("setsid etcd --data-dir /tmp/etcd {urls} >/var/log/etcd.log 2>&1 &"), &[0])?;
     for node in lab.nodes() {
         let configuration = configuration(&lab, contender, &node, &etcd)?.to_string();
         lab.run(&node, &["bash", "-ec", CONFIGURE, CONFIGURATION, &configuration])?;
@@ -49,31 +47,13 @@ pub(super) fn build(contender: Contender, wish: &Wish) -> Result<Lab> {
 }
 
 fn configuration(lab: &Lab, contender: Contender, node: &str, etcd: &str) -> Result<Value> {
-    let address = &lab.plan.node(node)?.address;
     let timing = match contender == Contender::PatroniFast {
         true => json!({ "ttl": 20, "loop_wait": contender.promoted_interval(), "retry_timeout": 3 }),
         false => json!({}),
     };
-    Ok(json!({
-        "scope": "bench",
-        "name": node,
-        "etcd3": { "host": etcd },
-        "restapi": { "listen": format!("{address}:8008"), "connect_address": format!("{address}:8008") },
-        // A watchdog would be the machine's.
-        "watchdog": { "mode": "off" },
-        "bootstrap": { "dcs": timing },
-        "postgresql": {
-            "listen": "0.0.0.0:5432",
-            "connect_address": format!("{address}:5432"),
-            "use_unix_socket": true,
-            "use_unix_socket_repl": true,
-            "data_dir": lab.plan.pgdata(),
-            "bin_dir": lab.plan.bindir(),
-            "basebackup": ["no-sync", { "checkpoint": "fast" }],
-            "parameters": { "hba_file": "/etc/postgresql/pg_hba.conf", "unix_socket_directories": "/var/run/postgresql" },
-            "authentication": { "superuser": { "username": "postgres" }, "replication": { "username": "replicator" } },
-        },
-    }))
+    let mut configuration = patroni::configuration(lab, "bench", node, etcd, &timing)?;
+    configuration["postgresql"]["basebackup"] = json!(["no-sync", { "checkpoint": "fast" }]);
+    Ok(configuration)
 }
 
 /// Brings a lost node back, and waits until all standbys stream and Patroni lists all members as running.

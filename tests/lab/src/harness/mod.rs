@@ -22,6 +22,7 @@ mod logged;
 mod machine;
 mod neighbour;
 pub(crate) mod operator;
+pub(crate) mod patroni;
 mod pgbench;
 pub(crate) mod pgbouncer;
 mod processes;

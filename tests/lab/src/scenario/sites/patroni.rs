@@ -5,8 +5,8 @@ use serde_json::json;
 use crate::cluster::build::Wish;
 use crate::cluster::sites::{self, A, ARBITRATOR, B, PASSWORD};
 use crate::error::{Result, unexpected};
-use crate::harness::Lab;
 use crate::harness::sites::{Site, eventually};
+use crate::harness::{Lab, patroni};
 use crate::scenario::Verdict;
 
 const SLOT: &str = "to_pgbaton";
@@ -20,7 +20,7 @@ pub(crate) fn machines(wish: &Wish) -> Result<Lab> {
 pub(crate) fn moves_in(lab: &Lab) -> Verdict {
     let (new, [first, second]) = (Site::at(lab, B), A.nodes);
     let hosts = [lab.plan.node(first)?.address.as_str(), &lab.plan.node(second)?.address];
-    let etcd = start_etcd(lab)?;
+    let etcd = patroni::start_etcd(lab, ARBITRATOR)?;
     for (node, is_standby) in [(first, "f"), (second, "t")] {
         start_patroni(lab, node, &etcd)?;
         eventually("a server of Patroni's", || new.assert_answer(node, "select pg_is_in_recovery()", is_standby))?;
@@ -60,39 +60,12 @@ fn token_of(control: &str) -> Result<String> {
     }
 }
 
-/// Returns its host and port.
-fn start_etcd(lab: &Lab) -> Result<String> {
-    let place = format!("{}:2379", lab.plan.node(ARBITRATOR)?.address);
-    let options =
-        format!("--data-dir /tmp/etcd --listen-client-urls http://{place} --advertise-client-urls http://{place}");
-    lab.expect(ARBITRATOR, &format!("setsid etcd {options} >/var/log/etcd.log 2>&1 &"), &[0]).map(|_| place)
-}
-
 /// Patroni takes over the lab's database on the first node, and clones it on the second.
 fn start_patroni(lab: &Lab, node: &str, etcd: &str) -> Verdict {
-    let address = &lab.plan.node(node)?.address;
-    let configuration = json!({
-        "scope": "old",
-        "name": node,
-        "etcd3": { "host": etcd },
-        "restapi": { "listen": format!("{address}:8008"), "connect_address": format!("{address}:8008") },
-        "watchdog": { "mode": "off" },
-        "bootstrap": { "dcs": { "loop_wait": 2, "slots": { SLOT: { "type": "physical" } } } },
-        "postgresql": {
-            "listen": "0.0.0.0:5432",
-            "connect_address": format!("{address}:5432"),
-            "use_unix_socket": true,
-            "use_unix_socket_repl": true,
-            "data_dir": lab.plan.pgdata(),
-            "bin_dir": lab.plan.bindir(),
-            "basebackup": { "checkpoint": "fast" },
-            "parameters": { "hba_file": "/etc/postgresql/pg_hba.conf", "unix_socket_directories": "/var/run/postgresql" },
-            "authentication": {
-                "superuser": { "username": "postgres" },
-                "replication": { "username": "replicator", "password": PASSWORD },
-            },
-        },
-    });
+    let dcs = json!({ "loop_wait": 2, "slots": { SLOT: { "type": "physical" } } });
+    let mut configuration = patroni::configuration(lab, "old", node, etcd, &dcs)?;
+    configuration["postgresql"]["basebackup"] = json!({ "checkpoint": "fast" });
+    configuration["postgresql"]["authentication"]["replication"]["password"] = json!(PASSWORD);
     let script = "echo \"$1\" >$0
         echo 'local replication replicator scram-sha-256' >>/etc/postgresql/pg_hba.conf
         test ! -e $2/PG_VERSION || install -o postgres -m 600 /dev/null $2/postgresql.conf
