@@ -89,7 +89,7 @@ fn entry_in_configuration(cluster: &Cluster, node: &NodeName, deadline: Deadline
 }
 
 /// `pcmk_promotion_score_name` in Pacemaker's sources.
-pub(super) fn score_name(cluster: &Cluster) -> String {
+pub(crate) fn score_name(cluster: &Cluster) -> String {
     format!("master-{}", cluster.resource)
 }
 

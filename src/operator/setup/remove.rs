@@ -9,7 +9,7 @@ use super::runner::{Call, Consent, Runner, soon};
 use super::stack::{self, Choice};
 use super::{fencing, resources, standbys};
 use crate::cluster::cib::Cib;
-use crate::cluster::members;
+use crate::cluster::{Cluster, members, scores};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
@@ -72,6 +72,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
             stack.remove(runner, &going)?;
         }
         for node in nodes {
+            delete_scores(runner, &context.snapshot.cib, node)?;
             forget(runner, &context.snapshot.cib, node)?;
         }
         let mut slots: Vec<_> = nodes.iter().flat_map(slots_of).collect();
@@ -131,6 +132,18 @@ fn still_counts(overview: &Overview, node: &NodeName) -> Option<String> {
     } else {
         return None;
     })
+}
+
+/// The primary also scores a node that is down, and with Pacemaker 3.0.0 that score survives `crm_node --remove`.
+fn delete_scores(runner: &Runner, cib: &Cib, node: &NodeName) -> Result<(), Error> {
+    for cluster in cib.resources().into_iter().map(Cluster::new) {
+        if scores::read(&cluster, soon())?.contains_key(node) {
+            let attribute = ["--node", node.as_str(), "--name", &scores::score_name(&cluster)];
+            let delete = Call::of("attrd_updater --delete").args(attribute);
+            runner.run(&format!("delete the promotion score of {node}"), delete)?;
+        }
+    }
+    Ok(())
 }
 
 fn forget(runner: &Runner, cib: &Cib, node: &NodeName) -> Result<(), Error> {

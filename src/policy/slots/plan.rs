@@ -268,7 +268,8 @@ fn created(view: &View<'_>, staying: &[OwnSlot<'_>]) -> Vec<Step> {
         return Vec::new();
     }
     let keeps_own = view.role == Role::Primary && view.checkpoint.is_some();
-    let instances = view.members.into_iter().flat_map(|members| &members.instances);
+    // A removed node may still have a score.
+    let instances = view.members.into_iter().flat_map(|members| members.instances.intersection(&members.nodes));
     let wanted: BTreeSet<_> = instances.filter(|node| keeps_own || *node != view.own).map(SlotName::of).collect();
     let is_there = |name: &SlotName| staying.iter().any(|own| own.name == *name);
     wanted.into_iter().filter(|name| !is_there(name)).map(Step::Create).collect()
@@ -564,6 +565,13 @@ mod tests {
             case.members = None;
             assert_eq!(case.plan(), []);
         }
+    }
+
+    #[test]
+    fn the_score_of_a_removed_node_brings_it_no_slot() {
+        let mut case = Case::new(Role::Primary, &[]);
+        case.members.as_mut().unwrap().nodes.remove(&node("srv3"));
+        assert_eq!(case.plan(), [Step::Create(name("srv2"))]);
     }
 
     #[test]

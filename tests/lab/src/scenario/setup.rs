@@ -95,7 +95,8 @@ fn assert_nothing_is_left(lab: &Lab, gone: &str) -> Verdict {
     lab.watch("a primary", MONITORS, |state| state.promoted.len() == 1)?;
     let traces = format!(
         "{{ cibadmin -Q | grep -v -e -ledger -e '<lrm_'; crm_node -l; cat /etc/corosync/corosync.conf
-        for name in pgbaton-pgsql{{,-hold,-about,-here}} master-pgsql; do attrd_updater -QA -n $name; done
+        for name in pgbaton-pgsql{{,-hold,-about,-here}} master-pgsql; do attrd_updater -QA -n $name; done |
+            grep -v 'value=\"\"'
         runuser -u postgres -- psql -c 'table pg_replication_slots'; }} | grep '{gone}'"
     );
     lab.nodes().iter().try_for_each(|node| says(lab, node, &traces, 1, &[]))
