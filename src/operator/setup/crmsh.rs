@@ -1,7 +1,8 @@
 //! A cluster's nodes with crmsh, which reaches them by ssh.
 //!
-//! It only distributes the files. On Debian 12, `crm cluster join` looks for csync2's files where they are not, and
-//! `crm cluster remove` needs an answer from the node.
+//! Its own commands do not serve: on Debian 12, `crm cluster join` looks for csync2's files where they are not, and
+//! `crm cluster remove` needs an answer from the node. On Debian 13 it copies files only through sudo, even as root,
+//! and its package does not install sudo.
 
 use std::path::Path;
 
@@ -12,12 +13,18 @@ use crate::policy::setup::corosync;
 use crate::sys::Program;
 use crate::types::NodeName;
 
-const SSH: [&str; 3] = ["-oBatchMode=yes", "-oConnectTimeout=10", "-lroot"];
+const SSH: [&str; 3] = ["-oBatchMode=yes", "-oConnectTimeout=10", "-oUser=root"];
 const KEY: &str = "/etc/corosync/authkey";
 const START: &str = "systemctl enable --now corosync pacemaker";
 
 fn ssh(node: &NodeName, command: &str) -> Call {
     Call::of("ssh").args(SSH).args([node.as_str(), command])
+}
+
+/// `-p` keeps the key unreadable for other users.
+fn send(runner: &Runner, file: &str, node: &NodeName) -> Result<(), Error> {
+    let copy = Call::of("scp -p").args(SSH).args([file, &format!("[{node}]:{file}")]);
+    runner.run(&format!("send {file} to {node}"), copy)
 }
 
 pub(super) fn has_cluster(node: &NodeName) -> Result<bool, Error> {
@@ -60,12 +67,7 @@ fn write(runner: &Runner, text: &str) -> Result<(), Error> {
 
 fn reconfigure(runner: &Runner, text: &str, others: &[&NodeName]) -> Result<(), Error> {
     write(runner, text)?;
-    if !others.is_empty() {
-        runner.run(
-            "send it to the other nodes",
-            Call::of("crm corosync push").args(others.iter().map(|it| it.as_str())),
-        )?;
-    }
+    others.iter().try_for_each(|node| send(runner, COROSYNC_CONF, node))?;
     runner.run("reload Corosync", Call::of("crm corosync reload"))
 }
 
@@ -79,8 +81,7 @@ pub(super) fn start(runner: &Runner, here: &NodeName, nodes: &[NodeName]) -> Res
     for node in nodes.iter().filter(|node| *node != here) {
         if !has_cluster(node)? {
             for file in [KEY, COROSYNC_CONF].into_iter().filter(|file| runner.is_dry() || Path::new(file).exists()) {
-                runner
-                    .run(&format!("send {file} to {node}"), Call::of("crm cluster copy").args([file, node.as_str()]))?;
+                send(runner, file, node)?;
             }
         }
     }
