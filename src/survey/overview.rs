@@ -32,7 +32,7 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
     others.retain(|member| overview.is_expected(member));
     let deadline = deadline.at_most(deadline.remaining() * 2 / 3);
     let ((strays, held_back), servers) = concurrently(
-        || (portraits(&overview, &others, deadline.at_most(STRAY)), held_back(snapshot, &overview, deadline)),
+        || (strays(&overview, &others, deadline), held_back(snapshot, &overview, deadline)),
         || portraits(&overview, &running, deadline),
     );
     let system = overview.durable.record.as_ref().map(|record| record.system);
@@ -41,6 +41,18 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
         Err(silence) => silence.why() == UNPROVEN,
     });
     Ok(Overview { servers: servers.into_iter().chain(strays).collect(), held_back, ..overview })
+}
+
+/// A listener that asks for a password is there, so a login that [`STRAY`] has cut short gets the whole time.
+fn strays(overview: &Overview, members: &[&Member], deadline: Deadline) -> Vec<(NodeName, Result<Server, Silence>)> {
+    let brief = deadline.at_most(STRAY);
+    let (late, mut answers): (Vec<_>, Vec<_>) = portraits(overview, members, brief)
+        .into_iter()
+        .partition(|(_, answer)| brief.has_passed() && answer.as_ref().is_err_and(|it| it.why() == UNPROVEN));
+    let listeners: Vec<_> = late.iter().filter_map(|(node, _)| overview.status.member(node.as_str())).collect();
+    let again = portraits(overview, &listeners, deadline).into_iter().zip(late);
+    answers.extend(again.map(|(second, first)| if second.1.is_ok() { second } else { first }));
+    answers
 }
 
 fn held_back(snapshot: &Snapshot, Overview { status, .. }: &Overview, deadline: Deadline) -> Option<Vec<Planned>> {
