@@ -50,7 +50,7 @@ impl Profile {
         Some(format!("{method} 1 ({})", others.collect::<Vec<_>>().join(", ")))
     }
 
-    fn archive_mode(&self) -> Option<&'static str> {
+    pub(crate) fn archive_mode(&self) -> Option<&'static str> {
         match self.archive {
             Archive::No => None,
             Archive::Primary => Some("on"),
