@@ -80,7 +80,7 @@ fn clutter(plan: &Plan, node: &str) -> Result<()> {
 /// Removes the clutter that a released agent cannot rewind.
 pub(crate) fn tidy(plan: &Plan) -> Result<()> {
     let data = plan.pgdata().display().to_string();
-    let remove = ["env", "-C", &data, "rm", "-rf", "server.key", "conf.old", "postgresql.conf.orig"];
+    let remove = ["env", "-C", &data, "rm", "-rf", "server.key", "conf.old", "postgresql.conf.orig", "hostname"];
     plan.cluster_nodes().try_for_each(|node| check_on(&node.name, &remove).map(drop))
 }
 

@@ -44,6 +44,8 @@ fn tell(lab: &Lab, after_the_loss: impl Fn(&[String]) -> Verdict) -> Verdict {
     lab.stop_receiving(laggard)?;
     client.wait_for_rows(50)?;
 
+    // Back in time for the election, it would rightly win.
+    lab.stays_off_after_fencing(&old)?;
     lab.power_off(&old)?;
     after_the_loss(&standbys)?;
     lab.set_score(up_to_date, up_to_date, WORST)?;
