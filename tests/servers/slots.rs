@@ -379,6 +379,23 @@ fn the_slot_of_a_node_that_left_the_cluster_goes_after_a_while() {
 }
 
 #[test]
+fn the_dropped_slot_of_a_removed_node_stays_away_despite_its_score_and_a_failed_query() {
+    let (cluster, primary, standbys) = with_slots();
+    standbys[1].crash();
+    wait_until("the slot is idle", || primary.sql(ACTIVE) == "pgbaton_srv2");
+    cluster.attributes.set_members(&[]);
+    backdate(&primary, "nodes_asked_ms", LONG_AGO.into());
+    monitor(&primary, "yes");
+    assert!(fs::read_to_string(notes_of(&primary)).unwrap().contains("read the cluster's nodes"));
+
+    cluster.attributes.set_members(&["srv1", "srv2"]);
+    cluster.attributes.set_score("srv3", "-1000000");
+    primary.sql("select pg_drop_replication_slot('pgbaton_srv3')");
+    monitor(&primary, "yes");
+    assert_eq!(primary.sql(ALL), "pgbaton_srv1 pgbaton_srv2");
+}
+
+#[test]
 #[ignore = "long"]
 fn what_the_role_may_not_is_told_once_and_fails_nothing() {
     let (cluster, primary, standbys) = replicating();

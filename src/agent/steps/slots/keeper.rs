@@ -103,6 +103,12 @@ pub(super) fn refresh_surroundings(keeper: &mut Keeper<'_>, role: Role, somebody
     Surroundings { members, left_for, volume: check_volume(keeper.instance, &mut keeper.notes) }
 }
 
+/// Makes the next refresh ask the cluster, even if that has failed lately.
+pub(super) fn make_members_due(notes: &mut SlotNotes) {
+    notes.nodes_asked_ms = None;
+    notes.refused.remove(READ_NODES);
+}
+
 /// The nodes of the cluster, or `None` if unknown. Asks the cluster when that is due, and notes its answer.
 fn refresh_members(keeper: &mut Keeper<'_>, somebody_is_away: bool) -> Option<Members> {
     let known = KnownMembers {

@@ -117,7 +117,8 @@ fn keep(keeper: &mut Keeper<'_>, role: Role, used: bool) -> Result<(), SqlError>
     }
 }
 
-/// No slot is created on the word of the notes: it may be missing because its node was removed.
+/// The cluster is asked before a slot is created: it may be missing because its node was removed. Without an answer
+/// the notes count, since a needless slot is dropped later, and WAL that is gone stays gone.
 fn surroundings(keeper: &mut Keeper<'_>, role: Role, somebody_is_away: bool) -> Surroundings {
     let asked = keeper.notes.nodes_asked_ms;
     let around = keeper::refresh_surroundings(keeper, role, somebody_is_away);
@@ -125,7 +126,7 @@ fn surroundings(keeper: &mut Keeper<'_>, role: Role, somebody_is_away: bool) -> 
     if keeper.notes.nodes_asked_ms != asked || !plan(&view_in(keeper, &around, role)).iter().any(creates) {
         return around;
     }
-    keeper.notes.nodes_asked_ms = None;
+    keeper::make_members_due(&mut keeper.notes);
     keeper::refresh_surroundings(keeper, role, somebody_is_away)
 }
 
