@@ -33,8 +33,8 @@ fn set_up(lab: &Lab) -> Verdict {
 }
 
 fn back_up(lab: &Lab) -> Verdict {
-    // pgBackRest compares times in whole seconds.
-    lab.expect(&lab.primary()?, &format!("{} && sleep 1", example("--type=full")?), &[0]).map(drop)
+    // pgBackRest compares times in whole seconds. Its warnings go to stdout, and do not keep to 100 columns.
+    lab.expect(&lab.primary()?, &format!("{} >&2 && sleep 1", example("--type=full")?), &[0]).map(drop)
 }
 
 fn assert_orders(lab: &Lab, nodes: &[String], count: u32) -> Verdict {

@@ -87,8 +87,7 @@ pub(crate) fn pgbackrest_backs_up_the_primary(lab: &Lab) -> Verdict {
 
 pub(super) fn set_up_pgbackrest(lab: &Lab, archiving: &str) -> Verdict {
     let settings = format!(
-        "[global]\nrepo1-path=/var/lib/archive/pgbackrest\nrepo1-retention-full=99\nstart-fast=y\ncompress-type=lz4\n\
-         [main]\npg1-path={}\n",
+        "[global]\nrepo1-path=/var/lib/archive/pgbackrest\nstart-fast=y\ncompress-type=lz4\n[main]\npg1-path={}\n",
         lab.plan.pgdata().display()
     );
     let install = r#"printf %s "$0" >/etc/pgbackrest.conf; printf %s "$1" >/root/backup.sh"#;
