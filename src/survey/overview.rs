@@ -43,15 +43,25 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
     Ok(Overview { servers: servers.into_iter().chain(strays).collect(), held_back, ..overview })
 }
 
-/// A listener that asks for a password is there, so a login that [`STRAY`] has cut short gets the whole time.
+/// A node that is online, or whose listener asks for a password, is there: if [`STRAY`] was too short for its server,
+/// that gets the whole time.
 fn strays(overview: &Overview, members: &[&Member], deadline: Deadline) -> Vec<(NodeName, Result<Server, Silence>)> {
     let brief = deadline.at_most(STRAY);
-    let (late, mut answers): (Vec<_>, Vec<_>) = portraits(overview, members, brief)
+    let answers = portraits(overview, members, brief);
+    if !brief.has_passed() || deadline.has_passed() {
+        return answers;
+    }
+    let member = |node: &NodeName| overview.status.member(node.as_str());
+    let is_online = |node: &NodeName| member(node).is_some_and(|it| it.presence == Presence::Online);
+    let (late, mut answers): (Vec<_>, Vec<_>) = answers
         .into_iter()
-        .partition(|(_, answer)| brief.has_passed() && answer.as_ref().is_err_and(|it| it.why() == UNPROVEN));
-    let listeners: Vec<_> = late.iter().filter_map(|(node, _)| overview.status.member(node.as_str())).collect();
-    let again = portraits(overview, &listeners, deadline).into_iter().zip(late);
-    answers.extend(again.map(|(second, first)| if second.1.is_ok() { second } else { first }));
+        .partition(|(node, answer)| answer.as_ref().is_err_and(|it| is_online(node) || it.why() == UNPROVEN));
+    let present: Vec<_> = late.iter().filter_map(|(node, _)| member(node)).collect();
+    let again = portraits(overview, &present, deadline).into_iter().zip(late);
+    answers.extend(again.map(|(second, first)| match &second.1 {
+        Err(silence) if silence.why() != UNPROVEN => first,
+        _ => second,
+    }));
     answers
 }
 
