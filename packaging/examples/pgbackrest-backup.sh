@@ -10,7 +10,15 @@ export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 primary=$(pgbaton status --primary)
 here=$(crm_node --name)
 
-if [ "$here" = "$primary" ]; then
+[ "$here" = "$primary" ] || exit 0
+
+back_up() {
     # In a session of its own, so that it cannot type into root's terminal.
-    exec setsid --wait runuser -u postgres -- pgbackrest "$@" backup
-fi
+    setsid --wait runuser -u postgres -- pgbackrest "$@" backup
+}
+
+status=0
+back_up "$@" || status=$?
+# Error 58 ends a backup that began during the checkpoint after a promotion. By then that checkpoint is complete.
+[ "$status" = 58 ] || exit "$status"
+back_up "$@"

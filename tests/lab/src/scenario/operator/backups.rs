@@ -33,6 +33,8 @@ fn set_up(lab: &Lab) -> Verdict {
 }
 
 fn back_up(lab: &Lab) -> Verdict {
+    // As the page advises after a promotion.
+    lab.sql(&lab.primary()?, "checkpoint")?;
     // pgBackRest compares times in whole seconds. Its warnings go to stdout, and do not keep to 100 columns.
     lab.expect(&lab.primary()?, &format!("{} >&2 && sleep 1", example("--type=full")?), &[0]).map(drop)
 }

@@ -74,6 +74,8 @@ fn assert_routes(lab: &Lab, proxy: &Haproxy, primary: &str, readers: &[String]) 
 pub(crate) fn pgbackrest_backs_up_the_primary(lab: &Lab) -> Verdict {
     set_up_pgbackrest(lab, "archive_mode = on\narchive_command = 'pgbackrest --stanza=main archive-push %p'")?;
     back_up_everywhere(lab, 1)?;
+    // With these dirty buffers, the next backup begins during the checkpoint that follows the promotion.
+    lab.sql(&lab.primary()?, "create table filler as select generate_series(1, 200000)")?;
     lab.switch_over_to(&lab.a_standby()?)?;
     lab.wait_for_full_strength()?;
     back_up_everywhere(lab, 2)?;
