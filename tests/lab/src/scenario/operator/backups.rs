@@ -57,6 +57,7 @@ pub(crate) fn standby_from_a_backup(lab: &Lab) -> Verdict {
     lab.sql(&primary, "create table orders tablespace fast as select 1 as n")?;
     let mapped = example("clone_command=")?.replace(" restore", &format!(" --tablespace-map=fast={SPACE}/%s restore"));
     lab.expect(&primary, &mapped, &[0])?;
+    lab.wait_until_idle()?;
     back_up(lab)?;
     lab.sql(&primary, "insert into orders values (2)")?;
     for (node, label) in [(&first, "pgBackRest"), (&second, "pg_basebackup")] {
