@@ -6,6 +6,7 @@
 
 pub mod agent;
 pub mod cluster;
+mod compat;
 pub mod instance;
 pub mod ocf;
 pub mod operator;

@@ -7,10 +7,10 @@ use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 use syn::{ImplItem, Item, Type};
 
-use crate::tree::{Source, Tree};
+use crate::tree::{Name, Source, Tree};
 
 /// Each room, and the rooms that it may import.
-const ROOMS: [(&str, &[&str]); 10] = [
+const ROOMS: [(&str, &[&str]); 11] = [
     ("types", &[]),
     ("sys", &[]),
     ("parameters", &["types"]),
@@ -21,7 +21,11 @@ const ROOMS: [(&str, &[&str]); 10] = [
     ("survey", &["types", "sys", "parameters", "policy", "instance", "cluster"]),
     ("agent", &["types", "sys", "parameters", "policy", "instance", "cluster", "survey", "ocf"]),
     ("operator", &["types", "sys", "parameters", "policy", "instance", "cluster", "survey", "ocf"]),
+    (COMPAT, &["types", "sys", "parameters", "policy", "instance", "cluster", "survey", "ocf", "agent", "operator"]),
 ];
+
+/// The adapters for released items. Every room may pass them on under their old paths, and none may use them.
+const COMPAT: &str = "compat";
 
 const PURE_ROOMS: [&str; 3] = ["policy", "types", "parameters"];
 
@@ -42,9 +46,10 @@ pub(crate) fn forbidden_imports(tree: &Tree) -> Vec<String> {
             found.insert(format!("{} is in no room", source.path));
             continue;
         };
-        let names = [source.names(), source.exports()].concat();
-        let others = names.iter().filter_map(|name| tree.definer(module, name));
-        let forbidden = others.filter(|other| other.room() != *room && !allowed.contains(&other.room()));
+        let definers = |names: Vec<Name>| Vec::from_iter(names.iter().filter_map(|name| tree.definer(module, name)));
+        let mut others = definers(source.names());
+        others.extend(definers(source.exports()).into_iter().filter(|other| other.room() != COMPAT));
+        let forbidden = others.into_iter().filter(|other| other.room() != *room && !allowed.contains(&other.room()));
         found.extend(forbidden.map(|other| format!("{} imports {}", source.path, other.path)));
     }
     found.into_iter().collect()
