@@ -65,6 +65,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::refusal::StartRefusal::{AnotherCluster, HalfMade, ReinitAdvised};
 use super::standing::{OwnWal, Reference, Standing, standing};
 use crate::types::{History, Lsn, Record, Rejoin, SystemId};
 
@@ -129,9 +130,12 @@ pub struct Facts {
 /// Decides the next attempt by the table above.
 #[must_use]
 pub fn next(facts: &Facts) -> Attempt {
-    const CLONE: &str =
-        "clone it with 'pgbaton reinit NODE' or rejoin=clone, or give up with 'pgbaton abandon <data directory>'";
-    let refuse = |why: &str| Attempt::Refuse(format!("{why}; {CLONE}"));
+    let refuse = |why: &str| {
+        Attempt::Refuse(format!(
+            "{why}; clone it with 'pgbaton {ReinitAdvised} NODE' or rejoin=clone, or give up with 'pgbaton abandon \
+             <data directory>'"
+        ))
+    };
     let half = match facts.progress {
         Progress::Untouched => return Attempt::Replan,
         Progress::Copied => return Attempt::Resume,
@@ -150,13 +154,13 @@ pub fn next(facts: &Facts) -> Attempt {
                     .to_owned(),
             );
         }
-        Progress::HalfRewound => "it is half rewound",
-        Progress::HalfCloned => "it is half cloned",
+        Progress::HalfRewound => format!("{HalfMade}rewound"),
+        Progress::HalfCloned => format!("{HalfMade}cloned"),
     };
     match (facts.progress, &facts.source, facts.rejoin, &facts.hopeless) {
         (_, Source::Nobody, _, _) => Attempt::Wait,
         (_, Source::Foreign, _, _) => {
-            Attempt::Refuse(format!("{half}, and the primary belongs to another cluster; correct pgdata or datadir"))
+            Attempt::Refuse(format!("{half}, and the primary belongs to {AnotherCluster}; correct pgdata or datadir"))
         }
         (Progress::HalfCloned, _, Rejoin::Clone, _) => Attempt::Resume,
         (Progress::HalfCloned, _, other, _) => refuse(&format!("{half}, and rejoin={}", word(other))),
@@ -302,7 +306,7 @@ impl RewindError {
     pub(crate) fn of_missing_wal(self, node: &str) -> RewindError {
         match self {
             RewindError::Permanent(why) => {
-                RewindError::Permanent(format!("{LACKS_OWN_WAL}; run 'pgbaton reinit {node}' ({why})"))
+                RewindError::Permanent(format!("{LACKS_OWN_WAL}; run 'pgbaton {ReinitAdvised} {node}' ({why})"))
             }
             RewindError::Temporary(_) | RewindError::ByHand(_) => self,
         }

@@ -6,6 +6,7 @@ pub mod attempt;
 pub mod marker;
 pub(crate) mod obstacles;
 pub mod placing;
+pub(crate) mod refusal;
 pub mod repair;
 pub mod requested;
 pub mod standing;

@@ -11,6 +11,7 @@
 //! | the source is a standby that does not stream | that may have diverged |
 //! | the source is a standby, and commits are synchronous | the copy could lack commits that this node has confirmed, and still vouch for them in an election |
 
+use super::refusal::StartRefusal;
 use crate::policy::condition::shows_rejoin;
 use crate::types::{NodeName, Record, SystemId};
 
@@ -81,8 +82,7 @@ pub fn is_unfinished(state: &str) -> bool {
 /// seldom reach the cure.
 #[must_use]
 pub fn is_cured_by_clone(reason: &str) -> bool {
-    let says = |words| reason.contains(words);
-    ["reinit", "this instance cannot follow", "it is half "].into_iter().any(says) && !says("another cluster")
+    StartRefusal::parse_ignoring_space(reason).is_some_and(StartRefusal::is_cured_by_clone)
 }
 
 #[cfg(test)]

@@ -39,6 +39,7 @@
 
 use std::fmt;
 
+use super::refusal::StartRefusal::AnotherCluster;
 use crate::types::{Common, History, Lsn, Rejoin, Stretch, SystemId, Timeline};
 
 /// The WAL of the local instance.
@@ -185,7 +186,7 @@ impl fmt::Display for Trouble {
             }
             Trouble::Empty => write!(f, "its data directory is empty"),
             Trouble::Foreign { ours, theirs } => {
-                write!(f, "it belongs to another cluster: its system identifier is {ours}, the primary's is {theirs}")
+                write!(f, "it belongs to {AnotherCluster}: its system identifier is {ours}, the primary's is {theirs}")
             }
         }
     }

@@ -15,6 +15,7 @@ use crate::policy::follow::address;
 use crate::policy::lifecycle::overrides::Override;
 use crate::policy::lifecycle::start::RETURN;
 use crate::policy::rejoin::attempt::Attempt;
+use crate::policy::rejoin::refusal::StartRefusal::CannotFollow;
 use crate::policy::rejoin::standing::{Remedy, Trouble, after_attempt, remedy};
 use crate::sys::Pace;
 use crate::types::{About, ExitCode, Failure, Follow, NodeName, Record, Rejoin, Reply};
@@ -177,7 +178,7 @@ pub(crate) fn plan_repair(
     let task = match remedy(trouble, rejoin) {
         Remedy::Refuse(why) => {
             let code = if *trouble == Trouble::Empty { ExitCode::NotInstalled } else { ExitCode::Generic };
-            return Err(Failure::new(code, format!("this instance cannot follow {}: {why}", primary.primary)));
+            return Err(Failure::new(code, format!("{CannotFollow} {}: {why}", primary.primary)));
         }
         Remedy::Rewind => Task::Rewind,
         Remedy::Clone => Task::Clone,
@@ -194,7 +195,7 @@ pub(crate) fn plan_repair(
     let saved = old.is_some_and(|old| old.phase == Phase::Saved && task == Task::Rewind);
     let new = if saved { Marker { phase: Phase::Saved, ..new } } else { new };
     let marker = retarget(cx, primary, new)?;
-    log::warn!("this instance cannot follow {}: {}; {}", marker.primary, marker.why, doing(task));
+    log::warn!("{CannotFollow} {}: {}; {}", marker.primary, marker.why, doing(task));
     supervisor::plan_rejoin(cx.instance(), marker.clone(), cx.deadline())?;
     Ok(marker)
 }
