@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Cluster, ClusterError, attributes, bounded, cib, complete};
+use crate::policy::instance_state::InstanceState;
 use crate::sys::{Deadline, Program, Running};
 use crate::types::NodeName;
 
@@ -21,6 +22,11 @@ pub fn show(cluster: &Cluster, words: Option<&str>, deadline: Deadline) -> Resul
 /// When the attribute daemon does not answer.
 pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
     attributes::by_node(&state_name(cluster), deadline)
+}
+
+/// [`read_all`], for decisions.
+pub(crate) fn of_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, InstanceState>, ClusterError> {
+    Ok(read_all(cluster, deadline)?.into_iter().map(|(node, words)| (node, InstanceState::parse(&words))).collect())
 }
 
 /// Starts [`show`] without waiting for it.

@@ -13,7 +13,7 @@ use super::rejoin::source;
 use super::server::{connect, upstream};
 use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
-use crate::policy::overview::facts::UNPROVEN;
+use crate::policy::overview::silence_kind::{NO_ANSWER_WITHIN, SilenceKind, UNPROVEN};
 use crate::policy::site::upstream::with_local_port;
 use crate::sys::{Deadline, Program, ProgramError};
 use crate::types::{Conninfo, Follow, span};
@@ -33,8 +33,7 @@ pub const PHYSICAL: &str = "true";
 /// An ordinary connection.
 pub const SQL: &str = "false";
 
-/// In libpq's complaint that it has no password to give.
-pub const NO_PASSWORD: &str = "fe_sendauth";
+pub use crate::policy::overview::silence_kind::NO_PASSWORD;
 
 /// The way to one server.
 #[derive(Clone, Debug)]
@@ -130,7 +129,7 @@ impl Route {
         limit: Deadline,
     ) -> Result<Answer, String> {
         match Route(self.0.without_secrets().with("password", "")).without_passfile().ask(instance, kinds, sql, limit) {
-            Err(why) if why.contains(NO_PASSWORD) => {
+            Err(why) if SilenceKind::of(&why) == SilenceKind::NoPassword => {
                 let bound = Route(self.0.with("channel_binding", "require"));
                 bound.ask(instance, kinds, sql, limit).map_err(|_| UNPROVEN.to_owned())
             }
@@ -150,14 +149,17 @@ impl Route {
             match self.psql(instance, kind, limit)?.args(statements).output(limit) {
                 Ok(output) if output.status.code() == Some(2) => {
                     let why = cause(&output.stderr);
-                    refusal = refusal.filter(|_| !why.contains(NO_PASSWORD)).or(Some(why));
+                    // A missing password outranks an earlier refusal: with one, this kind of connection may work.
+                    if refusal.is_none() || SilenceKind::of(&why) == SilenceKind::NoPassword {
+                        refusal = Some(why);
+                    }
                 }
                 Ok(output) => return Ok(answer(&output.stdout)),
                 Err(ProgramError::Timeout(_)) => break,
                 Err(error) => return Err(error.to_string()),
             }
         }
-        Err(refusal.unwrap_or_else(|| format!("no answer within {}", span(patience))))
+        Err(refusal.unwrap_or_else(|| format!("{NO_ANSWER_WITHIN} {}", span(patience))))
     }
 
     fn psql(&self, instance: &Instance, kind: &str, deadline: Deadline) -> Result<Program, String> {

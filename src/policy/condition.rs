@@ -47,55 +47,49 @@
 
 use std::collections::BTreeMap;
 
+use super::instance_state::{Activity, InstanceState, Remark};
 use super::lifecycle::raised::{Lower, in_words};
 use crate::types::{NodeName, Role};
 
 /// A standby that is further behind than this is catching up: four WAL segments of the usual size.
 const FAR: u64 = 64 << 20;
 
-const STREAMING: &str = "streaming";
-const CATCHING_UP: &str = "catching up";
-const FROM_ITSELF: &str = "streaming from itself";
-const REFUSES: &str = "refuses the agent";
 /// The state of a standby whose WAL volume is full.
 pub const NO_SPACE: &str = "no space for WAL";
 
 /// Whether a standby that shows this state was receiving WAL from another server.
 #[must_use]
 pub fn shows_streaming(words: &str) -> bool {
-    matches!(words.split(',').next(), Some(STREAMING | CATCHING_UP))
+    InstanceState::parse(words).is_streaming()
 }
 
 /// Whether an instance that shows this state is being rewound or cloned, or waits for that.
 #[must_use]
 pub fn shows_rejoin(words: &str) -> bool {
-    ["rewinding", "cloning", "waiting for a", "empty"].iter().any(|begin| words.starts_with(begin))
+    InstanceState::parse(words).is_rejoining()
 }
 
 /// Whether an instance that shows this state may have no server.
 #[must_use]
 pub fn shows_no_server(words: &str) -> bool {
-    shows_rejoin(words) || words.starts_with("not started") || words == "cannot be rewound"
+    InstanceState::parse(words).may_have_no_server()
 }
 
 /// Whether this state tells of a trouble that the server does not show to anybody else.
 #[must_use]
 pub fn shows_hidden_trouble(words: &str) -> bool {
-    matches!(words.split(',').next(), Some(FROM_ITSELF | REFUSES))
+    InstanceState::parse(words).has_hidden_trouble()
 }
 
 /// Whether only a new copy helps an instance that shows this state.
 #[must_use]
 pub fn shows_need_of_clone(words: &str) -> bool {
-    ["diverged", "too far behind", "cannot be rewound"].iter().any(|begin| words.starts_with(begin))
+    InstanceState::parse(words).needs_clone()
 }
 
 /// Whether this state has a cause that its words do not tell, and that only the node itself knows.
 pub(crate) fn needs_reason(words: &str) -> bool {
-    let has_stalled = shows_no_server(words) && !words.ends_with('%') && !matches!(words, "rewinding" | "cloning");
-    has_stalled
-        || words.split(", ").any(|it| matches!(it, "not in sync" | "sync fails" | "commits wait"))
-        || shows_hidden_trouble(words)
+    InstanceState::parse(words).needs_reason()
 }
 
 /// For each node, a state that it has shown and the reason for it.
@@ -130,6 +124,21 @@ pub struct Replay<'a> {
 }
 
 impl Condition {
+    /// An instance in the given state, with the reason if it is degraded.
+    pub(crate) fn new(role: Role, state: impl Into<InstanceState>, degraded: Option<String>) -> Self {
+        Condition { role, words: state.into().to_string(), degraded }
+    }
+
+    /// A standby that is degraded for this reason.
+    pub(crate) fn degraded_standby(state: impl Into<InstanceState>, reason: impl Into<String>) -> Self {
+        Self::new(Role::Standby, state, Some(reason.into()))
+    }
+
+    /// What the instance is doing.
+    pub(crate) fn state(&self) -> InstanceState {
+        InstanceState::parse(&self.words)
+    }
+
     /// A standby that answers, by the most specific cause that applies.
     #[must_use]
     pub fn of_replay(replay: &Replay<'_>) -> Self {
@@ -144,13 +153,15 @@ impl Condition {
     /// A standby that follows a primary, or should.
     #[must_use]
     pub fn of_standby(streams: bool, paused: bool, behind: u64) -> Self {
-        let (words, degraded) = match (paused, streams) {
-            (true, _) => ("paused", Some("replay is paused; resume with SELECT pg_wal_replay_resume()")),
-            (_, false) => ("not streaming", Some("it does not stream from the primary; see PostgreSQL's log")),
-            _ if behind > FAR => (CATCHING_UP, None),
-            _ => (STREAMING, None),
-        };
-        Self::standby(words, degraded.map(str::to_owned))
+        if paused {
+            Self::degraded_standby(Activity::Paused, "replay is paused; resume with SELECT pg_wal_replay_resume()")
+        } else if !streams {
+            Self::degraded_standby(Activity::NotStreaming, "it does not stream from the primary; see PostgreSQL's log")
+        } else if behind > FAR {
+            Self::new(Role::Standby, Activity::CatchingUp, None)
+        } else {
+            Self::new(Role::Standby, Activity::Streaming, None)
+        }
     }
 
     /// A standby that was not started by the agent, and has replayed up to this recovery target.
@@ -160,7 +171,7 @@ impl Condition {
             "replay has stopped at {target}; restart the resource on this node to clear the target \
              (pg_wal_replay_resume() would make it a primary)"
         );
-        Self::standby("paused", Some(reason))
+        Self::degraded_standby(Activity::Paused, reason)
     }
 
     /// A standby whose replay is paused by settings lower than the primary's. PostgreSQL exits if it is resumed.
@@ -170,7 +181,7 @@ impl Condition {
             "replay is paused because {}; set the primary's values here, and restart the resource on this node",
             in_words(lower)
         );
-        Self::standby("paused", Some(reason))
+        Self::degraded_standby(Activity::Paused, reason)
     }
 
     /// A standby in the given state, with the reason if it is degraded.
@@ -182,28 +193,28 @@ impl Condition {
     /// A standby without a primary, with the objection to its promotion.
     #[must_use]
     pub fn not_to_be_promoted(why: String) -> Self {
-        Self::standby("not to be promoted", Some(why))
+        Self::degraded_standby(Activity::NotToBePromoted, why)
     }
 
     /// A standby that restores from its archive the WAL that the primary has removed.
     #[must_use]
     pub fn catching_up_from_archive() -> Self {
         let reason = "the primary no longer has the WAL that it needs; it is catching up through restore_command";
-        Self::standby("catching up from its archive", Some(reason.to_owned()))
+        Self::degraded_standby(Activity::CatchingUpFromArchive, reason)
     }
 
     /// A standby that needs WAL the primary has removed, and runs without its archive.
     #[must_use]
     pub fn too_far_behind() -> Self {
-        let reason = "the primary no longer has the WAL that it needs".to_owned();
-        Self::standby("too far behind", Some(reason)).without_archive()
+        let reason = "the primary no longer has the WAL that it needs";
+        Self::degraded_standby(Activity::TooFarBehind, reason).without_archive()
     }
 
     /// A standby whose WAL receiver cannot create the next segment.
     #[must_use]
     pub fn no_space() -> Self {
         let reason = "the volume of pg_wal is full; free some space, but delete nothing in pg_wal";
-        Self::standby(NO_SPACE, Some(reason.to_owned()))
+        Self::degraded_standby(Activity::NoSpace, reason)
     }
 
     /// Adds that the standby was started without its archive.
@@ -211,15 +222,16 @@ impl Condition {
     pub fn without_archive(self) -> Self {
         let reason = "restore_command did not answer, so it was started without its archive; once the archive works, restart \
              the resource on this node";
+        let state = self.state().with(Remark::WithoutArchive);
         let degraded = self.degraded.map_or(reason.to_owned(), |first| format!("{first}; {reason}"));
-        Condition { words: format!("{}, without its archive", self.words), degraded: Some(degraded), ..self }
+        Self::new(self.role, state, Some(degraded))
     }
 
     /// An instance that is in recovery and accepts no connections yet.
     #[must_use]
     pub fn recovering(role: Role) -> Self {
         let reason = "it is recovering and accepts no connections yet; see PostgreSQL's log for progress";
-        Condition { role, words: "recovering".to_owned(), degraded: Some(reason.to_owned()) }
+        Self::new(role, Activity::Recovering, Some(reason.to_owned()))
     }
 
     /// A standby whose upstream is its own server.
@@ -227,14 +239,14 @@ impl Condition {
     pub fn own_upstream() -> Self {
         let reason = "it streams from itself, so it receives no WAL: the address in primary_conninfo is this node's; \
              reject replication from 'samehost' in pg_hba.conf";
-        Self::standby(FROM_ITSELF, Some(reason.to_owned()))
+        Self::degraded_standby(Activity::StreamingFromItself, reason)
     }
 
     /// An instance that is alive and refuses the agent's login.
     #[must_use]
     pub fn login_refused(role: Role, why: &str) -> Self {
         let degraded = format!("the server refuses the agent, which cannot check it: {why}");
-        Condition { role, words: REFUSES.to_owned(), degraded: Some(degraded) }
+        Self::new(role, Activity::RefusesAgent, Some(degraded))
     }
 
     /// A primary that is not the cluster's, with its state and the reason.
@@ -246,14 +258,11 @@ impl Condition {
     /// A primary with `streaming` standbys, out of one for each of the `others` nodes.
     #[must_use]
     pub fn of_primary(streaming: usize, others: usize) -> Self {
-        let lack = format!("{streaming} of {others} standbys");
-        let degraded = (streaming < others).then(|| format!("{lack} stream from this primary"));
-        let words = match (streaming, &degraded) {
-            (_, None) => "primary".to_owned(),
-            (0, Some(_)) => "alone".to_owned(),
-            (_, Some(_)) => format!("primary, {lack}"),
-        };
-        Condition { role: Role::Primary, words, degraded }
+        if streaming >= others {
+            return Self::new(Role::Primary, Activity::Primary, None);
+        }
+        let activity = if streaming == 0 { Activity::Alone } else { Activity::LacksStandbys { streaming, of: others } };
+        Self::new(Role::Primary, activity, Some(format!("{streaming} of {others} standbys stream from this primary")))
     }
 }
 

@@ -8,6 +8,7 @@ pub mod doctor;
 pub mod election;
 pub mod follow;
 pub mod health;
+pub(crate) mod instance_state;
 pub mod lag;
 pub mod lifecycle;
 pub mod login;

@@ -20,10 +20,8 @@ use crate::agent::context::Context;
 use crate::agent::notes::Notes;
 use crate::cluster::{heartbeats, reports, state};
 use crate::instance::rejoin::inventory;
-use crate::policy::condition::{
-    Condition, DegradedMemory, DegradedStep, Showing, degraded_step, needs_reason, showing, shows_rejoin,
-    shows_streaming,
-};
+use crate::policy::condition::{Condition, DegradedMemory, DegradedStep, Showing, degraded_step, showing};
+use crate::policy::instance_state::InstanceState;
 use crate::survey::node::{Node, ONE_LOOK};
 use crate::sys::ms_since_boot;
 use crate::types::{Degraded, ExitCode, Failure, Role};
@@ -76,7 +74,7 @@ pub(crate) fn publish(cx: &Context, condition: &Condition) -> ExitCode {
     }
     let before = cx.notes.load();
     let mut notes = before.clone();
-    show(cx, &condition.words, &mut notes);
+    show(cx, &condition.state(), &mut notes);
     let reported = report_if_degraded(cx, condition, &mut notes);
     // The state was published, or checked as it is once a minute, or its reason has changed.
     if notes.report != before.report && notes.report.state_shown.as_ref() == Some(&condition.words) {
@@ -87,26 +85,32 @@ pub(crate) fn publish(cx: &Context, condition: &Condition) -> ExitCode {
 }
 
 /// For `status` on any node.
-fn publish_reason(cx: &Context, Condition { words, degraded, .. }: &Condition) {
-    let Some(reason) = degraded.as_ref().filter(|_| needs_reason(words) && cx.request.in_cluster()) else { return };
+fn publish_reason(cx: &Context, condition: &Condition) {
+    let Condition { words, degraded: Some(reason), .. } = condition else { return };
+    if !condition.state().needs_reason() || !cx.request.in_cluster() {
+        return;
+    }
     let published = reports::publish_reason(cx.cluster(), words, reason, cx.deadline().at_most(CALL));
     published.unwrap_or_else(|error| log::warn!("cannot publish the reason for the state '{words}': {error}"));
 }
 
 /// Publishes a state that the agent has brought about itself, and so needs no second look.
-pub(crate) fn show_at_once(cx: &Context, words: &str) {
+pub(crate) fn show_at_once(cx: &Context, state: &impl ToString) {
+    let state = &InstanceState::parse(&state.to_string());
     cx.notes.change(|notes| {
-        notes.report.state_seen = Some(words.to_owned());
-        show(cx, words, notes);
+        notes.report.state_seen = Some(state.to_string());
+        show(cx, state, notes);
     });
 }
 
 /// Publishes a state once two monitors in a row have seen it.
-fn show(cx: &Context, words: &str, notes: &mut Notes) {
+fn show(cx: &Context, state: &InstanceState, notes: &mut Notes) {
+    let words = &state.to_string();
     let [was_seen, was_published] =
         [&notes.report.state_seen, &notes.report.state_shown].map(|old| old.as_deref() == Some(words));
     // The end of a rejoin is no transient state, and somebody may be waiting for it.
-    let is_back = shows_streaming(words) && notes.report.state_shown.as_deref().is_some_and(shows_rejoin);
+    let shown = notes.report.state_shown.as_deref().map(InstanceState::parse);
+    let is_back = state.is_streaming() && shown.is_some_and(|shown| shown.is_rejoining());
     match showing(was_seen || is_back, was_published, || republish_if_lost(cx, notes)) {
         Showing::Remember => notes.report.state_seen = Some(words.to_owned()),
         Showing::Keep => {}

@@ -1,8 +1,8 @@
 //! What `status` has found, and the words that its text and its JSON share.
 
 use crate::operator::error::Exit;
-use crate::policy::condition::{shows_hidden_trouble, shows_streaming};
 use crate::policy::election::rules::Verdict;
+use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::lag::Lag;
 use crate::policy::overview::advice::Issue;
 use crate::policy::overview::facts::{Overview, Published, Silence};
@@ -95,30 +95,33 @@ impl Report {
     /// The agent's words are two monitors old, or as old as a pause, so a server that answers overrules them.
     pub(super) fn state(&self, member: &Member) -> String {
         let overview = &self.overview;
-        let shown = member.state.as_deref().filter(|_| !overview.status.is_unmanaged && !member.in_maintenance);
-        let of_primary = |words: &&str| words.starts_with("primary") || matches!(*words, "alone" | "promoted by hand");
-        let is_calm = |words: &&str| of_primary(words) || shows_streaming(words) || *words == "paused";
-        let words = match (overview.answer(&member.name), &member.doing) {
-            _ if !matches!(member.presence, Presence::Online | Presence::Unknown) => {
-                return member.presence.to_string();
+        if !matches!(member.presence, Presence::Online | Presence::Unknown) {
+            return member.presence.to_string();
+        }
+        if let Some(doing) = &member.doing {
+            return doing.clone();
+        }
+        let is_watched = !overview.status.is_unmanaged && !member.in_maintenance;
+        let shown = if is_watched { member.instance_state() } else { None };
+        let is_calm = |it: &InstanceState| it.is_primary() || it.is_streaming() || *it == Activity::Paused.into();
+        let trouble = shown.clone().filter(|it| !is_calm(it));
+        let state = match overview.answer(&member.name) {
+            _ if shown.as_ref().is_some_and(InstanceState::has_hidden_trouble) => shown,
+            Some(Ok(server)) if server.role == Role::Primary => {
+                Some(recounted(overview, shown.filter(InstanceState::is_primary).unwrap_or(Activity::Primary.into())))
             }
-            (_, Some(doing)) => doing,
-            _ if shown.is_some_and(shows_hidden_trouble) => shown.unwrap_or_default(),
-            (Some(Ok(server)), _) if server.role == Role::Primary => {
-                &recounted(overview, shown.filter(of_primary).unwrap_or("primary"))
+            Some(Ok(_)) if overview.is_obscure(member) => None,
+            Some(Ok(_)) if overview.is_paused(member) => Some(Activity::Paused.into()),
+            Some(Ok(_)) if overview.streams(member) => {
+                shown.filter(InstanceState::is_streaming).or(Some(Activity::Streaming.into()))
             }
-            (Some(Ok(_)), _) if overview.is_obscure(member) => "?",
-            (Some(Ok(_)), _) if overview.is_paused(member) => "paused",
-            (Some(Ok(_)), _) if overview.streams(member) => {
-                shown.filter(|it| shows_streaming(it)).unwrap_or("streaming")
-            }
-            (Some(Ok(_)), _) => shown.filter(|words| !is_calm(words)).unwrap_or("not streaming"),
-            _ if member.has_failed || member.is_given_up => "failed",
-            _ if member.role.is_none() && overview.has_status() => "stopped",
-            (Some(Err(Silence::NoAnswer(_))), _) => shown.filter(|words| !is_calm(words)).unwrap_or("no answer"),
-            _ => shown.unwrap_or("?"),
+            Some(Ok(_)) => trouble.or(Some(Activity::NotStreaming.into())),
+            _ if member.has_failed || member.is_given_up => return "failed".to_owned(),
+            _ if member.role.is_none() && overview.has_status() => return "stopped".to_owned(),
+            Some(Err(Silence::NoAnswer(_))) if trouble.is_none() => return "no answer".to_owned(),
+            Some(Err(_)) | None => shown,
         };
-        words.trim_start_matches("primary, ").to_owned()
+        state.as_ref().map_or("?", InstanceState::without_role).to_owned()
     }
 
     pub(super) fn zone(&self, member: &Member) -> Option<&str> {

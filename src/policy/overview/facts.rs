@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 
 use super::definition::Definition;
 use super::pacemaker::{Member, Planned, Presence, Status};
-use crate::policy::condition::shows_streaming;
+use super::silence_kind::SilenceKind;
 use crate::policy::election::ballots::Ballots;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::scores::Scores;
+use crate::policy::instance_state::Activity;
 use crate::policy::lag::Lag;
 use crate::types::{About, Lsn, Moment, NodeName, Position, Promotion, Role, Score, SystemId, Timeline};
+
+pub use super::silence_kind::UNPROVEN;
 
 /// Where the cluster configuration was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,9 +46,6 @@ pub struct Overview {
     pub held_back: Option<Vec<Planned>>,
 }
 
-/// Why a listener was not asked: it wants a password, and may be any user's.
-pub const UNPROVEN: &str = "something listens that Pacemaker does not know; a login there takes TLS and SCRAM";
-
 /// Why a server has said nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Silence {
@@ -56,10 +56,15 @@ pub enum Silence {
 }
 
 impl Silence {
+    /// The cause, for decisions.
+    pub(crate) fn kind(&self) -> SilenceKind {
+        SilenceKind::of(self.why())
+    }
+
     /// Whether the server has rejected this node's replication role, by the server's or libpq's words.
     #[must_use]
     pub fn is_refusal(&self) -> bool {
-        ["pg_hba.conf", "password", "authentication"].iter().any(|word| self.why().contains(word))
+        self.kind().is_login_refused()
     }
 
     /// The reason.
@@ -125,7 +130,7 @@ impl Overview {
     pub fn may_take_writes(&self, node: &NodeName) -> bool {
         self.answer(node).is_some_and(|answer| match answer {
             Ok(server) => server.role == Role::Primary,
-            Err(silence) => silence.why() == UNPROVEN,
+            Err(silence) => silence.kind() == SilenceKind::Unproven,
         })
     }
 
@@ -178,8 +183,7 @@ impl Overview {
                 && server.standby_names.as_ref().is_some_and(|it| !it.is_empty())
                 && !server.senders.iter().any(may_confirm)
         };
-        primary.state.as_ref().is_some_and(|words| words.contains("commits wait"))
-            || self.server(&primary.name).is_some_and(lacks_senders)
+        primary.shows(&Activity::CommitsWait) || self.server(&primary.name).is_some_and(lacks_senders)
     }
 
     /// Whether the record of synchronous commits counts on this node.
@@ -221,7 +225,7 @@ impl Overview {
     pub fn is_paused(&self, member: &Member) -> bool {
         match self.server(&member.name) {
             Some(server) if server.replayed.is_some() || server.role == Role::Primary => server.is_paused,
-            _ => member.state.as_deref().is_some_and(|words| words.starts_with("paused")),
+            _ => member.shows(&Activity::Paused),
         }
     }
 
@@ -236,7 +240,7 @@ impl Overview {
     /// Whether a standby receives WAL from another server: by its server's word, else by its agent's.
     #[must_use]
     pub fn streams(&self, member: &Member) -> bool {
-        let shown = || member.state.as_deref().is_some_and(shows_streaming);
+        let shown = || member.instance_state().is_some_and(|state| state.is_streaming());
         match self.answer(&member.name) {
             Some(Ok(server)) if server.senders.iter().any(|(name, _)| member.name.is_named(name)) => false,
             Some(Ok(server)) => server.role == Role::Standby && self.says_it_streams(server).unwrap_or_else(shown),

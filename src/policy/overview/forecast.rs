@@ -16,7 +16,6 @@ use std::convert::Infallible;
 
 use super::facts::{Overview, Published};
 use super::pacemaker::{Member, Planned, Presence};
-use crate::policy::condition::shows_rejoin;
 use crate::policy::election::ballots::{Ballots, vote_of};
 use crate::policy::election::candidacy::{OnRecord, may_fetch, objection};
 use crate::policy::election::count::{Questions, Round, verdict};
@@ -189,7 +188,7 @@ fn vote(overview: &Overview, published: &Published, member: &Member) -> Vote {
             Vote::At(Reach { to_replay: overview.unreplayed(&member.name).unwrap_or(0), ..server.position.into() })
         }
         (_, Some(cast)) => cast,
-        _ if member.state.as_deref().is_some_and(shows_rejoin) => Vote::Void,
+        _ if member.instance_state().is_some_and(|state| state.is_rejoining()) => Vote::Void,
         (Some(Err(silence)), None) => Vote::Unknown { why: silence.why().to_owned(), at_least: None },
         (None, None) => Vote::Silent,
     }

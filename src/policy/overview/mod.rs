@@ -10,5 +10,6 @@ pub mod reinit;
 #[cfg(test)]
 pub(crate) mod sample;
 pub(crate) mod schedule;
+pub(crate) mod silence_kind;
 pub mod switchover;
 pub(crate) mod zones;

@@ -4,6 +4,7 @@ use super::facts::{Overview, Silence};
 use super::forecast::{Election, Forecast};
 use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::rules::Verdict;
+use crate::policy::instance_state::{Activity, InstanceState};
 use crate::types::{NodeName, Rank, Role, Score, SyncMode, Vote, size};
 
 /// Whether quorum outlasts the loss; Pacemaker's simulation does not work that out. `spare` is how many votes Corosync
@@ -206,22 +207,27 @@ pub fn verdict_in_brief(election: &Election<'_>, forecast: &Forecast, member: &M
 }
 
 /// The primary's state with the standbys that stream now. Its own count is two monitors old.
-pub(crate) fn recounted(overview: &Overview, state: &str) -> String {
+pub(crate) fn recounted(overview: &Overview, state: InstanceState) -> InstanceState {
     let members = &overview.status.members;
     let is_known = |it: &Member| match overview.answer(&it.name) {
         Some(Ok(_)) => !overview.is_obscure(it),
         Some(Err(Silence::NoAnswer(_))) | None => true,
         Some(Err(Silence::NotAsked(_))) => false,
     };
+    if !members.iter().all(is_known) {
+        return state;
+    }
     let streaming = members.iter().filter(|member| overview.streams(member));
-    match state.strip_prefix("primary, ").and_then(|words| words.split_once(" of ")) {
-        _ if !members.iter().all(is_known) => state.to_owned(),
-        Some((_, rest)) if rest.contains("in sync") => {
-            format!("primary, {} of {rest}", streaming.filter(|it| overview.holds_commits(&it.name)).count())
+    match *state.activity() {
+        Activity::InSync { of, .. } => {
+            let standbys = streaming.filter(|it| overview.holds_commits(&it.name)).count();
+            state.with_activity(Activity::InSync { standbys, of })
         }
-        Some((_, rest)) => format!("primary, {} of {rest}", streaming.count()),
-        None if state == "alone" && streaming.count() > 0 => "primary".to_owned(),
-        None => state.to_owned(),
+        Activity::LacksStandbys { of, .. } => {
+            state.with_activity(Activity::LacksStandbys { streaming: streaming.count(), of })
+        }
+        Activity::Alone if streaming.count() > 0 => state.with_activity(Activity::Primary),
+        _ => state,
     }
 }
 
@@ -233,7 +239,10 @@ mod tests {
     #[test]
     fn the_primarys_count_of_standbys_agrees_with_their_servers() {
         let starting = changed(&[two_of_three, |it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()))]);
-        assert_eq!(recounted(&starting, "primary, 0 of 2 in sync"), "primary, 1 of 2 in sync");
+        assert_eq!(
+            recounted(&starting, InstanceState::parse("primary, 0 of 2 in sync")).to_string(),
+            "primary, 1 of 2 in sync"
+        );
         let overview = changed(&[two_of_three]);
         for (published, shown) in [
             ("primary, 0 of 2 in sync", "primary, 2 of 2 in sync"),
@@ -241,7 +250,7 @@ mod tests {
             ("alone", "primary"),
             ("primary, not in sync", "primary, not in sync"),
         ] {
-            assert_eq!(recounted(&overview, published), shown);
+            assert_eq!(recounted(&overview, InstanceState::parse(published)).to_string(), shown);
         }
     }
 

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::definition::Pairs;
-use crate::policy::condition::shows_no_server;
+use crate::policy::instance_state::{Activity, InstanceState};
 use crate::types::{NodeName, Role, Score};
 
 /// The cluster's status.
@@ -90,6 +90,16 @@ pub struct Member {
 }
 
 impl Member {
+    /// What its agent has last said about the instance.
+    pub(crate) fn instance_state(&self) -> Option<InstanceState> {
+        self.state.as_deref().map(InstanceState::parse)
+    }
+
+    /// Whether that is this activity, with whatever remarks.
+    pub(crate) fn shows(&self, activity: &Activity) -> bool {
+        self.instance_state().is_some_and(|state| state.activity() == activity)
+    }
+
     /// Whether a server is known to run there. An instance counts as running without one while it rejoins.
     #[must_use]
     pub fn holds_its_port(&self) -> bool {
@@ -97,7 +107,7 @@ impl Member {
         self.presence == Presence::Online
             && is_up
             && !self.has_failed
-            && !self.state.as_deref().is_some_and(shows_no_server)
+            && !self.instance_state().is_some_and(|state| state.may_have_no_server())
     }
 }
 

@@ -11,7 +11,7 @@
 //! | is the standby leader | at least 1000: the address stays |
 //! | any other | 990, but not before the standby leader has its score |
 
-use crate::policy::condition::shows_rejoin;
+use crate::policy::instance_state::{Activity, InstanceState};
 use crate::types::Score;
 
 /// A node's part at a standby site.
@@ -25,8 +25,13 @@ pub(crate) enum Part {
 }
 
 /// Whether an instance that shows this state has nothing to feed the others with.
-pub(crate) fn is_unfit(state: &str) -> bool {
-    shows_rejoin(state) || ["diverged", "cannot be rewound", "another cluster"].iter().any(|it| state.starts_with(it))
+pub(crate) fn is_unfit(state: &InstanceState) -> bool {
+    use Activity::{AnotherCluster, CannotBeRewound, Diverged, DivergedAt, DivergedOnTimeline};
+    state.is_rejoining()
+        || matches!(
+            state.activity(),
+            DivergedAt(_) | DivergedOnTimeline(_) | Diverged | CannotBeRewound | AnotherCluster
+        )
 }
 
 /// The score of a node that has `now`.

@@ -45,7 +45,7 @@ use serde::{Deserialize, Serialize};
 
 use super::sending::{Connection, Look, Sender, has_lasted};
 use super::target::Wish;
-use crate::policy::condition::shows_streaming;
+use crate::policy::instance_state::InstanceState;
 use crate::types::{Lsn, NodeName, Nodes, Rank, SenderState, StandbyNames};
 
 /// A standby that lacks more bytes than this is far behind.
@@ -350,7 +350,9 @@ impl Identity {
         let is_new = |beat| self.asked.as_ref().is_some_and(|(_, heard)| heard.as_ref() != Some(beat));
         let denies = !answer.runs || answer.heartbeat.is_some_and(is_new);
         self.verdict = match self.verdict {
-            _ if !denies && answer.state.is_some_and(|words| shows_streaming(words)) => IdentityVerdict::Owned,
+            _ if !denies && answer.state.is_some_and(|words| InstanceState::parse(words).is_streaming()) => {
+                IdentityVerdict::Owned
+            }
             // Pacemaker was stopped there, and has left the server running.
             IdentityVerdict::Owned if !answer.runs => IdentityVerdict::Owned,
             IdentityVerdict::Open | IdentityVerdict::Owned if denies => IdentityVerdict::Denied(replied),

@@ -15,6 +15,7 @@ use super::sending::Cancelled;
 use super::standbys::{Out, Standings, are_too_few};
 use super::target::Wish;
 use crate::policy::condition::Condition;
+use crate::policy::instance_state::{Activity, InstanceState, Remark};
 use crate::types::{Claim, NodeName, Nodes, Role, StandbyNames, listed};
 
 /// Where a primary stands after its steps.
@@ -72,17 +73,21 @@ impl Outcome {
     #[must_use]
     pub fn condition(&self, plain: Option<Condition>, warning: Option<String>) -> Condition {
         let possible = self.standings.values().filter(|out| **out != Some(Out::Excluded)).count();
-        let mut words = match (self.waits_for(), self.copies_on_standbys()) {
-            (Some(_), _) => "primary, commits wait".to_owned(),
-            (None, 0) => "primary, not in sync".to_owned(),
-            (None, _) => format!("primary, {} of {possible} in sync", self.in_sync()),
-        };
-        // Without their number: a state that changes with every monitor is never shown.
-        words.extend(self.cancelled.map(|_| ", waits cancelled"));
+        let mut state = InstanceState::from(if self.commits_wait() {
+            Activity::CommitsWait
+        } else if self.copies_on_standbys() == 0 {
+            Activity::NotInSync
+        } else {
+            Activity::InSync { standbys: self.in_sync(), of: possible }
+        });
+        if self.cancelled.is_some() {
+            // Without their number: a state that changes with every monitor is never shown.
+            state = state.with(Remark::WaitsCancelled);
+        }
         let cancelled = self.cancelled.map(|_| "cancelled commits are visible, and no standby has them yet".to_owned());
         let reasons = [self.complaint(), cancelled, warning, plain.and_then(|plain| plain.degraded)];
         let reasons: Vec<_> = reasons.into_iter().flatten().collect();
-        Condition { role: Role::Primary, words, degraded: (!reasons.is_empty()).then(|| reasons.join(" | ")) }
+        Condition::new(Role::Primary, state, (!reasons.is_empty()).then(|| reasons.join(" | ")))
     }
 
     /// Whether commits are held up.

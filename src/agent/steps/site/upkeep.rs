@@ -9,7 +9,8 @@ use crate::cluster::{self, finish, safety_records, scores};
 use crate::instance::Session;
 use crate::instance::files::promise;
 use crate::instance::server::standbys;
-use crate::policy::condition::{Condition, shows_rejoin};
+use crate::policy::condition::Condition;
+use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::site::adoption::Known;
 use crate::policy::site::facts::{Heard, StandbySite, is_near};
 use crate::policy::site::standby::{Part, is_unfit, score};
@@ -28,28 +29,28 @@ pub(crate) fn look_after(cx: &Context, session: &Session, site: &StandbySite) ->
         log::warn!("cannot tell the cluster how far this node is behind the other site: {failure}");
     }
     let condition = standby::look_after(cx, session);
-    let state = condition.as_ref().map_or("", |condition| &condition.words);
+    let state = condition.as_ref().map(Condition::state);
     let is_disqualified = site.durable.lacks.contains_key(&own);
     let may_answer =
         position.is_none_or(|ours| Known::of(&site.durable).may_answer_for_site(ours.timeline, is_disqualified));
     set_score(cx, site, |leader| match site.is_led_by(&own) {
-        _ if is_unfit(state) || !may_answer => Part::Unfit,
+        _ if state.as_ref().is_some_and(is_unfit) || !may_answer => Part::Unfit,
         true if position.is_some_and(|ours| is_overtaken(cx, site, &own, ours)) => Part::Overtaken,
         true => Part::Leader,
         false => Part::Follower(leader),
     });
-    if shows_rejoin(state) {
+    if let Some(state) = state.filter(InstanceState::is_rejoining) {
         // The next standby leader must not begin a clone too.
-        report::show_at_once(cx, state);
+        report::show_at_once(cx, &state);
         return condition;
     }
     keep_wal(cx, session, site.is_led_by(&own));
     match &site.other {
         _ if is_on_timeline_by_hand(cx, position) && site.followed().is_none() => {
             let why = "it is on a timeline that Pacemaker did not create, and is rewound when there is a primary";
-            Some(Condition::standby("promoted by hand", Some(why.to_owned())))
+            Some(Condition::degraded_standby(Activity::PromotedByHand, why))
         }
-        Ok((_, Err(refusal))) => Some(Condition::standby("refuses the other site", Some(refusal.to_string()))),
+        Ok((_, Err(refusal))) => Some(Condition::degraded_standby(Activity::RefusesOtherSite, refusal.to_string())),
         _ => condition,
     }
 }
