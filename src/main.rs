@@ -35,7 +35,10 @@ fn exit_code() -> i32 {
         return ocf(&word.to_string_lossy());
     }
     match operator::parse() {
-        Ok(CommandLine { caller: Caller::Operator(command), options }) => operator::run(&options, &command) as i32,
+        Ok(CommandLine { caller: Caller::Operator(command), options }) => {
+            sys::start_command_log();
+            operator::run(&options, &command) as i32
+        }
         Ok(CommandLine { caller: Caller::Ocf { action }, .. }) => ocf(&action),
         Ok(CommandLine { caller: Caller::Rejoin { ticket }, .. }) => rejoin(ticket),
         Err(exit) => exit as i32,

@@ -3,14 +3,28 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::{Arg, ArgAction, Args, ValueEnum};
 
 use crate::sys::Deadline;
 use crate::types::parse_span;
 
+const HEADING: &str = "Global options";
+
+/// It is no field of [`Options`], which users of the library construct. The log looks for it by itself.
+fn debug_flag() -> Arg {
+    let help = "Log each program and query to standard error [env: PGBATON_DEBUG]";
+    Arg::new("debug")
+        .long("debug")
+        .global(true)
+        .action(ArgAction::SetTrue)
+        .help_heading(HEADING)
+        .display_order(900)
+        .help(help)
+}
+
 // clap would show a doc comment as the program's description.
 #[derive(Clone, Debug, Args)]
-#[command(next_help_heading = "Global options")]
+#[command(next_help_heading = HEADING, arg = debug_flag())]
 pub struct Options {
     /// The resource, if there are several [env: PGBATON_RESOURCE]
     #[arg(short, long, global = true)]

@@ -10,6 +10,13 @@ use nix::libc;
 use nix::unistd::getpgrp;
 use syslog::{Facility, Severity};
 
+use super::debug;
+use super::redact::redacted;
+
+/// The most characters in a line. The facts of a verdict need more, and rsyslog takes 8 kB by default.
+const LONGEST: usize = 2000;
+const LONGEST_FOR_DEBUGGING: usize = 7000;
+
 /// Logging must not delay an action. A hung syslog daemon blocks its clients, so a separate thread talks to it. The
 /// thread starts with the first line, since most monitors log nothing.
 struct Journal {
@@ -28,8 +35,43 @@ enum Entry {
 pub fn start_log(tag: &str, fields: Option<&[(&str, &str)]>) {
     let journal = Journal { tag: tag.to_owned(), members: fields.map(members), writer: OnceLock::new() };
     if log::set_boxed_logger(Box::new(journal)).is_ok() {
-        log::set_max_level(LevelFilter::Info);
+        log::set_max_level(LevelFilter::Debug);
     }
+}
+
+/// Starts the debug log of an administrator's command, on standard error, if it was asked for.
+#[doc(hidden)]
+pub fn start_command_log() {
+    if debug::is_asked_for() && log::set_logger(&StandardError).is_ok() {
+        log::set_max_level(LevelFilter::Debug);
+    }
+}
+
+/// It has no thread, which would take the signals that a command holds back.
+struct StandardError;
+
+impl Log for StandardError {
+    fn enabled(&self, metadata: &Metadata) -> bool {
+        is_ours(metadata)
+    }
+
+    fn log(&self, record: &Record) {
+        if self.enabled(record.metadata()) {
+            eprintln_quietly("pgbaton", record.level(), &for_debugging(record));
+        }
+    }
+
+    fn flush(&self) {}
+}
+
+/// The client library would log each query as it is.
+fn is_ours(metadata: &Metadata) -> bool {
+    metadata.target().starts_with("pgbaton")
+}
+
+/// Every line of the debug log is made here.
+fn for_debugging(record: &Record) -> String {
+    one_line(&redacted(&record.args().to_string()), LONGEST_FOR_DEBUGGING)
 }
 
 fn members(fields: &[(&str, &str)]) -> String {
@@ -51,12 +93,15 @@ pub fn flush_log() {
 
 impl Log for Journal {
     fn enabled(&self, metadata: &Metadata) -> bool {
-        metadata.target().starts_with("pgbaton")
+        is_ours(metadata) && (metadata.level() <= Level::Info || debug::is_on())
     }
 
     fn log(&self, record: &Record) {
         if self.enabled(record.metadata()) {
-            let mut line = one_line(&record.args().to_string());
+            let mut line = match record.level() {
+                Level::Debug | Level::Trace => for_debugging(record),
+                Level::Error | Level::Warn | Level::Info => one_line(&record.args().to_string(), LONGEST),
+            };
             if let Some(first) = &self.members {
                 line = format!("{{{first},{}}}", members(&[("level", record.level().as_str()), ("message", &line)]));
             }
@@ -82,7 +127,8 @@ fn write_all(tag: &str, entries: &Receiver<Entry>) {
             Entry::Line(level, line) => {
                 let message = format!("<{}>{} {sender}: {line}", priority(level), local_time(SystemTime::now()));
                 let logger = syslog.get_or_insert_with(|| syslog::unix(()).ok());
-                if !logger.as_mut().is_some_and(|logger| write!(logger.backend, "{message}").is_ok()) {
+                let is_written = logger.as_mut().is_some_and(|logger| write!(logger.backend, "{message}").is_ok());
+                if !is_written || debug::is_traced() {
                     eprintln_quietly(tag, level, &line);
                 }
             }
@@ -121,8 +167,8 @@ fn eprintln_quietly(tag: &str, level: Level, line: &str) {
 }
 
 /// A value from outside must not be able to forge a second line.
-fn one_line(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() { ' ' } else { c }).take(2000).collect()
+fn one_line(text: &str, longest: usize) -> String {
+    text.chars().map(|c| if c.is_control() { ' ' } else { c }).take(longest).collect()
 }
 
 #[cfg(test)]
@@ -141,7 +187,7 @@ mod tests {
 
     #[test]
     fn a_line_stays_one_line() {
-        assert_eq!(one_line("a\nb\u{1b}[31m"), "a b [31m");
-        assert_eq!(one_line(&"x".repeat(10_000)).len(), 2000);
+        assert_eq!(one_line("a\nb\u{1b}[31m", LONGEST), "a b [31m");
+        assert_eq!(one_line(&"x".repeat(10_000), LONGEST).len(), 2000);
     }
 }

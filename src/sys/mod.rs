@@ -2,8 +2,8 @@
 
 mod apart;
 mod atomic;
-mod cgroup;
 mod clock;
+mod debug;
 mod filesystems;
 mod identity;
 mod journal;
@@ -12,6 +12,7 @@ mod memory_file;
 pub(crate) mod oom;
 mod ownership;
 mod program;
+mod redact;
 mod remarks;
 pub(crate) mod server_log;
 mod signals;
@@ -21,13 +22,13 @@ mod threads;
 
 pub use apart::{apart, exit};
 pub(crate) use atomic::{replace_atomically, write_new};
-pub use cgroup::take_out_of_sessions;
 pub use clock::{Deadline, Pace, ms_since_boot, now, since_boot};
+pub(crate) use debug::Timing;
 pub use filesystems::{
     has_mount_point, is_mount_point, is_on_another_server, served_below, sync_filesystem_of, sync_reports_errors,
 };
 pub use identity::{IdentityError, Owner, runs_as};
-pub use journal::{flush_log, start_log};
+pub use journal::{flush_log, start_command_log, start_log};
 pub use log_file::{cut_log_file, open_log_file};
 pub use memory_file::MemoryFile;
 pub use ownership::Ownership;

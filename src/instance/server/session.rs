@@ -19,7 +19,7 @@ use crate::instance::files::{as_owner, data_directory};
 use crate::instance::process::processes;
 use crate::policy::login::Place;
 use crate::policy::settings::Settings;
-use crate::sys::Deadline;
+use crate::sys::{Deadline, Timing};
 use crate::types::Role;
 
 /// The time allowed for the server's first reply after a failed connection, even if the deadline has passed.
@@ -76,6 +76,7 @@ pub(super) fn log_in(
         let client = became.map_err(|e| SqlError::Broken(e.to_string())).and_then(|()| threads.open());
         serve(client, &inbox, &outbox, &threads);
     };
+    let timing = Timing::begin(|| format!("login of {:?} to {database:?} at {:?}", login.user, session.target));
     owner.spawn_thread(Box::new(work)).map_err(|e| SqlError::Broken(e.to_string()))?;
     let connected = match session.receive(deadline.at_most(deadline.remaining() / 2)) {
         Err(SqlError::Timeout(..)) if processes::login_waits_for_lock(instance) => {
@@ -84,6 +85,7 @@ pub(super) fn log_in(
         Err(SqlError::Timeout(..)) => session.receive(deadline),
         connected => connected,
     };
+    timing.end(|| connected.as_ref().map_or_else(failed, |_| "connected".to_owned()));
     match connected {
         Ok(_) => Ok(session),
         Err(error @ (SqlError::Timeout(..) | SqlError::Broken(_))) => {
@@ -107,9 +109,13 @@ impl Session {
     /// When the server refuses it, or has not answered at the deadline.
     pub(in crate::instance) fn query(&self, sql: &str, deadline: Deadline) -> Result<Vec<Row>, SqlError> {
         let closed = |_| SqlError::Broken("the connection is closed".to_owned());
-        self.queries.send(sql.to_owned()).map_err(closed)?;
-        self.asked.set(self.asked.get() + 1);
-        self.receive(deadline)
+        let timing = Timing::begin(|| format!("query {sql:?}"));
+        let answer = self.queries.send(sql.to_owned()).map_err(closed).and_then(|()| {
+            self.asked.set(self.asked.get() + 1);
+            self.receive(deadline)
+        });
+        timing.end(|| in_brief(&answer));
+        answer
     }
 
     /// Runs a query that returns at most one row.
@@ -170,10 +176,12 @@ impl Session {
     /// As [`Session::checkpoint`], and when the wait is abandoned.
     pub fn checkpoint_while(&self, mut is_worth_it: impl FnMut() -> bool, deadline: Deadline) -> Result<(), SqlError> {
         const STEP: Duration = Duration::from_millis(500);
+        let timing = Timing::begin(|| "the whole wait for the checkpoint".to_owned());
         let mut answer = self.query("checkpoint", deadline.at_most(STEP));
         while matches!(answer, Err(SqlError::Timeout(..))) && !deadline.has_passed() && is_worth_it() {
             answer = self.receive(deadline.at_most(STEP));
         }
+        timing.end(|| in_brief(&answer));
         answer.map(drop)
     }
 
@@ -229,6 +237,19 @@ impl Session {
             }
         }
     }
+}
+
+/// An answer for the debug log. The values stay out of it: a setting may hold a password in any form.
+fn in_brief(answer: &Result<Vec<Row>, SqlError>) -> String {
+    match answer {
+        Ok(rows) if rows.len() == 1 => "1 row".to_owned(),
+        Ok(rows) => format!("{} rows", rows.len()),
+        Err(error) => failed(error),
+    }
+}
+
+fn failed(error: &SqlError) -> String {
+    format!("failed {:?}", error.to_string())
 }
 
 /// The thread's main loop: report whether there is a connection, then answer each query.
