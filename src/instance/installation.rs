@@ -16,7 +16,7 @@ use super::files::io::{beside, read_small, sync_parent};
 use super::files::layout::entries;
 use super::files::{as_owner, settings};
 use crate::parameters::Parameters;
-use crate::sys::{Deadline, Program, replace_atomically, write_new};
+use crate::sys::{Deadline, Owner, Program, replace_atomically, write_new};
 use crate::types::for_shell;
 
 const DEBIAN: &str = "/etc/postgresql";
@@ -36,22 +36,35 @@ pub(crate) struct Paths {
 }
 
 /// The installed versions, or only that in `bindir`, each with its default paths. The newest is the last.
-pub(crate) fn installed(bindir: Option<&Path>) -> Vec<Paths> {
+pub(crate) fn installed(bindir: Option<&Path>) -> Result<Vec<Paths>, String> {
+    if let Some(bindir) = bindir {
+        return Ok(vec![defaults(bindir.to_owned()).map_err(|why| format!("{why}; correct --bindir"))?]);
+    }
     let pgdg = below("/usr").into_iter().filter(|it| it.to_string_lossy().starts_with("/usr/pgsql-"));
     let roots = [PathBuf::from("/usr")].into_iter().chain(pgdg).chain(below("/usr/lib/postgresql"));
-    let places = bindir.map_or_else(|| roots.map(|root| root.join("bin")).collect(), |it| vec![it.to_owned()]);
-    let mut found: Vec<_> = places.into_iter().filter_map(defaults).collect();
+    let places: Vec<_> = roots.map(|root| root.join("bin")).filter(|it| it.join("postgres").exists()).collect();
+    if !places.is_empty() {
+        system_user()?;
+    }
+    let mut found: Vec<_> = places.into_iter().filter_map(|bindir| defaults(bindir).ok()).collect();
     found.sort_by_key(|paths| paths.major);
-    found
+    Ok(found)
+}
+
+/// That of a resource which does not name one.
+fn system_user() -> Result<Owner, String> {
+    Owner::lookup(&Parameters::read(|_| None).system_user).map_err(|error| error.to_string())
 }
 
 fn below(directory: impl AsRef<Path>) -> Vec<PathBuf> {
     entries(directory.as_ref()).iter().map(|name| directory.as_ref().join(name)).collect()
 }
 
-fn defaults(bindir: PathBuf) -> Option<Paths> {
-    let version = Program::new(bindir.join("postgres")).arg("--version").run(Deadline::after(PATIENCE)).ok()?;
-    let major: u32 = version.split(|c: char| !c.is_ascii_digit()).find_map(|digits| digits.parse().ok())?;
+fn defaults(bindir: PathBuf) -> Result<Paths, String> {
+    let postgres = Program::new(bindir.join("postgres")).owned_by(&system_user()?).arg("--version");
+    let version = postgres.run(Deadline::after(PATIENCE)).map_err(|error| error.to_string())?;
+    let major = version.split(|c: char| !c.is_ascii_digit()).find_map(|digits| digits.parse::<u32>().ok());
+    let major = major.ok_or_else(|| format!("{postgres} names no version"))?;
     let is_debian = bindir.starts_with("/usr/lib/postgresql");
     let data = PathBuf::from(match () {
         () if is_debian => format!("/var/lib/postgresql/{major}/main"),
@@ -59,7 +72,7 @@ fn defaults(bindir: PathBuf) -> Option<Paths> {
         () => format!("/var/lib/pgsql/{major}/data"),
     });
     let config = if is_debian { format!("{DEBIAN}/{major}/main/{CONFIG}").into() } else { data.join(CONFIG) };
-    Some(Paths { major, bindir, data, config })
+    Ok(Paths { major, bindir, data, config })
 }
 
 /// The instances that the packages of these versions know.

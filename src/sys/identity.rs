@@ -145,16 +145,17 @@ impl Owner {
         runs_as(pid, self.uid())
     }
 
-    /// Makes `command` run as the owner, with the owner's groups and nothing of the agent's environment.
+    /// Makes `command` run as the owner, with the owner's groups and nothing of the agent's environment. For a caller who
+    /// is neither root nor the owner it fails to start: a member of `haclient` has as much to lose as root.
     pub fn applied_to<'a>(&self, command: &'a mut Command) -> &'a mut Command {
         command.env_clear();
         command.env("PATH", PATH).env("LC_ALL", "C");
         command.env("HOME", &self.home).env("USER", &self.name).env("LOGNAME", &self.name);
         command.current_dir("/");
-        // This fails in a thread that has changed only its effective id, and nothing is started then.
-        if !Uid::current().is_root() {
+        if Uid::current() == self.uid {
             return command;
         }
+        // This also fails in a thread that has changed only its effective id, and nothing is started then.
         let Owner { uid, gid, groups, .. } = self.clone();
         let drop_privileges = move || -> io::Result<()> {
             setgroups(&groups.ids)?;

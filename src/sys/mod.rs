@@ -2,9 +2,11 @@
 
 mod apart;
 mod atomic;
+mod cgroup;
 mod clock;
 mod debug;
 mod filesystems;
+mod group;
 mod identity;
 mod journal;
 mod log_file;
@@ -22,11 +24,13 @@ mod threads;
 
 pub use apart::{apart, exit};
 pub(crate) use atomic::{replace_atomically, write_new};
+pub use cgroup::take_out_of_sessions;
 pub use clock::{Deadline, Pace, ms_since_boot, now, since_boot};
 pub(crate) use debug::Timing;
 pub use filesystems::{
     has_mount_point, is_mount_point, is_on_another_server, served_below, sync_filesystem_of, sync_reports_errors,
 };
+pub(crate) use group::{Group, Progress};
 pub use identity::{IdentityError, Owner, runs_as};
 pub use journal::{flush_log, start_command_log, start_log};
 pub use log_file::{cut_log_file, open_log_file};

@@ -1,4 +1,8 @@
 //! Running other programs, never through a shell: with a bound, or detached to outlive the action.
+//!
+//! Whatever the instance's system user may have written or chosen, such as a program in `bindir`, is [`Program::owned_by`]
+//! that user; `tests/sources` checks that. [`Program::command`], which every start goes through, then keeps it from root's
+//! rights, environment and terminal.
 
 use std::ffi::{CString, OsStr, OsString};
 use std::io::{self, BufRead, BufReader};
@@ -9,11 +13,14 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::stat::{Mode, umask};
-use nix::unistd::{chdir, setsid};
+use nix::unistd::{chdir, getpid, getsid, setsid};
 
 use super::clock::Deadline;
+use super::debug::{self, Timing};
 use super::identity::Owner;
+use super::redact::HIDDEN;
 use super::server_log;
+use super::terminal::{may_have_terminal, withhold_terminals};
 use super::threads::Background;
 
 /// A program to run, with its arguments.
@@ -68,6 +75,17 @@ impl Program {
         Program { path: path.as_ref().to_owned(), arguments: Vec::new(), owner: None, variables: Vec::new() }
     }
 
+    /// A program in the caller's `PATH` whose name comes from outside. Any directory in the name is dropped.
+    pub(crate) fn in_path(name: &str) -> Self {
+        Program::new(Path::new(name).file_name().unwrap_or_default())
+    }
+
+    /// This executable. It writes the debug log if this process was asked to.
+    pub(crate) fn itself() -> io::Result<Self> {
+        let program = Program::new(std::env::current_exe()?);
+        Ok(if debug::is_asked_for() { program.variable(debug::VARIABLE, "1") } else { program })
+    }
+
     /// Adds an argument.
     #[must_use]
     pub fn arg(mut self, argument: impl AsRef<OsStr>) -> Self {
@@ -82,11 +100,15 @@ impl Program {
         self
     }
 
-    /// Runs it as the instance's owner with a clean environment.
+    /// Runs it as the instance's owner, with a clean environment and without the caller's terminal.
     #[must_use]
     pub fn owned_by(mut self, owner: &Owner) -> Self {
         self.owner = Some(owner.clone());
         self
+    }
+
+    pub(super) fn is_owned(&self) -> bool {
+        self.owner.is_some()
     }
 
     /// Adds a variable to its environment, where nobody but the owner and root can read it.
@@ -96,26 +118,26 @@ impl Program {
         self
     }
 
-    /// The command with its privileges, ready for standard input and output to be set.
+    /// The command with its privileges. Its standard streams lead nowhere until they are set.
     pub(crate) fn command(&self) -> Command {
+        if log::log_enabled!(log::Level::Debug) {
+            log::debug!("starting {}", self.described());
+        }
         let mut command = Command::new(&self.path);
-        command.args(&self.arguments);
+        command.args(&self.arguments).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         match &self.owner {
             Some(owner) => {
                 owner.applied_to(&mut command);
+                withhold_terminals();
+                // In root's session it could open the terminal, and read from it or type into it (`TIOCSTI`). Without a
+                // terminal it stays in the process group, so that it ends with an action that Pacemaker kills.
+                if may_have_terminal() {
+                    detach(&mut command, None);
+                }
             }
             None => forget_request(with_sbin(&mut command).env("LC_ALL", "C").current_dir("/")),
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
-        command
-    }
-
-    /// A program of the instance's system user could type into the terminal of root, who runs a command (`TIOCSTI`).
-    fn away_from_terminal(&self) -> Command {
-        let mut command = self.command();
-        if self.owner.is_some() && std::fs::File::open("/dev/tty").is_ok() {
-            detach(&mut command, None);
-        }
         command
     }
 
@@ -124,10 +146,7 @@ impl Program {
     /// # Errors
     /// When it cannot be started.
     pub fn spawn(&self) -> Result<Running, ProgramError> {
-        let mut command = self.away_from_terminal();
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let child = command.spawn().map_err(|cause| self.not_started(cause))?;
-        Ok(Running::watch(self.to_string(), child, collect))
+        self.watched(self.command().stdout(Stdio::piped()).stderr(Stdio::piped()), collect)
     }
 
     /// Runs the program to its end, whatever its exit status.
@@ -144,11 +163,8 @@ impl Program {
     /// # Errors
     /// As [`Program::output`].
     pub fn output_until(&self, words: &'static str, deadline: Deadline) -> Result<Output, ProgramError> {
-        let mut command = self.away_from_terminal();
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-        let child = command.spawn().map_err(|cause| self.not_started(cause))?;
         let collect = move |child| collect_until(child, words);
-        Running::watch(self.to_string(), child, collect).wait(deadline)
+        self.watched(self.command().stderr(Stdio::piped()), collect)?.wait(deadline)
     }
 
     /// Runs the program and returns its standard output.
@@ -165,15 +181,55 @@ impl Program {
     /// # Errors
     /// When it cannot be started, or has not ended at the deadline.
     pub fn last_line(&self, deadline: Deadline) -> Result<String, ProgramError> {
-        let mut command = self.away_from_terminal();
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
-        let child = command.spawn().map_err(|cause| self.not_started(cause))?;
-        let output = Running::watch(self.to_string(), child, collect_last_line).wait(deadline)?;
+        let output = self.watched(self.command().stdout(Stdio::piped()), collect_last_line)?.wait(deadline)?;
         Ok(output.stdout)
     }
 
+    /// `collect` reads the program's output, then reaps it.
+    fn watched(
+        &self,
+        command: &mut Command,
+        collect: impl FnOnce(Child) -> io::Result<Output> + Send + 'static,
+    ) -> Result<Running, ProgramError> {
+        let timing = self.timing();
+        let child = command.spawn().map_err(|cause| self.not_started(cause))?;
+        let pid = child.id();
+        let has_script = self.script_begins().is_some();
+        // The end is logged when it comes, which may be long before the caller waits for it.
+        let end = Background::begin(move || collect(child).inspect(|output| timing.end(|| ending(output, has_script))));
+        if end.failure().is_some() {
+            kill(pid);
+        }
+        Ok(Running { program: self.to_string(), pid, end })
+    }
+
     pub(crate) fn not_started(&self, cause: io::Error) -> ProgramError {
+        log::debug!("cannot start {self}: {cause}");
         ProgramError::Start { program: self.to_string(), cause }
+    }
+
+    /// For a caller of [`Program::command`], to log the end of the program.
+    pub(crate) fn timing(&self) -> Timing {
+        Timing::begin(|| self.described())
+    }
+
+    /// The command line for the debug log, without the environment and without what a shell is to run.
+    fn described(&self) -> String {
+        let shown = &self.arguments[..self.script_begins().unwrap_or(self.arguments.len())];
+        let mut words = vec![format!("{:?}", self.path)];
+        words.extend(shown.iter().map(|argument| format!("{argument:?}")));
+        if shown.len() < self.arguments.len() {
+            words.push(HIDDEN.to_owned());
+        }
+        let user = self.owner.as_ref().map(|owner| format!(" as {}", owner.name())).unwrap_or_default();
+        format!("program{user} {}", words.join(" "))
+    }
+
+    /// The number of arguments before those of a shell, if this is one or runs one. An administrator's command may have a
+    /// password anywhere.
+    fn script_begins(&self) -> Option<usize> {
+        let mut words = std::iter::once(self.path.as_path()).chain(self.arguments.iter().map(Path::new));
+        words.position(|word| word.ends_with("sh"))
     }
 }
 
@@ -192,20 +248,6 @@ pub struct Running {
 }
 
 impl Running {
-    /// `collect` reads the program's output, then reaps it.
-    fn watch(
-        program: String,
-        child: Child,
-        collect: impl FnOnce(Child) -> io::Result<Output> + Send + 'static,
-    ) -> Self {
-        let pid = child.id();
-        let end = Background::begin(move || collect(child));
-        if end.failure().is_some() {
-            kill(pid);
-        }
-        Running { program, pid, end }
-    }
-
     /// Waits for the end of the program.
     ///
     /// # Errors
@@ -215,6 +257,7 @@ impl Running {
             Some(Ok(output)) => Ok(output),
             Some(Err(cause)) => Err(ProgramError::Start { program: self.program, cause }),
             None => {
+                log::debug!("killing {}, which has not ended in time", self.program);
                 kill(self.pid);
                 Err(ProgramError::Timeout(self.program))
             }
@@ -243,12 +286,23 @@ fn with_sbin(command: &mut Command) -> &mut Command {
 }
 
 /// Removes the resource's variables. The cluster's tools take `OCF_RESKEY_CRM_meta_on_node` as the target node even
-/// when asked for all nodes (`attrd_updater -Q -A` of 2.1.5 then prints only one).
+/// when asked for all nodes (`attrd_updater -Q -A` of 2.1.5 then prints only one). Also removes the passwords that were
+/// given to this command: a program that needs one gets it as input.
 fn forget_request(command: &mut Command) {
     let names = std::env::vars_os().map(|(name, _)| name);
-    for name in names.filter(|name| name.to_string_lossy().starts_with("OCF_RESKEY_")) {
+    let is_ours =
+        |name: &str| name.starts_with("OCF_RESKEY_") || (name.starts_with("PGBATON_") && name.ends_with("_PASSWORD"));
+    for name in names.filter(|name| is_ours(&name.to_string_lossy())) {
         command.env_remove(name);
     }
+}
+
+/// How a program has ended, for the debug log. A shell's complaint may repeat its command.
+fn ending(output: &Output, has_script: bool) -> String {
+    if output.status.success() || has_script {
+        return output.status.to_string();
+    }
+    format!("{} {:?}", output.status, cause(&output.stderr))
 }
 
 /// Reads both pipes to their end, then reaps the child.
@@ -298,8 +352,7 @@ fn cause(stderr: &str) -> String {
 
 /// Starts this executable as a process that outlives this one.
 pub(crate) fn start_own_command(arguments: &[&str]) -> io::Result<()> {
-    let mut command = Program::new(std::env::current_exe()?).args(arguments).command();
-    detach(&mut command, None).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(drop)
+    detach(&mut Program::itself()?.args(arguments).command(), None).spawn().map(drop)
 }
 
 /// Gives the command its own session, because Pacemaker kills the action's whole process group, and a private umask, as
@@ -316,11 +369,26 @@ pub fn detach<'a>(command: &'a mut Command, home: Option<&Path>) -> &'a mut Comm
         if let Ok((_, most)) = getrlimit(Resource::RLIMIT_CORE) {
             let _ = setrlimit(Resource::RLIMIT_CORE, 0, most);
         }
-        setsid().map(drop).map_err(io::Error::from)
+        lead_session()
     };
-    // SAFETY: the closure runs in the forked child before exec, makes five system calls, reads memory that was allocated
+    // SAFETY: the closure runs in the forked child before exec, makes only system calls, reads memory that was allocated
     // before the fork, allocates nothing and takes no lock.
     unsafe { command.pre_exec(prepare) }
+}
+
+/// Gives the command its own session, which has no terminal, and changes nothing else.
+pub(super) fn in_own_session(command: &mut Command) -> &mut Command {
+    // SAFETY: the function runs in the forked child before exec, makes only system calls, allocates nothing and takes no
+    // lock.
+    unsafe { command.pre_exec(lead_session) }
+}
+
+/// setsid(2) fails in a process that has called it before.
+fn lead_session() -> io::Result<()> {
+    if getsid(None) != Ok(getpid()) {
+        setsid()?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -372,6 +440,15 @@ mod tests {
     #[test]
     fn a_variable_is_given_to_the_program() {
         assert_eq!(Program::new("sh").args(["-c", "echo $PGX"]).variable("PGX", "a b").run(soon()).unwrap(), "a b\n");
+    }
+
+    #[test]
+    fn the_debug_log_shows_neither_the_environment_nor_the_command_of_a_shell() {
+        let psql = Program::new("psql").args(["-c", "select 1"]).variable("PGPASSWORD", "hunter2");
+        assert_eq!(psql.described(), r#"program "psql" "-c" "select 1""#);
+        assert_eq!(Program::new("sh").args(["-c", "fetch hunter2"]).described(), r#"program "sh" ********"#);
+        let bounded = Program::new("timeout").args(["10", "/bin/sh", "-c", "eval $0", "fetch hunter2"]);
+        assert_eq!(bounded.described(), r#"program "timeout" "10" "/bin/sh" ********"#);
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::unix::process::CommandExt;
+use std::process::Command;
 use std::time::Duration;
 
 use nix::libc;
@@ -90,6 +92,34 @@ impl Interrupts {
         }
         true
     }
+
+    /// One that has come, if any. The kernel also notes a signal that is ignored, but under `nohup` a hangup is to end
+    /// nothing.
+    pub(super) fn next(&self) -> Option<Signal> {
+        let number = self.0.read_signal().ok()??.ssi_signo;
+        let signal = Signal::try_from(libc::c_int::try_from(number).ok()?).ok()?;
+        if signal == Signal::SIGHUP && is_ignored(signal) {
+            return None;
+        }
+        Some(signal)
+    }
+
+    /// Lets these signals reach a program that is started while they are held.
+    pub(super) fn release_in(command: &mut Command) -> &mut Command {
+        let held = signals();
+        // SAFETY: the closure runs in the forked child before exec, makes one system call, allocates nothing and takes no
+        // lock.
+        unsafe { command.pre_exec(move || Ok(held.thread_unblock()?)) }
+    }
+}
+
+fn is_ignored(signal: Signal) -> bool {
+    // SAFETY: without a new action, sigaction(2) only fills in the old one, which lives here. One of zeros is valid.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(signal as libc::c_int, std::ptr::null(), &mut action) == 0
+            && action.sa_sigaction == libc::SIG_IGN
+    }
 }
 
 impl Drop for Interrupts {
@@ -105,7 +135,6 @@ fn signals() -> SigSet {
 #[cfg(test)]
 mod tests {
     use std::os::unix::process::ExitStatusExt;
-    use std::process::Command;
 
     use super::*;
 

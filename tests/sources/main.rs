@@ -92,6 +92,18 @@ fn only_sys_has_unsafe_code() {
     assert_eq!(rules::unsafe_outside_of_sys(&Tree::of_the_crate()), NOTHING);
 }
 
+#[test]
+fn root_runs_only_programs_that_the_source_names() {
+    let broken = made_up(&[
+        ("agent/mod.rs", "fn f() { Program::new(bindir.join(\"postgres\")).arg(\"--version\").run(soon) }"),
+        ("cluster/mod.rs", "fn f() { Program::new(\"cibadmin\"); Program::new(psql).owned_by(owner).arg(sql); }"),
+        ("instance/mod.rs", "use std::process::Command;"),
+        ("survey/mod.rs", "fn f() { paths.map(sys::Program::new) }"),
+    ]);
+    assert_eq!(rules::unknown_programs_as_root(&broken), ["agent/mod.rs", "instance/mod.rs", "survey/mod.rs"]);
+    assert_eq!(rules::unknown_programs_as_root(&Tree::of_the_crate()), NOTHING);
+}
+
 /// An entry for what is short again fails, too.
 #[test]
 fn what_is_long_is_listed_with_its_reason() {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proc_macro2::{TokenStream, TokenTree};
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
-use syn::{ImplItem, Item, Type};
+use syn::{Expr, ImplItem, Item, Type};
 
 use crate::tree::{Name, Source, Tree};
 
@@ -109,6 +109,49 @@ fn has_unsafe(tokens: TokenStream) -> bool {
         TokenTree::Group(group) => has_unsafe(group.stream()),
         TokenTree::Punct(_) | TokenTree::Literal(_) => false,
     })
+}
+
+/// Files that may start a program as root although its name is not in the source, or start one without `Program`: the
+/// administrator's own editor, `stty`, this executable, and a command of Pacemaker's that is also printed.
+const STARTS_AS_ROOT: [&str; 4] =
+    ["operator/editor.rs", "operator/setup/secrets.rs", "operator/schedule.rs", "cluster/record.rs"];
+
+/// A path that is computed may lead to a program that the system user has written, so it must be `owned_by` that user.
+pub(crate) fn unknown_programs_as_root(tree: &Tree) -> Vec<String> {
+    let mut found = Vec::new();
+    for source in tree.0.values().filter(|source| source.room() != "sys" && !source.is_tests()) {
+        let mut unowned = UnownedPrograms(0);
+        unowned.visit_file(&source.syntax);
+        let goes_around = source.names().iter().any(|name| name.join("::").starts_with("std::process::Command"));
+        if (unowned.0 > 0 || goes_around) && !STARTS_AS_ROOT.contains(&source.path.as_str()) {
+            found.push(source.path.clone());
+        }
+    }
+    found
+}
+
+struct UnownedPrograms(usize);
+
+fn is_program_new(function: &Expr) -> bool {
+    let Expr::Path(function) = function else { return false };
+    let words: Vec<_> = function.path.segments.iter().map(|segment| segment.ident.to_string()).collect();
+    words.join("::").ends_with("Program::new")
+}
+
+impl<'ast> Visit<'ast> for UnownedPrograms {
+    fn visit_expr(&mut self, expression: &'ast Expr) {
+        let is_safe = match expression {
+            Expr::MethodCall(call) if call.method == "owned_by" => {
+                matches!(&*call.receiver, Expr::Call(new) if is_program_new(&new.func))
+            }
+            Expr::Call(new) => is_program_new(&new.func) && matches!(new.args.first(), Some(Expr::Lit(_))),
+            _ => false,
+        };
+        if !is_safe {
+            self.0 += usize::from(is_program_new(expression));
+            visit::visit_expr(self, expression);
+        }
+    }
 }
 
 /// Files by their paths, and functions as `path: name`.

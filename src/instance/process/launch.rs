@@ -5,7 +5,7 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, ExitStatus, Stdio};
+use std::process::{Child, ExitStatus};
 use std::time::Duration;
 
 use super::{environment, processes};
@@ -126,7 +126,6 @@ pub fn spawn(instance: &Instance, options: &[String]) -> Result<Launched, Launch
         program.arg("-D").arg(&instance.parameters.pgdata).args(REWINDABLE).args(configured).args(without_targets());
     let program = environment::as_server(instance, program.args(options));
     let mut command = program.command();
-    command.stdin(Stdio::null());
     command.stdout(for_appending(&log).map_err(io)?).stderr(for_appending(&log).map_err(io)?);
     // A server is recognized by its working directory. It changes there itself only some milliseconds later; a `stop`
     // right after a killed `start` would miss it until then.
@@ -146,12 +145,12 @@ pub(in crate::instance) fn spawn_itself(
 ) -> Result<(), LaunchError> {
     let owner = instance.owner()?;
     let log = open_log(instance).map_err(|cause| log_error(instance, cause))?;
-    let itself = std::env::current_exe().map_err(|cause| log_error(instance, cause))?;
-    let program = Program::new(itself).owned_by(&owner).args(arguments).variable("OCF_RESOURCE_INSTANCE", resource);
+    let itself = Program::itself().map_err(|cause| log_error(instance, cause))?;
+    let program = itself.owned_by(&owner).args(arguments).variable("OCF_RESOURCE_INSTANCE", resource);
     let parameters = instance.parameters.variables();
     let program = parameters.into_iter().fold(program, |program, (name, value)| program.variable(name, value));
     let mut command = program.command();
-    command.envs(role.map(|role| ("OCF_RESKEY_pguser", role))).stdin(Stdio::null());
+    command.envs(role.map(|role| ("OCF_RESKEY_pguser", role)));
     command.stdout(log.try_clone().map_err(|cause| log_error(instance, cause))?).stderr(log);
     detach(&mut command, None);
     let mut child = command.spawn().map_err(|cause| program.not_started(cause))?;

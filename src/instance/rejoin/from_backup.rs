@@ -3,8 +3,7 @@
 use std::fs;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
-use std::process::Stdio;
-use std::sync::mpsc;
+use std::process::{ChildStderr, ExitStatus, Stdio};
 use std::time::Duration;
 
 use super::outside::{self, Outside, Places};
@@ -17,7 +16,7 @@ use crate::instance::files::io::{create_directories, read_bytes, read_small, rem
 use crate::instance::files::{auto_conf, layout, settings};
 use crate::instance::process::environment;
 use crate::policy::restore::{start_of, without_recovery};
-use crate::sys::{Deadline, Owner, Pace, Program};
+use crate::sys::{Background, Deadline, Group, Owner, Pace, Program, Progress};
 use crate::types::{History, Position};
 
 const BETWEEN_REPORTS: Duration = Duration::from_secs(10);
@@ -31,41 +30,74 @@ pub(super) fn lacks_archive(instance: &Instance, data: &Path) -> bool {
     read.is_ok_and(|settings| settings.get("restore_command").is_none_or(String::is_empty))
 }
 
-/// Runs the expanded command as the system user, for as long as it takes, and calls `report` now and then.
-pub(super) fn run(instance: &Instance, command: &str, mut report: impl FnMut()) -> Result<(), String> {
+/// The shell for an administrator's command.
+fn shell(instance: &Instance, owner: &Owner) -> Program {
+    environment::as_server(instance, Program::new("/bin/sh").owned_by(owner))
+}
+
+fn program_for(instance: &Instance, command: &str) -> Result<Program, String> {
     let owner = instance.owner().map_err(|e| e.to_string())?;
-    let program = environment::as_server(instance, Program::new("/bin/sh").owned_by(&owner));
-    let program = program.arg("-c").arg(format!("exec >&2\n{command}"));
-    let started = program.command().stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
+    Ok(shell(instance, &owner).arg("-c").arg(format!("exec >&2\n{command}")))
+}
+
+/// Runs the expanded command as the system user, for as long as it takes, and calls `report` now and then. It stays in the
+/// worker's process group.
+pub(super) fn run(instance: &Instance, command: &str, mut report: impl FnMut()) -> Result<(), String> {
+    let program = program_for(instance, command)?;
+    let timing = program.timing();
+    let started = program.command().stderr(Stdio::piped()).spawn();
     let mut child = started.map_err(|cause| program.not_started(cause).to_string())?;
-    let (pipe, (sender, said)) = (child.stderr.take(), mpsc::channel());
-    // It is not joined: a daemon that the command starts may keep the pipe open.
-    std::thread::spawn(move || sender.send(pipe.map(|pipe| cause_in(BufReader::new(pipe)))));
+    let said = listen(child.stderr.take());
     let (mut pace, mut next) = (Pace::up_to(Duration::from_millis(200)), Deadline::after(BETWEEN_REPORTS));
     loop {
-        match child.try_wait().map_err(|e| e.to_string())? {
-            Some(status) if status.success() => return Ok(()),
-            Some(status) => {
-                let cause = said.recv_timeout(Duration::from_secs(1)).ok().flatten().unwrap_or_default();
-                return Err(format!("the command failed ({status}): {cause}"));
-            }
-            None if pace.step(next) => {}
-            None => {
-                report();
-                next = Deadline::after(BETWEEN_REPORTS);
-            }
+        if let Some(status) = child.try_wait().map_err(|e| e.to_string())? {
+            timing.end(|| status);
+            return result_of(status, said);
+        }
+        if !pace.step(next) {
+            report();
+            next = Deadline::after(BETWEEN_REPORTS);
         }
     }
+}
+
+/// Like [`run`], for an administrator who waits for it and may press Ctrl-C.
+pub(super) fn run_attended(instance: &Instance, command: &str, mut report: impl FnMut()) -> Result<(), String> {
+    let program = program_for(instance, command)?;
+    let started = Group::start(&program, |command| {
+        command.stderr(Stdio::piped());
+    });
+    let mut group = started.map_err(|cause| program.not_started(cause).to_string())?;
+    let said = listen(group.take_stderr());
+    loop {
+        match group.wait(Deadline::after(BETWEEN_REPORTS)).map_err(|e| e.to_string())? {
+            Progress::Exited(status) => return result_of(status, said),
+            Progress::Interrupted => return Err("the command was interrupted".to_owned()),
+            Progress::Runs => report(),
+        }
+    }
+}
+
+fn listen(pipe: Option<ChildStderr>) -> Background<Option<String>> {
+    Background::begin(move || pipe.map(|pipe| cause_in(BufReader::new(pipe))))
+}
+
+fn result_of(status: ExitStatus, said: Background<Option<String>>) -> Result<(), String> {
+    if status.success() {
+        return Ok(());
+    }
+    // A daemon that the command has started may keep the pipe open.
+    let cause = said.wait(Deadline::after(Duration::from_secs(1))).flatten().unwrap_or_default();
+    Err(format!("the command failed ({status}): {cause}"))
 }
 
 /// Refuses a command that the shell cannot parse, or that begins with the name of a program that is not there.
 pub(super) fn refuse_mistyped(instance: &Instance, command: &str, deadline: Deadline) -> Result<(), String> {
     let owner = instance.owner().map_err(|e| e.to_string())?;
-    let shell = || environment::as_server(instance, Program::new("/bin/sh").owned_by(&owner));
-    shell().args(["-nc", command]).run(deadline).map_err(|e| e.to_string())?;
+    shell(instance, &owner).args(["-nc", command]).run(deadline).map_err(|e| e.to_string())?;
     let is_plain = |word: &&str| word.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c));
     let Some(first) = command.split_whitespace().next().filter(is_plain) else { return Ok(()) };
-    let found = shell().args(["-c", "command -v \"$0\"", first]).run(deadline);
+    let found = shell(instance, &owner).args(["-c", "command -v \"$0\"", first]).run(deadline);
     found.map(drop).map_err(|_| format!("{} finds no program {first}; correct the command", owner.name()))
 }
 

@@ -151,7 +151,7 @@ fn parameters(server: &Server, sync: &str) -> Vec<(&'static str, String)> {
 
 /// Asks the agent, while a mistake costs no outage.
 fn validate(here: &NodeName, parameters: &[(&str, String)]) -> Result<(), Error> {
-    let agent = Program::new(std::env::current_exe().map_err(refused)?).args(["ocf", "validate-all"]);
+    let agent = Program::itself().map_err(refused)?.args(["ocf", "validate-all"]);
     let agent = agent.variable("OCF_ROOT", "/usr/lib/ocf").variable("OCF_RESKEY_CRM_meta_on_node", here.as_str());
     let agent =
         parameters.iter().fold(agent, |agent, (name, value)| agent.variable(format!("OCF_RESKEY_{name}"), value));

@@ -159,7 +159,7 @@ impl NewDevices {
     /// With the options of another node, a device would reset that one and report success. Equal options are right
     /// only where Pacemaker names the plug, which means nothing to the agent of a BMC (`port_as_ip`).
     fn check_distinct(&self, cib: &Cib) -> Result<(), Error> {
-        let metadata = Program::new(&self.agent).args(["-o", "metadata"]).run(soon()).map_err(refused)?;
+        let metadata = Program::in_path(&self.agent).args(["-o", "metadata"]).run(soon()).map_err(refused)?;
         let target = |options: &Pairs| {
             let keys = [["ip", "ipaddr"], ["plug", "port"], ["ipport", "target"]];
             keys.map(|names| names.iter().find_map(|name| options.get(*name).cloned()))
@@ -186,7 +186,7 @@ impl NewDevices {
                 let own = self.parameters(options, password).into_iter().filter(|(name, _)| !name.starts_with("pcmk_"));
                 own.chain([("action", "monitor")]).flat_map(|(name, value)| [name, "=", value, "\n"]).collect()
             };
-            let monitor = Call::default().arg(&self.agent).secret_input(self.password.as_deref(), input).until(soon());
+            let monitor = Call::in_path(&self.agent).secret_input(self.password.as_deref(), input).until(soon());
             let failed =
                 |why| refused(format!("the fence device of {node} fails: {why}; correct --fence or the password"));
             monitor.execute(runner.out).map_err(failed)?;

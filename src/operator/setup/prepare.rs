@@ -73,7 +73,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
             ))
         }
         (None, Some(host)) => {
-            let ((machine, password), installed) = (begin()?, location.installed());
+            let ((machine, password), installed) = (begin()?, location.installed()?);
             let source = Source::new(&installed, host.as_str(), arguments.port, role, &password)?;
             copy::prepare(runner, &machine, &source, &installed, arguments.waldir.as_deref())?;
             Ok(format!("{} is ready. On the primary's node: pgbaton create, or pgbaton node add", machine.name))

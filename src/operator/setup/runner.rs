@@ -5,20 +5,19 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::OpenOptionsExt;
-use std::process::{Child, ExitStatus};
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use nix::fcntl::{Flock, FlockArg};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use super::secrets::{self, HIDDEN};
+use super::secrets::HIDDEN;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::Options;
 use crate::operator::output::{Output, Tone, confirm};
 use crate::survey::snapshot::is_root;
-use crate::sys::{Deadline, Interrupts, MemoryFile, Owner, Program, detach};
+use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress};
 use crate::types::for_shell;
 
 const LOCK: &str = "/run/pgbaton-setup.lock";
@@ -46,6 +45,11 @@ impl Call {
     /// From fixed words with blanks between them.
     pub(super) fn of(words: &str) -> Self {
         Call::default().args(words.split(' '))
+    }
+
+    /// One of the machine's programs, which runs as root.
+    pub(super) fn in_path(name: &str) -> Self {
+        Call::default().arg(name)
     }
 
     pub(super) fn by(owner: &Owner, program: impl AsRef<OsStr>) -> Self {
@@ -94,43 +98,44 @@ impl Call {
         Err(format!("{} ({}, {status})", lines[lines.len().saturating_sub(8)..].join(" | "), self.words[0]))
     }
 
-    /// Input and output are files in memory, so neither side ever waits for the other.
-    fn spawn(&self, output: &MemoryFile) -> io::Result<Child> {
-        let program = Program::new(&self.words[0]).args(&self.words[1..]);
-        let mut command = self.owner.iter().fold(program, Program::owned_by).command();
-        if self.owner.is_some() {
-            // Away from root's terminal, which is also what makes `psql` read a new password from its input.
-            detach(&mut command, None);
-        }
-        for password in secrets::ALL {
-            command.env_remove(password.variable);
-        }
-        let (input, output) = (MemoryFile::with(&self.input)?, File::options().append(true).open(output.path())?);
-        command.stdin(File::open(input.path())?).stdout(output.try_clone()?).stderr(output).spawn()
+    /// Input and output are files in memory, so neither side ever waits for the other. Root's programs leave the terminal
+    /// too, because `pg_createcluster` runs `initdb` as the system user. That is also what makes `psql` read a new password
+    /// from its input.
+    fn start(&self, output: &MemoryFile) -> io::Result<Group> {
+        let program = match &self.owner {
+            Some(owner) => Program::new(&self.words[0]).owned_by(owner),
+            None => Program::in_path(&self.words[0]),
+        };
+        let input = MemoryFile::with(&self.input)?;
+        let stdin = File::open(input.path())?;
+        let stdout = File::options().append(true).open(output.path())?;
+        let stderr = stdout.try_clone()?;
+        Group::start(&program.args(&self.words[1..]), |command| {
+            command.stdin(stdin).stdout(stdout).stderr(stderr);
+        })
     }
 
     fn follow(&self, out: Output) -> io::Result<(ExitStatus, String)> {
         let output = MemoryFile::with("")?;
         let (mut reader, mut said) = (File::open(output.path())?, Vec::new());
-        let mut child = self.spawn(&output)?;
-        let interrupts = Interrupts::hold()?;
-        let mut report = Deadline::after(BETWEEN_REPORTS);
+        let mut group = self.start(&output)?;
         loop {
-            let status = child.try_wait()?;
+            let pause = self.deadline.map_or(Deadline::after(BETWEEN_REPORTS), |end| end.at_most(BETWEEN_REPORTS));
+            let status = match group.wait(pause)? {
+                Progress::Interrupted => return Err(io::Error::other("interrupted")),
+                Progress::Exited(status) => Some(status),
+                Progress::Runs => None,
+            };
             reader.read_to_end(&mut said)?;
-            if self.shows_progress && (report.has_passed() || status.is_some_and(|it| it.success())) {
+            if self.shows_progress && status.is_none_or(|it| it.success()) {
                 String::from_utf8_lossy(&said).lines().next_back().into_iter().for_each(|line| out.step(line.trim()));
-                report = Deadline::after(BETWEEN_REPORTS);
             }
             if let Some(status) = status {
                 return Ok((status, String::from_utf8_lossy(&said).into_owned()));
             }
-            let is_late = self.deadline.is_some_and(Deadline::has_passed);
-            if is_late || interrupts.comes_before(Deadline::after(Duration::from_millis(50))) {
-                // Ctrl-C does not reach a detached group, and the WAL receiver of `pg_basebackup` would run for ever.
-                let pid = i32::try_from(child.id()).map_err(io::Error::other)?;
-                let _ = kill(Pid::from_raw(if self.owner.is_some() { -pid } else { pid }), Signal::SIGTERM);
-                return Err(io::Error::other(if is_late { "no answer in time" } else { "interrupted" }));
+            if self.deadline.is_some_and(Deadline::has_passed) {
+                group.end(Signal::SIGTERM);
+                return Err(io::Error::other("no answer in time"));
             }
         }
     }

@@ -18,7 +18,6 @@ pub(super) const CLUSTER: Password = Password { variable: "PGBATON_CLUSTER_PASSW
 pub(super) const REPLICATION: Password =
     Password { variable: "PGBATON_REPLICATION_PASSWORD", of: "the replication role" };
 pub(super) const FENCE: Password = Password { variable: "PGBATON_FENCE_PASSWORD", of: "the fence devices" };
-pub(super) const ALL: [Password; 3] = [CLUSTER, REPLICATION, FENCE];
 
 /// The `psql` of PostgreSQL 13 reads no more.
 const LONGEST: usize = 99;

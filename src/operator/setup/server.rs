@@ -39,12 +39,12 @@ pub(super) fn absolute(text: &str) -> Result<PathBuf, &'static str> {
 }
 
 impl Location {
-    pub(super) fn installed(&self) -> Vec<Paths> {
-        installation::installed(self.bindir.as_deref())
+    pub(super) fn installed(&self) -> Result<Vec<Paths>, Error> {
+        installation::installed(self.bindir.as_deref()).map_err(refused)
     }
 
     pub(super) fn find(&self) -> Result<Server, Error> {
-        Server::at(installation::find(&self.installed(), self.pgdata.as_deref()).map_err(refused)?)
+        Server::at(installation::find(&self.installed()?, self.pgdata.as_deref()).map_err(refused)?)
     }
 }
 

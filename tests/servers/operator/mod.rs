@@ -4,5 +4,6 @@ mod convert;
 mod history;
 mod monitoring;
 mod packaging;
+mod privileges;
 mod reinit;
 mod saved_cib;

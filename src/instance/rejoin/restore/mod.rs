@@ -186,7 +186,7 @@ impl<'a> Restore<'a> {
             (self.say)(&format!("restoring the backup: {}", size(bytes)));
         };
         let command = expanded(command, &self.state.copy(), Some(&self.state.wish.target), now());
-        from_backup::run(self.instance, &command, report).map_err(Failure::generic)?;
+        from_backup::run_attended(self.instance, &command, report).map_err(Failure::generic)?;
         self.change(move |state| state.adopt(&system))
     }
 

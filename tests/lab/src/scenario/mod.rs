@@ -389,6 +389,7 @@ pub(crate) const ALL: &[Scenario] = &[
     spoiling("standby_from_a_backup", operator::backups::standby_from_a_backup, Version::AtLeast("13")),
     spoiling("restore_twice", operator::backups::restore_twice, Version::AtLeast("13")),
     spoiling("restore_called_off", operator::backups::restore_called_off, Version::AtLeast("13")),
+    spoiling("restore_at_a_terminal", operator::backups::restore_at_a_terminal, Version::AtLeast("13")),
     scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
     // Two sites.
     at_two_sites("sites_are_described", sites::commands::describe_both),

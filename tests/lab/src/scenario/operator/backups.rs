@@ -136,6 +136,25 @@ fn accept(lab: &Lab, node: &str) -> Verdict {
     assert_says(&confirmed(lab, node, example("--accept")?, 0)?, &[&format!("{node} is the primary")])
 }
 
+/// The backup command cannot reach root's terminal, and yet Ctrl-C reaches the command.
+pub(crate) fn restore_at_a_terminal(lab: &Lab) -> Verdict {
+    const TYPED: &str = r#"
+        export FETCH='true %p; exec >/tmp/told; trap "echo interrupted; exit 1" INT
+            (: </dev/tty) 2>/dev/null || echo no controlling terminal
+            ls -l /proc/$$/fd | grep -q /dev/pts || echo no descriptor
+            sleep 200'
+        { until pgrep -fx 'sleep 200' >/dev/null; do sleep 0.2; done; printf '\003'; sleep 3; } |
+            script -qc 'exec 7<&0; exec pgbaton restore --name x --command "$FETCH" --yes' /dev/null
+        pgrep -fx 'sleep 200' || echo no process is left
+        cat /tmp/told"#;
+    set_up(lab)?;
+    let here = lab.primary()?;
+    let said = lab.type_in(&here, TYPED)?.stdout;
+    assert_says(&said, &["no process is left no controlling terminal no descriptor interrupted", "restore --cancel"])?;
+    assert_says(&confirmed(lab, &here, example("--cancel")?, 0)?, &["is the primary"])?;
+    lab.wait_for_full_strength().map(drop)
+}
+
 /// Bad input, an interruption, a backup that is too new and a power loss; the old data outlasts them all.
 pub(crate) fn restore_called_off(lab: &Lab) -> Verdict {
     set_up(lab)?;
