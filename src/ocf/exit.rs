@@ -16,50 +16,66 @@ pub fn report(failure: &Failure) {
 /// Before version 3.0.2 Pacemaker shows only this many bytes of a reason (`EXIT_REASON_MAX_LEN` in services_linux.c).
 const SHOWN: usize = 128;
 
-/// Points to the full text of a long reason, whose cure an administrator must not miss. It is inserted into the part that
-/// is shown, if the cause leaves room, and the reason continues after it.
-const POINTER: &str = " [full text: journalctl _UID=0 | grep pgbaton]";
+/// Points to the full text of a long reason, whose cure an administrator must not miss. The first that fits is used.
+const POINTERS: [&str; 2] = [" [full text: journalctl _UID=0 | grep pgbaton]", " [more in the log]"];
 
-/// A quoted path of more bytes is cut down to its file name, if the cause is too long.
+/// What `status` looks for in a reason, also that of earlier releases on other nodes: signs of a full volume, and of
+/// whether a new copy would help.
+const LOOKED_FOR: [&str; 6] =
+    ["No space left", "bytes free", "another cluster", "this instance cannot follow", "it is half ", "reinit"];
+
+/// A path of more bytes is cut down to its file name, if the cause is too long.
 const LONG_PATH: usize = 40;
 
 /// Errors of the system that administrators can cure. They come last in a message, after the paths.
 const CURABLE: [Errno; 7] =
     [Errno::ENOSPC, Errno::EACCES, Errno::EPERM, Errno::ENOENT, Errno::EROFS, Errno::ENOTDIR, Errno::EADDRINUSE];
 
-/// Arranges a long reason so that its cause, which is all before the first semicolon, is in the part that is shown.
+/// Puts a summary before a long reason, which fills the part that is shown exactly. The cut then splits no sentence, and no
+/// character either: versions 3.0.0 and 3.0.1 would lose the whole result, including the exit code (`pcmk__xml_parse`).
 fn fitted(reason: &str) -> String {
     if reason.len() <= SHOWN {
         return reason.to_owned();
     }
-    let (cause, rest) = reason.split_at(reason.find("; ").unwrap_or(reason.len()));
-    let blanks = reason.match_indices(' ').map(|(at, _)| at);
-    let mut line = match blanks.rev().find(|at| (cause.len()..=SHOWN - POINTER.len()).contains(at)) {
-        Some(at) => format!("{}{POINTER}{}", &reason[..at], &reason[at..]),
-        None if cause.len() <= SHOWN => reason.to_owned(),
-        None => condensed(cause) + rest,
-    };
-    if line.len() <= SHOWN {
-        return line;
-    }
-    // Versions 3.0.0 and 3.0.1 lose the whole result, including the exit code, if the cut splits a character (`pcmk__xml_parse`).
-    let end = (0..=SHOWN).rfind(|at| line.is_char_boundary(*at)).unwrap_or_default();
-    line.insert_str(end, &" ".repeat(SHOWN - end));
-    line
+    let summary = summary(reason);
+    format!("{summary}{} {reason}", " ".repeat(SHOWN.saturating_sub(summary.len())))
 }
 
+/// As many whole clauses as fit. The first is the cause; if even that is too long, it is condensed.
+fn summary(reason: &str) -> String {
+    let cause = reason.split("; ").next().unwrap_or(reason);
+    let clauses = reason.rmatch_indices("; ").map(|(at, _)| reason[..at].to_owned());
+    let condensed = condensed(cause);
+    let beginnings = condensed.char_indices().rev().filter(|(at, _)| *at <= SHOWN);
+    let (words, characters): (Vec<_>, Vec<_>) = beginnings.partition(|(at, c)| *c == ' ' && *at > SHOWN / 4);
+    let cut = words.into_iter().chain(characters).map(|(at, _)| format!("{} ...", &condensed[..at]));
+    let mut texts = clauses.chain([condensed.clone()]).chain(cut);
+    texts.find_map(|text| with_pointer(&text, reason)).unwrap_or_default()
+}
+
+/// `None` if the text does not fit. The pointer may be left out for lack of room, unless it has to name what `status` looks
+/// for.
+fn with_pointer(text: &str, reason: &str) -> Option<String> {
+    let lost: Vec<_> = LOOKED_FOR.into_iter().filter(|words| reason.contains(words) && !text.contains(words)).collect();
+    let endings = if lost.is_empty() {
+        POINTERS.into_iter().chain([""]).map(str::to_owned).collect()
+    } else {
+        vec![format!(" [in the log: {}]", lost.join(", "))]
+    };
+    endings.into_iter().map(|ending| format!("{text}{ending}")).find(|line| line.len() <= SHOWN)
+}
+
+/// The cause without the directories of long paths, and with the system's error first if that would still be cut off.
 fn condensed(cause: &str) -> String {
     let short = |part: &str| match part.rsplit_once('/') {
-        Some((_, name)) if part.starts_with('/') && part.len() > LONG_PATH && !part.contains(' ') => {
-            format!(".../{name}")
-        }
+        Some((_, name)) if part.starts_with('/') && part.len() > LONG_PATH => format!(".../{name}"),
         _ => part.to_owned(),
     };
-    let cause = cause.split('"').map(short).collect::<Vec<_>>().join("\"");
-    let is_hidden = |words: &&str| cause.find(words).is_some_and(|at| at + words.len() > SHOWN);
-    match CURABLE.map(Errno::desc).into_iter().find(is_hidden) {
-        Some(words) => format!("{words}: {cause}"),
-        None => cause,
+    let cause: String = cause.split_inclusive(['"', ' ']).map(short).collect();
+    let error = CURABLE.map(Errno::desc).into_iter().find(|words| cause.contains(words));
+    match error {
+        Some(words) if cause.len() > SHOWN => format!("{words}: {cause}"),
+        _ => cause,
     }
 }
 
@@ -67,32 +83,56 @@ fn condensed(cause: &str) -> String {
 mod tests {
     use super::*;
 
+    /// What Pacemaker shows. Slicing panics if that splits a character.
+    fn shown(reason: &str) -> String {
+        let line = fitted(reason);
+        assert!(line.ends_with(reason), "{line}");
+        line[..SHOWN].trim_end().to_owned()
+    }
+
     #[test]
-    fn what_is_shown_of_a_long_reason_says_where_the_rest_is() {
+    fn what_is_shown_of_a_long_reason_ends_with_a_clause() {
         let short = "x".repeat(SHOWN);
         assert_eq!(fitted(&short), short);
-        for word in ["it has diverged ", "ä ö ", "无法 ", "x 🐘🐘 "] {
-            let long = format!("the cause; {}", word.repeat(30));
-            let line = fitted(&long);
-            assert!(line.find(POINTER).is_some_and(|at| at + POINTER.len() <= SHOWN && at > SHOWN / 2), "{line}");
-            assert!(line.is_char_boundary(SHOWN) && fitted(&word.repeat(30)).is_char_boundary(SHOWN), "{line}");
-            assert_eq!(line.replace(POINTER, "").replace(' ', ""), long.replace(' ', ""));
+        let [pointer, brief] = POINTERS;
+        for word in ["the system user ", "ä ö ", "无法 ", "x 🐘🐘 "] {
+            let long = word.repeat(30);
+            let cause = "cannot write beside the data directory: Permission denied";
+            assert_eq!(shown(&format!("{cause}; {long}")), format!("{cause}{pointer}"));
+            let both = format!("{cause}; let postgres write in /var/lib/postgresql");
+            assert_eq!(shown(&format!("{both}; {long}")), format!("{both}{brief}"));
+            assert!(shown(&long).contains(" ...") && shown(&long.replace(' ', "").repeat(2)).contains(" ..."));
         }
     }
 
     #[test]
     fn neither_the_pointer_nor_a_path_displaces_the_cause() {
         let (path, wordy) = ("/volume".repeat(20), "word ".repeat(24) + "end");
-        for (cause, shown) in [
+        for (cause, begin) in [
             (wordy.clone(), wordy.as_str()),
-            (format!("key \"{path}/server.key\" has world access"), "key \".../server.key\" has world access"),
-            (
-                format!("cannot create {path}: No space left on device"),
-                "No space left on device: cannot create /volume",
-            ),
+            (format!("key \"{path}/server.key\" has world access"), "key \".../server.key\" has world access ["),
+            (format!("cannot create {path}: Permission denied"), "cannot create .../volume: Permission denied ["),
+            (format!("{wordy}: No space left on device"), "No space left on device: word word"),
         ] {
-            let line = fitted(&format!("{cause}; and here is the cure"));
-            assert!(line.starts_with(shown), "{line}");
+            let line = shown(&format!("{cause}; and here is the cure"));
+            assert!(line.starts_with(begin), "{line}");
+        }
+    }
+
+    proptest::proptest! {
+        #![proptest_config(crate::types::seeded())]
+
+        #[test]
+        fn what_status_looks_for_is_shown(
+            parts in proptest::collection::vec(("[xä /;\"]{0,90}", proptest::sample::select(&LOOKED_FOR[..])), 0..8),
+        ) {
+            let reason: String = parts.iter().map(|(text, words)| format!("{text}{words}")).collect();
+            let reason = reason + &" and more".repeat(15);
+            let line = shown(&reason);
+            assert!(!line.is_empty());
+            for words in LOOKED_FOR {
+                assert_eq!(line.contains(words), reason.contains(words), "{words}: {line}");
+            }
         }
     }
 }
