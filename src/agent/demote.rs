@@ -39,13 +39,20 @@ pub(crate) fn run(cx: &Context) -> Outcome {
     let mut elsewhere = None;
     loop {
         let found = observe::observe(cx.instance(), cx.deadline().at_most(ONE_LOOK));
-        let step = match next(&found.state, signal_file::has_standby_signal(cx.instance()), pending_promotion(cx)) {
+        let has_standby_signal = signal_file::has_standby_signal(cx.instance());
+        let promotion = pending_promotion(cx);
+        let step = match next(&found.state, has_standby_signal, promotion) {
             Step::Recovering => {
                 let is_elsewhere = elsewhere.get_or_insert_with(|| takeover::find_successor(cx, None)).is_some();
                 recovering(is_elsewhere, cx.deadline().remaining(), time)
             }
             step => step,
         };
+        log::debug!(
+            "verdict on the demotion: {step:?}, from {:?}, standby.signal {has_standby_signal}, promotion {promotion:?}, \
+             successor {elsewhere:?}",
+            found.state
+        );
         match step {
             Step::Done => return Ok(ExitCode::Success),
             Step::Gone | Step::RefuseAbsent(_) if cx.directory().is_being_rebuilt() => {

@@ -18,6 +18,7 @@ use std::time::Duration;
 use crate::instance::process::mandate;
 use crate::instance::{Instance, reconnection};
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
+use crate::sys::Timing;
 use crate::types::{ExitCode, Failure, LogFormat, excerpt};
 pub use context::Outcome;
 use context::{Context, print, reserve};
@@ -41,7 +42,9 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     let request = request.map_err(|e| Failure::new(ExitCode::Arguments, format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     start_log(&request, word);
     let cx = Context::new(request);
+    let timing = Timing::begin(|| format!("action {word} with {:?}", cx.request.meta));
     let outcome = pgbouncer::around(&cx, action, || act(action, &cx));
+    timing.end(|| format!("{outcome:?}"));
     if matches!(action, Action::Promote | Action::Monitor | Action::ReloadAgent) {
         publish_mandate(&cx);
     }

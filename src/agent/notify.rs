@@ -19,6 +19,7 @@ use crate::types::ExitCode;
 /// It never fails, since Pacemaker ignores a failed notification: problems are logged, and `promote` is the guard.
 pub(crate) fn run(cx: &Context) -> Outcome {
     let event = cx.request.notification.event;
+    log::debug!("notified of {:?}", cx.request.notification);
     if let Some((Moment::Post, operation)) = event {
         cx.notes.change(|notes| {
             outdate(notes, operation);
@@ -82,7 +83,11 @@ fn after_promotion(cx: &Context) {
     let candidates = &cx.request.notification.promote;
     let was_reloaded = || candidates.iter().any(|node| cx.primaries().is_reloaded(node.as_str()));
     let (timeline, reserved) = (reserved.flatten(), reserved.map(|known| known.map(|timeline| timeline.0)));
-    let is_decided = is_decided(reserved, cx.notes.load().election.reserved_timeline);
+    let before = cx.notes.load().election.reserved_timeline;
+    let is_decided = is_decided(reserved, before);
+    log::debug!(
+        "verdict on whether the election is over: {is_decided}, from the timeline {reserved:?} after {before:?}"
+    );
     if let Some(timeline) = timeline.filter(|_| is_decided && !follow::follows_promoted(cx)) {
         let begun = reconnection::begin(cx.instance(), &cx.request.resource, timeline);
         begun.unwrap_or_else(|error| log::warn!("{error}; this standby may take seconds to reconnect"));

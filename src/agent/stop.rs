@@ -38,6 +38,7 @@ pub(crate) fn run(cx: &Context) -> Outcome {
         }
         false => Ended::Before,
     };
+    log::debug!("the server is down: {ended:?}; a start is planned: {restarts}");
     final_position::record(cx, ended, restarts);
     publication::withdraw(cx);
     report::clear(cx, restarts);

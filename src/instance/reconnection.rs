@@ -45,7 +45,9 @@ pub(crate) fn work(instance: &Instance, new: Timeline) -> Result<(), SqlError> {
         if std::mem::replace(&mut before, seen) != seen {
             changed = Instant::now();
         }
-        match next(seen, new, attempts, changed.elapsed(), || !receivers(instance).is_empty()) {
+        let step = next(seen, new, attempts, changed.elapsed(), || !receivers(instance).is_empty());
+        log::debug!("verdict on reconnecting: {step:?}, from {seen:?}, timeline {new:?}, {attempts} attempts");
+        match step {
             Step::Done => {
                 log::info!("streaming from the new primary after {} ms", began.elapsed().as_millis());
                 break;

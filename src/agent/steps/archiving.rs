@@ -91,7 +91,9 @@ fn archive_next_placeholder(cx: &Context, session: &Session, role: Role, notes: 
     let since = *notes.placeholders.since_ms.get_or_insert(ms_since_boot());
     let for_long = Duration::from_millis(ms_since_boot().saturating_sub(since)) >= REFUSED;
     let (is_primary, once_more) = (role == Role::Primary, notes.placeholders.retried);
-    let step = next(&Facts { files: &files, is_primary, last: archiving.last, for_long, once_more });
+    let facts = Facts { files: &files, is_primary, last: archiving.last, for_long, once_more };
+    let step = next(&facts);
+    log::debug!("verdict on the history files: {step:?}, from {facts:?}");
     match step {
         Step::Archive(number) | Step::ArchiveOnceMore(number) => {
             notes.placeholders.since_ms = Some(ms_since_boot());

@@ -61,7 +61,9 @@ fn verdict_on(cx: &Context, complaints: &[Failure]) -> SettingsVerdict {
     let deadline = cx.deadline().at_most(ONE_LOOK);
     let has_had_one = || record::read(cx.cluster(), deadline).is_ok_and(|last| last.is_some());
     let has_none = || cx.primaries().promoted_nodes(deadline).is_ok_and(|promoted| promoted.is_empty());
-    settings_verdict(!complaints.is_empty(), cx.request.in_cluster(), has_had_one, has_none)
+    let verdict = settings_verdict(!complaints.is_empty(), cx.request.in_cluster(), has_had_one, has_none);
+    log::debug!("verdict on the settings: {verdict:?}, from {complaints:?}");
+    verdict
 }
 
 /// Stops a server with `hot_standby` off. It never accepts connections, so its configuration files are read

@@ -112,7 +112,9 @@ fn follow(cx: &Context, session: &Session, promoted: Option<&[NodeName]>, deadli
     refuse_old_version(cx)?;
     let own = cx.node.name().map_err(problem)?;
     let addresses = members::addresses(cx.cluster(), deadline).map_err(problem)?;
-    let Some(leader) = leader(&own, promoted.unwrap_or(&addresses.promoted)) else { return Ok(()) };
+    let leader = leader(&own, promoted.unwrap_or(&addresses.promoted));
+    log::debug!("verdict on the upstream: {leader:?}, from the notification's {promoted:?} and {addresses:?}");
+    let Some(leader) = leader else { return Ok(()) };
     let (host, is_promoted) = (address(leader, &addresses.of_nodes), addresses.promoted.contains(leader));
     let changed = changed(session, host, deadline)?;
     changed.iter().try_for_each(|conninfo| write(session, conninfo, deadline))?;

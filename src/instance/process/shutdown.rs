@@ -163,7 +163,9 @@ fn has_stalled(instance: &Instance, idle: Duration, is_elsewhere: &dyn Fn() -> b
     let is_standby = signal_file::has_standby_signal(instance);
     let checkpoint_is_written = has_shutdown_checkpoint(instance);
     let is_elsewhere = !is_standby && !checkpoint_is_written && is_elsewhere();
-    let gives_up = gives_up(&Stall { idle, is_standby, checkpoint_is_written, is_elsewhere });
+    let stall = Stall { idle, is_standby, checkpoint_is_written, is_elsewhere };
+    let gives_up = gives_up(&stall);
+    log::debug!("verdict on giving up the fast shutdown: {gives_up}, from {stall:?}");
     let (ms, who) = (idle.as_millis(), progress::workers_in_words(instance));
     let why = match (is_standby, checkpoint_is_written, is_elsewhere) {
         (true, ..) => "it is a standby, nothing is lost",

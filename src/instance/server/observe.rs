@@ -89,7 +89,9 @@ fn without_answer(
         SqlError::Broken(_) => (Attempt::Broken, error.to_string()),
         SqlError::Timeout(..) => (Attempt::Timeout, error.to_string()),
     };
-    match diagnose(attempt, status) {
+    let diagnosis = diagnose(attempt, status);
+    log::debug!("verdict on a failed login: {diagnosis:?}, from {attempt:?} and the postmaster's status {status:?}");
+    match diagnosis {
         Diagnosis::Starting => State::Starting,
         Diagnosis::Stopping => State::Stopping,
         Diagnosis::Restricted => State::Restricted { role: control::role_by_files(instance, files), why },

@@ -1,5 +1,6 @@
 //! Starting, monitoring, reloading and stopping an instance, whatever state it is in.
 
+mod debug_log;
 mod degraded;
 mod exit_reasons;
 mod follow;

@@ -56,7 +56,9 @@ pub(crate) fn prepare_demotion(cx: &Context) -> Option<NodeName> {
         wal_hangs: scoring::hanging_wal(cx).is_some(),
         has_successor: successor.is_some(),
     };
-    match checkpoint(facts, || members::has_quorum(cx.deadline().at_most(LOOK)).unwrap_or(true)) {
+    let verdict = checkpoint(facts, || members::has_quorum(cx.deadline().at_most(LOOK)).unwrap_or(true));
+    log::debug!("verdict on the checkpoint before the demotion: {verdict:?}, from {facts:?}");
+    match verdict {
         Checkpoint::Run => {
             keep_size::ensure(cx, &session);
             run_checkpoints(cx);

@@ -82,5 +82,7 @@ pub(crate) fn find_successor(cx: &Context, close: Option<&[String]>) -> Option<N
     let close = close.unwrap_or(&noted);
     let own = cx.node.name().ok()?;
     let scores = scores::read(cx.cluster(), cx.deadline().at_most(QUESTION)).ok()?;
-    successor(&own, close, &scores).cloned()
+    let successor = successor(&own, close, &scores);
+    log::debug!("verdict on the successor: {successor:?}, from the close standbys {close:?} and {scores:?}");
+    successor.cloned()
 }

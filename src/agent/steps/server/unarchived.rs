@@ -70,7 +70,9 @@ pub(crate) fn look_after(cx: &Context, session: &Session, role: Role, streams: b
     let deadline = cx.deadline().at_most(LOOK);
     let looked_after = || {
         let mode = archiver::mode(session, deadline).map_err(|e| e.to_string())?;
-        match unarchived_step(&mode, role == Role::Primary, streams) {
+        let step = unarchived_step(&mode, role == Role::Primary, streams);
+        log::debug!("verdict on unarchived WAL: {step:?}, from archive_mode {mode:?}, {role:?}, streams {streams}");
+        match step {
             // Let a running command finish first: the archive must not get a file from two senders at once.
             UnarchivedStep::Archive | UnarchivedStep::GiveBack if supervisor::is_at_work(cx.instance()) => Ok(()),
             UnarchivedStep::GiveBack => {

@@ -19,6 +19,10 @@ pub(crate) fn look_and_adopt(cx: &Context) {
         Ok(found) => found,
         Err(unknown) => return log_once(cx, Some(unknown.to_string())),
     };
+    if let Some(site) = &found {
+        let verdict = site.other.as_ref().map(|(_, verdict)| verdict);
+        log::debug!("verdict on following the other site: {verdict:?}, from {site:?}");
+    }
     let problem = found.as_mut().and_then(|site| match (adopt(cx, site), &site.other) {
         (Err(error), _) => Some(format!("cannot put the other site's timeline on record: {error}")),
         (_, Err(why)) => Some(format!("the other site does not answer: {why}")),

@@ -44,7 +44,9 @@ fn track_need(cx: &Context, limits: Limits, notes: &mut KeepSizeNotes, streams: 
     };
     let own = cx.node.name().map(|own| own.to_string()).unwrap_or_default();
     let others: Vec<_> = seen.scoring.followers.into_iter().filter(|node| *node != own).collect();
-    need(&mut notes.caught_up_at, &others, &seen.wal.close, end)
+    let need = need(&mut notes.caught_up_at, &others, &seen.wal.close, end);
+    log::debug!("verdict on wal_keep_size: {need:?}, from {:?} of {others:?} at {end:?}", notes.caught_up_at);
+    need
 }
 
 /// Slots replace the size only once they exist, and nobody needs WAL from before their creation.

@@ -135,7 +135,7 @@ fn keep_on_primary(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     let around = surroundings(keeper, Role::Primary, somebody_is_away);
     let members = around.members.as_ref();
     let mut flushed = if somebody_is_away { keeper::flushed(keeper, members)? } else { BTreeMap::new() };
-    let steps = plan(&View { flushed: &flushed, ..view_in(keeper, &around, Role::Primary) });
+    let steps = planned(&View { flushed: &flushed, ..view_in(keeper, &around, Role::Primary) });
     let makes_some = steps.iter().any(|step| matches!(step, Step::Create(_)));
     if orders::take(keeper, steps)? == Connection::Spent {
         return Ok(());
@@ -161,6 +161,7 @@ fn publish_hold(keeper: &mut Keeper<'_>, around: &Surroundings, flushed: &BTreeM
         let before: Option<Hold> = keeper.notes.published.as_deref().and_then(|text| text.parse().ok());
         let view = View { flushed, ..view_in(keeper, around, Role::Primary) };
         let word = hold(&view, &before.unwrap_or_default()).to_string();
+        log::debug!("verdict on the WAL to hold: {word:?}, from {view:?}");
         orders::publish(keeper, Some(word));
     }
 }
@@ -180,7 +181,7 @@ fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
     let around = surroundings(keeper, Role::Standby, somebody_is_away);
     let look = word.as_ref().zip(replayed_before);
     let look = look.map(|(hold, replayed_before)| Look { hold, replayed_before });
-    let steps = plan(&View { look, ..view_in(keeper, &around, Role::Standby) });
+    let steps = planned(&View { look, ..view_in(keeper, &around, Role::Standby) });
     orders::take(keeper, steps).map(drop)
 }
 
@@ -188,8 +189,14 @@ fn keep_on_standby(keeper: &mut Keeper<'_>) -> Result<(), SqlError> {
 fn remove_all(keeper: &mut Keeper<'_>, role: Role) -> Result<(), SqlError> {
     keeper.notes.nodes_asked_ms = None;
     keep_name(keeper, false, Duration::ZERO, None)?;
-    let steps = plan(&View { used: false, ..view(keeper, role) });
+    let steps = planned(&View { used: false, ..view(keeper, role) });
     orders::take(keeper, steps).map(drop)
+}
+
+fn planned(view: &View<'_>) -> Vec<Step> {
+    let steps = plan(view);
+    log::debug!("verdict on the slots: {steps:?}, from {view:?}");
+    steps
 }
 
 /// A view with the server's facts only.
@@ -235,7 +242,9 @@ fn keep_name(
     let written = keeper.notes.written_name.clone().map(|(name, _)| name);
     let value = written.filter(|name| !used && !name.is_empty()).unwrap_or(keeper.facts.primary_slot_name.clone());
     let view = primary_slot::View { value: &value, own: &slot, used, not_streaming_for };
-    let wish = match primary_slot::next(&view, provided) {
+    let step = primary_slot::next(&view, provided);
+    log::debug!("verdict on primary_slot_name: {step:?}, from {view:?}");
+    let wish = match step {
         primary_slot::Step::Keep => return Ok(()),
         primary_slot::Step::Set => Some(&slot),
         primary_slot::Step::Reset => None,

@@ -86,6 +86,7 @@ pub(crate) fn prepare(
         Some((wish, zones)) => zones.at_promotion(&own, known, wish, trusted),
         None => at_promotion(&own, known, wanted, trusted),
     };
+    log::debug!("verdict on the standbys to wait for: {names:?}, from {wanted:?}, {known:?}, trusted {trusted:?}");
     let prepared = match names {
         Some(names) if names.count > 0 => {
             let refusal = |why| Failure::generic(format!("not promoted, commits must wait for {names}: {why}"));
