@@ -9,7 +9,7 @@ use super::steps::election::{candidacy, final_position, unmonitored};
 use super::steps::primary::{origin, scoring};
 use super::steps::report::{self, healthy};
 use super::steps::server::{recovery, takeover, unarchived};
-use super::steps::{archiving, follow, login_refused, rejoin, restored, site, slots, standby, sync};
+use super::steps::{archiving, follow, login_refused, rejoin, restored, site, slots, standby, sync, warnings};
 use crate::cluster::attributes;
 use crate::instance::files::signal_file;
 use crate::instance::process::{launch, processes, progress};
@@ -88,6 +88,7 @@ fn look_after(cx: &Context, role: Role, session: Option<&Session>) -> Result<Opt
         }
     };
     configuration::look_after(cx, session);
+    warnings::look_after(cx, session);
     Ok(condition)
 }
 

@@ -23,6 +23,8 @@
 //!
 //! Entries are separated by `;`, newest first, each as `<name> <bytes or -> commits|no-commits`.
 
+pub(crate) mod warnings;
+
 use std::collections::BTreeMap;
 
 use super::cib::Cib;

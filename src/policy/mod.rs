@@ -25,6 +25,7 @@ pub mod stream;
 pub mod succession;
 pub mod sync;
 pub mod wal_end;
+pub(crate) mod warnings;
 
 // The paths of earlier releases.
 #[doc(hidden)]

@@ -6,6 +6,7 @@
 pub mod directory;
 pub mod doctor;
 pub mod election;
+pub(crate) mod forewarning;
 pub(crate) mod hba;
 pub mod monitoring;
 pub mod node;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::safety::Postmaster;
 use crate::policy::slots::keep_size::Limits;
+use crate::policy::warnings::CertificateMemory;
 use crate::sys::ms_since_boot;
 
 /// A server, and the end of its WAL on disk.
@@ -321,6 +322,21 @@ pub(crate) struct KeepSizeNotes {
     pub is_reload_due: bool,
     /// The last attempt failed, which was logged.
     pub has_failed: bool,
+}
+
+/// The last sample of what may lead to an outage; for `warnings`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct WarningNotes {
+    /// When the next sample is due.
+    pub due_ms: u64,
+    /// When the server had read its configuration, as of the last sample.
+    pub loaded_at: String,
+    /// The text of the attribute `-warnings`.
+    pub text: String,
+    /// When it was written; `None` if the cluster may have lost it.
+    pub published_ms: Option<u64>,
+    pub certificates: CertificateMemory,
 }
 
 /// What one monitor leaves for the next about the replication slots.

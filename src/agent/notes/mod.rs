@@ -83,6 +83,7 @@ pub(super) struct Notes {
     pub slots: caches::SlotNotes,
     pub site: site::SiteNotes,
     pub keep_size: caches::KeepSizeNotes,
+    pub warnings: caches::WarningNotes,
 
     #[serde(flatten)]
     pub logged: logged::Logged,
@@ -110,6 +111,8 @@ impl Notes {
     /// Makes this node publish everything again, because the cluster may have lost it.
     pub(crate) fn publish_all_again(&mut self) {
         self.published.lag.clear();
+        self.warnings.published_ms = None;
+        self.warnings.due_ms = 0;
         (self.published.timeline, self.about.published) = (None, false);
         self.published.oldest = self.published.oldest.take().map(|_| String::new());
         (self.report.state_shown, self.slots.published) = (None, None);

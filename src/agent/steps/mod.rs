@@ -16,3 +16,4 @@ pub(crate) mod site;
 pub(crate) mod slots;
 pub(crate) mod standby;
 pub(crate) mod sync;
+pub(crate) mod warnings;

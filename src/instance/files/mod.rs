@@ -14,6 +14,8 @@ pub mod settings;
 pub(crate) mod shared_hba;
 pub mod shared_settings;
 pub mod signal_file;
+pub(crate) mod usage;
+pub(crate) mod validity;
 pub mod volume;
 
 // The paths of earlier releases.

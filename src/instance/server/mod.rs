@@ -4,6 +4,7 @@ pub mod archiver;
 pub mod connect;
 pub mod error;
 pub mod failover_slots;
+pub(crate) mod forewarning;
 pub mod loaded;
 pub mod login;
 pub mod observe;

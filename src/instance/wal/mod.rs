@@ -1,6 +1,7 @@
 //! The WAL on disk.
 
 pub mod archive;
+pub(crate) mod backlog;
 pub mod end;
 pub mod first_segment;
 pub mod gap;

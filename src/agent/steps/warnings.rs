@@ -1,0 +1,68 @@
+//! Samples what may lead to an outage, and publishes it for `status`. Nothing here fails a monitor or changes a score.
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::agent::notes::time_since;
+use crate::cluster::reports::warnings;
+use crate::instance::Session;
+use crate::policy::warnings::{Report, judge};
+use crate::survey::forewarning;
+use crate::sys::{Deadline, ms_since_boot, now};
+
+/// The time between two samples, in milliseconds.
+const USUALLY_MS: u64 = 60_000;
+
+/// The same while something is warned of: every other monitor of a primary.
+const SOON_MS: u64 = 3_000;
+
+/// The time limit for a sample, and again for publishing it. An election may be waiting for this monitor to end.
+const LIMIT: Duration = Duration::from_secs(1);
+
+/// The last step of a monitor. Between two samples it costs nothing.
+pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
+    let mut notes = cx.notes.load().warnings;
+    let is_reloaded = session.is_some_and(|session| session.loaded_at() != notes.loaded_at);
+    if ms_since_boot() < notes.due_ms && !is_reloaded {
+        return;
+    }
+    if let Some(session) = session {
+        session.loaded_at().clone_into(&mut notes.loaded_at);
+    }
+    let published = warnings::parse(&notes.text).unwrap_or_default();
+    let deadline = time(cx);
+    let report = match forewarning::read(cx.instance(), session, &mut notes.certificates, deadline) {
+        Ok(readings) => judge(&readings, &published, now().into()),
+        Err(why) => {
+            cx.notes.warn_once(&format!("the free space of the server's volumes is unknown: {why}"));
+            published.clone()
+        }
+    };
+    // What was too slow once must not slow every monitor down.
+    let mut is_due_soon = report.awaits_cure() && !deadline.has_passed();
+    let text = warnings::text(&report);
+    if is_news(&text, &published, notes.published_ms) {
+        let deadline = time(cx);
+        if warnings::publish(cx.cluster(), &text, deadline).is_ok() {
+            notes.text = text;
+            notes.published_ms = Some(ms_since_boot());
+        } else {
+            is_due_soon = !deadline.has_passed();
+        }
+    }
+    notes.due_ms = ms_since_boot() + if is_due_soon { SOON_MS } else { USUALLY_MS };
+    cx.notes.change(|all| all.warnings = notes);
+}
+
+fn time(cx: &Context) -> Deadline {
+    cx.deadline().at_most(LIMIT.min(cx.deadline().remaining() / 4))
+}
+
+/// The text is read back, because a long report is cut short.
+fn is_news(text: &str, published: &Report, published_ms: Option<u64>) -> bool {
+    let report = warnings::parse(text).unwrap_or_default();
+    match published_ms {
+        Some(ms) => report.supersedes(published, time_since(ms)),
+        None => report != Report::default() || *published != Report::default(),
+    }
+}

@@ -1,0 +1,43 @@
+//! How full the volumes of the data directory, the WAL and the tablespaces are.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use nix::sys::statvfs::statvfs;
+
+use super::as_owner::{self, AsOwnerError};
+use crate::instance::Instance;
+use crate::policy::warnings::{Amount, Usage};
+use crate::sys::Deadline;
+
+/// Each volume once. A directory that is missing is left out.
+pub(crate) fn of_volumes(instance: &Instance, deadline: Deadline) -> Result<Vec<Usage>, AsOwnerError> {
+    let data = instance.data_directory().to_owned();
+    as_owner::run(instance, move || Ok(read(&data)), deadline)
+}
+
+fn read(data: &Path) -> Vec<Usage> {
+    let device = |path: &Path| fs::metadata(path).ok().map(|found| found.dev());
+    let wal = data.join("pg_wal");
+    let (of_wal, of_kept) = (device(&wal), data.parent().and_then(device));
+    let tablespaces = fs::read_dir(data.join("pg_tblspc")).into_iter().flatten().flatten();
+    let tablespaces: BTreeSet<PathBuf> = tablespaces.filter_map(|link| link.path().canonicalize().ok()).collect();
+    let mut seen = BTreeSet::new();
+    let mut volumes = Vec::new();
+    for path in [data.to_owned(), wal].into_iter().chain(tablespaces) {
+        let Some(device) = device(&path).filter(|device| seen.insert(*device)) else { continue };
+        let Ok(found) = statvfs(&path) else { continue };
+        let bytes = |blocks: u64| blocks.saturating_mul(found.fragment_size());
+        let used = found.blocks().saturating_sub(found.blocks_free());
+        volumes.push(Usage {
+            path: path.to_string_lossy().into_owned(),
+            bytes: Amount { free: bytes(found.blocks_available()), total: bytes(used + found.blocks_available()) },
+            inodes: Amount { free: found.files_available(), total: found.files() },
+            has_wal: of_wal == Some(device),
+            has_kept: of_kept == Some(device),
+        });
+    }
+    volumes
+}

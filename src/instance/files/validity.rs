@@ -1,0 +1,121 @@
+//! Until when a certificate's file is valid, and whether the server could load it. `openssl` reads it, as the system
+//! user, and only after it has changed.
+
+use std::fs::{self, File, Metadata};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use super::as_owner;
+use super::io::read_up_to;
+use crate::instance::Instance;
+use crate::policy::warnings::Examined;
+use crate::sys::{Deadline, Program, now};
+use crate::types::{Moment, stable_hash};
+
+/// What the file system tells of a certificate and its key.
+#[derive(Debug, Default)]
+struct Look {
+    /// Changes whenever either file does.
+    stamp: String,
+    changed_ms: u64,
+    has_certificate: bool,
+    has_bad_key: bool,
+}
+
+/// What is in the certificate's file, and when it or the key last changed, in milliseconds since the Unix epoch. `None`
+/// if that cannot be found out, as without `openssl`.
+pub(crate) fn examine(
+    instance: &Instance,
+    certificate: &Path,
+    key: Option<&Path>,
+    known: Option<&Examined>,
+    deadline: Deadline,
+) -> Option<(Examined, u64)> {
+    let paths: (PathBuf, Option<PathBuf>) = (certificate.into(), key.map(PathBuf::from));
+    let look = as_owner::run(instance, move || Ok(look_at(&paths.0, paths.1.as_deref())), deadline).ok()?;
+    let stamp = stable_hash(&look.stamp);
+    if let Some(known) = known.filter(|known| known.stamp == stamp) {
+        return Some((known.clone(), look.changed_ms));
+    }
+    let mut examined = Examined { stamp, has_bad_key: look.has_bad_key, ..Examined::default() };
+    if !look.has_certificate {
+        return Some((examined, look.changed_ms));
+    }
+    let openssl = Program::new("openssl").owned_by(&instance.owner().ok()?);
+    let x509 = openssl.clone().args(["x509", "-noout", "-enddate", "-fingerprint", "-pubkey", "-in"]).arg(certificate);
+    let printed = x509.output(deadline).ok()?.stdout;
+    examined.identity = stable_hash(&printed);
+    examined.ends = end_in(&printed).map(|moment| moment.0);
+    if let (Some(key), false) = (key, look.has_bad_key) {
+        let pkey = openssl.args(["pkey", "-pubout", "-passin", "pass:", "-in"]).arg(key);
+        let public = pkey.output(deadline).ok()?;
+        examined.has_bad_key = if public.status.success() {
+            !printed.contains(public.stdout.trim())
+        } else {
+            !has_passphrase(instance, key, deadline)?
+        };
+    }
+    Some((examined, look.changed_ms))
+}
+
+/// Such a key cannot be compared with its certificate.
+fn has_passphrase(instance: &Instance, key: &Path, deadline: Deadline) -> Option<bool> {
+    let key = key.to_owned();
+    as_owner::run(instance, move || Ok(read_up_to(&key.canonicalize()?, 1 << 16)?.contains("ENCRYPTED")), deadline).ok()
+}
+
+fn look_at(certificate: &Path, key: Option<&Path>) -> Look {
+    let mut look = Look::default();
+    let now_ms = u64::try_from(now().as_millis()).unwrap_or(u64::MAX);
+    for path in [Some(certificate), key].into_iter().flatten() {
+        look.stamp += &path.to_string_lossy();
+        // A renewal may replace the link or its target. `cp -p` and `mv` keep the time of the last modification, but
+        // not that of the last change.
+        for found in [fs::symlink_metadata(path), fs::metadata(path)].into_iter().flatten() {
+            look.stamp += &format!(" {} {}.{} {}", found.ino(), found.ctime(), found.ctime_nsec(), found.len());
+            let changed_ms = u64::try_from(found.ctime() * 1000 + found.ctime_nsec() / 1_000_000).unwrap_or(0);
+            // After the clock was set back, no reload would be late enough.
+            if changed_ms <= now_ms + 1000 {
+                look.changed_ms = look.changed_ms.max(changed_ms);
+            }
+        }
+    }
+    look.has_certificate = readable(certificate).is_some();
+    look.has_bad_key = key.is_some_and(|key| !readable(key).is_some_and(|found| is_private(&found)));
+    look
+}
+
+/// Opening a pipe would block.
+fn readable(path: &Path) -> Option<Metadata> {
+    fs::metadata(path).ok().filter(|found| found.is_file() && File::open(path).is_ok())
+}
+
+/// `check_ssl_key_file_permissions` in be-secure-common.c.
+fn is_private(key: &Metadata) -> bool {
+    if key.uid() == 0 {
+        key.mode() & 0o037 == 0
+    } else {
+        key.uid() == nix::unistd::geteuid().as_raw() && key.mode() & 0o077 == 0
+    }
+}
+
+/// Reads `notAfter=Jan  2 03:04:05 2036 GMT`. OpenSSL 1.1 has no other format.
+fn end_in(printed: &str) -> Option<Moment> {
+    const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+    let line = printed.lines().find_map(|line| line.strip_prefix("notAfter="))?;
+    let [month, day, time, year, "GMT"] = line.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+    let month = MONTHS.iter().position(|name| *name == month)? + 1;
+    format!("{year}-{month:02}-{day:0>2}T{time}Z").parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_is_read_as_openssl_prints_it() {
+        let end = end_in("notAfter=Feb  2 03:04:05 2036 GMT\nSHA1 Fingerprint=00\n");
+        assert_eq!(end.unwrap().plain(), "2036-02-02 03:04:05");
+        assert_eq!(end_in("notAfter=Bad time value"), None);
+    }
+}

@@ -1,0 +1,547 @@
+//! Which of a node's readings foretell an outage that no failover cures?
+//!
+//! | Warning | Begins | Ends |
+//! |---|---|---|
+//! | Space | Less than [`space_threshold`] is free | A quarter more than that is free |
+//! | Inodes | Less than a tenth, and less than 100,000, are free | The same |
+//! | Archive | The oldest file has waited 3 minutes, or 65 s if archiving fails | It has waited less than 30 s |
+//! | Slot | It is unused, and retains more than the server would keep anyway, or is that of a copy | It is used or gone |
+//! | Certificate, password | It ends within 14 days | It is renewed |
+//!
+//! The last two cannot flap: an unused slot only grows, and an end only comes nearer.
+
+use std::collections::BTreeMap;
+use std::mem::discriminant;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::slots::view::Volume;
+use crate::types::{Moment, SlotName};
+
+/// How long before its end a certificate or password is warned of.
+const NOTICE: Duration = Duration::from_secs(14 * 86_400);
+
+/// What one look at a node has found.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Readings {
+    pub volumes: Vec<Usage>,
+    /// `None` if the server could not be asked.
+    pub server: Option<ServerReadings>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ServerReadings {
+    /// The bytes of a WAL segment.
+    pub segment: u64,
+    /// `max_slot_wal_keep_size` in bytes.
+    pub slot_bound: Option<u64>,
+    pub slots: Vec<SlotUse>,
+    /// Whether this server archives, or has WAL that it must archive.
+    pub archives: bool,
+    pub backlog: Option<Backlog>,
+    pub certificates: Vec<Certificate>,
+    pub not_loaded: Option<NotLoaded>,
+    pub password: Option<Password>,
+    pub collations: Collations,
+}
+
+/// The version that the node's library has for each locale of a database.
+pub(crate) type Collations = BTreeMap<String, String>;
+
+/// A volume with the data directory, the WAL or a tablespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Usage {
+    /// The first of those directories that is on it.
+    pub path: String,
+    pub bytes: Amount,
+    /// Zero on a file system that makes inodes as needed.
+    pub inodes: Amount,
+    pub has_wal: bool,
+    /// Whether directories are kept aside on it.
+    pub has_kept: bool,
+}
+
+/// As `df` counts: what is reserved for root is in neither number.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Amount {
+    pub free: u64,
+    pub total: u64,
+}
+
+/// A replication slot that outlasts its session.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SlotUse {
+    pub name: String,
+    pub is_active: bool,
+    /// The bytes from its restart position to the end of the WAL.
+    pub retained: u64,
+    /// The part of that before the last checkpoint.
+    pub before_checkpoint: u64,
+    /// `max_wal_size`, or half of `max_slot_wal_keep_size` if that is less.
+    pub tolerated: u64,
+}
+
+impl SlotUse {
+    /// Whether `node prepare --from` has made it.
+    pub(crate) fn is_of_a_copy(&self) -> bool {
+        self.name.starts_with("joining_")
+    }
+
+    /// Nobody streams through the agent's slots on a standby, and the agent bounds them itself.
+    fn is_unused(&self) -> bool {
+        !self.is_active && SlotName::recognized(&self.name).is_none()
+    }
+
+    pub(crate) fn is_forgotten(&self) -> bool {
+        self.is_unused() && (self.is_of_a_copy() || self.retained > self.tolerated)
+    }
+
+    /// The WAL since the last checkpoint would be there without the slot, unless the slot stays behind for good.
+    fn holds(&self) -> u64 {
+        if self.is_unused() { self.retained } else { self.before_checkpoint }
+    }
+}
+
+/// WAL that waits to be archived.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Backlog {
+    pub files: u64,
+    pub bytes: u64,
+    pub oldest: String,
+    /// Since when that file waits, in seconds since the Unix epoch.
+    pub since: u64,
+    pub cause: ArchiveCause,
+    /// The file that has the archiver's messages.
+    pub log: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ArchiveCause {
+    /// Neither `archive_command` nor `archive_library` is set.
+    NoCommand,
+    Fails,
+    /// The archiver is at work, and has finished no file lately.
+    Hangs,
+    /// It finishes files, but fewer than the server writes.
+    Slow,
+    /// The agent fails to archive what this node wrote as a primary.
+    SetAside,
+}
+
+/// What is known of the server's archiver.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Archiver {
+    pub has_command: bool,
+    /// Its last attempt failed, by `pg_stat_archiver`.
+    pub has_failed: bool,
+    /// It has archived a file within a minute.
+    pub has_progressed: bool,
+    /// Its command is running.
+    pub is_at_work: bool,
+}
+
+impl Archiver {
+    /// A command that is not found, or is killed, ends the archiver before it counts the failure (`shell_archive_file`
+    /// in shell_archive.c). So an archiver that does nothing while files wait has failed too.
+    pub(crate) fn cause(self) -> ArchiveCause {
+        if !self.has_command {
+            ArchiveCause::NoCommand
+        } else if self.has_failed {
+            ArchiveCause::Fails
+        } else if self.has_progressed {
+            ArchiveCause::Slow
+        } else if self.is_at_work {
+            ArchiveCause::Hangs
+        } else {
+            ArchiveCause::Fails
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Certificate {
+    pub purpose: Purpose,
+    pub path: String,
+    /// In seconds since the Unix epoch.
+    pub ends: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Purpose {
+    Server,
+    /// The client certificate of `primary_conninfo`.
+    Replication,
+}
+
+/// The server presents another certificate than `ssl_cert_file` has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NotLoaded {
+    pub path: String,
+    pub key: String,
+    pub cause: NotLoadedCause,
+    /// The end of the one in use, if the agent has seen it.
+    pub ends: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum NotLoadedCause {
+    NoReload,
+    NoCertificate,
+    BadKey,
+}
+
+/// The replication role's `rolvaliduntil`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Password {
+    pub role: String,
+    /// In seconds since the Unix epoch.
+    pub ends: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Shortage {
+    pub volume: Usage,
+    pub lack: Lack,
+    /// The free bytes below which the volume is short of space.
+    pub threshold: u64,
+    pub holder: Holder,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Lack {
+    Bytes,
+    Inodes,
+}
+
+/// What takes the space that a volume lacks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Holder {
+    Unarchived(Backlog),
+    Slot(SlotUse),
+    /// Tables, kept directories, or files that are not the server's.
+    Files,
+}
+
+/// A reading that has crossed its threshold.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Warning {
+    LowSpace(Shortage),
+    ArchiveBehind(Backlog),
+    CertificateExpires(Certificate),
+    CertificateNotLoaded(NotLoaded),
+    PasswordExpires(Password),
+    SlotRetains(SlotUse),
+}
+
+impl Warning {
+    /// Whether the two differ at most in amounts, which change all the time.
+    fn is_like(&self, other: &Warning) -> bool {
+        match (self, other) {
+            (Warning::LowSpace(one), Warning::LowSpace(other)) => {
+                one.volume.path == other.volume.path
+                    && one.lack == other.lack
+                    && discriminant(&one.holder) == discriminant(&other.holder)
+            }
+            (Warning::ArchiveBehind(one), Warning::ArchiveBehind(other)) => one.cause == other.cause,
+            (Warning::SlotRetains(one), Warning::SlotRetains(other)) => one.name == other.name,
+            _ => self == other,
+        }
+    }
+}
+
+/// What a node publishes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Report {
+    /// When the warnings were found, in seconds since the Unix epoch. It is 0 without any, so that a healthy node's
+    /// report never changes.
+    pub at: u64,
+    pub warnings: Vec<Warning>,
+    pub collations: Collations,
+}
+
+impl Report {
+    /// The warnings, unless no monitor has confirmed them for long: the node may be in maintenance mode, or run a
+    /// release that does not withdraw them.
+    pub(crate) fn current(&self, now: Moment) -> &[Warning] {
+        if now.since(Moment(self.at)) < Duration::from_secs(15 * 60) { &self.warnings } else { &[] }
+    }
+
+    /// Whether to replace a report that was published this long ago. Pacemaker logs each new value.
+    pub(crate) fn supersedes(&self, published: &Report, age: Duration) -> bool {
+        let is_alike = self.collations == published.collations
+            && self.warnings.len() == published.warnings.len()
+            && self.warnings.iter().zip(&published.warnings).all(|(new, old)| new.is_like(old));
+        if !is_alike {
+            return true;
+        }
+        let pause = if self.warnings == published.warnings { 5 * 60 } else { 60 };
+        !self.warnings.is_empty() && age >= Duration::from_secs(pause)
+    }
+
+    /// Whether a cure may show any moment. Reading a long backlog takes time, and so does archiving it.
+    pub(crate) fn awaits_cure(&self) -> bool {
+        let is_long = |warning: &Warning| matches!(warning, Warning::ArchiveBehind(backlog) if backlog.files > 2000);
+        !self.warnings.is_empty() && !self.warnings.iter().any(is_long)
+    }
+}
+
+/// The report that follows `before`.
+pub(crate) fn judge(readings: &Readings, before: &Report, now: Moment) -> Report {
+    let server = readings.server.as_ref();
+    let shortages = readings.volumes.iter().filter_map(|volume| shortage(volume, server, before));
+    let mut warnings: Vec<_> = shortages.map(Warning::LowSpace).collect();
+    match server {
+        Some(server) => warnings.extend(of_server(server, before, now)),
+        // A server that refuses the login has cured nothing.
+        None => warnings.extend(before.warnings.iter().filter(|it| !matches!(it, Warning::LowSpace(_))).cloned()),
+    }
+    let collations = server.map_or(&before.collations, |server| &server.collations).clone();
+    Report { at: if warnings.is_empty() { 0 } else { now.0 }, warnings, collations }
+}
+
+fn of_server(server: &ServerReadings, before: &Report, now: Moment) -> Vec<Warning> {
+    let is_near = |ends: u64| Moment(ends).since(now) <= NOTICE;
+    let was_behind = before.warnings.iter().any(|warning| matches!(warning, Warning::ArchiveBehind(_)));
+    let mut warnings = Vec::new();
+    warnings.extend(server.backlog.clone().filter(|it| is_behind(it, was_behind, now)).map(Warning::ArchiveBehind));
+    warnings.extend(server.certificates.iter().filter(|it| is_near(it.ends)).cloned().map(Warning::CertificateExpires));
+    warnings.extend(server.not_loaded.clone().map(Warning::CertificateNotLoaded));
+    warnings.extend(server.password.clone().filter(|it| is_near(it.ends)).map(Warning::PasswordExpires));
+    warnings.extend(server.slots.iter().filter(|slot| slot.is_forgotten()).cloned().map(Warning::SlotRetains));
+    warnings
+}
+
+/// The archiver tries again after a minute, so one failure is no warning.
+fn is_behind(backlog: &Backlog, was_behind: bool, now: Moment) -> bool {
+    let seconds = match backlog.cause {
+        _ if was_behind => 30,
+        ArchiveCause::NoCommand | ArchiveCause::Fails => 65,
+        ArchiveCause::Hangs | ArchiveCause::Slow | ArchiveCause::SetAside => 180,
+    };
+    now.since(Moment(backlog.since)) >= Duration::from_secs(seconds)
+}
+
+/// A tenth of the volume, but between 256 MB and 100 GB. Where the agent has slots, at least twice the free space at
+/// which it drops them. Never more than a quarter, or a small volume would always be short.
+fn space_threshold(volume: &Usage, server: Option<&ServerReadings>) -> u64 {
+    let Amount { free, total } = volume.bytes;
+    let mut threshold = (total / 10).clamp(256 << 20, 100 << 30);
+    if let Some(server) = server {
+        if volume.has_wal && server.slots.iter().any(|slot| SlotName::recognized(&slot.name).is_some()) {
+            threshold = threshold.max(2 * Volume { free, size: total }.limit(server.segment, server.slot_bound));
+        }
+    }
+    threshold.min(total / 4)
+}
+
+fn shortage(volume: &Usage, server: Option<&ServerReadings>, before: &Report) -> Option<Shortage> {
+    let is_below = |lack: Lack, free: u64, threshold: u64| {
+        let is_this = |it: &Shortage| it.volume.path == volume.path && it.lack == lack;
+        let was_below = before.warnings.iter().any(|it| matches!(it, Warning::LowSpace(it) if is_this(it)));
+        free < if was_below { threshold + threshold / 4 } else { threshold }
+    };
+    let threshold = space_threshold(volume, server);
+    let lack = if is_below(Lack::Bytes, volume.bytes.free, threshold) {
+        Lack::Bytes
+    } else if is_below(Lack::Inodes, volume.inodes.free, (volume.inodes.total / 10).min(100_000)) {
+        Lack::Inodes
+    } else {
+        return None;
+    };
+    let holder = match server {
+        Some(server) if volume.has_wal && lack == Lack::Bytes => holder(server, threshold),
+        _ => Holder::Files,
+    };
+    Some(Shortage { volume: volume.clone(), lack, threshold, holder })
+}
+
+/// Whether so many bytes are worth naming as the cause of a shortage.
+pub(crate) fn is_much(bytes: u64, threshold: u64) -> bool {
+    bytes >= threshold / 2
+}
+
+/// The archive and a slot hold the same files, so only the one that reaches further back counts.
+fn holder(server: &ServerReadings, threshold: u64) -> Holder {
+    let unarchived = server.backlog.as_ref().map_or(0, |backlog| backlog.bytes);
+    let slot = server.slots.iter().max_by_key(|slot| slot.holds());
+    match (slot, &server.backlog) {
+        (Some(slot), _) if slot.holds() > unarchived + server.segment && is_much(slot.holds(), threshold) => {
+            Holder::Slot(slot.clone())
+        }
+        (_, Some(backlog)) if is_much(unarchived, threshold) => Holder::Unarchived(backlog.clone()),
+        _ => Holder::Files,
+    }
+}
+
+/// What `openssl` has found in a certificate's file. It holds until that file or the key's changes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Examined {
+    /// A digest of the names and times of both files.
+    pub stamp: u64,
+    /// A digest of the certificate.
+    pub identity: u64,
+    /// `None` if the file has no certificate that the server could read.
+    pub ends: Option<u64>,
+    pub has_bad_key: bool,
+}
+
+/// What one look at the certificates leaves for the next.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct CertificateMemory {
+    pub server: Option<Examined>,
+    pub replication: Option<Examined>,
+    /// The certificate that the server presents.
+    pub in_use: Option<Examined>,
+    /// The reload that loaded it, in milliseconds since the Unix epoch.
+    pub loaded_ms: u64,
+}
+
+impl CertificateMemory {
+    /// Notes what the server has loaded, and returns why that is not `file`. A reload passes over files that it cannot
+    /// use, and keeps the old certificate. A file that is written again with the same certificate needs no reload.
+    pub(crate) fn compare(&mut self, file: &Examined, changed_ms: u64, reloaded_ms: u64) -> Option<NotLoadedCause> {
+        if file.ends.is_none() {
+            return Some(NotLoadedCause::NoCertificate);
+        }
+        if file.has_bad_key {
+            return Some(NotLoadedCause::BadKey);
+        }
+        if changed_ms <= reloaded_ms && reloaded_ms != self.loaded_ms {
+            self.in_use = Some(file.clone());
+            self.loaded_ms = reloaded_ms;
+        }
+        let is_in_use = self.in_use.as_ref().is_some_and(|in_use| in_use.identity == file.identity);
+        if is_in_use { None } else { Some(NotLoadedCause::NoReload) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Moment = Moment(1_800_000_000);
+    const MB: u64 = 1 << 20;
+    const GB: u64 = 1 << 30;
+
+    fn server() -> ServerReadings {
+        ServerReadings { segment: 16 * MB, ..ServerReadings::default() }
+    }
+
+    fn readings(free: u64, total: u64, server: ServerReadings) -> Readings {
+        let volume = Usage { bytes: Amount { free, total }, has_wal: true, ..Usage::default() };
+        Readings { volumes: vec![volume], server: Some(server) }
+    }
+
+    fn slot(name: &str, retained: u64) -> SlotUse {
+        SlotUse { name: name.to_owned(), retained, tolerated: GB, ..SlotUse::default() }
+    }
+
+    fn backlog(bytes: u64, waited: u64, cause: ArchiveCause) -> Backlog {
+        Backlog { files: 1, bytes, oldest: String::new(), since: NOW.0 - waited, cause, log: String::new() }
+    }
+
+    /// Whether each of these readings, one after the other, is warned of.
+    fn warned(all: impl IntoIterator<Item = Readings>) -> Vec<bool> {
+        let mut report = Report::default();
+        let next = |readings| {
+            report = judge(&readings, &report, NOW);
+            !report.warnings.is_empty()
+        };
+        all.into_iter().map(next).collect()
+    }
+
+    #[test]
+    fn the_threshold_of_space_suits_small_and_large_volumes() {
+        let with_slots = |slot_bound| ServerReadings { slots: vec![slot("pgbaton_a", 0)], slot_bound, ..server() };
+        for (total, server, threshold) in [
+            (200 * MB, with_slots(None), 50 * MB),
+            (2 * GB, server(), 256 * MB),
+            (20 * GB, with_slots(Some(10 * GB)), 2 * GB),
+            (10_240 * GB, with_slots(Some(10 * GB)), 100 * GB),
+            (10_240 * GB, with_slots(None), 1024 * GB),
+            (10_240 * GB, server(), 100 * GB),
+        ] {
+            let around = [threshold, threshold - 1].map(|free| readings(free, total, server.clone()));
+            assert_eq!(warned(around), [false, true], "{total}");
+        }
+    }
+
+    #[test]
+    fn a_warning_ends_at_another_threshold_than_it_begins() {
+        let free = [2100, 2000, 2100, 2559, 2560, 2100].map(|free| readings(free * MB, 20 * GB, server()));
+        assert_eq!(warned(free), [false, true, true, true, false, false]);
+        let waited = [179, 180, 30, 29, 100].map(|waited| {
+            readings(GB, GB, ServerReadings { backlog: Some(backlog(0, waited, ArchiveCause::Slow)), ..server() })
+        });
+        assert_eq!(warned(waited), [false, true, true, false, false]);
+    }
+
+    #[test]
+    fn a_shortage_names_what_reaches_furthest_back() {
+        for (unarchived, name, retained, expected) in [
+            (5 * GB, "other", 2 * GB, "unarchived"),
+            (2 * GB, "other", 5 * GB, "slot"),
+            (16 * MB, "other", 100 * MB, "files"),
+            // The server needs the WAL since its last checkpoint anyway.
+            (0, "pgbaton_a", 5 * GB, "files"),
+        ] {
+            let backlog = Some(backlog(unarchived, 0, ArchiveCause::Slow));
+            let found = match holder(&ServerReadings { backlog, slots: vec![slot(name, retained)], ..server() }, 2 * GB)
+            {
+                Holder::Unarchived(_) => "unarchived",
+                Holder::Slot(_) => "slot",
+                Holder::Files => "files",
+            };
+            assert_eq!(found, expected);
+        }
+    }
+
+    #[test]
+    fn only_unused_slots_of_others_are_forgotten() {
+        let active = |slot| SlotUse { is_active: true, ..slot };
+        assert!(slot("other", GB + 1).is_forgotten() && slot("joining_a", 0).is_forgotten());
+        for slot in [slot("other", GB), slot("pgbaton_a", 9 * GB), active(slot("joining_a", 9 * GB))] {
+            assert!(!slot.is_forgotten(), "{slot:?}");
+        }
+    }
+
+    #[test]
+    fn a_server_that_cannot_be_asked_keeps_its_warnings() {
+        let password = Some(Password { role: "r".to_owned(), ends: NOW.0 + 14 * 86_400 });
+        let all = [readings(GB, GB, ServerReadings { password, ..server() }), Readings::default()];
+        assert_eq!(warned(all.into_iter().chain([readings(GB, GB, server())])), [true, true, false]);
+    }
+
+    #[test]
+    fn amounts_are_published_once_a_minute_and_warnings_expire() {
+        let [one, other, none] =
+            [MB, 2 * MB, GB].map(|free| judge(&readings(free, GB, server()), &Report::default(), NOW));
+        let is_due = |new: &Report, old, seconds| new.supersedes(old, Duration::from_secs(seconds));
+        assert!(is_due(&one, &none, 0) && is_due(&none, &one, 0) && !is_due(&none, &none, 9999));
+        assert!(!is_due(&other, &one, 59) && is_due(&other, &one, 60));
+        assert!(!is_due(&one, &one, 299) && is_due(&one, &one, 300));
+        assert_eq!([899, 900].map(|later| one.current(Moment(NOW.0 + later)).len()), [1, 0]);
+    }
+
+    #[test]
+    fn only_another_certificate_needs_a_reload() {
+        let file = |identity| Examined { identity, ends: Some(1), ..Examined::default() };
+        let mut memory = CertificateMemory::default();
+        assert_eq!(memory.compare(&file(1), 10, 20), None);
+        assert_eq!(memory.compare(&file(1), 30, 20), None);
+        // A link now leads to an older file.
+        assert_eq!(memory.compare(&file(2), 5, 20), Some(NotLoadedCause::NoReload));
+        assert_eq!(memory.compare(&Examined { has_bad_key: true, ..file(2) }, 30, 40), Some(NotLoadedCause::BadKey));
+        assert_eq!(memory.compare(&file(2), 50, 40), Some(NotLoadedCause::NoReload));
+        assert_eq!(memory.compare(&file(2), 50, 60), None);
+    }
+}
