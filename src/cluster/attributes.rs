@@ -4,7 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cluster, ClusterError, bounded, complete};
+use super::table::{Attribute, Codec, Place, Row};
+use super::{Cluster, ClusterError, bounded, complete, formats};
 use crate::sys::{Deadline, Program, Running};
 use crate::types::NodeName;
 
@@ -15,6 +16,58 @@ pub struct Entry {
     pub node: NodeName,
     /// The value.
     pub value: String,
+}
+
+/// The nodes' values of an attribute. A text that cannot be read is left out, as the attribute's row says.
+pub(super) fn values<T: Codec>(
+    cluster: &Cluster,
+    attribute: &Attribute<T>,
+    deadline: Deadline,
+) -> Result<Vec<(NodeName, T)>, ClusterError> {
+    let decode = |Entry { node, value }| {
+        let value = formats::decode_current(cluster, attribute, Some(&node), &value)?;
+        Some((node, value))
+    };
+    Ok(texts(cluster, attribute, deadline)?.into_iter().filter_map(decode).collect())
+}
+
+/// The nodes' texts of an attribute, for a reader that decodes only some of them, or has to know of newer ones.
+pub(super) fn texts(cluster: &Cluster, row: &Row, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
+    read(&row.name(&cluster.resource), deadline)
+}
+
+/// Starts setting an attribute of `node`, by default of this node. `None` removes it.
+pub(super) fn begin_setting<T: Codec>(
+    cluster: &Cluster,
+    attribute: &Attribute<T>,
+    value: Option<&T>,
+    node: Option<&NodeName>,
+) -> Result<Running, ClusterError> {
+    let text = value.map(|value| attribute.encode(value));
+    begin_setting_text(cluster, attribute, text.as_deref(), node)
+}
+
+/// The same, for a value that is encoded already.
+pub(super) fn begin_setting_text(
+    cluster: &Cluster,
+    row: &Row,
+    text: Option<&str>,
+    node: Option<&NodeName>,
+) -> Result<Running, ClusterError> {
+    debug_assert!(matches!(row.place, Place::Private | Place::Transient), "the attribute daemon does not keep {row:?}");
+    begin_writing(cluster, &row.name(&cluster.resource), text, node, row.place == Place::Private)
+}
+
+/// Sets an attribute of these nodes in parallel, and waits for each write. `None` removes it.
+pub(super) fn set_on_each<T: Codec>(
+    cluster: &Cluster,
+    attribute: &Attribute<T>,
+    value: Option<&T>,
+    nodes: &[NodeName],
+    deadline: Deadline,
+) -> Vec<Result<(), ClusterError>> {
+    let started: Vec<_> = nodes.iter().map(|node| begin_setting(cluster, attribute, value, Some(node))).collect();
+    started.into_iter().map(|running| complete(running, deadline)).collect()
 }
 
 /// Reads an attribute on all nodes. The list is empty if no node has it.

@@ -6,6 +6,7 @@ mod index;
 pub(crate) use index::Index;
 pub(super) use index::role;
 
+use super::table::{PAUSED_BY, Place};
 use super::xml::Element;
 pub use super::xml::ON_DISK;
 use super::{Cluster, ClusterError, bounded, safety_records};
@@ -16,9 +17,6 @@ use crate::types::{Moment, Role, size};
 
 /// The most bytes of a CIB that the commands read. The agent never reads it whole.
 pub(crate) const LONGEST: u64 = 32 << 20;
-
-/// The meta attribute that tells who asked for a pause.
-pub(super) const PAUSED_BY: &str = "pgbaton-paused-by";
 
 /// A copy of the CIB. Changing it changes nothing in the cluster.
 #[derive(Clone, Debug)]
@@ -113,7 +111,7 @@ impl Cib {
             values: index.attributes(primitive, "instance_attributes"),
             meta: index.attributes(primitive, "meta_attributes"),
             operations: index.operations(primitive),
-            pause: outer.children.iter().find(|set| set.get("id") == pause_id(id)).map(pause),
+            pause: outer.children.iter().find(|set| set.get("id") == Place::pause_set(id)).map(|set| pause(id, set)),
             followers: index.followers(outer),
             moves: temporary_constraints(&self.root, &[id, outer.get("id")]),
             dependents: index.dependents(outer).into_iter().filter(|other| *other != id).map(str::to_owned).collect(),
@@ -155,13 +153,9 @@ pub fn pairs(sets: &[&Element]) -> Pairs {
     plain.map(|pair| (pair.get("name").to_owned(), pair.get("value").to_owned())).collect()
 }
 
-/// The id of the set of meta attributes that pauses a resource.
-pub(super) fn pause_id(resource: &str) -> String {
-    format!("pgbaton-{resource}-pause")
-}
-
-fn pause(set: &Element) -> Pause {
-    let by = set.children.iter().find(|pair| pair.get("name") == PAUSED_BY).map_or("", |pair| pair.get("value"));
+fn pause(resource: &str, set: &Element) -> Pause {
+    let name = PAUSED_BY.name(resource);
+    let by = set.children.iter().find(|pair| pair.get("name") == name).map_or("", |pair| pair.get("value"));
     let until = set.at("rule/date_expression").first().and_then(|date| date.get("end").parse().ok());
     Pause { until, by: by.to_owned() }
 }

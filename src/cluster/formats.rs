@@ -6,52 +6,51 @@
 //! whose leading number counts such additions. A later agent must go on reading every earlier format, and must not write a new
 //! one until all nodes can read it. The rules for newer texts are only a safety net, for a downgrade or a forgotten node.
 //!
-//! **Malformed texts** are an administrator's typing errors, since no agent writes them. They are ignored with a warning that
-//! quotes name and value, and the readable entries beside them count. So a primary rewrites a malformed record. Any text in
-//! `-lacks`, `-blind`, `-not-streaming` or `-here` counts as the table says.
+//! **Malformed texts** are an administrator's typing errors, since no agent writes them. They are ignored, where that matters with
+//! a warning that quotes name and value, and the readable entries beside them count. So a primary rewrites a malformed record.
 //!
-//! **Newer texts.** Names are `pgbaton-<resource>` and the suffix shown.
-//!
-//! | text | module | when it is newer |
-//! |---|---|---|
-//! | ballot (no suffix) of a voter | [`super::ballots`] | the node's position is unknown: it is named, and waited for until `election_timeout` |
-//! | ballot of another node | [`super::ballots`] | no promotion: it may be a final position |
-//! | `-record` | [`super::record`] | no promotion, and the node does not stand for election; a primary never replaces it |
-//! | `-announced` | [`super::safety_records`] | no promotion, and the node does not stand: the timeline's number might be used twice |
-//! | `-left` | [`super::safety_records`] | no promotion of another node, until that node reports its position; only that node replaces it |
-//! | `-lacks` | [`super::safety_records`] | the node is disqualified all the same |
-//! | `-timeline` | [`super::record`] | its node counts as a primary of unknown history: nothing is rewound, cloned or withdrawn on account of it |
-//! | `-reserved` | [`super::reserved`] | `promote` fails; otherwise it is ignored with a warning |
-//! | `-tally` | `tally` | it counts as missing: a refusal does not wait for the next vote of its node |
-//! | `-oldest` | [`super::wal_retention`] | ignored with a warning: no standby is cloned for being too far behind |
-//! | `-about` | [`super::reports`] | ignored with a warning: only the operator's commands read it |
-//! | `-hold` | [`super::wal_retention`] | ignored with a warning: the standbys' slots stay where they are |
-//! | `-sync` | [`super::claim`] | no promotion, and the same for a malformed one; a primary replaces it before it changes its setting |
-//! | `-sync-epoch`, `-sync-copy` | [`super::claim`] | it counts as missing |
-//! | `-ledger` | [`super::promotion_history`] | it is neither shown nor replaced: promotions are not entered |
-//! | `-handover`, `-intent` | [`super::promotion_history`] | ignored: the entry in the promotion history says less |
-//! | `-kept` | [`super::reports`] | it is not shown; its node replaces it |
-//! | `-heard` | `site` | it counts as missing: booth does not activate the site |
-//! | `-lag` | [`super::reports`] | it is not shown |
-//! | `-reason` | [`super::reports`] | it is not shown |
-//! | `-request` | [`super::retry`] | it is not obeyed |
-//! | `-scheduled-<time>` | `schedule` | it is neither shown nor run |
-//! | `-paused` | `pgbouncer` | this node does not resume PgBouncer, and pauses none |
-//! | `-checkpoint` | `pgbouncer` | it counts as missing |
-//! | `-ring` | [`super::claim`] | only its writer reads it |
-//! | `-blind` | [`super::heartbeats`] | every format is valid: only a change of the value counts |
-//! | `-not-streaming` | [`super::heartbeats`] | the same |
-//! | `-here` | [`super::heartbeats`] | every format is valid: only its presence counts |
+//! **Newer texts.** Each row of the table of attributes, `src/cluster/table/mod.rs`, says how one is treated and what follows.
 //!
 //! Only the candidate refuses its promotion for a newer text, and it names the command that removes the text. The election's rules
 //! are in [`crate::policy::election::ballots`]. The notes and the rejoin marker are
 //! local JSON files, with a field `version` each.
 
+pub(super) use super::table::newer_version;
+use super::table::{Attribute, Codec, Decoded};
 use super::{Cluster, ClusterError};
 use crate::types::{Newer, NodeName, Versioned};
 
-/// The format that this agent writes.
-const CURRENT: u32 = 1;
+/// Reads an attribute's text, which may belong to a node, as its row says. `None` if it counts as missing.
+pub(super) fn decode<T: Codec>(
+    cluster: &Cluster,
+    attribute: &Attribute<T>,
+    node: Option<&NodeName>,
+    text: &str,
+) -> Option<Versioned<T>> {
+    match attribute.decode(text) {
+        Decoded::Value(value) => Some(Ok(value)),
+        Decoded::Newer(newer) => Some(Err(newer)),
+        Decoded::Unreadable => {
+            warn_of(cluster, &attribute.name(&cluster.resource), node, text);
+            None
+        }
+        Decoded::Missing => None,
+    }
+}
+
+/// Like [`decode`], for a reader that can do without a newer text: it is ignored with a warning.
+pub(super) fn decode_current<T: Codec>(
+    cluster: &Cluster,
+    attribute: &Attribute<T>,
+    node: Option<&NodeName>,
+    text: &str,
+) -> Option<T> {
+    let value = decode(cluster, attribute, node, text)?;
+    if value.is_err() {
+        warn_of(cluster, &attribute.name(&cluster.resource), node, text);
+    }
+    value.ok()
+}
 
 /// Reads the text of the entry `name`, which may belong to a node. `None` if it is empty or malformed.
 pub(super) fn read<T>(
@@ -77,16 +76,17 @@ pub(super) fn read_current<T>(
 ) -> Option<T> {
     let value = parse(text);
     if value.is_none() && !text.is_empty() {
-        cluster.remarks.add(ignored(name, node, text));
+        warn_of(cluster, name, node, text);
     }
     value
 }
 
-fn ignored(name: &str, node: Option<&NodeName>, text: &str) -> String {
-    match node {
+/// Adds the warning that this text is ignored to the cluster's remarks.
+pub(super) fn warn_of(cluster: &Cluster, name: &str, node: Option<&NodeName>, text: &str) {
+    cluster.remarks.add(match node {
         Some(node) => format!("ignoring the attribute {name} of {node}: '{text}'"),
         None => format!("ignoring '{name}' in the cluster configuration: '{text}'"),
-    }
+    });
 }
 
 /// A person's or a program's words as part of a text: short, in printable ASCII, and without what separates entries or
@@ -100,11 +100,6 @@ pub(super) fn free_text(text: &str) -> String {
         _ => '?',
     };
     text.trim().chars().take(100).map(harmless).collect()
-}
-
-pub(super) fn newer_version(text: &str) -> Option<Newer> {
-    let mark = text.split_whitespace().next()?;
-    mark.strip_prefix('v')?.parse().ok().filter(|version| *version > CURRENT).map(Newer)
 }
 
 /// The error for a private attribute that is newer and cannot be done without.
@@ -123,12 +118,13 @@ pub(super) fn remove_command(name: &str, node: &NodeName) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::table::RESERVED;
     use crate::types::{Ballot, Hold, Lsn, Record, Timeline};
 
     #[test]
     fn a_text_is_current_newer_or_malformed() {
         for (text, expected) in [
-            ("7", Some(Ok(7))),
+            ("7", Some(Ok(Timeline(7)))),
             ("v2 7", Some(Err(Newer(2)))),
             (" v13", Some(Err(Newer(13)))),
             ("v1 7", None),
@@ -137,7 +133,7 @@ mod tests {
             ("", None),
         ] {
             let cluster = Cluster::new("pgsql");
-            assert_eq!(read(&cluster, "name", None, text, |text| text.parse::<u32>().ok()), expected, "{text:?}");
+            assert_eq!(decode(&cluster, &RESERVED, None, text), expected, "{text:?}");
             let is_malformed = expected.is_none() && !text.is_empty();
             assert_eq!(cluster.remarks().all().len(), usize::from(is_malformed), "{text:?}");
         }

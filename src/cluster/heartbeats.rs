@@ -17,6 +17,7 @@
 
 use std::collections::BTreeMap;
 
+use super::table::{BLIND, HERE, NOT_STREAMING};
 use super::{Cluster, ClusterError, attributes, complete};
 use crate::sys::{Deadline, Running, ms_since_boot};
 use crate::types::NodeName;
@@ -26,7 +27,7 @@ use crate::types::NodeName;
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn of_primaries(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<String, String>, ClusterError> {
-    let entries = attributes::by_node(&primary_attribute(cluster), deadline)?;
+    let entries = attributes::values(cluster, &BLIND, deadline)?;
     Ok(entries.into_iter().map(|(node, beat)| (node.to_string(), beat)).collect())
 }
 
@@ -35,11 +36,7 @@ pub fn of_primaries(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<St
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_publishing_as_primary(cluster: &Cluster, beat: &str) -> Result<Running, ClusterError> {
-    attributes::begin_writing(cluster, &primary_attribute(cluster), Some(beat), None, true)
-}
-
-fn primary_attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-blind", cluster.resource)
+    attributes::begin_setting_text(cluster, &BLIND, Some(beat), None)
 }
 
 /// The last heartbeat of each such standby.
@@ -47,7 +44,7 @@ fn primary_attribute(cluster: &Cluster) -> String {
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn of_standbys(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
-    attributes::by_node(&standby_attribute(cluster), deadline)
+    Ok(attributes::values(cluster, &NOT_STREAMING, deadline)?.into_iter().collect())
 }
 
 /// Publishes a new heartbeat of this node.
@@ -56,11 +53,7 @@ pub fn of_standbys(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<Nod
 /// When the attribute daemon does not accept it.
 pub fn publish_as_standby(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     let beat = ms_since_boot().to_string();
-    complete(attributes::begin_writing(cluster, &standby_attribute(cluster), Some(&beat), None, true), deadline)
-}
-
-fn standby_attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-not-streaming", cluster.resource)
+    complete(attributes::begin_setting(cluster, &NOT_STREAMING, Some(&beat), None), deadline)
 }
 
 /// The nodes whose instance has been started, or has been seen streaming or promoted, since they joined the cluster.
@@ -68,7 +61,7 @@ fn standby_attribute(cluster: &Cluster) -> String {
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn started_nodes(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeName>, ClusterError> {
-    Ok(attributes::read(&started_attribute(cluster), deadline)?.into_iter().map(|entry| entry.node).collect())
+    Ok(attributes::values(cluster, &HERE, deadline)?.into_iter().map(|(node, _)| node).collect())
 }
 
 /// Adds this node to the [`started_nodes`].
@@ -76,9 +69,5 @@ pub fn started_nodes(cluster: &Cluster, deadline: Deadline) -> Result<Vec<NodeNa
 /// # Errors
 /// When the attribute daemon does not accept it.
 pub fn publish_started(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
-    complete(attributes::begin_writing(cluster, &started_attribute(cluster), Some("1"), None, true), deadline)
-}
-
-fn started_attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-here", cluster.resource)
+    complete(attributes::begin_setting_text(cluster, &HERE, Some("1"), None), deadline)
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use roxmltree::{Document, Node};
 
+use super::table::ADDRESS;
 use super::{Cluster, ClusterError, bounded};
 use crate::policy::sync::guards::Membership;
 use crate::sys::{Deadline, MemoryFile, Program, ProgramError, concurrently};
@@ -156,7 +157,7 @@ pub fn addresses(cluster: &Cluster, deadline: Deadline) -> Result<Addresses, Clu
 /// The node attribute that holds a node's address, where that differs from its name.
 #[must_use]
 pub fn address_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-address", cluster.resource)
+    ADDRESS.name(&cluster.resource)
 }
 
 /// `1 srv1 member`, or `2 srv2 lost`.

@@ -1,6 +1,7 @@
 //! Pacemaker: nodes, attributes, scores and ballots. This module never talks to PostgreSQL.
 //!
-//! It owns the format of every text that agents exchange; [`formats`] lists them, with the rules for other versions.
+//! It owns the format of every text that agents exchange; `table` lists them, and [`formats`] has the rules for other
+//! versions.
 
 pub mod attributes;
 pub mod ballots;
@@ -27,6 +28,7 @@ pub mod scheduler;
 pub mod scores;
 pub(crate) mod site;
 pub mod state;
+pub(crate) mod table;
 pub(crate) mod tally;
 pub mod wal_retention;
 pub mod xml;
@@ -41,34 +43,6 @@ use roxmltree::Document;
 
 use crate::sys::{Deadline, Program, ProgramError, Remarks, Running};
 use crate::types::NodeName;
-
-/// The suffixes of the resource's attribute names.
-const WORDS: &[&str] = &[
-    "about",
-    "address",
-    "announced",
-    "blind",
-    "handover",
-    "heard",
-    "here",
-    "hold",
-    "intent",
-    "kept",
-    "lacks",
-    "lag",
-    "ledger",
-    "left",
-    "not-streaming",
-    "oldest",
-    "reason",
-    "record",
-    "request",
-    "reserved",
-    "ring",
-    "sync",
-    "tally",
-    "timeline",
-];
 
 /// The resource as the cluster knows it.
 #[derive(Clone, Debug)]
@@ -137,12 +111,10 @@ impl Cluster {
     /// # Errors
     /// When the cluster does not answer.
     pub fn namesake(&self, deadline: Deadline) -> Result<Option<String>, ClusterError> {
-        let Some(other) = WORDS.iter().find_map(|word| self.resource.strip_suffix(word)?.strip_suffix('-')) else {
-            return Ok(None);
-        };
+        let Some(other) = table::namesake(&self.resource) else { return Ok(None) };
         let path = format!("//primitive[@provider='pgbaton'][@id='{other}']");
         let output = Program::new("cibadmin").args(["--query", "--xpath", &path]).output(bounded(deadline))?;
-        Ok(output.status.success().then(|| other.to_owned()))
+        Ok(output.status.success().then_some(other))
     }
 
     /// The id of a symmetrical order constraint (the default) that starts something after this resource's promotion.

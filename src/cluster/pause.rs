@@ -1,7 +1,8 @@
 //! A pause: a set of meta attributes of its own on the clone, with `maintenance=true` and a rule that ends it.
 
-use super::cib::{Cib, PAUSED_BY, delete, pause_id, rule_until};
+use super::cib::{Cib, delete, rule_until};
 use super::formats::free_text;
+use super::table::{PAUSE_MAINTENANCE, PAUSED_BY, Place, Row};
 use super::xml::Element;
 use super::{ClusterError, bounded};
 use crate::policy::overview::definition::{Definition, Pause};
@@ -13,7 +14,7 @@ use crate::types::Moment;
 pub fn in_copy(cib: &Cib, definition: &Definition, pause: Option<&Pause>) -> Cib {
     cib.edited(&mut |element| {
         if is_clone(element, definition) {
-            element.children.retain(|child| child.get("id") != pause_id(&definition.resource));
+            element.children.retain(|child| child.get("id") != Place::pause_set(&definition.resource));
             element.children.extend(pause.map(|pause| set(definition, pause)));
         }
     })
@@ -45,7 +46,7 @@ pub fn begin(cib: &Cib, definition: &Definition, pause: &Pause, deadline: Deadli
 /// # Errors
 /// When the cluster does not answer.
 pub fn end(definition: &Definition, deadline: Deadline) -> Result<(), ClusterError> {
-    delete(&format!("//meta_attributes[@id='{}']", pause_id(&definition.resource)), deadline)
+    delete(&format!("//meta_attributes[@id='{}']", Place::pause_set(&definition.resource)), deadline)
 }
 
 /// Removes a pause that ended some minutes ago, so on the DC's clock too. Other tools would find its attribute, and set
@@ -55,7 +56,7 @@ pub fn end(definition: &Definition, deadline: Deadline) -> Result<(), ClusterErr
 /// When the cluster does not answer.
 pub fn sweep(definition: &Definition, now: Moment, deadline: Deadline) -> Result<(), ClusterError> {
     let ended = definition.pause.as_ref().and_then(|pause| pause.until).filter(|end| now.since(*end).as_secs() > 120);
-    let (Some(end), id) = (ended, pause_id(&definition.resource)) else { return Ok(()) };
+    let (Some(end), id) = (ended, Place::pause_set(&definition.resource)) else { return Ok(()) };
     delete(&format!("//meta_attributes[@id='{id}'][rule/date_expression/@end='{}Z']", end.plain()), deadline)
 }
 
@@ -77,10 +78,12 @@ fn is_clone(element: &Element, definition: &Definition) -> bool {
 }
 
 fn set(definition: &Definition, pause: &Pause) -> Element {
-    let id = pause_id(&definition.resource);
-    let pair =
-        |name, value| Element::new("nvpair", &[("id", &format!("{id}-{name}")), ("name", name), ("value", value)]);
+    let id = Place::pause_set(&definition.resource);
+    let pair = |row: &Row, value: &str| {
+        let name = row.name(&definition.resource);
+        Element::new("nvpair", &[("id", &format!("{id}-{name}")), ("name", &name), ("value", value)])
+    };
     let mut set = Element::new("meta_attributes", &[("id", &id), ("score", "INFINITY")]);
     set.children.extend(pause.until.map(|until| rule_until(&format!("{id}-rule"), until)));
-    set.with(pair("maintenance", "true")).with(pair(PAUSED_BY, &free_text(&pause.by)))
+    set.with(pair(&PAUSE_MAINTENANCE, "true")).with(pair(&PAUSED_BY, &free_text(&pause.by)))
 }

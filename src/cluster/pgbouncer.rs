@@ -8,6 +8,8 @@
 use std::net::IpAddr;
 
 use super::cib::{Cib, Index, delete, found_nothing};
+pub(crate) use super::table::Checkpoint;
+use super::table::{CHECKPOINT, Codec, PAUSED, Row};
 use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, formats};
 use crate::parameters::Endpoint;
@@ -15,25 +17,6 @@ use crate::policy::overview::definition::Definition;
 use crate::policy::pgbouncer::{Pause, Target};
 use crate::sys::{Deadline, Program, ProgramError};
 use crate::types::joined;
-
-const PAUSED: &str = "paused";
-const CHECKPOINT: &str = "checkpoint";
-
-/// How far a checkpoint is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Checkpoint {
-    Asked,
-    Begun,
-}
-
-impl Checkpoint {
-    fn word(self) -> &'static str {
-        match self {
-            Checkpoint::Asked => "asked",
-            Checkpoint::Begun => "begun",
-        }
-    }
-}
 
 /// Both properties.
 #[derive(Debug, Default)]
@@ -54,7 +37,7 @@ pub(crate) fn addresses(cib: &Cib, definition: &Definition) -> Vec<(String, IpAd
 
 /// Asks the running cluster.
 pub(crate) fn query(cluster: &Cluster, deadline: Deadline) -> Result<Pending, ClusterError> {
-    let path = format!("{}|{}", path(cluster, PAUSED), path(cluster, CHECKPOINT));
+    let path = format!("{}|{}", path(cluster, &PAUSED), path(cluster, &CHECKPOINT));
     match Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline)) {
         Err(error) if found_nothing(&error) => Ok(Pending::default()),
         text => Ok(read(cluster, &Element::read(&text?).map_err(|_| ClusterError::Output("cibadmin --query"))?)),
@@ -63,17 +46,23 @@ pub(crate) fn query(cluster: &Cluster, deadline: Deadline) -> Result<Pending, Cl
 
 /// Reads a CIB, or a part of one.
 pub(crate) fn read(cluster: &Cluster, root: &Element) -> Pending {
-    let value = |name: &str| root.all("nvpair").into_iter().find(|it| it.get("name") == name).map(|it| it.get("value"));
-    let (paused, stage) = (name(cluster, PAUSED), value(&name(cluster, CHECKPOINT)));
+    let text = |row: &Row| {
+        let name = row.name(&cluster.resource);
+        root.all("nvpair").into_iter().find(|it| it.get("name") == name).map(|it| it.get("value"))
+    };
     Pending {
-        pause: value(&paused).and_then(|text| formats::read_current(cluster, &paused, None, text, parse)),
-        checkpoint: [Checkpoint::Asked, Checkpoint::Begun].into_iter().find(|it| Some(it.word()) == stage),
+        pause: text(&PAUSED).and_then(|text| formats::decode_current(cluster, &PAUSED, None, text)),
+        checkpoint: text(&CHECKPOINT).and_then(|text| formats::decode_current(cluster, &CHECKPOINT, None, text)),
     }
 }
 
 /// Returns false if there is a pause already.
 pub(crate) fn create(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Result<bool, ClusterError> {
-    match write(&["--create"], &set(cluster, PAUSED, pair(cluster, PAUSED, pause.id, &text(pause))), deadline) {
+    match write(
+        &["--create"],
+        &set(cluster, &PAUSED, pair(cluster, &PAUSED, pause.id, &PAUSED.encode(pause))),
+        deadline,
+    ) {
         // `CRM_EX_EXISTS`
         Err(ProgramError::Failed { status, .. }) if status.code() == Some(108) => Ok(false),
         done => Ok(done.map(|()| true)?),
@@ -82,9 +71,9 @@ pub(crate) fn create(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Re
 
 /// Stores what is left of a pause, or removes it if nothing is. Another pause is left alone.
 pub(crate) fn update(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Result<(), ClusterError> {
-    let pair = pair(cluster, PAUSED, pause.id, &text(pause));
+    let pair = pair(cluster, &PAUSED, pause.id, &PAUSED.encode(pause));
     if pause.targets.is_empty() {
-        return delete(&format!("{}[nvpair/@id='{}']", path(cluster, PAUSED), pair.get("id")), deadline);
+        return delete(&format!("{}[nvpair/@id='{}']", path(cluster, &PAUSED), pair.get("id")), deadline);
     }
     match write(&["--modify"], &pair, deadline) {
         Err(error) if found_nothing(&error) => Ok(()),
@@ -94,7 +83,7 @@ pub(crate) fn update(cluster: &Cluster, pause: &Pause, deadline: Deadline) -> Re
 
 /// The command that removes any pause from the record.
 pub(crate) fn remove_command(cluster: &Cluster) -> String {
-    format!("cibadmin --delete --xpath \"{}\"", path(cluster, PAUSED))
+    format!("cibadmin --delete --xpath \"{}\"", path(cluster, &PAUSED))
 }
 
 /// `None` removes it.
@@ -103,8 +92,8 @@ pub(crate) fn set_checkpoint(
     stage: Option<Checkpoint>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let Some(stage) = stage else { return delete(&path(cluster, CHECKPOINT), deadline) };
-    let set = set(cluster, CHECKPOINT, pair(cluster, CHECKPOINT, 0, stage.word()));
+    let Some(stage) = stage else { return delete(&path(cluster, &CHECKPOINT), deadline) };
+    let set = set(cluster, &CHECKPOINT, pair(cluster, &CHECKPOINT, 0, &CHECKPOINT.encode(&stage)));
     Ok(write(&["--modify", "--allow-create"], &set, deadline)?)
 }
 
@@ -113,40 +102,39 @@ fn write(how: &[&str], element: &Element, deadline: Deadline) -> Result<(), Prog
     tool.run(bounded(deadline)).map(drop)
 }
 
-fn name(cluster: &Cluster, suffix: &str) -> String {
-    format!("pgbaton-{}-{suffix}", cluster.resource)
+fn path(cluster: &Cluster, row: &Row) -> String {
+    format!("/cib/configuration/crm_config/*[@id='{}']", row.name(&cluster.resource))
 }
 
-fn path(cluster: &Cluster, suffix: &str) -> String {
-    format!("/cib/configuration/crm_config/*[@id='{}']", name(cluster, suffix))
+fn set(cluster: &Cluster, row: &Row, pair: Element) -> Element {
+    Element::new("cluster_property_set", &[("id", &row.name(&cluster.resource))]).with(pair)
 }
 
-fn set(cluster: &Cluster, suffix: &str, pair: Element) -> Element {
-    Element::new("cluster_property_set", &[("id", &name(cluster, suffix))]).with(pair)
-}
-
-fn pair(cluster: &Cluster, suffix: &str, id: u64, value: &str) -> Element {
-    let name = name(cluster, suffix);
+fn pair(cluster: &Cluster, row: &Row, id: u64, value: &str) -> Element {
+    let name = row.name(&cluster.resource);
     Element::new("nvpair", &[("id", &format!("{name}-{id}")), ("name", &name), ("value", value)])
 }
 
-fn text(Pause { id, server, addresses, targets }: &Pause) -> String {
-    let target = |it: &Target| [&[it.endpoint.to_string()], &it.databases[..]].concat().join("/");
-    format!("{id};{};{};{}", joined(server, ""), joined(addresses, " "), joined(targets.iter().map(target), " "))
-}
+impl Codec for Pause {
+    fn print(&self) -> String {
+        let Pause { id, server, addresses, targets } = self;
+        let target = |it: &Target| [&[it.endpoint.to_string()], &it.databases[..]].concat().join("/");
+        format!("{id};{};{};{}", joined(server, ""), joined(addresses, " "), joined(targets.iter().map(target), " "))
+    }
 
-fn parse(text: &str) -> Option<Pause> {
-    let [id, server, addresses, targets, ..] = text.split(';').collect::<Vec<_>>()[..] else { return None };
-    let target = |word: &str| {
-        let mut parts = word.split('/');
-        Some(Target { endpoint: Endpoint::parse(parts.next()?)?, databases: parts.map(str::to_owned).collect() })
-    };
-    Some(Pause {
-        id: id.parse().ok()?,
-        server: server.parse().ok(),
-        addresses: addresses.split(' ').map(|word| word.parse().ok()).collect::<Option<_>>()?,
-        targets: targets.split_whitespace().map(target).collect::<Option<_>>()?,
-    })
+    fn parse(text: &str) -> Option<Pause> {
+        let [id, server, addresses, targets, ..] = text.split(';').collect::<Vec<_>>()[..] else { return None };
+        let target = |word: &str| {
+            let mut parts = word.split('/');
+            Some(Target { endpoint: Endpoint::parse(parts.next()?)?, databases: parts.map(str::to_owned).collect() })
+        };
+        Some(Pause {
+            id: id.parse().ok()?,
+            server: server.parse().ok(),
+            addresses: addresses.split(' ').map(|word| word.parse().ok()).collect::<Option<_>>()?,
+            targets: targets.split_whitespace().map(target).collect::<Option<_>>()?,
+        })
+    }
 }
 
 #[cfg(test)]
@@ -155,8 +143,9 @@ mod tests {
 
     #[test]
     fn a_pause_is_read_as_it_was_written() {
+        let parse = Pause::parse;
         for written in ["7;12;192.0.2.100 2001:db8::1;pool1 [2001:db8::2]:6433/app/shop", "7;;192.0.2.100;pool1"] {
-            assert_eq!(text(&parse(written).unwrap()), written);
+            assert_eq!(parse(written).unwrap().print(), written);
             assert_eq!(parse(&format!("{written};more")), parse(written));
             assert_eq!(parse(&format!("v2 {written}")), None);
         }

@@ -21,8 +21,10 @@ use std::time::Duration;
 
 use roxmltree::{Document, Node};
 
-use super::formats::{free_text, newer_version};
+use super::formats::free_text;
 use super::record::{property_words, property_xml, record_name, set_name, write_properties};
+pub use super::table::Promotions;
+use super::table::{Codec, Decoded, HANDOVER, Handover, INTENT, LEDGER};
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::succession::Causes;
 use crate::sys::{Deadline, Program};
@@ -31,24 +33,6 @@ use crate::types::{Intent, NodeName, Promotion, Record, Succession, Timeline, Ve
 /// The oldest entries are dropped beyond these bounds: every node gets the whole value with each change.
 const MAX_ENTRIES: usize = 40;
 const MAX_BYTES: usize = 4800;
-
-/// The contents of the promotion history.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Promotions {
-    /// The readable entries, newest first.
-    pub entries: Vec<Promotion>,
-    /// How many others there are. The next promotion drops them.
-    pub damaged: usize,
-}
-
-impl Promotions {
-    /// The promotion of the primary on record. An older agent, or one that took over a running primary, has entered none.
-    #[must_use]
-    pub fn of(&self, record: &Record) -> Option<&Promotion> {
-        let last = record.history.last();
-        self.entries.first().filter(|entry| (entry.timeline, entry.fork) == (last.timeline, last.begin))
-    }
-}
 
 /// What a new entry needs from the cluster configuration.
 #[derive(Debug)]
@@ -65,7 +49,7 @@ pub struct Found {
 /// The property's name.
 #[must_use]
 pub fn name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-ledger", cluster.resource)
+    LEDGER.name(&cluster.resource)
 }
 
 /// The command by which an administrator removes the promotion history.
@@ -79,10 +63,23 @@ pub fn remove_command(cluster: &Cluster) -> String {
 /// # Errors
 /// When it is in a newer format.
 pub fn parse(text: &str) -> Versioned<Promotions> {
-    newer_version(text).map_or(Ok(()), Err)?;
-    let texts = || text.split(';').map(str::trim).filter(|text| !text.is_empty());
-    let entries: Vec<_> = texts().filter_map(parse_entry).collect();
-    Ok(Promotions { damaged: texts().count() - entries.len(), entries })
+    match LEDGER.decode(text) {
+        Decoded::Value(promotions) => Ok(promotions),
+        Decoded::Newer(newer) => Err(newer),
+        Decoded::Unreadable | Decoded::Missing => Ok(Promotions::default()),
+    }
+}
+
+impl Codec for Promotions {
+    fn parse(text: &str) -> Option<Self> {
+        let texts = || text.split(';').map(str::trim).filter(|text| !text.is_empty());
+        let entries: Vec<_> = texts().filter_map(parse_entry).collect();
+        Some(Promotions { damaged: texts().count() - entries.len(), entries })
+    }
+
+    fn print(&self) -> String {
+        self.entries.split_first().map(|(newest, earlier)| history_text(newest, earlier)).unwrap_or_default()
+    }
 }
 
 fn parse_entry(text: &str) -> Option<Promotion> {
@@ -197,9 +194,10 @@ pub fn write_with_record(
     let earlier =
         found.promotions.as_ref().map_err(|why| ClusterError::Unreadable(format!("the promotion history {why}")))?;
     let earlier = &earlier.entries[usize::from(earlier.of(record).is_some())..];
+    let promotions = Promotions { entries: [std::slice::from_ref(entry), earlier].concat(), damaged: 0 };
     let [record_id, history_id] = &found.ids;
     let record = property_xml(cluster, record_id.as_deref(), &record_name(cluster), &record.to_string());
-    let history = property_xml(cluster, history_id.as_deref(), &name(cluster), &history_text(entry, earlier));
+    let history = property_xml(cluster, history_id.as_deref(), &name(cluster), &LEDGER.encode(&promotions));
     write_properties(cluster, &(record + &history), deadline)
 }
 
@@ -213,11 +211,8 @@ pub fn announce_handover(
     handover: Option<(Timeline, Duration)>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let text = handover.map(|(timeline, at)| format!("{timeline} {}", at.as_millis()));
-    complete(
-        attributes::begin_writing(cluster, &handover_name(cluster), text.as_deref(), Some(successor), true),
-        deadline,
-    )
+    let handover = handover.map(|(timeline, at)| Handover { timeline, at });
+    complete(attributes::begin_setting(cluster, &HANDOVER, handover.as_ref(), Some(successor)), deadline)
 }
 
 /// The handovers that were announced to any node.
@@ -225,11 +220,8 @@ pub fn announce_handover(
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn announced_handover(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(Timeline, Duration)>, ClusterError> {
-    let parse = |text: &str| {
-        let mut words = text.split(' ');
-        Some((words.next()?.parse().ok()?, Duration::from_millis(words.next()?.parse().ok()?)))
-    };
-    Ok(attributes::read(&handover_name(cluster), deadline)?.iter().filter_map(|entry| parse(&entry.value)).collect())
+    let handovers = attributes::values(cluster, &HANDOVER, deadline)?;
+    Ok(handovers.into_iter().map(|(_, handover)| (handover.timeline, handover.at)).collect())
 }
 
 /// Tells `target` who asks for a switchover, and why. `None` takes that back.
@@ -242,8 +234,7 @@ pub fn set_intent(
     intent: Option<&Intent>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let text = intent.map(intent_text);
-    complete(attributes::begin_writing(cluster, &intent_name(cluster), text.as_deref(), Some(target), true), deadline)
+    complete(attributes::begin_setting(cluster, &INTENT, intent, Some(target)), deadline)
 }
 
 /// The intents that were left with any node.
@@ -251,33 +242,25 @@ pub fn set_intent(
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn intents(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Intent>, ClusterError> {
-    Ok(attributes::read(&intent_name(cluster), deadline)?
-        .iter()
-        .filter_map(|entry| parse_intent(&entry.value))
-        .collect())
+    Ok(attributes::values(cluster, &INTENT, deadline)?.into_iter().map(|(_, intent)| intent).collect())
 }
 
-fn intent_text(Intent { leaving, until, who, why }: &Intent) -> String {
-    let (who, why) = (free_text(who).replace(' ', "_"), free_text(why.as_deref().unwrap_or_default()));
-    format!("{leaving} {until} {who} {why}").trim_end().to_owned()
-}
+impl Codec for Intent {
+    fn print(&self) -> String {
+        let Intent { leaving, until, who, why } = self;
+        let (who, why) = (free_text(who).replace(' ', "_"), free_text(why.as_deref().unwrap_or_default()));
+        format!("{leaving} {until} {who} {why}").trim_end().to_owned()
+    }
 
-fn parse_intent(text: &str) -> Option<Intent> {
-    let mut words = text.splitn(4, ' ');
-    Some(Intent {
-        leaving: words.next()?.parse().ok()?,
-        until: words.next()?.parse().ok()?,
-        who: words.next()?.to_owned(),
-        why: words.next().map(str::to_owned),
-    })
-}
-
-fn handover_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-handover", cluster.resource)
-}
-
-fn intent_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-intent", cluster.resource)
+    fn parse(text: &str) -> Option<Intent> {
+        let mut words = text.splitn(4, ' ');
+        Some(Intent {
+            leaving: words.next()?.parse().ok()?,
+            until: words.next()?.parse().ok()?,
+            who: words.next()?.to_owned(),
+            why: words.next().map(str::to_owned),
+        })
+    }
 }
 
 #[cfg(test)]
@@ -334,8 +317,8 @@ mod tests {
     #[test]
     fn an_intent_is_written_as_it_was_read() {
         for text in ["8 2026-11-24T03:22:09Z root@srv3 kernel update", "8 2026-11-24T03:22:09Z root@srv3"] {
-            assert_eq!(intent_text(&parse_intent(text).unwrap()), text);
-            assert_eq!(parse_intent(&format!("v2 {text}")), None);
+            assert_eq!(Intent::parse(text).unwrap().print(), text);
+            assert_eq!(Intent::parse(&format!("v2 {text}")), None);
         }
     }
 }

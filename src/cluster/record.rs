@@ -11,7 +11,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::formats::{self, unreadable_attribute};
-use super::{Cluster, ClusterError, attributes, bounded};
+use super::table::{ANNOUNCED, Announced, Place, RECORD, TIMELINE};
+use super::{Cluster, ClusterError, Entry, attributes, bounded};
 use crate::sys::{Deadline, Program, Running};
 use crate::types::{NodeName, Record, Timeline, Versioned, for_xml};
 
@@ -52,12 +53,14 @@ pub fn published_unless_newer_of(
     own: Option<&NodeName>,
     deadline: Deadline,
 ) -> Result<Vec<Record>, ClusterError> {
-    let (name, mut records) = (timeline_name(cluster), Vec::new());
-    for entry in attributes::read(&name, deadline)? {
-        let parse = |text: &str| text.parse().ok().filter(|record: &Record| record.primary == entry.node);
-        match formats::read(cluster, &name, Some(&entry.node), &entry.value, parse) {
-            Some(Ok(record)) => records.push(record),
-            Some(Err(why)) if own != Some(&entry.node) => return Err(unreadable_attribute(&name, &entry.node, why)),
+    let name = TIMELINE.name(&cluster.resource);
+    let mut records = Vec::new();
+    for Entry { node, value } in attributes::texts(cluster, &TIMELINE, deadline)? {
+        match formats::decode(cluster, &TIMELINE, Some(&node), &value) {
+            Some(Ok(record)) if record.primary == node => records.push(record),
+            // No agent publishes the record of another node.
+            Some(Ok(_)) => formats::warn_of(cluster, &name, Some(&node), &value),
+            Some(Err(why)) if own != Some(&node) => return Err(unreadable_attribute(&name, &node, why)),
             Some(Err(_)) | None => {}
         }
     }
@@ -69,8 +72,7 @@ pub fn published_unless_newer_of(
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_publishing(cluster: &Cluster, record: Option<&Record>) -> Result<Running, ClusterError> {
-    let value = record.map(ToString::to_string);
-    attributes::begin_writing(cluster, &timeline_name(cluster), value.as_deref(), None, true)
+    attributes::begin_setting(cluster, &TIMELINE, record, None)
 }
 
 /// The record in the cluster configuration, if there is one.
@@ -83,7 +85,7 @@ pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Re
     if !output.status.success() {
         return Ok(None);
     }
-    Ok(formats::read(cluster, &record_name(cluster), None, output.stdout.trim(), |text| text.parse().ok()))
+    Ok(formats::decode(cluster, &RECORD, None, output.stdout.trim()))
 }
 
 /// Writes the record to the cluster configuration.
@@ -91,7 +93,7 @@ pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<Option<Versioned<Re
 /// # Errors
 /// When the write fails.
 pub fn write(cluster: &Cluster, record: &Record, deadline: Deadline) -> Result<(), ClusterError> {
-    let tool = record_tool(cluster).args(["--update", &record.to_string()]);
+    let tool = record_tool(cluster).args(["--update", &RECORD.encode(record)]);
     Ok(tool.run(bounded(deadline)).map(drop)?)
 }
 
@@ -100,7 +102,8 @@ pub fn write(cluster: &Cluster, record: &Record, deadline: Deadline) -> Result<(
 /// # Errors
 /// When the write fails.
 pub fn announce(cluster: &Cluster, timeline: Timeline, deadline: Deadline) -> Result<(), ClusterError> {
-    let tool = property_tool(cluster, &announced_name(cluster)).args(["--update", &format!("1 {timeline}")]);
+    let tool =
+        property_tool(cluster, &announced_name(cluster)).args(["--update", &ANNOUNCED.encode(&Announced(timeline))]);
     Ok(tool.run(bounded(deadline)).map(drop)?)
 }
 
@@ -174,21 +177,17 @@ pub(super) fn property_words(cluster: &Cluster, name: &str) -> [String; 7] {
 
 /// The id of the resource's own property set.
 pub(super) fn set_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}", cluster.resource)
+    Place::property_set(&cluster.resource)
 }
 
 /// The announced timeline's name in the property set.
 pub(super) fn announced_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-announced", cluster.resource)
+    ANNOUNCED.name(&cluster.resource)
 }
 
 /// The record's name in the property set.
 pub(super) fn record_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-record", cluster.resource)
-}
-
-fn timeline_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-timeline", cluster.resource)
+    RECORD.name(&cluster.resource)
 }
 
 #[cfg(test)]

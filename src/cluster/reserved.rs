@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::formats::{self, unreadable_attribute};
+use super::table::RESERVED;
 use super::{Cluster, ClusterError, Entry, attributes};
 use crate::sys::Deadline;
 use crate::types::{NodeName, Timeline};
@@ -14,10 +15,11 @@ use crate::types::{NodeName, Timeline};
 /// # Errors
 /// When the attribute daemon does not answer, or one of the attributes is newer.
 pub fn highest(cluster: &Cluster, deadline: Deadline) -> Result<Option<Timeline>, ClusterError> {
-    let (name, mut highest) = (name(cluster), None);
-    for entry in attributes::read(&name, deadline)? {
-        let timeline = formats::read(cluster, &name, Some(&entry.node), &entry.value, parse).transpose();
-        highest = highest.max(timeline.map_err(|why| unreadable_attribute(&name, &entry.node, why))?);
+    let name = RESERVED.name(&cluster.resource);
+    let mut highest = None;
+    for Entry { node, value } in attributes::texts(cluster, &RESERVED, deadline)? {
+        let timeline = formats::decode(cluster, &RESERVED, Some(&node), &value).transpose();
+        highest = highest.max(timeline.map_err(|why| unreadable_attribute(&name, &node, why))?);
     }
     Ok(highest)
 }
@@ -28,16 +30,7 @@ pub fn highest(cluster: &Cluster, deadline: Deadline) -> Result<Option<Timeline>
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn by_node(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Timeline>, ClusterError> {
-    let name = name(cluster);
-    let reserved = |Entry { node, value }| {
-        let timeline = formats::read_current(cluster, &name, Some(&node), &value, parse)?;
-        Some((node, timeline))
-    };
-    Ok(attributes::read(&name, deadline)?.into_iter().filter_map(reserved).collect())
-}
-
-fn parse(text: &str) -> Option<Timeline> {
-    text.parse().ok()
+    Ok(attributes::values(cluster, &RESERVED, deadline)?.into_iter().collect())
 }
 
 /// Reserves the timeline on these nodes, in parallel. One successful write is enough.
@@ -50,10 +43,6 @@ pub fn publish(
     nodes: &[NodeName],
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let results = attributes::write_private(cluster, &name(cluster), Some(&timeline.to_string()), nodes, deadline);
+    let results = attributes::set_on_each(cluster, &RESERVED, Some(&timeline), nodes, deadline);
     if results.iter().any(Result::is_ok) { Ok(()) } else { results.into_iter().collect() }
-}
-
-fn name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-reserved", cluster.resource)
 }

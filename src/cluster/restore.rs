@@ -5,26 +5,28 @@
 use super::cib::{Cib, delete};
 use super::record::{announced_name, configuration_xml, modify, property_xml, record_name};
 use super::safety_records::{lacks_name, left_name};
+pub(crate) use super::table::ACCEPTED_ON;
+use super::table::{Place, RESTORE_ACCEPTED_ON, RESTORE_ON, RESTORE_TARGET_ROLE, Row};
 use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, claim};
-use crate::policy::overview::definition::RESTORED_ON;
 use crate::sys::{Deadline, Program};
 use crate::types::{Claim, NodeName, Record};
 
-/// The meta attribute that names the node whose restore has replaced the records.
-pub(crate) const ACCEPTED_ON: &str = "pgbaton-restore-accepted-on";
-
 fn set_id(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-restore", cluster.resource)
+    Place::restore_set(&cluster.resource)
+}
+
+/// A meta attribute of that set.
+fn pair(cluster: &Cluster, row: &Row, value: &str) -> Element {
+    let name = row.name(&cluster.resource);
+    Element::new("nvpair", &[("id", &format!("{}-{name}", set_id(cluster))), ("name", &name), ("value", value)])
 }
 
 /// Has Pacemaker stop all instances for a restore on this node.
 pub(crate) fn hold(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
     let id = set_id(cluster);
-    let pair =
-        |name, value| Element::new("nvpair", &[("id", &format!("{id}-{name}")), ("name", name), ("value", value)]);
     let set = Element::new("meta_attributes", &[("id", &id), ("score", "INFINITY")]);
-    let set = set.with(pair("target-role", "Stopped")).with(pair(RESTORED_ON, node.as_str()));
+    let set = set.with(pair(cluster, &RESTORE_TARGET_ROLE, "Stopped")).with(pair(cluster, &RESTORE_ON, node.as_str()));
     let change = Element::new("primitive", &[("id", &cluster.resource)]).with(set).to_string();
     let tool = Program::new("cibadmin").args(["--modify", "--scope", "resources", "--xml-text", &change]);
     Ok(tool.run(bounded(deadline)).map(drop)?)
@@ -58,11 +60,10 @@ pub(crate) fn replace_records(
         pairs += &property_xml(cluster, id, &name, &value);
     }
     let id = set_id(cluster);
-    let mark_id = format!("{id}-{ACCEPTED_ON}");
-    let mark = [("id", mark_id.as_str()), ("name", ACCEPTED_ON), ("value", record.primary.as_str())];
+    let mark = pair(cluster, &RESTORE_ACCEPTED_ON, record.primary.as_str());
     let change = |it: &Element| match void.iter().find(|name| *name == it.get("name")) {
         Some(name) => Some(Element::new("nvpair", &[("id", it.get("id")), ("name", name), ("value", "")])),
-        None => (it.get("id") == id).then(|| Element::new(&it.tag, &[("id", &id)]).with(Element::new("nvpair", &mark))),
+        None => (it.get("id") == id).then(|| Element::new(&it.tag, &[("id", &id)]).with(mark.clone())),
     };
     let sections = ["configuration/nodes", "configuration/resources"].into_iter().flat_map(|path| cib.root.at(path));
     let changed: String = sections.filter_map(|section| outline(section, &change)).map(|it| it.to_string()).collect();

@@ -4,6 +4,7 @@
 use super::cib::{Cib, Index, delete};
 use super::formats::{self, free_text};
 use super::record::{property_words, property_xml, write_properties};
+use super::table::{Codec, Decoded, SCHEDULED};
 use super::{Cluster, ClusterError};
 use crate::policy::overview::schedule::Scheduled;
 use crate::sys::Deadline;
@@ -11,20 +12,30 @@ use crate::types::{Moment, for_shell};
 
 /// All of them, the earliest first.
 pub(crate) fn read(cib: &Cib, cluster: &Cluster) -> Vec<Scheduled> {
-    let entry = |(name, text): (String, String)| {
-        let at = Moment(name.strip_prefix(&prefix(cluster))?.parse().ok()?);
-        formats::read_current(cluster, &name, None, &text, |text| parse(at, text))
-    };
-    Index::of(&cib.root).properties().into_iter().filter_map(entry).collect()
+    let prefix = SCHEDULED.name(&cluster.resource);
+    let mut entries = Vec::new();
+    for (name, text) in Index::of(&cib.root).properties() {
+        let Some(at) = name.strip_prefix(&prefix).and_then(|time| time.parse().ok()) else { continue };
+        match SCHEDULED.decode(&text) {
+            Decoded::Value(entry) => entries.push(Scheduled { at: Moment(at), ..entry }),
+            Decoded::Newer(_) | Decoded::Unreadable => formats::warn_of(cluster, &name, None, &text),
+            Decoded::Missing => {}
+        }
+    }
+    entries
 }
 
 pub(crate) fn write(cluster: &Cluster, entry: &Scheduled, deadline: Deadline) -> Result<(), ClusterError> {
-    write_properties(cluster, &property_xml(cluster, None, &name(cluster, entry), &text(entry)), deadline)
+    write_properties(cluster, &property_xml(cluster, None, &name(cluster, entry), &SCHEDULED.encode(entry)), deadline)
 }
 
 /// What [`write()`] does, as a command.
 pub(crate) fn write_command(cluster: &Cluster, entry: &Scheduled) -> String {
-    format!("{} --update {}", property_words(cluster, &name(cluster, entry)).join(" "), for_shell(&text(entry)))
+    format!(
+        "{} --update {}",
+        property_words(cluster, &name(cluster, entry)).join(" "),
+        for_shell(&SCHEDULED.encode(entry))
+    )
 }
 
 pub(crate) fn remove(cluster: &Cluster, entry: &Scheduled, deadline: Deadline) -> Result<(), ClusterError> {
@@ -36,27 +47,27 @@ pub(crate) fn remove_command(cluster: &Cluster, entry: &Scheduled) -> String {
     format!("{} --delete", property_words(cluster, &name(cluster, entry)).join(" "))
 }
 
-fn prefix(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-scheduled-", cluster.resource)
-}
-
 fn name(cluster: &Cluster, entry: &Scheduled) -> String {
-    format!("{}{}", prefix(cluster), entry.at.0)
+    format!("{}{}", SCHEDULED.name(&cluster.resource), entry.at.0)
 }
 
-fn text(Scheduled { node, user, primary, command, reason, outcome, .. }: &Scheduled) -> String {
-    let [reason, outcome] = [reason, outcome].map(|text| free_text(text.as_deref().unwrap_or_default()));
-    let primary = primary.as_ref().map(ToString::to_string).unwrap_or_default();
-    format!("{node};{};{primary};{command};{reason};{outcome}", free_text(user))
-}
+/// The time is in the name, so the text neither has nor gives it.
+impl Codec for Scheduled {
+    fn print(&self) -> String {
+        let Scheduled { node, user, primary, command, reason, outcome, .. } = self;
+        let [reason, outcome] = [reason, outcome].map(|text| free_text(text.as_deref().unwrap_or_default()));
+        let primary = primary.as_ref().map(ToString::to_string).unwrap_or_default();
+        format!("{node};{};{primary};{command};{reason};{outcome}", free_text(user))
+    }
 
-fn parse(at: Moment, text: &str) -> Option<Scheduled> {
-    let [node, user, primary, command, reason, outcome, ..] = text.split(';').collect::<Vec<_>>()[..] else {
-        return None;
-    };
-    let [reason, outcome] = [reason, outcome].map(|text| (!text.is_empty()).then(|| text.to_owned()));
-    let (node, user, primary, command) =
-        (node.parse().ok()?, user.to_owned(), primary.parse().ok(), command.to_owned());
-    Some(Scheduled { at, node, user, primary, command, reason, outcome })
-        .filter(|it| matches!(it.verb(), "switchover" | "restart"))
+    fn parse(text: &str) -> Option<Scheduled> {
+        let [node, user, primary, command, reason, outcome, ..] = text.split(';').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        let [reason, outcome] = [reason, outcome].map(|text| (!text.is_empty()).then(|| text.to_owned()));
+        let (node, user, primary, command) =
+            (node.parse().ok()?, user.to_owned(), primary.parse().ok(), command.to_owned());
+        Some(Scheduled { at: Moment(0), node, user, primary, command, reason, outcome })
+            .filter(|it| matches!(it.verb(), "switchover" | "restart"))
+    }
 }

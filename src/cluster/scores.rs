@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::table::SCORE;
 use super::{Cluster, ClusterError, attributes, bounded, cib, complete};
 use crate::sys::{Deadline, Pace, Program, ProgramError, Running};
 use crate::types::{NodeName, Score};
@@ -12,8 +13,7 @@ use crate::types::{NodeName, Score};
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Score>, ClusterError> {
-    let entries = attributes::read(&score_name(cluster), deadline)?;
-    Ok(entries.into_iter().filter_map(|entry| Some((entry.node, entry.value.parse().ok()?))).collect())
+    Ok(attributes::values(cluster, &SCORE, deadline)?.into_iter().collect())
 }
 
 /// Writes scores in parallel. `None` removes a score.
@@ -21,10 +21,8 @@ pub fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, 
 /// # Errors
 /// When one of them cannot be written; the others are.
 pub fn write(cluster: &Cluster, scores: &[(NodeName, Option<Score>)], deadline: Deadline) -> Result<(), ClusterError> {
-    let name = score_name(cluster);
     let write = |(node, score): &(NodeName, Option<Score>)| {
-        let value = score.map(|score| score.to_string());
-        attributes::begin_writing(cluster, &name, value.as_deref(), Some(node), false)
+        attributes::begin_setting(cluster, &SCORE, score.as_ref(), Some(node))
     };
     let started: Vec<_> = scores.iter().map(write).collect();
     let results: Vec<Result<(), ClusterError>> =
@@ -48,7 +46,7 @@ pub fn write_remote(cluster: &Cluster, node: &NodeName, score: Score, deadline: 
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_writing(cluster: &Cluster, node: &NodeName, score: Score) -> Result<Running, ClusterError> {
-    attributes::begin_writing(cluster, &score_name(cluster), Some(&score.to_string()), Some(node), false)
+    attributes::begin_setting(cluster, &SCORE, Some(&score), Some(node))
 }
 
 /// Waits until the cluster configuration shows these scores, and returns false if it does not by the deadline.
@@ -88,9 +86,8 @@ fn entry_in_configuration(cluster: &Cluster, node: &NodeName, deadline: Deadline
     Program::new("cibadmin").args(["--query", "--xpath", &path]).run(bounded(deadline))
 }
 
-/// `pcmk_promotion_score_name` in Pacemaker's sources.
 pub(crate) fn score_name(cluster: &Cluster) -> String {
-    format!("master-{}", cluster.resource)
+    SCORE.name(&cluster.resource)
 }
 
 /// Gives Pacemaker time to notice new scores; otherwise the scheduled actions begin as soon as this notification ends.

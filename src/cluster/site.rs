@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::cib::{Cib, role};
+use super::table::{Codec, HEARD};
 use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, bounded, claim, complete, record, scores};
 use crate::policy::doctor::site::Placement;
@@ -102,30 +103,28 @@ pub(crate) fn adopt(
 
 /// Publishes what this node has heard. `None` withdraws it.
 pub(crate) fn publish_heard(cluster: &Cluster, heard: Option<&Heard>, deadline: Deadline) -> Result<(), ClusterError> {
-    let text = heard.map(heard_text);
-    complete(attributes::begin_writing(cluster, &heard_name(cluster), text.as_deref(), None, true), deadline)
+    complete(attributes::begin_setting(cluster, &HEARD, heard, None), deadline)
 }
 
 /// What each node has heard. A text that cannot be read counts as missing.
 pub(crate) fn read_heard(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Heard>, ClusterError> {
-    let entries = attributes::read(&heard_name(cluster), deadline)?.into_iter();
-    Ok(entries.filter_map(|entry| Some((entry.node, parse_heard(&entry.value)?))).collect())
+    Ok(attributes::values(cluster, &HEARD, deadline)?.into_iter().collect())
 }
 
-fn heard_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-heard", cluster.resource)
-}
+impl Codec for Heard {
+    fn print(&self) -> String {
+        let Heard { at, role, theirs, ours } = self;
+        format!("{at} {role} {} {} {} {}", theirs.timeline, theirs.end, ours.timeline, ours.end)
+    }
 
-fn heard_text(Heard { at, role, theirs, ours }: &Heard) -> String {
-    format!("{at} {role} {} {} {} {}", theirs.timeline, theirs.end, ours.timeline, ours.end)
-}
-
-fn parse_heard(text: &str) -> Option<Heard> {
-    let mut words = text.split(' ');
-    let (at, role) = (words.next()?.parse().ok()?, words.next()?);
-    let role = [Role::Primary, Role::Standby].into_iter().find(|known| known.to_string() == role)?;
-    let mut position = || Some(Position { timeline: words.next()?.parse().ok()?, end: words.next()?.parse().ok()? });
-    Some(Heard { at, role, theirs: position()?, ours: position()? })
+    fn parse(text: &str) -> Option<Heard> {
+        let mut words = text.split(' ');
+        let (at, role) = (words.next()?.parse().ok()?, words.next()?);
+        let role = [Role::Primary, Role::Standby].into_iter().find(|known| known.to_string() == role)?;
+        let mut position =
+            || Some(Position { timeline: words.next()?.parse().ok()?, end: words.next()?.parse().ok()? });
+        Some(Heard { at, role, theirs: position()?, ours: position()? })
+    }
 }
 
 #[cfg(test)]
@@ -135,8 +134,8 @@ mod tests {
     #[test]
     fn what_was_heard_is_read_back_unless_its_format_is_newer() {
         let text = "2026-01-02T03:04:05Z primary 23 0/5000060 23 0/5000028";
-        assert_eq!(heard_text(&parse_heard(&format!("{text} more")).unwrap()), text);
-        assert_eq!(parse_heard(&format!("v2 {text}")), None);
+        assert_eq!(Heard::parse(&format!("{text} more")).unwrap().print(), text);
+        assert_eq!(Heard::parse(&format!("v2 {text}")), None);
     }
 
     #[test]

@@ -5,12 +5,10 @@
 //! vote that cannot improve is not marked either, which spares each node a program. If an old `counted` then keeps a
 //! refusal from being made, `promote` fetches the WAL from the former primary.
 
+use super::table::{Mark, TALLY};
 use super::{Cluster, ClusterError, attributes, complete};
 use crate::sys::Deadline;
 use crate::types::NodeName;
-
-const NEW: &str = "new";
-const COUNTED: &str = "counted";
 
 /// The voters, by whether they have voted since the last refusal.
 #[derive(Debug, Default)]
@@ -21,27 +19,23 @@ pub(crate) struct Tally {
 
 /// Any other value counts as none.
 pub(crate) fn read(cluster: &Cluster, deadline: Deadline) -> Result<Tally, ClusterError> {
-    let entries = attributes::read(&name(cluster), deadline)?;
-    let with = |value| entries.iter().filter(|it| it.value == value).map(|it| it.node.clone()).collect();
-    Ok(Tally { new: with(NEW), counted: with(COUNTED) })
+    let marks = attributes::values(cluster, &TALLY, deadline)?;
+    let with = |wanted| marks.iter().filter(|(_, mark)| *mark == wanted).map(|(node, _)| node.clone()).collect();
+    Ok(Tally { new: with(Mark::New), counted: with(Mark::Counted) })
 }
 
 /// Publishes that this node has voted.
 pub(crate) fn mark_new(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
-    complete(attributes::begin_writing(cluster, &name(cluster), Some(NEW), None, true), deadline)
+    complete(attributes::begin_setting(cluster, &TALLY, Some(&Mark::New), None), deadline)
 }
 
 /// Publishes that a refusal has counted the votes of these nodes.
 pub(crate) fn mark_counted(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
-    attributes::write_private(cluster, &name(cluster), Some(COUNTED), nodes, deadline).into_iter().collect()
+    attributes::set_on_each(cluster, &TALLY, Some(&Mark::Counted), nodes, deadline).into_iter().collect()
 }
 
 /// Stops waiting for the nodes that have not voted since the last refusal, until they do.
 pub(crate) fn forget_counted(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     let nodes = read(cluster, deadline)?.counted;
-    attributes::write_private(cluster, &name(cluster), None, &nodes, deadline).into_iter().collect()
-}
-
-fn name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-tally", cluster.resource)
+    attributes::set_on_each(cluster, &TALLY, None, &nodes, deadline).into_iter().collect()
 }

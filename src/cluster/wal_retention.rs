@@ -14,6 +14,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::table::{HOLD, OLDEST};
 use super::{Cluster, ClusterError, attributes, formats};
 use crate::sys::{Deadline, Running};
 use crate::types::{Hold, Lsn, NodeName};
@@ -23,10 +24,9 @@ use crate::types::{Hold, Lsn, NodeName};
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read_hold(cluster: &Cluster, deadline: Deadline) -> Result<Option<Hold>, ClusterError> {
-    let name = hold_attribute(cluster);
-    let entries = attributes::read(&name, deadline)?;
+    let entries = attributes::texts(cluster, &HOLD, deadline)?;
     let [entry] = entries.as_slice() else { return Ok(None) };
-    let hold = formats::read_current(cluster, &name, Some(&entry.node), &entry.value, |text| text.parse::<Hold>().ok());
+    let hold = formats::decode_current(cluster, &HOLD, Some(&entry.node), &entry.value);
     Ok(hold.map(|hold| hold.by(entry.node.clone())))
 }
 
@@ -35,11 +35,7 @@ pub fn read_hold(cluster: &Cluster, deadline: Deadline) -> Result<Option<Hold>, 
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_publishing_hold(cluster: &Cluster, hold: Option<&str>) -> Result<Running, ClusterError> {
-    attributes::begin_writing(cluster, &hold_attribute(cluster), hold, None, true)
-}
-
-fn hold_attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-hold", cluster.resource)
+    attributes::begin_setting_text(cluster, &HOLD, hold, None)
 }
 
 /// `none`, or `<node>=<lsn or ->` separated by spaces. A node name may contain `=`; an LSN does not.
@@ -78,11 +74,9 @@ fn parse_member(text: &str) -> Result<(NodeName, Option<Lsn>), ()> {
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read_oldest(cluster: &Cluster, primary: &NodeName, deadline: Deadline) -> Result<Option<Lsn>, ClusterError> {
-    let name = oldest_attribute(cluster);
-    let entries = attributes::read(&name, deadline)?;
+    let entries = attributes::texts(cluster, &OLDEST, deadline)?;
     let entry = entries.iter().find(|entry| entry.node == *primary);
-    Ok(entry
-        .and_then(|entry| formats::read_current(cluster, &name, Some(primary), &entry.value, |text| text.parse().ok())))
+    Ok(entry.and_then(|entry| formats::decode_current(cluster, &OLDEST, Some(primary), &entry.value)))
 }
 
 /// Starts publishing this primary's oldest WAL. `None` withdraws it.
@@ -90,9 +84,5 @@ pub fn read_oldest(cluster: &Cluster, primary: &NodeName, deadline: Deadline) ->
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_publishing_oldest(cluster: &Cluster, oldest: Option<&str>) -> Result<Running, ClusterError> {
-    attributes::begin_writing(cluster, &oldest_attribute(cluster), oldest, None, true)
-}
-
-fn oldest_attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-oldest", cluster.resource)
+    attributes::begin_setting_text(cluster, &OLDEST, oldest, None)
 }

@@ -1,0 +1,344 @@
+//! The table of attributes: every node attribute, cluster property and meta attribute that pgbaton keeps in Pacemaker.
+//!
+//! A row gives the type whose [`Codec`] reads and writes the text, the name, the place, and how a text in a
+//! [newer format](super::formats) is treated. `effect` is what the readers make of that.
+//!
+//! A new row needs a sample in `tests.rs`, and its lines in `docs/stored-state.md`; the tests say which. The name, the
+//! place and the text of a released row never change.
+
+mod row;
+#[cfg(test)]
+mod tests;
+mod values;
+
+pub(crate) use row::{Attribute, Codec, Decoded, Place, Row, newer_version};
+pub use values::Promotions;
+pub(crate) use values::{Announced, Checkpoint, Handover, Mark};
+
+use row::Name::{Around, Fixed, Suffix, SuffixAndTime};
+use row::{IfNewer, attributes};
+use values::InModule;
+
+use crate::policy::overview::definition::RESTORED_ON;
+use crate::policy::overview::schedule::Scheduled;
+use crate::policy::pgbouncer::Pause;
+use crate::policy::site::facts::Heard;
+use crate::types::{Ballot, Hold, Intent, Lsn, Order, Record, Score, Timeline};
+
+/// The name of [`RESTORE_ACCEPTED_ON`], which is the same for all resources.
+pub(crate) const ACCEPTED_ON: &str = "pgbaton-restore-accepted-on";
+
+attributes! {
+    /// The last primary, and the history of its timeline.
+    RECORD: Record {
+        name: Suffix("record"),
+        place: Property,
+        if_newer: Recognized,
+        effect: "No promotion. A primary never replaces it.",
+    }
+
+    /// The nodes that have the acknowledged commits.
+    CLAIM: InModule {
+        name: Suffix("sync"),
+        place: Property,
+        if_newer: Accepted,
+        effect: "No promotion. A primary replaces it before it changes its setting.",
+    }
+
+    /// A timeline ID that is not on record yet, and has no other place.
+    ANNOUNCED: Announced {
+        name: Suffix("announced"),
+        place: Property,
+        if_newer: Recognized,
+        effect: "No promotion, since a timeline ID might be used twice.",
+    }
+
+    /// The highest timeline ID that a promotion was about to use.
+    RESERVED: Timeline {
+        name: Suffix("reserved"),
+        place: Private,
+        if_newer: Recognized,
+        effect: "No promotion, since a timeline ID might be used twice.",
+    }
+
+    /// The final position of a stopped node.
+    FINAL_POSITION: InModule {
+        name: Suffix("left"),
+        place: Permanent,
+        if_newer: Recognized,
+        effect: "No other node is promoted until that node votes. Only that node replaces it.",
+    }
+
+    /// Why a node must not be promoted.
+    DISQUALIFICATION: InModule {
+        name: Suffix("lacks"),
+        place: Permanent,
+        if_newer: Accepted,
+        effect: "The node is disqualified all the same.",
+    }
+
+    /// A node's vote, or its final position.
+    BALLOT: Ballot {
+        name: Around("pgbaton-", ""),
+        place: Private,
+        if_newer: Recognized,
+        effect: "A voter is waited for until `election_timeout`. Any other node's ballot prevents a promotion, since it may be a \
+            final position.",
+    }
+
+    /// A primary's own copy of the record, for as long as it is promoted.
+    TIMELINE: Record {
+        name: Suffix("timeline"),
+        place: Private,
+        if_newer: Recognized,
+        effect: "Its node is a primary of unknown history; nothing is rewound or cloned on that account.",
+    }
+
+    /// The promotion history.
+    LEDGER: Promotions {
+        name: Suffix("ledger"),
+        place: Property,
+        if_newer: Recognized,
+        effect: "It is neither shown nor replaced, so promotions are not entered.",
+    }
+
+    /// The oldest WAL that the primary has.
+    OLDEST: Lsn {
+        name: Suffix("oldest"),
+        place: Private,
+        if_newer: IgnoredWithWarning,
+        effect: "No standby is cloned for being too far behind.",
+    }
+
+    /// The WAL that each node needs.
+    HOLD: Hold {
+        name: Suffix("hold"),
+        place: Private,
+        if_newer: IgnoredWithWarning,
+        effect: "The slots on standbys stay where they are.",
+    }
+
+    /// A node's versions, pending restarts and replies.
+    ABOUT: InModule {
+        name: Suffix("about"),
+        place: Private,
+        if_newer: IgnoredWithWarning,
+        effect: "Commands lack those facts.",
+    }
+
+    /// The administrator's exclusion of a synchronous standby, or its priority.
+    RANK: InModule {
+        name: Suffix("sync"),
+        place: Permanent,
+        if_newer: IgnoredWithWarning,
+        effect: "The node is an ordinary synchronous standby.",
+    }
+
+    /// A command that is to run at the time in the name.
+    SCHEDULED: Scheduled {
+        name: SuffixAndTime("scheduled"),
+        place: Property,
+        if_newer: IgnoredWithWarning,
+        effect: "The command is neither shown nor run.",
+    }
+
+    /// What a command has paused in PgBouncer.
+    PAUSED: Pause {
+        name: Suffix("paused"),
+        place: PropertyInOwnSet,
+        if_newer: IgnoredWithWarning,
+        effect: "This node does not resume PgBouncer, and pauses none.",
+    }
+
+    /// The checkpoint that a command wants before it pauses PgBouncer.
+    CHECKPOINT: Checkpoint {
+        name: Suffix("checkpoint"),
+        place: PropertyInOwnSet,
+        if_newer: Ignored,
+        effect: "It counts as missing.",
+    }
+
+    /// The `admin_epoch` of the last write of [`CLAIM`].
+    CLAIM_EPOCH: u32 {
+        name: Suffix("sync-epoch"),
+        place: Property,
+        if_newer: Ignored,
+        effect: "It counts as missing.",
+    }
+
+    /// That epoch and a copy of [`CLAIM`], which a replaced configuration leaves alone.
+    CLAIM_COPY: InModule {
+        name: Suffix("sync-copy"),
+        place: Status,
+        if_newer: Ignored,
+        effect: "It counts as missing.",
+    }
+
+    /// The promotion score: `pcmk_promotion_score_name` in Pacemaker's sources.
+    SCORE: Score {
+        name: Around("master-", ""),
+        place: Transient,
+        if_newer: Ignored,
+        effect: "It counts as missing.",
+    }
+
+    /// Whether a refusal has counted the node's vote.
+    TALLY: Mark {
+        name: Suffix("tally"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "A refusal does not wait for the node's next vote.",
+    }
+
+    /// When the old primary was demoted.
+    HANDOVER: Handover {
+        name: Suffix("handover"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "The promotion history says less.",
+    }
+
+    /// Who has asked for a switchover, and why.
+    INTENT: Intent {
+        name: Suffix("intent"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "The promotion history says less.",
+    }
+
+    /// The other site's last position, and the node's own.
+    HEARD: Heard {
+        name: Suffix("heard"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "The site is not activated by booth.",
+    }
+
+    /// How far the standbys are behind.
+    LAG: InModule {
+        name: Suffix("lag"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "It is not shown.",
+    }
+
+    /// Why a node shows its state.
+    REASON: InModule {
+        name: Suffix("reason"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "It is not shown.",
+    }
+
+    /// The directories that a node has kept aside.
+    KEPT: InModule {
+        name: Suffix("kept"),
+        place: Permanent,
+        if_newer: Ignored,
+        effect: "It is not shown. Its node replaces it.",
+    }
+
+    /// An order for an instance that cannot start.
+    REQUEST: Order {
+        name: Suffix("request"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "It is not obeyed.",
+    }
+
+    /// The heartbeat of a primary whose server refuses the agent's login.
+    BLIND: String {
+        name: Suffix("blind"),
+        place: Private,
+        if_newer: Accepted,
+        effect: "None: the value is not interpreted.",
+    }
+
+    /// The heartbeat of a standby that has not streamed for long.
+    NOT_STREAMING: String {
+        name: Suffix("not-streaming"),
+        place: Private,
+        if_newer: Accepted,
+        effect: "None: the value is not interpreted.",
+    }
+
+    /// Present if the instance has run since its node joined.
+    HERE: String {
+        name: Suffix("here"),
+        place: Private,
+        if_newer: Accepted,
+        effect: "None: the value is not interpreted.",
+    }
+
+    /// A token that shows its writer that Corosync delivers messages.
+    RING: String {
+        name: Suffix("ring"),
+        place: Private,
+        if_newer: Accepted,
+        effect: "None: the value is not interpreted.",
+    }
+
+    /// What the instance is doing.
+    STATE: String {
+        name: Around("", "-state"),
+        place: Transient,
+        if_newer: Accepted,
+        effect: "It is shown as it is.",
+    }
+
+    /// The administrator's address for a node.
+    ADDRESS: String {
+        name: Suffix("address"),
+        place: Permanent,
+        if_newer: Accepted,
+        effect: "None: the value has no format of pgbaton's.",
+    }
+
+    /// Pacemaker's switch that makes a pause.
+    PAUSE_MAINTENANCE: String {
+        name: Fixed("maintenance"),
+        place: PauseSet,
+        if_newer: Accepted,
+        effect: "None: the value has no format of pgbaton's.",
+    }
+
+    /// Who has asked for a pause.
+    PAUSED_BY: String {
+        name: Fixed("pgbaton-paused-by"),
+        place: PauseSet,
+        if_newer: Accepted,
+        effect: "None: the value has no format of pgbaton's.",
+    }
+
+    /// Pacemaker's switch that stops all instances for a restore.
+    RESTORE_TARGET_ROLE: String {
+        name: Fixed("target-role"),
+        place: RestoreSet,
+        if_newer: Accepted,
+        effect: "None: the value has no format of pgbaton's.",
+    }
+
+    /// The node on which a restore is under way.
+    RESTORE_ON: String {
+        name: Fixed(RESTORED_ON),
+        place: RestoreSet,
+        if_newer: Accepted,
+        effect: "None: the value has no format of pgbaton's.",
+    }
+
+    /// The node whose restore has replaced the records.
+    RESTORE_ACCEPTED_ON: String {
+        name: Fixed(ACCEPTED_ON),
+        place: RestoreSet,
+        if_newer: Accepted,
+        effect: "None: the value has no format of pgbaton's.",
+    }
+}
+
+/// The resource that has an attribute with the name of this resource's ballots, such as `pgsql` for `pgsql-left`.
+pub(super) fn namesake(resource: &str) -> Option<String> {
+    let ballot = BALLOT.name(resource);
+    // Earlier releases accept a resource such as `pgsql-paused`, so an upgrade must not refuse to start it.
+    let mut rows = TABLE.iter().filter(|row| !matches!(row.place, Place::PropertyInOwnSet | Place::Status));
+    rows.find_map(|row| row.resource_in(&ballot)).map(str::to_owned)
+}
