@@ -215,27 +215,39 @@ mod tests {
         }
     }
 
+    /// Released agents write and read these bytes. Never change a row.
     #[test]
-    fn papers_are_read_as_they_were_written() {
-        let among = || vec!["srv1".parse().unwrap(), "srv10".parse().unwrap()];
-        let unknown = |at_least| Vote::Unknown { why: "it is still replaying".to_owned(), at_least };
-        for ballot in [
-            Ballot::Vote(among(), Vote::At(at(3, 0x532_8398).into())),
-            Ballot::Vote(among(), Vote::At(Reach { to_replay: 7, ..at(3, 5).into() })),
-            Ballot::Vote(among(), Vote::At(Reach { to_replay: 7, replaying: true, ..at(3, 5).into() })),
-            Ballot::Vote(among(), Vote::At(Reach { serves: false, unfit: Some(String::new()), ..at(3, 5).into() })),
-            Ballot::Vote(among(), Vote::At(unfit(9, true))),
-            Ballot::Vote(among(), Vote::At(unfit(0, false))),
-            Ballot::Vote(among(), Vote::Primary),
-            Ballot::Vote(among(), Vote::Void),
-            Ballot::Vote(among(), Vote::Fork(at(2, 0x532_8398))),
-            Ballot::Vote(among(), unknown(None)),
-            Ballot::Vote(among(), unknown(Some(at(2, 7)))),
-            Ballot::Vote(among(), Vote::Incomplete { why: "it is not consistent".to_owned(), until: at(2, 7) }),
-            Ballot::Final(at(1, 5), None),
-            Ballot::Final(at(1, 5), Some(SystemId(7))),
+    fn the_released_ballots_keep_their_bytes() {
+        let vote = |vote| Ballot::Vote(vec!["srv1".parse().unwrap(), "srv10".parse().unwrap()], vote);
+        let reach = |reach| vote(Vote::At(reach));
+        let unknown = |at_least| vote(Vote::Unknown { why: "it is still replaying".to_owned(), at_least });
+        for (ballot, text) in [
+            (reach(at(3, 0x532_8398).into()), "vote srv1,srv10 3 0/5328398"),
+            (reach(Reach { to_replay: 7, ..at(3, 5).into() }), "vote srv1,srv10 3 0/5 replay=7"),
+            (
+                reach(Reach { to_replay: 7, replaying: true, ..at(3, 5).into() }),
+                "vote srv1,srv10 3 0/5 replay=7 replaying=yes",
+            ),
+            (
+                reach(Reach { serves: false, unfit: Some(String::new()), ..at(3, 5).into() }),
+                "vote srv1,srv10 3 0/5 serves=no unfit=",
+            ),
+            (reach(unfit(9, true)), "vote srv1,srv10 1 0/5 replay=9 unfit=no room: 5 < 9, replay=0"),
+            (reach(unfit(0, false)), "vote srv1,srv10 1 0/5 serves=no unfit=no room: 5 < 9, replay=0"),
+            (vote(Vote::Primary), "primary srv1,srv10"),
+            (vote(Vote::Void), "void srv1,srv10"),
+            (vote(Vote::Fork(at(2, 0x532_8398))), "fork srv1,srv10 2 0/5328398"),
+            (unknown(None), "unknown srv1,srv10 - - it is still replaying"),
+            (unknown(Some(at(2, 7))), "unknown srv1,srv10 2 0/7 it is still replaying"),
+            (
+                vote(Vote::Incomplete { why: "it is not consistent".to_owned(), until: at(2, 7) }),
+                "unknown srv1,srv10 2 0/7 final=yes it is not consistent",
+            ),
+            (Ballot::Final(at(1, 5), None), "left 1 0/5"),
+            (Ballot::Final(at(1, 5), Some(SystemId(7))), "left 1 0/5 7"),
         ] {
-            assert_eq!(ballot.to_string().parse(), Ok(ballot));
+            assert_eq!(ballot.to_string(), text);
+            assert_eq!(text.parse(), Ok(ballot));
         }
     }
 

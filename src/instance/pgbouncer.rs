@@ -6,9 +6,10 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::Instance;
-use super::peer::{self, NO_PASSWORD};
+use super::peer;
 use super::process::environment;
 use crate::parameters::Endpoint;
+use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::pgbouncer::{Access, Client, Database, Pooler, Repair, Target};
 use crate::sys::{Deadline, Output, Program, ProgramError};
 use crate::types::Moment;
@@ -107,7 +108,7 @@ fn psql<'a>(
     match psql.output(deadline) {
         Ok(output) if output.status.success() => Ok(output),
         Ok(output) if output.status.code() == Some(1) && output.stderr.contains("ERROR:") => Ok(output),
-        Ok(output) if output.stderr.contains(NO_PASSWORD) => Err(ConsoleError::Other(format!(
+        Ok(output) if SilenceKind::of(&output.stderr) == SilenceKind::NoPassword => Err(ConsoleError::Other(format!(
             "no password for {user}; put it into {}, with mode 0600",
             owner.home().join(".pgpass").display()
         ))),

@@ -11,7 +11,7 @@ use crate::cluster::site::supposing_granted;
 use crate::cluster::{members, scheduler, zones};
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::scores::Scores;
-use crate::policy::election::words::verdict_in_words;
+use crate::policy::election::words::{Explanation, explain_verdict};
 use crate::policy::overview::facts::{Overview, Source};
 use crate::policy::overview::forecast::{Election, Forecast, promotes};
 use crate::policy::overview::outlook::{self, keeps_quorum, survivor};
@@ -150,21 +150,15 @@ impl Account<'_> {
 
     /// The command that gives data up is shown only for a loss that has happened, and that nothing under way can mend.
     fn verdict_and_command(&self, member: &Member) -> (String, Option<String>) {
-        let words = self.in_full(member);
-        // Only these end with a command. Others may end with a server's words.
-        let has_command = !self.election.vote(&member.name).may_change()
-            && matches!(
-                self.election.verdict(&member.name, false),
-                Verdict::Barred { .. } | Verdict::DataElsewhere { .. }
-            );
-        let Some((why, command)) = words.rsplit_once(" with: ").filter(|_| has_command) else { return (words, None) };
+        let Explanation { text: why, command } = self.in_full(member);
+        let Some(command) = command else { return (why, None) };
         if self.overview.status.has_unwatched() {
             return (format!("{why} (no command is shown while any node is paused or in maintenance)"), None);
         }
         let may_mend = |step: &Planned| step.resource.is_empty() || step.resource == self.overview.definition.resource;
         let nobody_writes = self.overview.primaries().is_empty() && outlook::outsider(self.overview).is_none();
         let is_final = self.is_stuck() && nobody_writes && !self.forecast.plan.iter().any(may_mend);
-        (why.to_owned(), (is_final && self.lost.is_empty()).then(|| command.to_owned()))
+        (why, (is_final && self.lost.is_empty()).then_some(command))
     }
 
     fn line(&self, label: &str, text: &str) {
@@ -236,13 +230,15 @@ impl Account<'_> {
         cells.into_iter().map(|cell| cell.unwrap_or_else(|| "?".to_owned())).collect()
     }
 
-    fn in_full(&self, member: &Member) -> String {
+    fn in_full(&self, member: &Member) -> Explanation {
         let name = &member.name;
         let own = self.forecast.winner.clone().filter(|(winner, _)| winner == name).map(|(_, verdict)| verdict);
         let verdict = own.or_else(|| Some(self.election.verdict(name, false)).filter(|verdict| !promotes(verdict)));
         match verdict.filter(|_| !self.election.vote(name).may_change()) {
-            Some(verdict) => verdict_in_words(&verdict, name, &self.context.cluster),
-            None => outlook::verdict_in_brief(&self.election, &self.forecast, member),
+            Some(verdict) => explain_verdict(&verdict, name, &self.context.cluster),
+            None => {
+                Explanation { text: outlook::verdict_in_brief(&self.election, &self.forecast, member), command: None }
+            }
         }
     }
 

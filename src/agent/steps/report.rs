@@ -111,7 +111,9 @@ fn show(cx: &Context, state: &InstanceState, notes: &mut Notes) {
     // The end of a rejoin is no transient state, and somebody may be waiting for it.
     let shown = notes.report.state_shown.as_deref().map(InstanceState::parse);
     let is_back = state.is_streaming() && shown.is_some_and(|shown| shown.is_rejoining());
-    match showing(was_seen || is_back, was_published, || republish_if_lost(cx, notes)) {
+    let verdict = showing(was_seen || is_back, was_published, || republish_if_lost(cx, notes));
+    log::debug!("verdict on showing the state '{state}': {verdict:?}, from seen {was_seen}, published {was_published}");
+    match verdict {
         Showing::Remember => notes.report.state_seen = Some(words.to_owned()),
         Showing::Keep => {}
         Showing::Publish => match state::show(cx.cluster(), Some(words), cx.deadline().at_most(CALL)) {

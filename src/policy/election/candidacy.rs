@@ -70,8 +70,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use super::cause::{Cause, Reason};
 use super::final_position::covers;
-use crate::types::{Claim, Newer, NodeName, Nodes, Position, Score, Stored, Timeline, Vote};
+use crate::types::{Claim, Moment, Newer, NodeName, Nodes, Position, Score, Stored, Timeline, Vote};
+
+pub use super::cause::CAME_BACK_ALONE;
 
 /// A disqualification: since when, and from which position, a node lacks the last primary's WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,22 +87,34 @@ pub struct Disqualification {
     pub why: String,
 }
 
-/// Ends the reason of a disqualification that may not have reached the node itself.
-const UNCONFIRMED: &str = " (unconfirmed)";
-
 impl Disqualification {
+    /// A disqualification that needs no confirmation, of a node that lacks an unknown amount of WAL.
+    pub(crate) fn because(cause: Cause, since: Moment) -> Disqualification {
+        Disqualification { from: None, since: since.compact(), why: Reason::Confirmed(cause).to_string() }
+    }
+
+    /// What happened, for decisions.
+    pub(crate) fn reason(&self) -> Reason {
+        Reason::parse(&self.why)
+    }
+
     /// A disqualification by a primary that may be cut off without knowing it yet. In that case only the primary's own
     /// copy of the configuration has it, and the node is promoted regardless.
     #[must_use]
     pub fn unconfirmed(from: Option<Position>, since: String, why: &str) -> Disqualification {
-        Disqualification { from, since, why: format!("{why}{UNCONFIRMED}") }
+        Disqualification { from, since, why: Reason::Unconfirmed(Cause::parse(why)).to_string() }
     }
 
     /// The confirmed form of an unconfirmed disqualification. It applies once a primary has had quorum after writing
     /// it: the node then either has it too, or is in the losing partition.
     #[must_use]
     pub fn confirmed(&self) -> Option<Disqualification> {
-        self.why.strip_suffix(UNCONFIRMED).map(|why| Disqualification { why: why.to_owned(), ..self.clone() })
+        match self.reason() {
+            Reason::Unconfirmed(cause) => {
+                Some(Disqualification { why: Reason::Confirmed(cause).to_string(), ..self.clone() })
+            }
+            Reason::Confirmed(_) => None,
+        }
     }
 }
 
@@ -238,8 +253,10 @@ pub fn may_have_been_passed_over(
     // The last primary known to this node may have been away just as long. A disqualified node was not promoted, unless
     // an administrator gave up this node's data, and was then told not to start it alone. Or unless it was
     // promoted on this node's vote, and this node failed the moment after: too much of a risk for synchronous commits.
-    let was_kept_out =
-        |node| !on_record.has_claim && on_record.lacks.get(node).is_some_and(|lacks| lacks.confirmed().is_none());
+    let was_kept_out = |node| match on_record.lacks.get(node).map(Disqualification::reason) {
+        Some(Reason::Confirmed(_)) => !on_record.has_claim,
+        Some(Reason::Unconfirmed(_)) | None => false,
+    };
     nodes.iter().any(|node| node != own && !present.contains(node) && !was_kept_out(node))
 }
 
@@ -270,14 +287,12 @@ pub fn reinstates_itself(own: &NodeName, nodes: &[NodeName], standbys: &[NodeNam
     disqualified_itself(own, on_record) && nodes.iter().all(|node| node == own || standbys.contains(node))
 }
 
-/// The reason that a node records when it disqualifies itself for coming back alone.
-pub const CAME_BACK_ALONE: &str = "came back alone, and another node may have been the primary meanwhile";
-
 /// Whether this node is the last primary and has disqualified itself for coming back alone.
 #[must_use]
 pub fn disqualified_itself(own: &NodeName, on_record: &OnRecord) -> bool {
     let is_last = on_record.last.as_ref().is_some_and(|(last, _)| last == own);
-    is_last && on_record.lacks.get(own).is_some_and(|lacks| lacks.why.ends_with(CAME_BACK_ALONE))
+    let reason = on_record.lacks.get(own).map(Disqualification::reason);
+    is_last && matches!(reason, Some(Reason::Confirmed(Cause::CameBackAlone(_))))
 }
 
 /// The score that a node gives itself when its instance starts, if it has to change. Without a primary nobody scores
@@ -310,16 +325,18 @@ pub fn was_cut_off(own: &NodeName, stopped_without_quorum: Option<Duration>, on_
     was_another && stopped_without_quorum >= Some(CUT_OFF)
 }
 
+/// The cause with which a node disqualifies itself when the cluster may have gone on without it.
+pub(crate) fn cause_on_return(own: &NodeName, on_record: &OnRecord) -> Cause {
+    match &on_record.last {
+        Some((last, _)) if last != own => Cause::CameBackInMinority { node: own.clone(), last: last.clone() },
+        Some(_) | None => Cause::CameBackAlone(Some(own.clone())),
+    }
+}
+
 /// The reason with which a node disqualifies itself when the cluster may have gone on without it.
 #[must_use]
 pub fn came_back(own: &NodeName, on_record: &OnRecord) -> String {
-    match on_record.last.as_ref().map(|(last, _)| last).filter(|last| *last != own) {
-        None => format!("{own} {CAME_BACK_ALONE}"),
-        Some(last) => format!(
-            "{own} came back without more than half of the nodes: {last}, its last known primary, or another node may have gone \
-             on without it"
-        ),
-    }
+    cause_on_return(own, on_record).to_string()
 }
 
 /// A node, and what is on record.

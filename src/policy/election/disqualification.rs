@@ -56,6 +56,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::cause::Cause;
 use super::scores::{Connected, GRACE};
 use crate::types::{Lsn, Newer, NodeName, Record, SenderState};
 
@@ -108,23 +109,23 @@ pub fn plan(view: &View<'_>) -> Plan {
             plan.reinstate.extend(disqualified.then(|| node.clone()));
             continue;
         }
-        let why = match follows(node, view) {
+        let cause = match follows(node, view) {
             Follows::Near => {
                 plan.reinstate.extend(disqualified.then(|| node.clone()));
                 continue;
             }
             Follows::CatchesUp => continue,
-            Follows::BeyondMaxlag(lag) => format!("it was {lag} bytes behind, beyond maxlag"),
+            Follows::BeyondMaxlag(lag) => Cause::BeyondMaxlag(lag),
             Follows::Not => {
                 plan.away.insert(node.clone());
                 let away = view.away_for.get(node).is_some_and(|away| *away >= GRACE);
                 if !away {
                     continue;
                 }
-                format!("no WAL receiver of its name had been connected to {} for {} s", view.own, GRACE.as_secs())
+                Cause::NotConnected { primary: view.own.clone(), seconds: GRACE.as_secs() }
             }
         };
-        plan.disqualify.extend((!disqualified).then(|| (node.clone(), why)));
+        plan.disqualify.extend((!disqualified).then(|| (node.clone(), cause.to_string())));
     }
     plan
 }

@@ -3,6 +3,7 @@
 pub mod ballots;
 pub mod candidacy;
 pub mod catch_up;
+pub(crate) mod cause;
 pub mod count;
 pub mod coverage;
 pub mod disqualification;

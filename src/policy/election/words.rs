@@ -16,10 +16,32 @@ pub trait Commands {
     fn remove(&self, entry: &Stored) -> String;
 }
 
+/// A verdict in words.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Explanation {
+    pub(crate) text: String,
+    /// Does what the text offers last, which mostly gives data up.
+    pub(crate) command: Option<String>,
+}
+
+impl fmt::Display for Explanation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.command {
+            Some(command) => write!(f, "{} with: {command}", self.text),
+            None => f.write_str(&self.text),
+        }
+    }
+}
+
 /// The verdict on this candidate as a message.
 #[must_use]
 pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn Commands) -> String {
-    match verdict {
+    explain_verdict(verdict, candidate, commands).to_string()
+}
+
+/// The same, with the command kept apart.
+pub(crate) fn explain_verdict(verdict: &Verdict, candidate: &NodeName, commands: &dyn Commands) -> Explanation {
+    let text = match verdict {
         Verdict::Promote(grounds) => grounds.to_string(),
         Verdict::Yield { to, theirs, ours } => {
             format!(
@@ -32,12 +54,14 @@ pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn 
         ),
         Verdict::Wait { others } => waiting_in_words(candidate, others),
         Verdict::Replays { other, to_replay } => replay_in_words(candidate, other.as_ref(), *to_replay),
-        Verdict::DataElsewhere { node, theirs, ours } => format!(
-            "{node} was stopped with WAL up to {theirs} and has reported no exact position since; {candidate} has {ours}, at least {} bytes \
-             less; start {node} again, or give its data up with: {}",
-            missing_bytes(theirs.end, ours.end),
-            commands.give_up(node, *theirs)
-        ),
+        Verdict::DataElsewhere { node, theirs, ours } => {
+            let text = format!(
+                "{node} was stopped with WAL up to {theirs} and has reported no exact position since; {candidate} has \
+                 {ours}, at least {} bytes less; start {node} again, or give its data up",
+                missing_bytes(theirs.end, ours.end)
+            );
+            return Explanation { text, command: Some(commands.give_up(node, *theirs)) };
+        }
         Verdict::DataInFork { node, theirs, ours } => format!(
             "{node} is on a timeline that no promotion by Pacemaker made, and has {} bytes before that, up to {theirs}, which \
              {candidate} lacks: it has {ours}; stop the instance on {node}: this message then shows the command to give them up",
@@ -51,8 +75,9 @@ pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn 
         Verdict::AnotherPrimary { node } => {
             format!("{node} takes writes as a primary; stop it before another one is promoted")
         }
-        Verdict::Barred { objection } => objection_in_words(objection, candidate, commands),
-    }
+        Verdict::Barred { objection } => return explain_objection(objection, candidate, commands),
+    };
+    Explanation { text, command: None }
 }
 
 impl fmt::Display for Grounds {
@@ -119,39 +144,53 @@ fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u6
 /// The objection to a node as a message, with what an administrator can do.
 #[must_use]
 pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Commands) -> String {
+    explain_objection(found, node, commands).to_string()
+}
+
+fn explain_objection(found: &Objection, node: &NodeName, commands: &dyn Commands) -> Explanation {
+    Explanation { text: objection_text(found, node), command: Some(command_against(found, node, commands)) }
+}
+
+fn objection_text(found: &Objection, node: &NodeName) -> String {
     match found {
         Objection::Disqualified(lacks) => format!(
             "{node} is not promoted: {lacks}; start the node that has that WAL, or accept its loss (from then on, start that \
-             node only while {node} is running) with: {}",
-            commands.reinstate(node)
+             node only while {node} is running)"
         ),
         Objection::LacksTimeline { ours, theirs, primary } => format!(
             "{node} is not promoted: it is on timeline {ours}, and {primary} was the primary on timeline {theirs} while {node} \
              was away; start {primary} again, or give its data up (from then on, start {primary} only while {node} is \
-             running) with: {}",
-            commands.remove(&Stored::Record)
+             running)"
         ),
         Objection::InMaintenance { primary } => format!(
-            "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end maintenance with: pcs \
-             node unmaintenance {primary}"
+            "{node} is not promoted: {primary}, the last primary, is in maintenance, and its server may take writes; end \
+             maintenance"
         ),
-        Objection::Unreadable { entry, why } => format!(
-            "{node} is not promoted: {entry} {why}; upgrade pgbaton on {node}, or risk losing data and remove it with: {}",
-            commands.remove(entry)
-        ),
+        Objection::Unreadable { entry, why } => {
+            format!(
+                "{node} is not promoted: {entry} {why}; upgrade pgbaton on {node}, or risk losing data and remove it"
+            )
+        }
         Objection::MadeByHand { until } => format!(
             "{node} is not promoted: it left the cluster's timelines at {until} for one that no promotion by Pacemaker made; if \
-             that is the one to keep, forget the last primary with: {}",
-            commands.remove(&Stored::Record)
+             that is the one to keep, forget the last primary"
         ),
-        Objection::Uncovered { claim, missing } => {
-            format!("{} with: {}", uncovered_in_words(node, claim, missing), commands.remove(&Stored::Claim))
-        }
+        Objection::Uncovered { claim, missing } => uncovered_in_words(node, claim, missing),
         Objection::UnreadableClaim { text } => format!(
             "{node} is not promoted: the record of synchronous commits cannot be read ('{text}'); upgrade pgbaton if a \
-             newer one wrote it, or start all nodes and remove it with: {}",
-            commands.remove(&Stored::Claim)
+             newer one wrote it, or start all nodes and remove it"
         ),
+    }
+}
+
+/// The command that removes an objection.
+fn command_against(found: &Objection, node: &NodeName, commands: &dyn Commands) -> String {
+    match found {
+        Objection::Disqualified(_) => commands.reinstate(node),
+        Objection::LacksTimeline { .. } | Objection::MadeByHand { .. } => commands.remove(&Stored::Record),
+        Objection::InMaintenance { primary } => format!("pcs node unmaintenance {primary}"),
+        Objection::Unreadable { entry, .. } => commands.remove(entry),
+        Objection::Uncovered { .. } | Objection::UnreadableClaim { .. } => commands.remove(&Stored::Claim),
     }
 }
 
@@ -246,6 +285,42 @@ mod tests {
             "no present node has more WAL; promoting at 0/300 on timeline 2; a takes no part and has no final position that counts; it \
              may hold more; b has 0/200 on timeline 2; c takes no part, and the candidate is past its last known position, 0/180 on timeline 2"
         );
+    }
+
+    struct Named;
+
+    impl Commands for Named {
+        fn give_up(&self, node: &NodeName, _: Position) -> String {
+            format!("give-up {node}")
+        }
+
+        fn reinstate(&self, node: &NodeName) -> String {
+            format!("reinstate {node}")
+        }
+
+        fn remove(&self, _: &Stored) -> String {
+            "remove".to_owned()
+        }
+    }
+
+    #[test]
+    fn a_command_is_kept_apart_and_never_taken_from_a_servers_words() {
+        let (theirs, ours) = (at(0x200), at(0x100));
+        let barred = |objection| Verdict::Barred { objection };
+        for (verdict, command, end) in [
+            (Verdict::DataElsewhere { node: name("b"), theirs, ours }, Some("give-up b"), "data up with: give-up b"),
+            (barred(Objection::MadeByHand { until: ours }), Some("remove"), "last primary with: remove"),
+            (
+                barred(Objection::InMaintenance { primary: name("b") }),
+                Some("pcs node unmaintenance b"),
+                "end maintenance with: pcs node unmaintenance b",
+            ),
+            (Verdict::Hidden { node: name("b"), theirs, why: "it ended with: rm".to_owned(), ours }, None, "data up"),
+        ] {
+            let explanation = explain_verdict(&verdict, &name("a"), &Named);
+            assert_eq!(explanation.command.as_deref(), command);
+            assert!(explanation.to_string().ends_with(end), "{explanation}");
+        }
     }
 
     #[test]

@@ -61,6 +61,7 @@ fn update_own_score(
     let scores = scores::read(cx.cluster(), deadline).map_err(Failure::of)?;
     let facts = EligibilityFacts { own: &own, scores: &scores, has_instance, knows_record: durable.is_some() };
     let mut may_stand = is_eligible(facts, || cx.primaries().promoted_nodes(deadline).ok());
+    log::debug!("verdict on standing for election at the start: {may_stand:?}, from {facts:?}");
     may_stand &= guard::lasting_refusal(cx).is_none();
     if let Some(durable) = durable.filter(|_| may_stand) {
         if let Some(found) = exclusion::settle_objection(cx, &own, durable, deadline)? {

@@ -11,9 +11,10 @@ use crate::instance::files::{data_directory, promise};
 use crate::instance::position;
 use crate::policy::election::ballots::objection_to_all;
 use crate::policy::election::candidacy::{
-    Disqualification, DoubtFacts, Objection, OnRecord, came_back, doubts_in_minority, doubts_on_return, may_fetch,
-    objection,
+    Disqualification, DoubtFacts, Objection, OnRecord, cause_on_return, doubts_in_minority, doubts_on_return,
+    may_fetch, objection,
 };
+use crate::policy::election::cause::Cause;
 use crate::policy::election::coverage::{lapsed_at, lapses_at};
 use crate::policy::election::disqualification::{StandbyStep, standby_step};
 use crate::policy::election::durable::Durable;
@@ -45,17 +46,18 @@ pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
     }
     let said = if asks { heartbeats::of_primaries(cx.cluster(), cx.deadline().at_most(TIME)).ok() } else { None };
     let said = said.unwrap_or_else(|| note.words.clone());
-    let after = match standby_step(streams, away, &note.words, &said) {
+    let step = standby_step(streams, away, &note.words, &said);
+    log::debug!(
+        "verdict on this standby's stream: {step:?}, from streams {streams:?}, away {away:?}, heartbeats {said:?}"
+    );
+    let after = match step {
         StandbyStep::Reset => None,
         StandbyStep::Wait if streams.is_none() => before.clone(),
         StandbyStep::Wait => Some(note),
         StandbyStep::Remember => Some(NotStreamingNote { words: said, ..note }),
         StandbyStep::Disqualify(primary) => {
-            let s = GRACE.as_secs();
-            let why = format!(
-                "it had not streamed for {s} s, while {primary} continued as the primary and could not see that"
-            );
-            if let Err(failure) = disqualify_self(cx, why, cx.deadline().at_most(TIME)) {
+            let cause = Cause::NotStreaming { primary, seconds: GRACE.as_secs() };
+            if let Err(failure) = disqualify_self(cx, cause, cx.deadline().at_most(TIME)) {
                 log::warn!("cannot record yet that this standby may lack WAL: {failure}");
             }
             Some(note)
@@ -67,13 +69,13 @@ pub(crate) fn track_stream_or_disqualify(cx: &Context, streams: Option<bool>) {
 }
 
 /// Disqualifies this node. Like the primary, it puts that on record before it changes the score.
-pub(crate) fn disqualify_self(cx: &Context, why: String, deadline: Deadline) -> Result<(), Failure> {
+pub(crate) fn disqualify_self(cx: &Context, cause: Cause, deadline: Deadline) -> Result<(), Failure> {
     let own = cx.node.name()?;
     let durable = safety_records::read(cx.cluster(), deadline).map_err(Failure::of)?;
     if durable.lacks.contains_key(&own) && lapses_at(&own, &durable).is_none() {
         return Ok(());
     }
-    let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
+    let lacks = Disqualification::because(cause, Moment::from(now()));
     log::warn!("{own} is not to be promoted: {lacks}");
     finish(safety_records::begin_writing_disqualification(cx.cluster(), &own, Some(&lacks)), deadline)
         .map_err(Failure::of)?;
@@ -97,7 +99,7 @@ pub(crate) fn settle_objection(
     let mut on_record = cx.records().on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
     let is_judged = !on_record.lacks.contains_key(own) || lapses_at(own, durable).is_some();
     if is_judged && may_have_been_passed_over(cx, own, durable, &on_record, deadline)? {
-        let lacks = record_doubt(cx, own, came_back(own, &on_record), &on_record, deadline)?;
+        let lacks = record_doubt(cx, own, cause_on_return(own, &on_record), &on_record, deadline)?;
         // Only once, so that an administrator can reinstate the node.
         heartbeats::publish_started(cx.cluster(), deadline).map_err(Failure::of)?;
         on_record.lacks.insert(own.clone(), lacks);
@@ -121,6 +123,7 @@ pub(crate) fn settle_objection(
         Some(Objection::MadeByHand { until })
     };
     let found = objection(own, timeline, &on_record).or_else(made_by_hand);
+    log::debug!("verdict on objections to {own}: {found:?}, from timeline {timeline:?}, {on_record:?}");
     if let Some(Objection::LacksTimeline { theirs, .. }) = found {
         remember_lost_timeline(cx, theirs);
     }
@@ -178,8 +181,8 @@ pub(crate) fn disqualify_if_in_minority(
     let present = || members::present(cx.deadline()).map_err(Failure::of);
     let facts = DoubtFacts { own, nodes: &durable.nodes, on_record: &on_record };
     if doubts_in_minority(facts, among, doubted, covers_them, present)? {
-        let why = format!("{own} is among fewer than half of the nodes, and an absent standby may have more WAL");
-        durable.lacks.insert(own.clone(), record_doubt(cx, own, why, &on_record, cx.deadline())?);
+        let cause = Cause::VotedInMinority(own.clone());
+        durable.lacks.insert(own.clone(), record_doubt(cx, own, cause, &on_record, cx.deadline())?);
     }
     Ok(durable)
 }
@@ -187,11 +190,11 @@ pub(crate) fn disqualify_if_in_minority(
 fn record_doubt(
     cx: &Context,
     own: &NodeName,
-    why: String,
+    cause: Cause,
     on_record: &OnRecord,
     deadline: Deadline,
 ) -> Result<Disqualification, Failure> {
-    let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
+    let lacks = Disqualification::because(cause, Moment::from(now()));
     finish(safety_records::begin_writing_disqualification(cx.cluster(), own, Some(&lacks)), deadline)
         .map_err(Failure::of)?;
     cx.notes.change(|notes| notes.presence.doubted_timeline = on_record.last.as_ref().map(|(_, timeline)| timeline.0));

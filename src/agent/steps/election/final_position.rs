@@ -186,7 +186,9 @@ fn find(
     // If that is unknown, the position is recorded permanently. That blocks nothing, since a primary has more WAL.
     let primary_elsewhere = role == Role::Standby && !restarts && cx.primaries().is_elsewhere(own).unwrap_or(false);
     let facts = Facts { role, checkpoint, reported, primary_elsewhere, is_void: data != Data::Counts };
-    let position = match final_position(&facts) {
+    let verdict = final_position(&facts);
+    log::debug!("verdict on the final position: {verdict:?}, from {facts:?}");
+    let position = match verdict {
         FinalPosition::Nothing => return None,
         FinalPosition::At(position) => position,
         FinalPosition::EndOfWal(at_least) => {

@@ -48,7 +48,9 @@ pub(crate) fn fork_of(cx: &Context, timeline: Timeline, durable: &Durable) -> Op
     let record = durable.record.as_ref()?;
     let (by_hand, wrote_on) = (promise::timeline_by_hand(cx.instance()), promise::wrote_on(cx.instance()));
     let facts = TimelineFacts { timeline, record: &record.history, by_hand, wrote_on };
-    match descent(&facts, &Inquiry { cx, timeline, durable, record }) {
+    let verdict = descent(&facts, &Inquiry { cx, timeline, durable, record });
+    log::debug!("verdict on the descent of timeline {timeline}: {verdict:?}, from {facts:?}");
+    match verdict {
         Descent::Cluster => None,
         Descent::Continued => {
             log::info!(

@@ -172,7 +172,9 @@ fn note_election(cx: &Context, candidate: &NodeName, is_own: bool, among: &[Node
 
 /// The verdict of a round, with `election_timeout` counted over all attempts.
 pub(crate) fn judge_and_note_voters(cx: &Context, round: Round<'_>) -> Result<Verdict, Failure> {
-    cx.count().verdict(round, &|votes| track_timeout(cx, votes))
+    let verdict = cx.count().verdict(round, &|votes| track_timeout(cx, votes))?;
+    log::debug!("verdict of the election: {verdict:?}, from {round:?}");
+    Ok(verdict)
 }
 
 /// Whether the undecided election has lasted for `election_timeout`, also for each node that has not reported its

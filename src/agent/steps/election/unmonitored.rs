@@ -9,6 +9,7 @@ use crate::agent::notes::now;
 use crate::cluster::{members, record};
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
+use crate::policy::election::cause::Cause;
 use crate::policy::election::disqualification::{may_have_gone_on, went_unmonitored};
 use crate::sys::Deadline;
 use crate::types::{Failure, Record};
@@ -84,7 +85,5 @@ fn disqualify_unmonitored(cx: &Context) -> Result<(), Failure> {
     let (own, deadline) = (cx.node.name()?, cx.deadline().at_most(TIME));
     let record = record::read(cx.cluster(), deadline).map_err(Failure::of)?;
     let Some(last) = may_have_gone_on(&own, record.as_ref()) else { return Ok(()) };
-    let why =
-        format!("its server was found down after a period without monitors, and {last} may have written more WAL");
-    exclusion::disqualify_self(cx, why, deadline)
+    exclusion::disqualify_self(cx, Cause::Unmonitored(last.to_owned()), deadline)
 }

@@ -42,7 +42,9 @@ pub(crate) fn plan_changes(cx: &Context, look: &Look<'_>, notes: &Notes) -> (Pla
     let end = look.at.map_or(Lsn(0), |at| at.end);
     let may_return = connected.iter().any(|standby| disqualified.contains(&standby.name));
     let begin = look.at.filter(|_| may_return).map_or(Lsn(0), |at| begin_of(cx, at.timeline));
-    let plan = plan(&View { own, end, begin, connected, maxlag, nodes: &nodes, disqualified: &disqualified, away_for });
+    let view = View { own, end, begin, connected, maxlag, nodes: &nodes, disqualified: &disqualified, away_for };
+    let plan = plan(&view);
+    log::debug!("verdict on disqualifications: {plan:?}, from {view:?}");
     disqualified.extend(plan.disqualify.iter().map(|(node, _)| node.clone()));
     disqualified.retain(|node| !plan.reinstate.contains(node));
     (plan, disqualified)

@@ -15,9 +15,10 @@ use crate::instance::process::progress;
 use crate::instance::server::standbys;
 use crate::policy::condition::Condition;
 use crate::policy::election::origin::{Facts, Origin, made_by_hand, origin, writes_beside};
+use crate::policy::instance_state::Activity;
 use crate::survey::timeline::QUESTIONS;
 use crate::sys::Deadline;
-use crate::types::{Failure, History, NodeName, Position, Record, Stored, Timeline};
+use crate::types::{Failure, History, NodeName, Position, Record, Role, Stored, Timeline};
 
 /// Determines who promoted this server, and notes the result. Once the cluster is known to have done it, no further
 /// queries are made.
@@ -50,6 +51,7 @@ pub(crate) fn settle(cx: &Context, session: &Session, deadline: Deadline) -> Res
     let last = record.as_ref().map(|record| (&record.primary, record.history.last().timeline));
     let facts = Facts { own: &own, timeline, record: last, was_ordered, by_hand, primary_elsewhere };
     let found = origin(&facts, || cx.timelines().continues_from_stop(timeline, deadline));
+    log::debug!("verdict on who promoted this instance: {found:?}, from {facts:?}");
     cx.notes.change(|notes| match found {
         Origin::Ours => (notes.origin.promoted_server, notes.origin.by_hand) = (server, false),
         Origin::ByHand => notes.origin.by_hand = true,
@@ -111,17 +113,17 @@ fn note_wrote_on(cx: &Context, from: Option<Position>, deadline: Deadline) {
 /// For a primary's monitor: the condition to report if the cluster did not promote this instance, or if that is
 /// unknown. The monitor then publishes nothing else about this node or others.
 pub(crate) fn settle_and_warn(cx: &Context, session: &Session) -> Option<Condition> {
-    let (words, why) = match settle(cx, session, cx.deadline().at_most(QUESTIONS)) {
+    let why = match settle(cx, session, cx.deadline().at_most(QUESTIONS)) {
         Ok(Origin::Ours) => return None,
-        Ok(Origin::ByHand) => ("promoted by hand", by_hand_in_words(cx)),
+        Ok(Origin::ByHand) => by_hand_in_words(cx),
         Err(failure) => {
             let why = format!("cannot see whether the cluster has promoted this instance: {failure}");
             log::warn!("the promotion scores were not updated: {why}");
-            return Some(Condition::primary("primary", why));
+            return Some(Condition::new(Role::Primary, Activity::Primary, Some(why)));
         }
     };
     cx.notes.warn_once(&why);
-    Some(Condition::primary(words, why))
+    Some(Condition::new(Role::Primary, Activity::PromotedByHand, Some(why)))
 }
 
 /// The message for an instance that was promoted or started manually, with the cure.

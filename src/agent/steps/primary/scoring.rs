@@ -171,6 +171,7 @@ fn judge_by(
     let view =
         View { own, end, connected: connected_now, scores: &scores, missing_for: &away_for, maxlag, barred: &barred };
     let plan = plan_with(&view, &cx.request.parameters.failover_priority().unwrap_or_default());
+    log::debug!("verdict on the promotion scores: {plan:?}, from {view:?}");
     Ok(Judgement { scores, connected, maxlag, away_for, disqualifications, plan })
 }
 

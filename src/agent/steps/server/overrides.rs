@@ -9,6 +9,7 @@ use crate::instance::files::{control, settings};
 use crate::instance::process::{processes, progress};
 use crate::instance::wal::timelines;
 use crate::policy::election::candidacy::{Objection, objection};
+use crate::policy::election::cause::Cause;
 use crate::policy::election::durable::Durable;
 use crate::policy::lifecycle::overrides::{
     Archive, COMMANDS, Override, Stopped, archive, may_give_up_archive, misleading, second_try, without_primary,
@@ -51,10 +52,7 @@ fn record_absence(cx: &Context, own: Timeline, durable: Option<&Durable>) -> boo
         let on_record = cx.records().on_record_for(durable, std::iter::once(own)).map_err(Failure::of)?;
         match objection(&cx.node.name()?, Some(own), &on_record) {
             Some(Objection::LacksTimeline { theirs, primary, .. }) if restores_to_latest(cx, deadline) => {
-                let why = format!(
-                    "{primary} was the primary on timeline {theirs} then, and the archive may lack the end of that"
-                );
-                exclusion::disqualify_self(cx, why, deadline)
+                exclusion::disqualify_self(cx, Cause::MissedTimeline { primary, timeline: theirs }, deadline)
             }
             _ => Ok(()),
         }

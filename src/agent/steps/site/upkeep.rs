@@ -105,7 +105,9 @@ fn set_score(cx: &Context, site: &StandbySite, part: impl FnOnce(Option<Score>) 
     let set = || {
         let (own, scores) = (cx.node.name()?, cx.records().scores()?);
         let before = scores.get(&own).copied();
-        let wanted = score(part(site.leader.as_ref().and_then(|(leader, _)| scores.get(leader).copied())), before);
+        let part = part(site.leader.as_ref().and_then(|(leader, _)| scores.get(leader).copied()));
+        let wanted = score(part, before);
+        log::debug!("verdict on the score at a standby site: {wanted}, from {part:?}, {scores:?}");
         if !before.is_some_and(Score::allows_promotion) && !cx.directory().is_being_rebuilt() {
             // The new score may not keep this node from an election, so any doubt about it has to be on record.
             exclusion::settle_objection(cx, &own, &site.durable, cx.deadline())?;

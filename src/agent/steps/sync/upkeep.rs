@@ -15,6 +15,7 @@ use crate::instance::Session;
 use crate::instance::files::data_directory;
 use crate::instance::server::sync;
 use crate::policy::condition::Condition;
+use crate::policy::instance_state::{Activity, Remark};
 use crate::policy::sync::checks::{PRIVILEGES, complaint_of_instance};
 use crate::policy::sync::guards::covers;
 use crate::policy::sync::memory::Memory;
@@ -27,7 +28,7 @@ use crate::policy::sync::words::{Outcome, absentee};
 use crate::survey;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Deadline, Pace, concurrently, ms_since_boot};
-use crate::types::{Claim, Lsn, NodeName, Nodes, Recorded, SenderState, StandbyNames, SystemId, Timeline};
+use crate::types::{Claim, Lsn, NodeName, Nodes, Recorded, Role, SenderState, StandbyNames, SystemId, Timeline};
 
 /// The part of an action's time that the steps may take.
 const TIME: Duration = Duration::from_secs(4);
@@ -59,7 +60,11 @@ impl Run {
             log::warn!("{cancelled}: visible, and on {} alone until a standby has them", self.own);
         }
         let Run { own, wish, occasion, memory, look, confirmed, .. } = &*self;
-        plan(Facts { own, wish, occasion: *occasion, look, memory, known, running, confirmed: confirmed.as_ref(), now })
+        let facts =
+            Facts { own, wish, occasion: *occasion, look, memory, known, running, confirmed: confirmed.as_ref(), now };
+        let verdict = plan(facts);
+        log::debug!("verdict on synchronous commits: {verdict:?}, from {facts:?}");
+        verdict
     }
 }
 
@@ -70,17 +75,18 @@ pub(crate) fn look_after(cx: &Context, session: &Session, plain: Option<Conditio
         Ok(Some(outcome)) => {
             Some(with_zones(cx, &outcome, outcome.condition(plain, check_other_settings(cx, session))))
         }
-        Err(problem) => Some(Condition::primary("primary, sync fails", problem)),
+        Err(problem) => Some(Condition::new(Role::Primary, Activity::SyncFails, Some(problem))),
     }
 }
 
 /// Degrades a primary whose commits depend on its own zone.
-fn with_zones(cx: &Context, outcome: &Outcome, mut condition: Condition) -> Condition {
+fn with_zones(cx: &Context, outcome: &Outcome, condition: Condition) -> Condition {
     let complaint = zone_complaint(cx, outcome);
+    let mut state = condition.state();
     if complaint.is_some() && !outcome.commits_wait() && outcome.claim.as_ref().is_some_and(|claim| claim.copies > 1) {
-        condition.words.push_str(", one zone");
+        state = state.with(Remark::OneZone);
     }
-    Condition { degraded: joined(complaint, condition.degraded), ..condition }
+    Condition::new(condition.role, state, joined(complaint, condition.degraded))
 }
 
 fn zone_complaint(cx: &Context, outcome: &Outcome) -> Option<String> {
