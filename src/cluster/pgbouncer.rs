@@ -86,6 +86,11 @@ pub(crate) fn remove_command(cluster: &Cluster) -> String {
     format!("cibadmin --delete --xpath \"{}\"", path(cluster, &PAUSED))
 }
 
+/// The command that withdraws the request for a checkpoint.
+pub(crate) fn remove_checkpoint_command(cluster: &Cluster) -> String {
+    format!("cibadmin --delete --xpath \"{}\"", path(cluster, &CHECKPOINT))
+}
+
 /// `None` removes it.
 pub(crate) fn set_checkpoint(
     cluster: &Cluster,

@@ -5,7 +5,6 @@
 use super::cib::{Cib, delete};
 use super::record::{announced_name, configuration_xml, modify, property_xml, record_name};
 use super::safety_records::{lacks_name, left_name};
-pub(crate) use super::table::ACCEPTED_ON;
 use super::table::{Place, RESTORE_ACCEPTED_ON, RESTORE_ON, RESTORE_TARGET_ROLE, Row};
 use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, claim};

@@ -10,7 +10,7 @@ use super::cib::{Cib, role};
 use super::table::{Codec, HEARD};
 use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, bounded, claim, complete, record, scores};
-use crate::policy::doctor::site::Placement;
+use crate::policy::doctor::facts::Placement;
 use crate::policy::election::durable::Durable;
 use crate::policy::overview::definition::Definition;
 use crate::policy::site::facts::{Heard, Site, Ticket};

@@ -1,2 +1,4 @@
 //! Public items of earlier releases that the crate no longer uses. Each is an adapter to the crate-private code that has
 //! replaced it, and is re-exported under its old path. Nothing else in the crate may call into this module.
+
+pub(crate) mod findings;

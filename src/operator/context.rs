@@ -7,11 +7,14 @@ use super::options::Options;
 use super::output::Output;
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, members, scheduler};
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::gate::{self, Forbidden, Operation};
+use crate::policy::findings::views::Findings;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::{Member, Planned};
-use crate::survey::overview;
 use crate::survey::snapshot::{Snapshot, Unavailable, is_root};
+use crate::survey::{findings, overview};
 use crate::sys::{Deadline, concurrently};
 use crate::types::{NodeName, excerpt, listed};
 
@@ -106,6 +109,26 @@ impl Context {
     /// As [`Self::overview`].
     pub fn glance(&self) -> Result<Overview, Error> {
         Ok(overview::without_servers(&self.snapshot, &self.definition, self.options.deadline(5))?)
+    }
+
+    /// The facts that `status` has.
+    pub(super) fn facts(&self, deadline: Deadline) -> Result<Facts, Error> {
+        Ok(findings::for_status(&self.snapshot, &self.definition, self.program(), deadline)?)
+    }
+
+    /// The facts for a command that makes another node the primary.
+    pub(super) fn facts_for_move(&self, deadline: Deadline) -> Result<Facts, Error> {
+        Ok(findings::for_move(&self.snapshot, &self.definition, self.program(), deadline)?)
+    }
+
+    /// What follows from an overview and the CIB, without asking anybody.
+    pub(super) fn findings(&self, overview: &Overview) -> Findings {
+        Findings::of(&findings::from_cib(&self.snapshot.cib, overview.clone(), self.program()))
+    }
+
+    /// Refuses an operation that one of those forbids.
+    pub(super) fn permit(&self, overview: &Overview, operation: Operation<'_>) -> Result<(), Forbidden> {
+        gate::permit(&self.findings(overview), overview, operation)
     }
 
     /// What Pacemaker would do with this CIB.

@@ -8,17 +8,12 @@ use super::context::Context;
 use super::error::{Exit, Outcome};
 use super::options::Options;
 use super::output::{Output, Tone};
-use super::site;
-use crate::cluster::zones;
 use crate::ocf::ADVISED;
-use crate::policy::doctor::checks::{
-    ALL, Check, OF_POOLERS, OF_SITES, Report, examine_in_zones, examine_poolers, examine_sites,
-};
-use crate::policy::doctor::sheet::{Finding, Grade};
-use crate::survey::site::for_doctor;
-use crate::survey::{doctor, pgbouncer, unlogged};
-use crate::sys::concurrently;
-use crate::types::{excerpt, listed};
+use crate::policy::findings::row::Check;
+use crate::policy::findings::sheet::{Finding, Grade};
+use crate::policy::findings::views::{Findings, Report, is_check};
+use crate::survey::findings::for_doctor;
+use crate::types::{NodeName, excerpt, listed};
 
 /// Check PostgreSQL, Pacemaker, Corosync, fencing and systemd; changes nothing
 #[derive(Debug, clap::Args)]
@@ -37,36 +32,20 @@ const SHOWN: [(Grade, &str, Tone); 3] =
     [(Grade::Error, "ERROR", Tone::Error), (Grade::Warning, "warn", Tone::Warning), (Grade::Note, "note", Tone::Plain)];
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    if let Some(id) =
-        arguments.ignore.iter().find(|id| ALL.iter().chain(OF_SITES).chain(OF_POOLERS).all(|check| check.id != *id))
-    {
+    if let Some(id) = arguments.ignore.iter().find(|id| !is_check(id)) {
         return Err(Exit::Usage.because(format!("there is no check '{}'; pgbaton-doctor(7) lists them", excerpt(id))));
     }
     let deadline = options.deadline(9);
     let context = Context::to_look(options, deadline)?;
-    let sooner = deadline.at_most(deadline.remaining() / 2);
-    let (view, overview) = site::report::beside(&context, sooner, || context.overview(sooner));
-    let (sites, overview) =
-        (view.map(|view| for_doctor(&context.snapshot, &context.definition, view, sooner)), overview?);
-    let advised = ADVISED.iter().map(|it| (it.action, Duration::from_secs(it.timeout.into()))).collect();
-    let poolers = || pgbouncer::gather(&context.snapshot, &context.definition, deadline);
-    let ((poolers, unlogged), mut facts) = concurrently(
-        || concurrently(poolers, || unlogged::gather(&overview, deadline)),
-        || doctor::facts(&context.snapshot.cib, overview.clone(), context.program(), advised, deadline),
-    );
-    unlogged.add_to(&mut facts);
-    let zones = zones::in_use(&context.snapshot.cib, &facts.parameters);
-    let mut reports = match &sites {
-        Some(sites) => examine_sites(&mut facts, zones.as_ref(), sites, &arguments.ignore),
-        None => examine_in_zones(&facts, zones.as_ref(), &arguments.ignore),
-    };
-    reports.extend(poolers.iter().flat_map(|poolers| examine_poolers(&facts, poolers, &arguments.ignore)));
+    let mut facts = for_doctor(&context.snapshot, &context.definition, context.program(), deadline)?;
+    facts.advised = ADVISED.iter().map(|it| (it.action, Duration::from_secs(it.timeout.into()))).collect();
+    let (reports, here) = (Findings::of(&facts).checks(&arguments.ignore), facts.overview.here.as_ref());
     if options.json {
-        context.json("doctor", json(&reports));
+        context.json("doctor", json(&reports, here));
     } else {
-        print(context.out, &reports);
+        print(context.out, &reports, here);
         let nodes = facts.overview.status.members.iter().map(|member| &member.name);
-        let others = listed(nodes.filter(|node| Some(*node) != facts.overview.here.as_ref()), ", ");
+        let others = listed(nodes.filter(|node| Some(*node) != here), ", ");
         if !others.is_empty() {
             context.out.say(&format!("For the files, connections and systemd of {others}: run it there."));
         }
@@ -80,18 +59,24 @@ fn findings(reports: &[Report], grade: Grade) -> Vec<(&Check, &Finding)> {
     all.filter(|(_, finding)| finding.grade == grade).collect()
 }
 
-fn print(out: Output, reports: &[Report]) {
+fn print(out: Output, reports: &[Report], here: Option<&NodeName>) {
     for (grade, word, tone) in SHOWN {
         for (check, finding) in findings(reports, grade) {
-            out.labelled(tone, &format!("{word:7}{:18}", check.id), &finding.found);
-            finding.cure.iter().for_each(|cure| out.command("         cure: ", cure));
+            out.labelled(tone, &format!("{word:7}{:18}", check.id), &finding.cause);
+            let Some(command) = finding.command() else { continue };
+            let label = match &finding.on {
+                Some(node) if Some(node) != here => format!("on {node}"),
+                _ if finding.cure.is_some() => "cure".to_owned(),
+                _ => "see".to_owned(),
+            };
+            out.command(&format!("{label:>13}: "), command);
         }
     }
     let mut unchecked = findings(reports, Grade::Unchecked);
-    while let Some(why) = unchecked.first().map(|&(_, finding)| &finding.found) {
-        let ids: Vec<_> = unchecked.iter().filter(|(_, it)| it.found == *why).map(|(check, _)| check.id).collect();
+    while let Some(why) = unchecked.first().map(|&(_, finding)| &finding.cause) {
+        let ids: Vec<_> = unchecked.iter().filter(|(_, it)| it.cause == *why).map(|(check, _)| check.id).collect();
         out.labelled(Tone::Plain, &format!("{:7}{:18}", "?", "not checked"), &format!("{why} ({})", ids.join(", ")));
-        unchecked.retain(|(_, it)| it.found != *why);
+        unchecked.retain(|(_, it)| it.cause != *why);
     }
     out.say(&summary(reports));
 }
@@ -108,12 +93,14 @@ fn summary(reports: &[Report]) -> String {
     format!("{}; checks: {} ok{others}", found.join(", "), count(Grade::Ok))
 }
 
-fn json(reports: &[Report]) -> Value {
+fn json(reports: &[Report], here: Option<&NodeName>) -> Value {
     let finding = |it: &Finding| {
         json!({
             "grade": it.grade.word(),
-            "found": it.found.as_str(),
-            "cure": it.cure,
+            "found": it.cause.as_str(),
+            "cure": it.cure_on(here),
+            "command": it.command(),
+            "run_on": it.on.as_ref().map(NodeName::as_str),
         })
     };
     let check = |Report { check, grade, findings }: &Report| {

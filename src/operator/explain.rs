@@ -16,8 +16,8 @@ use crate::policy::overview::facts::{Overview, Source};
 use crate::policy::overview::forecast::{Election, Forecast, promotes};
 use crate::policy::overview::outlook::{self, keeps_quorum, survivor};
 use crate::policy::overview::pacemaker::{Member, Planned, in_words};
-use crate::policy::site::advice::{is_standby, other_in_words};
 use crate::policy::site::facts::View;
+use crate::policy::site::report::{is_standby, other_in_words};
 use crate::sys::Deadline;
 use crate::types::{NodeName, Score, listed, size};
 

@@ -9,14 +9,14 @@ use serde_json::json;
 
 use super::change::{self, accept, last_reply};
 use super::context::{Context, named};
-use super::error::{Error, Exit, Outcome};
+use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
 use super::output::{Tone, confirm};
 use crate::cluster::{retry, state};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::condition::shows_streaming;
 use crate::policy::overview::pacemaker::{Member, Planned};
-use crate::policy::overview::reinit::{Permit, is_steady, permit};
+use crate::policy::overview::reinit::{Permit, is_steady, judge};
 use crate::sys::{Deadline, Pace, now};
 use crate::types::{NodeName, Order, Reply, Task};
 
@@ -82,7 +82,7 @@ fn plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
     let overview = context.overview(options.deadline(5))?;
     let target = named(&overview, &arguments.node)?.clone();
     let from = arguments.from.as_deref().map(|name| named(&overview, name)).transpose()?.map(|it| it.name.clone());
-    let permit = permit(&overview, &target).map_err(|why| Exit::Refused.because(why))?;
+    let permit = judge(&overview, &context.findings(&overview), &target).map_err(refused)?;
     if permit.needs_release && from.as_ref().is_some_and(|from| *from != permit.primary) {
         return Err(Exit::Refused.because("commits are synchronous, so only the primary is copied; leave out --from"));
     }

@@ -8,7 +8,7 @@ use clap::builder::NonEmptyStringValueParser;
 use serde_json::json;
 
 use super::change;
-use super::context::{Context, named};
+use super::context::Context;
 use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
 use super::output::{Tone, confirm, text};
@@ -16,10 +16,11 @@ use crate::cluster::{reserved, restore as in_cib, retry, site};
 use crate::instance::Instance;
 use crate::instance::files::{data_directory, promise};
 use crate::instance::rejoin::restore::{self, Restore, State, Wish};
-use crate::policy::overview::definition::RESTORED_ON;
+use crate::policy::findings::gate::Operation;
+use crate::policy::overview::definition::{ACCEPTED_ON, RESTORED_ON};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
-use crate::policy::restore::{Target, expanded, refusal};
+use crate::policy::restore::{Target, expanded};
 use crate::policy::sync::target;
 use crate::types::{NodeName, Record, Recorded, Rejoin, Timeline, for_shell, stable_hash};
 
@@ -149,7 +150,7 @@ impl<'a> Run<'a> {
 
     /// The holder, if it has replaced the records. Unlike [`Self::accepted`], every node can tell.
     fn accepted_on(&self) -> Option<&str> {
-        self.holder().filter(|node| self.context.definition.meta.get(in_cib::ACCEPTED_ON).is_some_and(|it| it == node))
+        self.holder().filter(|node| self.context.definition.meta.get(ACCEPTED_ON).is_some_and(|it| it == node))
     }
 
     fn refuse_accepted(&self) -> Result<(), Error> {
@@ -171,10 +172,7 @@ impl<'a> Run<'a> {
         if site.ticket.is_some() && !site.has_ticket() {
             return Err(refused("this is a standby site; restore at the active one"));
         }
-        if !self.overview.durable.unreadable.is_empty() {
-            return Err(refused("a newer pgbaton has written one of the records; upgrade this node"));
-        }
-        refusal(&self.overview.status, named(&self.overview, self.node.as_str())?).map_or(Ok(()), |it| Err(refused(it)))
+        self.context.permit(&self.overview, Operation::Restore(&self.node)).map_err(refused)
     }
 
     fn recover(&self, target: Target) -> Outcome {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::overview::pacemaker::{Member, Presence, Status};
 use crate::types::{Lsn, Moment, Position, Timeline, Vote, for_shell};
 
 /// Where recovery stops.
@@ -128,22 +127,6 @@ pub(crate) fn vote_of_restored(vote: Vote, needed: Option<Position>) -> Vote {
         true => vote,
         false => Vote::Incomplete { why: "it was restored from a backup and has not caught up".to_owned(), until },
     }
-}
-
-/// Why the cluster cannot be stopped for a restore, or this node not be promoted after it.
-pub(crate) fn refusal(status: &Status, here: &Member) -> Option<String> {
-    let is_in_doubt = |it: &&Member| !matches!(it.presence, Presence::Online | Presence::Offline);
-    let node = &here.name;
-    if status.in_maintenance || status.is_unmanaged || status.members.iter().any(|it| it.in_maintenance) {
-        return Some("Pacemaker does not manage all instances; end the pause or the maintenance first".to_owned());
-    }
-    if let Some(other) = status.members.iter().find(is_in_doubt) {
-        return Some(format!("{} may still run a server; wait until it has joined or is fenced", other.name));
-    }
-    if let Some(constraint) = here.banned_by.as_ref().or(here.unpromotable_by.as_ref()) {
-        return Some(format!("{constraint} keeps the primary off {node}; remove it, or restore on another node"));
-    }
-    here.in_standby_mode.then(|| format!("{node} is in standby mode; end that, or restore on another node"))
 }
 
 #[cfg(test)]

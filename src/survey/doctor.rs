@@ -1,66 +1,50 @@
-//! The facts for `pgbaton doctor`: from the CIB, from the servers of all nodes, and from this machine's systemd and
+//! The facts for `pgbaton doctor`: from the servers of all nodes, and from this machine's systemd and
 //! SBD. They are gathered side by side, so that a source that hangs costs only its own checks. The files of systemd and
 //! SBD that are opened here are all root's.
 
-use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use super::node::{Node, ONE_LOOK};
 use super::overview::{self, Way, ask_by};
 use super::requirements::{self, Advice};
-use crate::cluster::cib::{Cib, Index};
-use crate::cluster::xml::Element;
-use crate::cluster::{Cluster, corosync, promotion_history, reports};
+use crate::cluster::corosync;
 use crate::instance::checkup;
-use crate::instance::peer::{NO_PASSWORD, PHYSICAL, Route, SQL};
+use crate::instance::peer::{PHYSICAL, Route, SQL};
 use crate::instance::server::connect;
 use crate::parameters::Parameters;
-use crate::policy::doctor::facts::{Address, Answers, Configuration, Device, Facts, Known, Local, Run, Systemd, major};
-use crate::policy::overview::definition::{Definition, Operation, Pairs};
+use crate::policy::doctor::facts::{Answers, Known, Local, Systemd, major};
+use crate::policy::findings::facts::Facts;
+use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Silence, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::policy::overview::silence_kind::SilenceKind;
 use crate::sys::{Background, Deadline, Program, concurrently, read_text};
-use crate::types::{HbaReport, NodeName, pacemaker_score};
+use crate::types::NodeName;
 
-/// Completes an overview. See [`Facts`] for `program` and `advised`.
-#[must_use]
-pub fn facts(
-    cib: &Cib,
-    overview: Overview,
-    program: String,
-    advised: Vec<(&'static str, Duration)>,
-    deadline: Deadline,
-) -> Facts {
-    let (parameters, half) = (overview.definition.parameters(), deadline.remaining() / 2);
-    let local = begin_local(&overview, deadline);
+/// Adds all that only `doctor` examines.
+pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
+    let (overview, half) = (&facts.overview, deadline.remaining() / 2);
+    let local = begin_local(overview, deadline);
     let here = || if overview.source == Source::File { Err("the CIB is from a file".to_owned()) } else { Ok(()) };
     // One after the other, to take no more than one of a server's WAL senders.
     let of_servers = || {
-        let settings = server_settings(&overview, deadline.at_most(half));
-        (settings, concurrently(|| streaming(&overview, deadline), || rewinding(&overview, deadline)))
+        let settings = server_settings(overview, deadline.at_most(half));
+        (settings, concurrently(|| streaming(overview, deadline), || rewinding(overview, deadline)))
     };
     let of_machine = || {
         let corosync = here().and_then(|()| corosync::read(deadline.at_most(half)));
-        (corosync, here().and_then(|()| systemd(&parameters, oldest_version(&overview), deadline)))
+        (corosync, here().and_then(|()| systemd(&facts.parameters, oldest_version(overview), deadline)))
     };
     let ((servers, (streaming, rewinding)), (corosync, systemd)) = concurrently(of_servers, of_machine);
     let local = local.wait(deadline).flatten();
-    Facts {
-        configuration: read_configuration(cib, &overview.definition),
-        local: local.unwrap_or_else(|| Err("this node's instance cannot be examined in time".to_owned())),
-        sbd: here().and_then(|()| sbd()),
-        overview,
-        parameters,
-        program,
-        advised,
-        servers,
-        streaming,
-        rewinding,
-        corosync,
-        systemd,
-    }
+    facts.sbd = here().and_then(|()| sbd());
+    facts.local = local.unwrap_or_else(|| Err("this node's instance cannot be examined in time".to_owned()));
+    facts.servers = servers;
+    facts.streaming = streaming;
+    facts.rewinding = rewinding;
+    facts.corosync = corosync;
+    facts.systemd = systemd;
 }
 
 /// On a thread that is left behind if the instance's disk hangs. A late result is dropped: it would take the programs
@@ -102,119 +86,18 @@ fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
 fn needs_password(node: &Node) -> bool {
     let ask =
         |route: Route| route.without_passfile().ask(&node.instance, &[SQL], &["select".to_owned()], node.deadline);
-    Route::local(&node.instance).map(ask).is_some_and(|answer| answer.is_err_and(|why| why.contains(NO_PASSWORD)))
+    Route::local(&node.instance)
+        .map(ask)
+        .is_some_and(|answer| answer.is_err_and(|why| SilenceKind::of(&why) == SilenceKind::NoPassword))
 }
 
-fn read_configuration(cib: &Cib, definition: &Definition) -> Configuration {
-    let (root, clone) = (&cib.root, definition.clone.as_str());
-    let (index, orders) = (&Index::of(root), root.at("configuration/constraints/rsc_order"));
-    let after = |action| orders.iter().filter(move |order| !later(index, order, clone, action).is_empty());
-    let symmetrical = after("promote").filter(|order| order.get("symmetrical").is_empty() || order.says("symmetrical"));
-    let mandatory = after("demote").filter(|order| is_mandatory(order));
-    let id = |order: &&Element| order.get("id").to_owned();
-    let earlier = |order: &&Element| {
-        let steps = steps(index, order);
-        let before = &steps[..steps.iter().position(|(it, _)| it.get("id") == clone)?];
-        before.iter().find(|(it, _)| it.tag == "clone").map(|(it, _)| it.get("id").to_owned())
-    };
-    Configuration {
-        earlier_clone: orders.iter().find_map(earlier),
-        addresses: addresses(index, root, definition),
-        properties: index.properties(),
-        is_master: root.all("master").iter().any(|it| it.get("id") == clone),
-        default_timeout: index.get(&definition.resource).and_then(|primitive| index.default_timeout(primitive, None)),
-        symmetrical_orders: symmetrical.map(id).collect(),
-        mandatory_orders: mandatory.map(|order| (id(order), !order.get("score").is_empty())).collect(),
-        devices: root.all("primitive").into_iter().filter_map(|primitive| device(index, primitive)).collect(),
-        runs: runs(root, &definition.resource),
-        damaged: damaged(cib, &Cluster::new(&definition.resource)),
-    }
-}
-
-fn is_mandatory(order: &Element) -> bool {
-    match (order.get("kind"), order.get("score")) {
-        ("", score) => score.is_empty() || pacemaker_score(score) != 0,
-        (kind, _) => kind.eq_ignore_ascii_case("mandatory"),
-    }
-}
-
-/// The top-level resources of an order from first to last, each with its action.
-fn steps<'a, 'b>(index: &Index<'a>, order: &'b Element) -> Vec<(&'a Element, &'b str)> {
-    let plain = [(order.get("first"), order.get("first-action")), (order.get("then"), order.get("then-action"))];
-    let sets = order.children.iter().flat_map(|set| set.children.iter().map(|it| (it.get("id"), set.get("action"))));
-    sets.chain(plain).flat_map(|(id, action)| index.named(id).into_iter().map(move |it| (it, action))).collect()
-}
-
-/// The top-level resources that an order puts after this action of `first`.
-fn later<'a>(index: &Index<'a>, order: &Element, first: &str, action: &str) -> Vec<&'a str> {
-    let steps = steps(index, order).into_iter().map(|(resource, action)| (resource.get("id"), action));
-    steps.skip_while(|step| *step != (first, action)).skip(1).map(|(id, _)| id).collect()
-}
-
-fn addresses<'a>(index: &Index<'a>, root: &'a Element, of: &Definition) -> Vec<Address> {
-    let orders = root.at("configuration/constraints/rsc_order");
-    let after = |action| orders.iter().flat_map(|order| later(index, order, &of.clone, action)).collect::<HashSet<_>>();
-    let (promotion, demotion, followers) = (after("promote"), after("demote"), HashSet::<_>::from_iter(&of.followers));
-    let address = |primitive: &'a Element| {
-        let (id, outer) = (primitive.get("id").to_owned(), index.outermost(primitive).get("id"));
-        Some(Address {
-            ip: index.attributes(primitive, "instance_attributes").remove("ip")?,
-            is_colocated: followers.contains(&id),
-            after_promotion: promotion.contains(outer),
-            after_demotion: demotion.contains(outer),
-            id,
-        })
-    };
-    let primitives = root.all("primitive").into_iter();
-    primitives.filter(|it| index.agent(it).get("type").starts_with("IPaddr")).filter_map(address).collect()
-}
-
-fn device<'a>(index: &Index<'a>, primitive: &'a Element) -> Option<Device> {
-    let agent = Some(index.agent(primitive)).filter(|it| it.get("class") == "stonith")?;
-    let [mut values, meta] = ["instance_attributes", "meta_attributes"].map(|tag| index.attributes(primitive, tag));
-    let (id, operations) = (primitive.get("id").to_owned(), index.operations(primitive));
-    // The others hold passwords.
-    values.retain(|name, _| name.starts_with("pcmk_") || name == "delay");
-    let is_enabled = !meta.get("target-role").is_some_and(|role| role.eq_ignore_ascii_case("stopped"));
-    is_enabled.then(|| Device {
-        id,
-        values,
-        is_watchdog: agent.get("type") == "fence_watchdog",
-        is_monitored: operations.iter().any(Operation::is_monitor),
-    })
-}
-
-fn runs(root: &Element, resource: &str) -> Vec<Run> {
-    let histories = root.all("lrm_resource").into_iter().filter(|history| history.get("id") == resource);
-    let run = |op: &Element| {
-        let time = |name| op.get(name).parse::<u32>().ok().map(|ms| Duration::from_millis(ms.into()));
-        let (action, node) = (op.get("operation").to_owned(), op.get("on_node").to_owned());
-        Some(Run { action, node, interval: time("interval")?, took: time("exec-time")? })
-    };
-    histories.flat_map(|history| &history.children).filter_map(run).collect()
-}
-
-fn damaged(cib: &Cib, cluster: &Cluster) -> Vec<String> {
-    let failure = cib.durable(cluster).err().map(|error| error.to_string());
-    let name = promotion_history::name(cluster);
-    let of_history = match promotion_history::parse(&cib.property(&name).unwrap_or_default()) {
-        Ok(history) => (history.damaged > 0).then(|| format!("ignoring {} of the entries in {name}", history.damaged)),
-        Err(newer) => Some(format!("ignoring {name}, which {newer}")),
-    };
-    cluster.remarks().all().into_iter().chain(failure).chain(of_history).collect()
-}
-
-/// Their settings and statistics, their version as `version`, and their agent's report as `hba`.
-fn server_settings(overview: &Overview, deadline: Deadline) -> Answers {
+/// Their settings and statistics, and their version as `version`.
+pub(super) fn server_settings(overview: &Overview, deadline: Deadline) -> Answers {
     let statements = checkup::statements(oldest_version(overview).unwrap_or(0));
-    let reports = (overview.source == Source::Live)
-        .then(|| reports::read_hba(&Cluster::new(&overview.definition.resource), deadline));
-    let reports = reports.and_then(Result::ok).unwrap_or_default();
     let mut answers = ask(overview, Way::Any, &statements, deadline);
     for (node, answer) in &mut answers {
         if let (Ok(pairs), Some(server)) = (answer, overview.server(node)) {
             pairs.insert("version".to_owned(), server.version.clone());
-            pairs.insert("hba".to_owned(), reports.get(node).map(HbaReport::text).unwrap_or_default());
         }
     }
     answers
@@ -223,6 +106,13 @@ fn server_settings(overview: &Overview, deadline: Deadline) -> Answers {
 /// Whether they let this node stream.
 fn streaming(overview: &Overview, deadline: Deadline) -> Answers {
     ask(overview, Way::AsStandby(PHYSICAL), &["IDENTIFY_SYSTEM".to_owned()], deadline)
+}
+
+/// The same without this node's own server, which would log its refusal.
+pub(super) fn streaming_from_others(overview: &Overview, deadline: Deadline) -> Answers {
+    let mut others = overview.clone();
+    others.servers.retain(|(node, _)| Some(node) != overview.here.as_ref());
+    streaming(&others, deadline)
 }
 
 /// Whether they let this node's `pg_rewind` in, and which rights it lacks.
@@ -322,6 +212,8 @@ fn file_name(path: &Path) -> String {
 }
 
 // The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::findings::gather as facts;
 #[doc(hidden)]
 pub mod gather {
     pub use super::facts;

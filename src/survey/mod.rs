@@ -3,9 +3,11 @@
 //!
 //! What the readers in `instance` and `cluster` pass over on the way is a value too: [`node::Node::remarks`].
 
+mod configuration;
 pub mod directory;
 pub mod doctor;
 pub mod election;
+pub(crate) mod findings;
 pub(crate) mod forewarning;
 pub(crate) mod hba;
 pub mod monitoring;

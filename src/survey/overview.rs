@@ -7,9 +7,10 @@ use super::snapshot::{Snapshot, is_root};
 use crate::cluster::{Cluster, ClusterError, ballots, pause, promotion_history, reports, reserved, scheduler};
 use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL};
 use crate::instance::{Instance, portrait};
-use crate::policy::overview::definition::Definition;
-use crate::policy::overview::facts::{Overview, Published, Server, Silence, Source, UNPROVEN};
+use crate::policy::overview::definition::{Definition, RESTORED_ON};
+use crate::policy::overview::facts::{Overview, Published, Server, Silence, Source};
 use crate::policy::overview::pacemaker::{Member, Planned, Presence};
+use crate::policy::overview::silence_kind::SilenceKind::{self, Unproven};
 use crate::sys::{Background, Deadline, concurrently, now};
 use crate::types::NodeName;
 
@@ -36,9 +37,12 @@ pub fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) 
         || portraits(&overview, &running, deadline),
     );
     let system = overview.durable.record.as_ref().map(|record| record.system);
-    let strays = strays.into_iter().filter(|(_, answer)| match answer {
+    let restoring = overview.definition.meta.get(RESTORED_ON).map(String::as_str);
+    let strays = strays.into_iter().filter(|(node, answer)| match answer {
+        // The server that shows a restore for inspection has been promoted, but takes no client from the network.
+        Ok(server) if restoring == Some(node.as_str()) && server.listens_on.as_deref() == Some("") => false,
         Ok(server) => system.is_none_or(|system| server.system == system),
-        Err(silence) => silence.why() == UNPROVEN,
+        Err(silence) => silence.kind() == Unproven,
     });
     Ok(Overview { servers: servers.into_iter().chain(strays).collect(), held_back, ..overview })
 }
@@ -55,11 +59,11 @@ fn strays(overview: &Overview, members: &[&Member], deadline: Deadline) -> Vec<(
     let is_online = |node: &NodeName| member(node).is_some_and(|it| it.presence == Presence::Online);
     let (late, mut answers): (Vec<_>, Vec<_>) = answers
         .into_iter()
-        .partition(|(node, answer)| answer.as_ref().is_err_and(|it| is_online(node) || it.why() == UNPROVEN));
+        .partition(|(node, answer)| answer.as_ref().is_err_and(|it| is_online(node) || it.kind() == Unproven));
     let present: Vec<_> = late.iter().filter_map(|(node, _)| member(node)).collect();
     let again = portraits(overview, &present, deadline).into_iter().zip(late);
     answers.extend(again.map(|(second, first)| match &second.1 {
-        Err(silence) if silence.why() != UNPROVEN => first,
+        Err(silence) if silence.kind() != Unproven => first,
         _ => second,
     }));
     answers
@@ -136,7 +140,9 @@ pub fn ask_by(
         };
         let (source, definition, statements) = (overview.source, overview.definition.clone(), statements.to_vec());
         let how = if host.is_none() || member.holds_its_port() { Route::ask } else { Route::ask_warily };
-        let silence = |why| if why == UNPROVEN { Silence::NotAsked(why) } else { Silence::NoAnswer(why) };
+        let silence = |why: String| {
+            if SilenceKind::of(&why) == Unproven { Silence::NotAsked(why) } else { Silence::NoAnswer(why) }
+        };
         let ask = move |it| how(&route(&it, host, deadline)?, &it, &kinds, &statements, deadline).map_err(silence);
         let work = move || instance(source, &definition).and_then(ask);
         (member.name.clone(), Background::begin(work))

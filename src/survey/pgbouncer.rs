@@ -4,7 +4,7 @@ use super::overview;
 use super::snapshot::Snapshot;
 use crate::cluster::{self, Cluster};
 use crate::instance::pgbouncer;
-use crate::policy::doctor::pgbouncer::Poolers;
+use crate::policy::doctor::facts::Poolers;
 use crate::policy::overview::definition::Definition;
 use crate::sys::{Deadline, each_concurrently};
 

@@ -12,7 +12,7 @@ use crate::instance::files::{control, data_directory, promise};
 use crate::instance::other_site::Client;
 use crate::instance::peer::SQL;
 use crate::instance::{Instance, checkup};
-use crate::policy::doctor::site::Sites;
+use crate::policy::doctor::facts::Sites;
 use crate::policy::election::durable::Durable;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Silence, Source};
@@ -117,14 +117,23 @@ pub(crate) fn view(snapshot: &Snapshot, definition: &Definition, deadline: Deadl
     })
 }
 
-/// Completes a view for `doctor`.
-pub(crate) fn for_doctor(snapshot: &Snapshot, definition: &Definition, view: View, deadline: Deadline) -> Sites {
-    let placement = view.site.address.as_ref().map(|address| site::placement(&snapshot.cib, definition, address));
-    let denied = view.other.as_ref().ok().map(|(other, _)| {
+/// Adds the constraints of the site's address.
+pub(super) fn with_placement(cib: &Cib, definition: &Definition, view: View) -> Sites {
+    let placement = view.site.address.as_ref().map(|address| site::placement(cib, definition, address));
+    Sites { view, placement: placement.unwrap_or_default(), denied: None }
+}
+
+/// The rights that `pg_rewind` lacks at the other site, or why it cannot connect. `None` if that site is silent.
+pub(super) fn denied(
+    snapshot: &Snapshot,
+    definition: &Definition,
+    view: &View,
+    deadline: Deadline,
+) -> Option<Result<String, String>> {
+    view.other.as_ref().ok().map(|(other, _)| {
         let instance = overview::instance(snapshot.source, definition).map_err(|silence| silence.why().to_owned())?;
         let answer =
             Client::new(&instance, deadline)?.ask(&other.endpoint, SQL, &[&checkup::rewind_rights()], deadline)?;
         answer.get("denied").ok_or_else(|| "its server does not show the rights".to_owned())
-    });
-    Sites { view, placement: placement.unwrap_or_default(), denied }
+    })
 }

@@ -4,7 +4,7 @@
 use super::overview;
 use crate::instance::Instance;
 use crate::instance::peer::{Answer, Route, SQL};
-use crate::policy::doctor::unlogged::Unlogged;
+use crate::policy::doctor::facts::Unlogged;
 use crate::policy::overview::facts::Overview;
 use crate::sys::Deadline;
 

@@ -19,14 +19,11 @@ use row::Name::{Around, Fixed, Suffix, SuffixAndTime};
 use row::{IfNewer, attributes};
 use values::InModule;
 
-use crate::policy::overview::definition::RESTORED_ON;
+use crate::policy::overview::definition::{ACCEPTED_ON, RESTORED_ON};
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::pgbouncer::Pause;
 use crate::policy::site::facts::Heard;
 use crate::types::{Ballot, Hold, Intent, Lsn, Order, Record, Score, Timeline};
-
-/// The name of [`RESTORE_ACCEPTED_ON`], which is the same for all resources.
-pub(crate) const ACCEPTED_ON: &str = "pgbaton-restore-accepted-on";
 
 attributes! {
     /// The last primary, and the history of its timeline.

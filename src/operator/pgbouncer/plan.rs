@@ -10,7 +10,7 @@ use crate::cluster::pgbouncer;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
-use crate::policy::doctor::pgbouncer::Poolers;
+use crate::policy::doctor::facts::Poolers;
 use crate::policy::overview::facts::Overview;
 use crate::policy::pgbouncer::{Access, DRAIN, NO_ADDRESS, Pooler, Target};
 use crate::survey::overview;

@@ -44,7 +44,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         let context = Context::to_change(options)?;
         let overview = context.overview(options.deadline(10))?;
         let here = overview.here.as_ref().ok_or_else(|| refused("this node's name is not known; try another node"))?;
-        permit_change(&overview, nodes).map_err(refused)?;
+        permit_change(&overview, &context.findings(&overview), nodes).map_err(refused)?;
         let (members, clone) = (stack::configured()?, &context.definition.clone);
         let ban = joining_ban(clone, node);
         let online = overview.status.member(node.as_str()).filter(|it| it.presence == Presence::Online);

@@ -40,7 +40,12 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         let (nodes, names) = (&arguments.nodes, listed(&arguments.nodes, ", "));
         let resources = each_resource(options)?;
         let permit = || -> Result<Vec<String>, Error> {
-            let judge = |it| permit_removal(&standbys::look(it)?, nodes, members::spare_votes(soon())).map_err(refused);
+            let judge = |resource: &Options| {
+                let context = Context::to_look(resource, resource.deadline(5))?.running()?;
+                let overview = context.overview(resource.deadline(5))?;
+                permit_removal(&overview, &context.findings(&overview), nodes, members::spare_votes(soon()))
+                    .map_err(refused)
+            };
             Ok(resources.iter().map(judge).collect::<Result<Vec<_>, _>>()?.concat())
         };
         let context = Context::to_change(&resources[0])?;

@@ -10,6 +10,7 @@ use crate::cluster::cib::Cib;
 use crate::cluster::xml::Element;
 use crate::ocf::ADVISED;
 use crate::operator::error::{Error, refused};
+use crate::policy::overview::moves::joining_ban_id;
 use crate::types::{NodeName, for_xml};
 
 /// On each resource instead of in the defaults, which may be those of other resources too.
@@ -85,7 +86,7 @@ pub(super) fn ban(resource: &str, node: &NodeName) -> Element {
 /// an interrupted command has left.
 pub(super) fn joining_ban(clone: &str, node: &NodeName) -> Element {
     let mut ban = ban(clone, node);
-    ban.set("id", &format!("cli-ban-{clone}-joining-{node}"));
+    ban.set("id", &joining_ban_id(clone, node));
     ban.set("role", "Promoted");
     ban
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::plan::{self, Activation, standbys};
+use super::plan::{self, Activation, Situation, standbys};
 use super::ticket::{self, BETWEEN_LOOKS, Sites};
 use super::via::Via;
 use crate::cluster::booth::Change;
@@ -16,12 +16,11 @@ use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::options::{Options, duration};
 use crate::operator::output::{Tone, confirm};
 use crate::policy::election::candidacy::Disqualification;
-use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::site::activation::{Plan, Refusal, Token};
 use crate::policy::site::adoption::{self, Known, end_of_gap, is_second_writer};
 use crate::policy::site::readiness::Occasion;
 use crate::sys::{Deadline, Pace, now};
-use crate::types::{Intent, Moment, NodeName, Timeline, span};
+use crate::types::{Intent, Moment, NodeName, Role, Timeline, span};
 
 /// How long the last WAL of a released site may take to arrive.
 const ARRIVAL: Duration = Duration::from_secs(60);
@@ -73,14 +72,17 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
             return Err(refused_unchanged(format!("this is no standby site: {primary} is a primary")));
         }
         (_, None, Some(prefix)) => swap(&sites, prefix, arguments)?,
-        (_, None, None) => activate(sites, arguments.token, arguments)?,
+        (_, None, None) => {
+            plan::check(&sites, if arguments.other_site_is_lost { Situation::Lost } else { Situation::Released })?;
+            activate(sites, arguments.token, arguments)?;
+        }
     }
     Ok(Exit::Done)
 }
 
 /// Both halves of a planned swap. If this site does not take over, the other one resumes.
 fn swap(sites: &Sites, prefix: &str, arguments: &Arguments) -> Result<(), Error> {
-    let (Sites { context, overview, .. }, (member, server)) = (sites, plan::best(sites)?);
+    let (context, (member, server)) = (&sites.context, plan::best(sites)?);
     let other =
         sites.other.as_ref().map_err(|why| refused_unchanged(format!("the other site does not answer: {why}")))?;
     if other.server.system != server.system {
@@ -91,12 +93,11 @@ fn swap(sites: &Sites, prefix: &str, arguments: &Arguments) -> Result<(), Error>
             "this site has the ticket already, but no primary; run pgbaton site release here first",
         ));
     }
-    if server.is_paused || server.delay.is_some() || overview.unreplayed(&member.name) > Some(REPLAY_TOLERANCE) {
-        return Err(refused_unchanged(format!(
-            "replay on {} is paused, delayed or far behind; see pgbaton status",
-            member.name
-        )));
+    if let Some(delay) = &server.delay {
+        return Err(refused_unchanged(format!("replay on {} is delayed by {delay}; end that first", member.name)));
     }
+    // A swap that was interrupted has released the other site already, and there is nothing left to keep up with.
+    plan::check(sites, if other.server.role == Role::Standby { Situation::Released } else { Situation::Writes })?;
     let via = Via::new(prefix, context, server.system, arguments.wait);
     via.check().map_err(refused_unchanged)?;
     if arguments.dry_run {

@@ -4,6 +4,10 @@ use super::ticket::Sites;
 use crate::cluster::{safety_records, site};
 use crate::instance::other_site::history_by;
 use crate::operator::error::{Error, refused_unchanged};
+use crate::operator::output::Tone;
+use crate::policy::findings::gate::{self, Operation};
+use crate::policy::findings::views::Findings;
+use crate::policy::instance_state::Activity;
 use crate::policy::overview::facts::{Overview, Server};
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::site::activation::{self, Facts, Plan, Refusal, Token};
@@ -27,7 +31,7 @@ pub(super) struct Activation {
 pub(super) fn standbys(overview: &Overview) -> impl Iterator<Item = (&Member, &Server)> {
     let system = Known::of(&overview.durable).system;
     let members = overview.status.members.iter();
-    let running = members.filter(|it| it.role.is_some() && it.state.as_deref() != Some("promoted by hand"));
+    let running = members.filter(|it| it.role.is_some() && !it.shows(&Activity::PromotedByHand));
     let answers = running.filter_map(|member| Some((member, overview.server(&member.name)?)));
     answers.filter(move |(_, server)| server.role == Role::Standby && system.is_none_or(|ours| ours == server.system))
 }
@@ -44,6 +48,32 @@ pub(super) fn best(sites: &Sites) -> Result<(&Member, &Server), Error> {
         return Err(refused_unchanged("a ban or target-role allows no primary at this site; see pgbaton status"));
     }
     Ok(best)
+}
+
+/// What the other site does before an activation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Situation {
+    Writes,
+    Released,
+    Lost,
+}
+
+/// Refuses if a finding forbids the promotion of the best node, and prints the others about it. After a disaster
+/// nothing is refused: a primary that needs mending is better than none.
+pub(super) fn check(sites: &Sites, situation: Situation) -> Result<(), Error> {
+    let (context, node) = (&sites.context, &best(sites)?.0.name);
+    let facts = context.facts_for_move(context.options.deadline(if situation == Situation::Lost { 2 } else { 6 }))?;
+    let findings = Findings::of(&facts);
+    let permit = |operation| gate::permit(&findings, &facts.overview, operation).map_err(refused_unchanged);
+    match situation {
+        Situation::Writes => permit(Operation::TakeOver(node))?,
+        Situation::Released => permit(Operation::Activate(node))?,
+        Situation::Lost => {}
+    }
+    for caution in gate::cautions(&findings, node) {
+        context.out.labelled(Tone::Warning, "warn  ", &caution);
+    }
+    Ok(())
 }
 
 impl Activation {

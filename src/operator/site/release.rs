@@ -15,8 +15,8 @@ use crate::policy::election::ballots::ballot_of;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::site::activation::Token;
 use crate::policy::site::adoption::{Known, Refusal, Step, judge};
-use crate::policy::site::advice::feeds_other_site;
 use crate::policy::site::facts::{NEAR, Other, is_near};
+use crate::policy::site::report::feeds_other_site;
 use crate::types::{Ballot, NodeName, Record, Role, SystemId, size};
 
 /// Stop taking writes at this site, and print the token for the other

@@ -8,6 +8,7 @@ use crate::instance::other_site::Client;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused_unchanged};
 use crate::operator::options::Options;
+use crate::policy::findings::gate::Operation;
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::{Other, Ticket, UNBOUND, complaint, constraint_command, spokesman};
 use crate::survey::overview;
@@ -53,14 +54,7 @@ impl Sites {
         if let Some(why) = complaint(&context.definition.parameters(), &overview.durable.nodes) {
             return Err(refused_unchanged(why));
         }
-        if overview.status.has_unwatched() {
-            return Err(refused_unchanged(
-                "this site is paused, unmanaged or in maintenance; end that first, see pgbaton status",
-            ));
-        }
-        if let Some((entry, why)) = overview.durable.unreadable.first() {
-            return Err(refused_unchanged(format!("{entry} {why}; upgrade pgbaton on this node")));
-        }
+        context.permit(&overview, Operation::Ticket).map_err(refused_unchanged)?;
         let other = answers?.and_then(|all| spokesman(&all).cloned().ok_or_else(String::new));
         Ok(Sites { context, ticket, overview, other })
     }

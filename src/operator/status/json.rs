@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::report::Report;
 use crate::operator::schedule;
 use crate::operator::site;
-use crate::policy::overview::advice::Issue;
+use crate::policy::findings::views::Found;
 use crate::policy::overview::pacemaker::Member;
 use crate::types::{NodeName, Score};
 
@@ -52,12 +52,12 @@ fn node(report: &Report, member: &Member) -> Value {
     })
 }
 
-fn issue(issue: &Issue) -> Value {
+fn issue(issue: &Found) -> Value {
     json!({
-        "id": issue.id,
-        "severity": if issue.is_error { "error" } else { "warning" },
-        "message": issue.text.as_str(),
-        "command": issue.command.as_str(),
-        "run_on": issue.on.as_ref().map(ToString::to_string),
+        "id": issue.row.id,
+        "severity": issue.finding.grade.word(),
+        "message": issue.finding.cause.as_str(),
+        "command": issue.finding.command(),
+        "run_on": issue.finding.on.as_ref().map(ToString::to_string),
     })
 }

@@ -11,13 +11,10 @@ use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
 use super::output::{Output, Tone};
-use super::site;
-use crate::cluster::{pause, preference, reports, schedule, zones};
-use crate::policy::change::hba;
-use crate::policy::condition::needs_reason;
-use crate::policy::overview::advice::issues_with_reasons;
+use crate::cluster::{pause, preference};
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::views::{Findings, Found};
 use crate::policy::overview::facts::Source;
-use crate::policy::site::advice as of_sites;
 use crate::survey::snapshot::is_root;
 use crate::sys::now;
 use crate::types::{Moment, span};
@@ -90,8 +87,8 @@ fn show(options: &Options, arguments: &Arguments, looked: Result<(Context, Repor
 fn look(options: &Options) -> Result<(Context, Report), Error> {
     let deadline = options.deadline(3);
     let context = Context::to_look(options, deadline)?;
-    let (sites, seen) = site::report::beside(&context, deadline, || context.everything(deadline));
-    let (mut overview, published) = seen?;
+    let mut facts = context.facts(deadline)?;
+    let overview = &mut facts.overview;
     let may_tidy = is_root() && overview.source == Source::Live && overview.status.has_quorum;
     if may_tidy && preference::sweep(&overview.definition.moves, deadline).unwrap_or(false) {
         overview.definition.moves.retain(|constraint| !constraint.is_switchover);
@@ -99,29 +96,14 @@ fn look(options: &Options) -> Result<(Context, Report), Error> {
     if may_tidy {
         let _ = pause::sweep(&overview.definition, overview.at, deadline);
     }
-    let mut states = overview.status.members.iter().filter_map(|member| member.state.as_deref());
-    let has_reasons = overview.source == Source::Live && states.any(needs_reason);
-    let reasons = has_reasons.then(|| reports::read_reasons(&context.cluster, deadline).ok()).flatten();
-    let issues = issues_with_reasons(&overview, &published, &reasons.unwrap_or_default(), &context.program());
-    let zones = zones::in_use(&context.snapshot.cib, &overview.definition.parameters());
-    let mut issues = match &sites {
-        Some(sites) => of_sites::issues(issues, sites, &overview, &context.program()),
-        None => issues,
-    };
-    let scheduled = schedule::read(&context.snapshot.cib, &context.cluster);
-    issues.extend(scheduled.iter().filter_map(|entry| entry.issue(&overview, &context.program())));
-    if overview.source == Source::Live && overview.definition.values.contains_key("hba") {
-        let reports = reports::read_hba(&context.cluster, deadline).unwrap_or_default();
-        issues.extend(hba::issue(&overview, &reports, &context.program()));
-    }
-    let mut report = Report { overview, published, issues, scheduled, sites, zones };
-    report.issues.extend(report.zone_issue(&context.program()));
-    Ok((context, report))
+    let issues = Findings::of(&facts).issues(&facts);
+    let Facts { overview, published, scheduled, sites, zones, .. } = facts;
+    Ok((context, Report { overview, published, issues, scheduled, sites: sites.map(|sites| sites.view), zones }))
 }
 
 fn for_nagios(out: Output, report: Result<Report, Error>) -> Exit {
     let (word, exit) = match &report {
-        Ok(report) if report.issues.iter().any(|issue| issue.is_error) => ("CRITICAL", Exit::NagiosCritical),
+        Ok(report) if report.issues.iter().any(Found::is_error) => ("CRITICAL", Exit::NagiosCritical),
         Ok(report) if report.exit() == Exit::Attention => ("WARNING", Exit::Attention),
         Ok(report) if report.exit() == Exit::Done => ("OK", Exit::Done),
         _ => ("UNKNOWN", Exit::NagiosUnknown),
@@ -129,8 +111,8 @@ fn for_nagios(out: Output, report: Result<Report, Error>) -> Exit {
     let line = report.map_or_else(
         |error| error.message,
         |report| {
-            let worst = report.issues.iter().find(|issue| issue.is_error).or(report.issues.first());
-            worst.map_or_else(|| report.summary(), |issue| issue.text.clone())
+            let worst = report.issues.iter().find(|issue| issue.is_error()).or(report.issues.first());
+            worst.map_or_else(|| report.summary(), |issue| issue.finding.cause.clone())
         },
     );
     // What follows a bar would be taken for performance data.

@@ -2,9 +2,10 @@
 
 use crate::operator::error::Exit;
 use crate::policy::election::rules::Verdict;
+use crate::policy::findings::views::Found;
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::lag::Lag;
-use crate::policy::overview::advice::Issue;
+use crate::policy::overview::definition::RESTORED_ON;
 use crate::policy::overview::facts::{Overview, Published, Silence};
 use crate::policy::overview::forecast::{Election, promotes};
 use crate::policy::overview::outlook::recounted;
@@ -17,7 +18,7 @@ use crate::types::{Role, Timeline, listed};
 pub(super) struct Report {
     pub(super) overview: Overview,
     pub(super) published: Published,
-    pub(super) issues: Vec<Issue>,
+    pub(super) issues: Vec<Found>,
     pub(super) scheduled: Vec<Scheduled>,
     pub(super) sites: Option<View>,
     pub(super) zones: Option<Zones>,
@@ -35,7 +36,7 @@ impl Report {
     /// Who takes writes, or what is waited for.
     pub(super) fn summary(&self) -> String {
         let overview = &self.overview;
-        if let Some(summary) = self.sites.as_ref().and_then(|sites| site::advice::summary(sites, overview)) {
+        if let Some(summary) = self.sites.as_ref().and_then(|sites| site::report::summary(sites, overview)) {
             return summary;
         }
         match overview.primaries()[..] {
@@ -66,6 +67,9 @@ impl Report {
 
     fn awaited(&self) -> String {
         let members = &self.overview.status.members;
+        if let Some(node) = self.overview.definition.meta.get(RESTORED_ON) {
+            return format!("a restore is unfinished on {node}");
+        }
         if !self.overview.status.has_quorum {
             return "there is no quorum here".to_owned();
         }
@@ -131,12 +135,6 @@ impl Report {
     /// Whether the primary's zone may be lost; `None` without zones or without a primary.
     pub(super) fn is_zone_protected(&self) -> Option<bool> {
         Some(self.zones.as_ref()?.protect(&self.overview.leader()?.name, self.overview.durable.claim.claim()))
-    }
-
-    pub(super) fn zone_issue(&self, program: &str) -> Option<Issue> {
-        let text =
-            self.zones.as_ref()?.complaint(&self.overview.leader()?.name, self.overview.durable.claim.claim())?;
-        Some(Issue { id: "sync-zone", is_error: false, text, command: format!("{program} doctor"), on: None })
     }
 
     pub(super) fn timeline(&self, member: &Member) -> Option<Timeline> {

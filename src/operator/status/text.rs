@@ -4,9 +4,10 @@ use super::report::Report;
 use crate::operator::context::Context;
 use crate::operator::layout;
 use crate::operator::output::{Output, Tone};
+use crate::policy::findings::views::Found;
 use crate::policy::overview::facts::{Overview, Silence, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::policy::site::advice::{is_standby, other_in_words};
+use crate::policy::site::report::{is_standby, other_in_words};
 use crate::types::{Role, Score, excerpt, listed, size, span};
 
 const TITLES: [&str; 10] =
@@ -22,9 +23,10 @@ pub(super) fn print(context: &Context, report: &Report, verbose: bool) {
     out.say("");
     table(out, report);
     out.say("");
-    for issue in &report.issues {
-        out.labelled(if issue.is_error { Tone::Error } else { Tone::Warning }, "! ", &issue.text);
-        out.command(&issue.on.as_ref().map_or("  next: ".to_owned(), |node| format!("  on {node}: ")), &issue.command);
+    for issue @ Found { finding, .. } in &report.issues {
+        out.labelled(if issue.is_error() { Tone::Error } else { Tone::Warning }, "! ", &finding.cause);
+        let label = finding.on.as_ref().map_or("  next: ".to_owned(), |node| format!("  on {node}: "));
+        out.command(&label, finding.command().unwrap_or_default());
     }
     unasked(report).iter().for_each(|line| out.labelled(Tone::Plain, "? ", line));
     for line in report.scheduled.iter().filter_map(|entry| entry.announcement(overview.at)) {
@@ -95,7 +97,8 @@ fn row(report: &Report, member: &Member) -> Vec<String> {
 /// The reasons for the question marks, unless an issue has given them.
 fn unasked(report: &Report) -> Vec<String> {
     let silent = report.overview.servers.iter().filter_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
-    let is_told = |node| report.issues.iter().any(|issue| issue.id == "no-answer" && issue.on.as_ref() == Some(node));
+    let is_told =
+        |node| report.issues.iter().any(|issue| issue.row.id == "no-answer" && issue.finding.nodes().contains(node));
     let silent = silent.filter(|(node, _)| !is_told(node));
     let mut lines = Vec::new();
     for (_, silence) in silent.clone() {

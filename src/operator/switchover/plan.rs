@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::cluster::preference::Preference;
-use crate::cluster::site;
-use crate::cluster::{self, scheduler};
+use crate::cluster::{scheduler, site};
 use crate::instance::portrait;
 use crate::operator::context::{Context, named, no_quorum};
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
+use crate::policy::doctor::unlogged::warnings as unlogged_warnings;
+use crate::policy::findings::gate;
+use crate::policy::findings::views::Findings;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Planned, in_words};
-use crate::policy::overview::switchover::{objection, origin, surprise};
-use crate::policy::overview::zones;
+use crate::policy::overview::switchover::{check_target, choose_target, movable_primary, surprise};
 use crate::survey::overview::ask;
 use crate::survey::unlogged;
 use crate::sys::now;
@@ -31,6 +32,8 @@ pub(super) struct Plan {
     pausing: Pausing,
     lifetime: Duration,
     steps: Vec<Planned>,
+    /// The findings about the target that do not forbid its promotion.
+    cautions: Vec<String>,
 }
 
 impl Plan {
@@ -40,17 +43,16 @@ impl Plan {
         lifetime: Duration,
         pausing: Pausing,
     ) -> Result<Self, Error> {
-        let before = context.overview(context.options.deadline(6))?;
+        let facts = context.facts_for_move(context.options.deadline(6))?;
+        let (findings, before) = (Findings::of(&facts), facts.overview);
         let wished = to.map(|name| named(&before, name)).transpose()?;
         if !before.status.has_quorum {
             return Err(no_quorum());
         }
-        let from = origin(&before).map_err(refused_unchanged)?.name.clone();
-        let zones = cluster::zones::in_use(&context.snapshot.cib, &before.definition.parameters());
-        let target =
-            wished.map_or_else(|| zones::best(&before, zones.as_ref(), &from), Ok).map_err(refused_unchanged)?;
-        let of_zones = || zones::objection(&before, zones.as_ref(), &from, &target.name);
-        objection(&before, target).or_else(of_zones).map_or(Ok(()), |why| Err(refused_unchanged(why)))?;
+        let from = movable_primary(&before, &findings).map_err(refused_unchanged)?.name.clone();
+        let target = wished.map_or_else(|| choose_target(&before, &findings, &from), Ok).map_err(refused_unchanged)?;
+        check_target(&before, &findings, target).map_err(refused_unchanged)?;
+        let cautions = gate::cautions(&findings, &target.name);
         let (to, until, cib) = (target.name.clone(), (now() + lifetime).into(), &context.snapshot.cib);
         let preference = Preference::new(cib, &context.definition.clone, &to, until);
         let steps = context.plan_of(&preference.in_copy(cib, true))?;
@@ -66,7 +68,7 @@ impl Plan {
             )));
         }
         let pause = PausePlan::make(context, &before, pausing)?;
-        Plan { from, to, before, preference, until, pause, pausing, lifetime, steps }.if_it_lasts(context)
+        Plan { from, to, before, preference, until, pause, pausing, lifetime, steps, cautions }.if_it_lasts(context)
     }
 
     /// A preference for another node would interrupt the clients a second time, as soon as that node is ranked again.
@@ -104,9 +106,10 @@ impl Plan {
         let all: Vec<_> = checks
             .into_iter()
             .chain(untested)
+            .chain(self.cautions.iter().cloned().map(Err))
             .chain(self.delays().map(Err))
             .chain(self.work_in_hand(context))
-            .chain(unlogged::gather(&self.before, context.options.deadline(3)).warnings().map(Err))
+            .chain(unlogged_warnings(&unlogged::gather(&self.before, context.options.deadline(3))).into_iter().map(Err))
             .collect();
         for check in &all {
             match check {

@@ -11,12 +11,8 @@
 //!
 //! Whether the method will succeed can only be tried.
 
-use std::collections::BTreeMap;
-
-use crate::policy::overview::advice::Issue;
-use crate::policy::overview::facts::Overview;
+use crate::types::SharedHba;
 use crate::types::hba::{Clients, Rule, lists, rules};
-use crate::types::{HbaReport, NodeName, SharedHba};
 
 /// A connection to the server.
 #[derive(Clone, Debug)]
@@ -42,14 +38,6 @@ pub(crate) fn objection(old: &SharedHba, new: &SharedHba, logins: &[Login]) -> O
         "these rules would shut out {who}; admit the role {role} to {database} before any rule that may reject it, and \
          reject a node itself only by samehost"
     ))
-}
-
-/// The issue for `status` if a running instance refuses the rules.
-pub(crate) fn issue(overview: &Overview, reports: &BTreeMap<NodeName, HbaReport>, program: &str) -> Option<Issue> {
-    let mut running = overview.status.members.iter().filter(|member| member.role.is_some());
-    let (node, why) = running.find_map(|member| Some((&member.name, reports.get(&member.name)?.refusal.as_ref()?)))?;
-    let text = format!("the parameter hba is not in effect on {node}: {why}");
-    Some(Issue { id: "hba", is_error: false, text, command: format!("{program} hba"), on: None })
 }
 
 fn is_shut_out(login: &Login, old: &SharedHba, new: &SharedHba) -> bool {

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use super::facts::{Facts, get};
+use super::facts::get;
 use super::fencing::before_a_quorum_device;
-use super::sheet::{Checked, Sheet, Skip, only_if};
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Sheet, Skip, only_if};
 use crate::policy::overview::definition::Pairs;
 use crate::types::{pacemaker_interval, span};
 
@@ -13,7 +14,7 @@ const DEFAULT_TOKEN: u32 = 3000;
 const SHORT_TOKEN: u32 = 1000;
 
 /// A node is given up after the token timeout and the consensus timeout. Both grow with the number of nodes.
-pub(super) fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let keys = &facts.corosync.as_ref()?.keys;
     let number = |name| get(keys, name).parse::<u32>().ok();
     let timeouts = number("runtime.config.totem.token").zip(number("runtime.config.totem.consensus"));
@@ -35,7 +36,7 @@ pub(super) fn token(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn two_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn two_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.overview.status.members.iter().filter(|member| !member.is_remote).count() == 2)?;
     let keys = &facts.corosync.as_ref()?.keys;
     if keys.contains_key("quorum.device.model") {
@@ -63,7 +64,7 @@ fn has_fence_delay(facts: &Facts) -> bool {
         || (is_set(facts.property("priority-fencing-delay")) && is_set(facts.meta("priority")))
 }
 
-pub(super) fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let corosync = facts.corosync.as_ref()?;
     let keys = &corosync.keys;
     only_if(keys.contains_key("quorum.device.model"))?;
@@ -82,7 +83,7 @@ pub(super) fn quorum_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn links(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn links(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let corosync = facts.corosync.as_ref()?;
     let keys = &corosync.keys;
     if keys.keys().filter(|key| key.starts_with("nodelist.node.0.ring")).count() < 2 {

@@ -1,12 +1,17 @@
-//! What the checks are decided on.
+//! The facts about the setup.
 
+use core::net::IpAddr;
 use std::time::Duration;
 
-use super::sheet::{Checked, Grade, Sheet, Skip};
-use crate::parameters::Parameters;
 use crate::policy::overview::definition::Pairs;
-use crate::policy::overview::facts::{Overview, Silence, Source};
+use crate::policy::overview::facts::Silence;
+use crate::policy::pgbouncer::{Pause, Pooler};
+use crate::policy::site::facts::View;
 use crate::types::NodeName;
+
+// The path of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::findings::Facts;
 
 /// The functions that `pg_rewind` calls on its source.
 pub const REWIND_FUNCTIONS: [&str; 4] = [
@@ -22,37 +27,8 @@ pub type Known<T> = Result<T, String>;
 /// What the server of each node that may run one has answered, by column.
 pub type Answers = Vec<(NodeName, Result<Pairs, Silence>)>;
 
-/// Everything that was gathered.
-#[derive(Debug)]
-pub struct Facts {
-    /// The resource and Pacemaker's status.
-    pub overview: Overview,
-    /// The resource's parameters.
-    pub parameters: Parameters,
-    /// How a cure by pgbaton begins.
-    pub program: String,
-    /// The timeout that the meta-data advises for each action.
-    pub advised: Vec<(&'static str, Duration)>,
-    /// The rest of the CIB.
-    pub configuration: Configuration,
-    /// The servers' settings and statistics.
-    pub servers: Answers,
-    /// The result of connecting as this node's standby would.
-    pub streaming: Answers,
-    /// The result of connecting as `pg_rewind` would.
-    pub rewinding: Answers,
-    /// This node's instance.
-    pub local: Known<Local>,
-    /// This node's Corosync.
-    pub corosync: Known<Corosync>,
-    /// This node's systemd.
-    pub systemd: Known<Systemd>,
-    /// The variables in this node's configuration of SBD.
-    pub sbd: Known<Pairs>,
-}
-
 /// What the CIB holds beside the resource's definition.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Configuration {
     /// The cluster properties.
     pub properties: Pairs,
@@ -77,7 +53,7 @@ pub struct Configuration {
 }
 
 /// A virtual address, and its constraints with this resource. Those of its group count.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Address {
     /// Its id.
     pub id: String,
@@ -92,7 +68,7 @@ pub struct Address {
 }
 
 /// A fence device.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Device {
     /// Its id.
     pub id: String,
@@ -105,7 +81,7 @@ pub struct Device {
 }
 
 /// An action that has run.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Run {
     /// Its name.
     pub action: String,
@@ -118,7 +94,7 @@ pub struct Run {
 }
 
 /// What `validate-all` says here. Each text has its cure, and `None` means that all is well.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Local {
     /// What it refuses.
     pub complaints: Vec<String>,
@@ -147,7 +123,7 @@ pub struct Local {
 }
 
 /// A running Corosync.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Corosync {
     /// Its configuration and state; see cmap_keys(7).
     pub keys: Pairs,
@@ -158,7 +134,7 @@ pub struct Corosync {
 }
 
 /// A running systemd.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Systemd {
     /// Debian's unit for this very instance, if it has one.
     pub instance_unit: Option<String>,
@@ -174,94 +150,54 @@ pub struct Systemd {
     pub pacemaker: Known<Pairs>,
 }
 
+/// The two sites.
+#[derive(Debug)]
+pub(crate) struct Sites {
+    pub(crate) view: View,
+    pub(crate) placement: Placement,
+    /// The rights that `pg_rewind` lacks at the other site, or why it cannot connect. `None` if that site is silent.
+    pub(crate) denied: Option<Known<String>>,
+}
+
+/// The constraints of the site's address.
+#[derive(Debug, Default)]
+pub(crate) struct Placement {
+    /// The id of its colocation with the promoted role, and whether that is mandatory.
+    pub(crate) with_primary: Option<(String, bool)>,
+    /// A mandatory colocation keeps it with an instance.
+    pub(crate) with_instance: bool,
+    /// A rule places it by the promotion scores.
+    pub(crate) by_score: bool,
+    /// The id of its order after the promotion, and whether that is mandatory.
+    pub(crate) after_promotion: Option<(String, bool)>,
+    pub(crate) after_demotion: bool,
+}
+
+/// The PgBouncers that the resource names.
+#[derive(Debug)]
+pub(crate) struct Poolers {
+    pub(crate) addresses: Vec<IpAddr>,
+    pub(crate) pause: Option<Pause>,
+    /// Each one's answer, or why none was asked.
+    pub(crate) answers: Result<Vec<Result<Pooler, String>>, String>,
+}
+
+/// What the databases have said about their unlogged tables.
+#[derive(Debug, Default)]
+pub(crate) struct Unlogged {
+    /// Each database that has some, with their number and the first name.
+    pub(crate) tables: Vec<(String, u64, String)>,
+    /// Why there may be more.
+    pub(crate) unknown: Option<String>,
+}
+
 /// The value of a name; empty if it has none.
-pub(super) fn get<'a>(pairs: &'a Pairs, name: &str) -> &'a str {
+pub(crate) fn get<'a>(pairs: &'a Pairs, name: &str) -> &'a str {
     pairs.get(name).map_or("", String::as_str)
 }
 
-impl Facts {
-    pub(super) fn resource(&self) -> &str {
-        &self.overview.definition.resource
-    }
-
-    pub(super) fn property(&self, name: &str) -> &str {
-        get(&self.configuration.properties, name)
-    }
-
-    pub(super) fn meta(&self, name: &str) -> &str {
-        get(&self.overview.definition.meta, name)
-    }
-
-    pub(super) fn is_here(&self, node: &NodeName) -> bool {
-        self.overview.here.as_ref() == Some(node)
-    }
-
-    /// Ends a check that needs Pacemaker's status, if there is none.
-    pub(super) fn require_status(&self) -> Checked {
-        let why = match self.overview.source {
-            Source::Disk => "the cluster does not run here",
-            _ if !self.overview.has_status() => "the CIB has no status",
-            Source::Live | Source::File => return Ok(()),
-        };
-        Err(Skip::Unknown(why.to_owned()))
-    }
-
-    /// A column's value on each server. Those that have not told it are entered as unchecked.
-    pub(super) fn values(&self, column: &str, sheet: &mut Sheet) -> Vec<(&NodeName, &str)> {
-        let mut values = Vec::new();
-        for (node, answer) in &self.servers {
-            match answer.as_ref().map(|pairs| pairs.get(column)) {
-                Ok(Some(value)) => values.push((node, value.as_str())),
-                Ok(None) => sheet.unchecked(format!("{node} does not tell that to this node; run doctor there")),
-                Err(silence) => sheet.unchecked(silent(node, silence)),
-            }
-        }
-        values
-    }
-
-    /// The same, with each value once and the list of the nodes that have it.
-    pub(super) fn grouped(&self, column: &str, sheet: &mut Sheet) -> Vec<(&str, String)> {
-        let mut groups: Vec<(&str, String)> = Vec::new();
-        for (node, value) in self.values(column, sheet) {
-            match groups.iter_mut().find(|(other, _)| *other == value) {
-                Some((_, nodes)) => *nodes += &format!(", {node}"),
-                None => groups.push((value, node.to_string())),
-            }
-        }
-        groups
-    }
-
-    /// The list of the nodes that have this value, if any has.
-    pub(super) fn nodes_with(&self, column: &str, value: &str, sheet: &mut Sheet) -> Option<String> {
-        self.grouped(column, sheet).into_iter().find(|(found, _)| *found == value).map(|(_, nodes)| nodes)
-    }
-
-    /// The primary's node and its answer, which has this column.
-    pub(super) fn primary(&self, column: &str) -> Result<(&NodeName, &Pairs), Skip> {
-        let name = self.overview.primary().map(|member| &member.name);
-        Err(Skip::Unknown(match self.servers.iter().find(|(node, _)| Some(node) == name) {
-            Some((node, Ok(pairs))) if pairs.contains_key(column) => return Ok((node, pairs)),
-            Some((node, Ok(_))) => format!("{node} does not tell that to this node; run doctor there"),
-            Some((node, Err(silence))) => silent(node, silence),
-            None => "no single primary is known".to_owned(),
-        }))
-    }
-
-    /// Whether another check, on which a cure's safety depends, is complete and finds no error.
-    pub(super) fn passes(&self, check: fn(&Facts, &mut Sheet) -> Checked) -> bool {
-        let mut sheet = Sheet::default();
-        !matches!(check(self, &mut sheet), Err(Skip::Unknown(_)))
-            && sheet.0.iter().all(|finding| matches!(finding.grade, Grade::Note | Grade::Warning))
-    }
-
-    /// The command that changes a setting on all nodes.
-    pub(super) fn set(&self, name: &str, value: &str) -> String {
-        format!("{} settings set {name}={value}", self.program)
-    }
-}
-
 /// Why a node was not checked.
-pub(super) fn silent(node: &NodeName, silence: &Silence) -> String {
+pub(crate) fn silent(node: &NodeName, silence: &Silence) -> String {
     match silence {
         Silence::NotAsked(why) => why.clone(),
         Silence::NoAnswer(why) => format!("{node}: {why}"),

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use super::facts::{Device, Facts, get};
-use super::sheet::{Checked, Finding, Grade, Sheet, Skip, only_if};
+use super::facts::{Device, get};
+use crate::policy::findings::cures::clean_up;
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
 use crate::policy::overview::pacemaker::FailedAction;
 use crate::types::{for_shell, is_true, pacemaker_timeout, span};
 
@@ -13,7 +15,7 @@ const WATCHDOG: Duration = Duration::from_secs(5);
 /// The default of `quorum.device.sync_timeout`.
 const DEVICE_SYNC: Duration = Duration::from_secs(30);
 
-pub(super) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let name = name_in_use(facts, "fencing-enabled", "stonith-enabled");
     let found = format!("{name} is false: two primaries can take writes at once");
     match facts.overview.status.has_fencing {
@@ -27,7 +29,7 @@ pub(super) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn devices(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn devices(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for member in facts.overview.status.members.iter().filter(|it| !fences_by_watchdog(facts, it.name.as_str())) {
         let node = member.name.as_str();
         let real = facts.configuration.devices.iter().filter(|device| !device.is_watchdog);
@@ -61,7 +63,7 @@ fn can_fence(device: &Device, node: &str) -> Option<bool> {
     }
 }
 
-pub(super) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (devices, status) = (&facts.configuration.devices, &facts.overview.status);
     only_if(!devices.is_empty())?;
     for Device { id, .. } in devices.iter().filter(|device| !device.is_monitored) {
@@ -71,7 +73,11 @@ pub(super) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     }
     facts.require_status()?;
     for Device { id, .. } in devices {
-        status.failures.iter().filter(|it| it.resource == *id).for_each(|it| _ = enter(Grade::Error, it, sheet));
+        for failure in status.failures.iter().filter(|it| it.resource == *id) {
+            let FailedAction { action, node, reason, .. } = failure;
+            let cause = format!("{action} of {id} failed on {node}: {reason}; remove the cause first");
+            sheet.error(cause).cure(clean_up(failure));
+        }
         if !status.others.iter().any(|(other, node)| other == id && node.is_some()) {
             sheet.unchecked(format!("{id} is not started anywhere"));
         }
@@ -79,18 +85,8 @@ pub(super) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-/// Enters a failed action, of a fence device or of any other resource.
-pub(super) fn enter<'a>(grade: Grade, failure: &FailedAction, sheet: &'a mut Sheet) -> &'a mut Finding {
-    let FailedAction { resource, action, node, reason, is_degraded, .. } = failure;
-    let verb = if *is_degraded { "was degraded" } else { "failed" };
-    let finding =
-        sheet.add(grade, format!("{action} of {resource} {verb} on {node}: {reason}; remove the cause first"));
-    finding.cure(format!("crm_resource --cleanup --resource {} --node {}", for_shell(resource), for_shell(node)));
-    finding
-}
-
 /// Pacemaker takes a lost node for dead after `stonith-watchdog-timeout`, so its watchdog must have fired by then.
-pub(super) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (name, timeout) = (watchdog_property(facts), watchdog_timeout(facts));
     if !is_true(facts.property("have-watchdog")) {
         let value = timeout.ok_or(Skip::Inapplicable)?;

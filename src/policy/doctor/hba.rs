@@ -1,31 +1,40 @@
 //! Whether all nodes admit the same clients.
 
-use super::facts::Facts;
-use super::sheet::{Checked, Sheet};
-use crate::types::HbaReport;
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Sheet};
+use crate::types::{NodeName, listed};
 
-pub(super) fn alike(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let mut groups: Vec<(u64, String)> = Vec::new();
-    for (node, text) in facts.values("hba", sheet) {
-        let report = HbaReport::parse(text);
-        if let Some(why) = report.as_ref().and_then(|report| report.refusal.as_ref()) {
-            sheet.warn(format!("the parameter hba is not in effect on {node}: {why}"));
+pub(crate) fn alike(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_reports()?;
+    let overview = &facts.overview;
+    let mut groups: Vec<(u64, Vec<&NodeName>)> = Vec::new();
+    for member in overview.status.members.iter().filter(|member| overview.is_expected(member)) {
+        let node = &member.name;
+        if member.role.is_none() {
+            sheet.unchecked(format!("{node} runs no server"));
+            continue;
         }
-        let Some(file) = report.and_then(|report| report.file) else {
+        let Some(file) = facts.hba.get(node).and_then(|report| report.file) else {
             sheet.unchecked(format!("the agent on {node} has not reported its pg_hba.conf"));
             continue;
         };
         match groups.iter_mut().find(|(other, _)| *other == file) {
-            Some((_, nodes)) => *nodes += &format!(", {node}"),
-            None => groups.push((file, node.to_string())),
+            Some((_, nodes)) => nodes.push(node),
+            None => groups.push((file, vec![node])),
         }
     }
     if groups.len() > 1 {
-        let nodes = groups.into_iter().map(|(_, nodes)| nodes).collect::<Vec<_>>().join(" and on ");
-        sheet.warn(format!(
-            "pg_hba.conf differs on {nodes}, so a failover changes who is admitted; run {} hba edit where it is right",
-            facts.program
+        let all: Vec<_> = groups.iter().map(|(_, nodes)| listed(nodes.iter().copied(), ", ")).collect();
+        let finding = sheet.warn(format!(
+            "pg_hba.conf differs on {}, so a failover changes who is admitted; run {} where it is right",
+            all.join(" and on "),
+            facts.own("hba edit")
         ));
+        let primary = overview.primary().map(|primary| &primary.name);
+        let unlike_primary = groups.iter().filter(|(_, nodes)| primary.is_none_or(|it| !nodes.contains(&it)));
+        for node in unlike_primary.flat_map(|(_, nodes)| nodes) {
+            finding.about(node);
+        }
     }
     Ok(())
 }

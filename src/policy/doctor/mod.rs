@@ -1,4 +1,4 @@
-//! What is wrong with this cluster's setup? [`checks::ALL`] lists the questions, and pgbaton-doctor(7) explains them.
+//! The rules about a cluster's setup. [`crate::policy::findings::table`] lists them, and pgbaton-doctor(7) explains them.
 //!
 //! | a check | is |
 //! |---|---|
@@ -8,20 +8,30 @@
 //! | finds nothing, and lacks a fact about any node | not checked |
 //! | finds nothing, and lacks nothing | ok |
 
-pub mod checks;
-mod corosync;
+pub(crate) mod corosync;
 pub mod facts;
-mod fencing;
-mod hba;
-mod node;
-mod operations;
-mod pacemaker;
+pub(crate) mod fencing;
+pub(crate) mod hba;
+pub(crate) mod node;
+pub(crate) mod operations;
+pub(crate) mod pacemaker;
 pub(crate) mod pgbouncer;
-mod postgresql;
-mod replication;
-pub mod sheet;
+pub(crate) mod postgresql;
+pub(crate) mod replication;
 pub(crate) mod site;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 pub(crate) mod unlogged;
-mod zones;
+pub(crate) mod zones;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub mod checks {
+    pub use crate::compat::findings::{ALL, Report, examine};
+    pub use crate::policy::findings::row::Check;
+}
+#[doc(hidden)]
+pub mod sheet {
+    pub use crate::compat::findings::Finding;
+    pub use crate::policy::findings::sheet::Grade;
+}

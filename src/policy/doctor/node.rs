@@ -1,22 +1,12 @@
-//! This node: what `validate-all` says about its parameters and its instance, and what systemd does to the server, at
+//! This node: what `validate-all` says about its instance, and what systemd does to the server, at
 //! boot and later.
 
-use super::facts::{Facts, Known, get};
-use super::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use super::facts::{Known, get};
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
 use crate::types::{for_shell, size};
 
-pub(super) fn parameters(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    for complaint in facts.overview.definition.complaints() {
-        sheet.error(complaint);
-    }
-    let priorities = facts.parameters.failover_priority().unwrap_or_default();
-    for node in priorities.nodes().filter(|node| facts.overview.status.member(node.as_str()).is_none()) {
-        sheet.warn(format!("failover_priority names {node}, which is no node; correct or remove that"));
-    }
-    Ok(())
-}
-
-pub(super) fn instance(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn instance(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let local = facts.local.as_ref()?;
     for complaint in &local.complaints {
         sheet.error(complaint);
@@ -24,11 +14,11 @@ pub(super) fn instance(facts: &Facts, sheet: &mut Sheet) -> Checked {
     pass_on(Grade::Error, &local.listening, sheet)
 }
 
-pub(super) fn upstream(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn upstream(facts: &Facts, sheet: &mut Sheet) -> Checked {
     pass_on(Grade::Error, &facts.local.as_ref()?.upstream, sheet)
 }
 
-pub(super) fn rejoin(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn rejoin(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let local = facts.local.as_ref()?;
     if let Some(text) = &local.programs {
         sheet.warn(text);
@@ -39,7 +29,7 @@ pub(super) fn rejoin(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn login(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn login(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (local, role) = (facts.local.as_ref()?, &facts.parameters.pguser);
     if let Some(text) = local.login.as_ref()? {
         sheet.error(format!("{text}; see \"The agent's role\" in pgbaton-setup(7)"));
@@ -60,7 +50,7 @@ fn pass_on(grade: Grade, advice: &Known<Option<String>>, sheet: &mut Sheet) -> C
 }
 
 /// Debian's unit runs without being enabled: a generator attaches it to `postgresql.service`.
-pub(super) fn units(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn units(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let systemd = facts.systemd.as_ref()?;
     let starts = |unit: &String| systemd.enabled.contains(unit) && !systemd.masked.contains(unit);
     if !starts(&"pacemaker.service".to_owned()) {
@@ -89,7 +79,7 @@ pub(super) fn units(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn socket_directory(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn socket_directory(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let directory = below_run(&facts.parameters.pghost).ok_or(Skip::Inapplicable)?;
     let systemd = facts.systemd.as_ref()?;
     only_if(facts.servers.iter().any(|(node, _)| facts.is_here(node)))?;
@@ -107,7 +97,7 @@ fn below_run(path: &str) -> Option<&str> {
 }
 
 /// The server runs in Pacemaker's service. `OOMPolicy` exists from systemd 243 on.
-pub(super) fn memory(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn memory(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const DROP_INS: &str = "/etc/systemd/system/pacemaker.service.d";
     let properties = facts.systemd.as_ref()?.pacemaker.as_ref()?;
     for name in ["MemoryMax", "MemoryHigh", "MemoryLimit"] {

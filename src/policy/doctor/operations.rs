@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use super::facts::{Facts, get};
-use super::sheet::{Checked, Grade, Sheet, Skip, modify};
+use super::facts::get;
+use crate::policy::findings::cures::modify;
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip};
 use crate::policy::lifecycle::stop::{budget, for_shutdown};
 use crate::policy::overview::definition::Operation;
 use crate::types::{Role, for_shell, pacemaker_timeout, size, span};
@@ -11,7 +13,7 @@ use crate::types::{Role, for_shell, pacemaker_timeout, size, span};
 /// Bytes per second. Nothing measures this: checkpoints are slowed down on purpose, and doctor writes nothing.
 const ASSUMED_RATE: u64 = 50 << 20;
 
-pub(super) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for action in ["start", "stop", "promote", "demote", "notify"] {
         compare_with_advice(facts, action, Duration::ZERO, "", sheet);
     }
@@ -19,7 +21,7 @@ pub(super) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn reload_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn reload_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
     compare_with_advice(facts, "reload-agent", Duration::ZERO, ": pgbaton restart has to fit into it", sheet);
     Ok(())
 }
@@ -34,7 +36,7 @@ fn compare_with_advice(facts: &Facts, action: &str, interval: Duration, why: &st
     }
 }
 
-pub(super) fn durations(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn durations(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     let runs = &facts.configuration.runs;
     // A probe borrows the timeout of a monitor.
@@ -53,7 +55,7 @@ pub(super) fn durations(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn stop_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn stop_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (primary, answer) = facts.primary("checkpoint_bytes")?;
     let numbers = ["checkpoint_bytes", "checkpoint_sync_ms"].map(|column| get(answer, column).parse::<u64>());
     let [Ok(bytes), Ok(sync_ms)] = numbers else {
@@ -76,7 +78,7 @@ pub(super) fn stop_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Pacemaker tells recurring operations apart by name and interval only.
-pub(super) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let operations = &facts.overview.definition.operations;
     let is_free = |seconds: &u64| operations.iter().all(|op| op.interval != Duration::from_secs(*seconds));
     let free = |from: u64| format!("{}s", (from..u64::MAX).find(is_free).unwrap_or(from));

@@ -1,15 +1,14 @@
-//! The clone, the cluster's properties, the constraints, and what was left behind.
+//! The clone, the cluster's properties, and the constraints.
 
 use super::corosync::two_nodes;
-use super::facts::{Address, Facts};
-use super::fencing::enter;
-use super::sheet::{Checked, Grade, Sheet, modify};
-use crate::policy::overview::outlook::{difference, interruption};
-use crate::policy::overview::pacemaker::{Member, Presence};
+use super::facts::Address;
+use crate::policy::findings::cures::modify;
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Grade, Sheet};
 use crate::policy::settings::{advice_on_order, complaints_of_clone};
-use crate::types::{Recorded, Role, Score, excerpt, for_shell, is_false, is_true, pacemaker_interval, pacemaker_score};
+use crate::types::{excerpt, for_shell, is_false, is_true, pacemaker_interval, pacemaker_score};
 
-pub(super) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (resource, clone) = (facts.resource(), for_shell(&facts.overview.definition.clone));
     let meta = |pair: &str| format!("pcs resource meta {clone} {pair}");
     if resource == clone {
@@ -18,15 +17,23 @@ pub(super) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
             .cure(format!("pcs resource promotable {resource} notify=true interleave=true"));
         return Ok(());
     }
-    if !is_true(facts.meta("promotable")) && !facts.configuration.is_master {
+    let is_promotable = is_true(facts.meta("promotable")) || facts.configuration.is_master;
+    if !is_promotable {
         sheet.error("the clone is not promotable, so there is no primary").cure(meta("promotable=true"));
     }
-    for text in complaints_of_clone(true, Some(is_true(facts.meta("notify"))), None) {
-        sheet.error(text).cure(meta("notify=true"));
-    }
     let promoted_max = ["promoted-max", "master-max"].iter().find_map(|name| facts.meta(name).parse().ok());
-    for text in complaints_of_clone(true, None, promoted_max) {
-        sheet.error(text).cure(meta("promoted-max=1"));
+    for (complaints, cure) in [
+        (complaints_of_clone(true, Some(is_true(facts.meta("notify"))), None), "notify=true"),
+        (complaints_of_clone(true, None, promoted_max), "promoted-max=1"),
+    ] {
+        for text in complaints {
+            let finding = sheet.error(text);
+            // The agent would refuse the promotion, and the old primary would be gone by then.
+            if is_promotable {
+                finding.about_all_nodes();
+            }
+            finding.cure(meta(cure));
+        }
     }
     if let Some(other) = facts.configuration.earlier_clone.as_ref().filter(|_| !is_true(facts.meta("interleave"))) {
         sheet
@@ -36,7 +43,7 @@ pub(super) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn start_failure(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn start_failure(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if !is_false(facts.property("start-failure-is-fatal")) {
         sheet
             .warn("start-failure-is-fatal is true: one failed start keeps a node and its WAL out of the cluster")
@@ -45,7 +52,7 @@ pub(super) fn start_failure(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let meta = |pair: &str| format!("pcs resource meta {} {pair}", facts.resource());
     let harm = match pacemaker_score(facts.meta("migration-threshold")) {
         1 => Some("1: a crashed primary is not restarted, although it may have the most WAL"),
@@ -71,24 +78,7 @@ pub(super) fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn leftovers(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    for it in &facts.overview.definition.moves {
-        let (id, node, what) = (&it.id, &it.node, if it.is_for_primary { "the primary" } else { "the resource" });
-        let finding = match (it.has_expired(facts.overview.at), it.is_ban) {
-            (true, _) => sheet.note(format!("{id} has expired and has no effect")),
-            (false, _) if it.is_switchover => {
-                sheet.note(format!("{id} belongs to a switchover to {node}, and ends by itself"));
-                continue;
-            }
-            (false, true) => sheet.warn(format!("{id} keeps {what} away from {node}")),
-            (false, false) => sheet.warn(format!("{id} binds {what} to {node}")),
-        };
-        finding.cure(format!("pcs constraint delete {}", for_shell(id)));
-    }
-    Ok(())
-}
-
-pub(super) fn orders(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn orders(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for id in &facts.configuration.symmetrical_orders {
         sheet.warn(advice_on_order(id)).cure(modify("rsc_order", id, "symmetrical", "false"));
     }
@@ -112,9 +102,12 @@ fn missing_constraints(facts: &Facts, address: &Address, sheet: &mut Sheet) {
     if !address.is_colocated {
         // A chain or a set of colocations may do the same.
         let grade = if facts.overview.definition.concerns(&address.id) { Grade::Warning } else { Grade::Error };
-        sheet
-            .add(grade, format!("no colocation keeps {id} directly with the primary"))
-            .cure(format!("pcs constraint colocation add {id} with Promoted {clone}"));
+        let finding = sheet.add(grade, format!("no colocation keeps {id} directly with the primary"));
+        if grade == Grade::Error {
+            // The address would stay behind on the old primary's node.
+            finding.about_all_nodes();
+        }
+        finding.cure(format!("pcs constraint colocation add {id} with Promoted {clone}"));
     }
     if !address.after_promotion {
         sheet
@@ -128,69 +121,7 @@ fn missing_constraints(facts: &Facts, address: &Address, sheet: &mut Sheet) {
     }
 }
 
-pub(super) fn failed_actions(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    facts.require_status()?;
-    let failures =
-        facts.overview.status.failures.iter().filter(|failure| facts.overview.definition.concerns(&failure.resource));
-    for failure in failures {
-        let finding = enter(Grade::Warning, failure, sheet);
-        // Pacemaker would forget the role until its next probe, and stop the address.
-        finding.cure.take_if(|_| facts.overview.status.is_unwatched(&failure.node));
-    }
-    Ok(())
-}
-
-pub(super) fn maintenance(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let (status, resource, clone) =
-        (&facts.overview.status, facts.resource(), for_shell(&facts.overview.definition.clone));
-    let surprise = status.members.iter().find_map(|member| difference(&facts.overview, member));
-    let surprise = surprise.or_else(|| interruption(&facts.overview));
-    let mut warn = |what: &str, cure: String| match &surprise {
-        Some(surprise) => _ = sheet.warn(format!("{what}, and ending that is not harmless: {surprise}")),
-        None => sheet.warn(format!("{what}: a server that fails is not recovered")).cure(cure),
-    };
-    if status.in_maintenance {
-        warn("the cluster is in maintenance mode", "pcs property set maintenance-mode=false".to_owned());
-    }
-    for node in status.members.iter().filter(|it| it.in_maintenance).map(|it| &it.name) {
-        warn(&format!("{node} is in maintenance mode"), format!("pcs node unmaintenance {}", for_shell(node.as_str())));
-    }
-    if is_true(facts.meta("maintenance")) {
-        let cure = format!("pcs resource meta {clone} maintenance=false && pcs resource meta {resource} maintenance=");
-        warn(&format!("{resource} is in maintenance mode"), cure);
-    }
-    if !matches!(facts.meta("is-managed"), "" | "default") && !is_true(facts.meta("is-managed")) {
-        warn(&format!("{resource} is unmanaged"), format!("pcs resource manage {clone} --monitor"));
-    }
-    if let Some(pause) = facts.overview.definition.pause.as_ref().filter(|pause| pause.holds(facts.overview.at)) {
-        warn(&format!("{resource} is paused {pause}"), format!("{} resume", facts.program));
-    }
-    if status.is_unmanaged && sheet.0.is_empty() {
-        sheet.warn(format!("Pacemaker leaves {resource} alone; look for a rule or a failure in pcs status --full"));
-    }
-    Ok(())
-}
-
-pub(super) fn successor(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    facts.require_status()?;
-    let (overview, program) = (&facts.overview, &facts.program);
-    let runs = |it: &Member| it.presence == Presence::Online && it.role.is_some() && !it.in_standby_mode;
-    let may_take_over = |it: &Member| {
-        let is_barred = it.in_maintenance || it.banned_by.is_some() || it.unpromotable_by.is_some();
-        runs(it) && !is_barred && it.role == Some(Role::Standby) && it.score.is_some_and(Score::allows_promotion)
-    };
-    match overview.primary() {
-        None => _ = sheet.error(format!("there is no single primary; see {program} status")),
-        Some(_) if overview.status.members.iter().any(may_take_over) => {}
-        Some(it) => _ = sheet.error(format!("no standby could take over from {}; see {program} explain", it.name)),
-    }
-    for member in overview.status.members.iter().filter(|it| overview.is_expected(it) && !runs(it)) {
-        sheet.warn(format!("{} is out of service; see {program} status", member.name));
-    }
-    Ok(())
-}
-
-pub(super) fn quorum(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn quorum_policy(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if let policy @ ("ignore" | "freeze") = facts.property("no-quorum-policy").to_ascii_lowercase().as_str() {
         let grade = if policy == "ignore" { Grade::Error } else { Grade::Warning };
         let found = format!("no-quorum-policy is {policy}: a primary that is cut off goes on taking writes");
@@ -198,28 +129,6 @@ pub(super) fn quorum(facts: &Facts, sheet: &mut Sheet) -> Checked {
             true => sheet.add(grade, found).cure("pcs property set no-quorum-policy=stop"),
             false => _ = sheet.add(grade, found + "; secure quorum first, or setting it to stop may stop the primary"),
         }
-    }
-    facts.require_status()?;
-    if !facts.overview.status.has_quorum {
-        sheet.error("this partition has no quorum; start or reconnect the nodes that pgbaton status shows as missing");
-    }
-    Ok(())
-}
-
-/// No command is offered: removing an entry can allow a promotion that loses data.
-pub(super) fn record(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let durable = &facts.overview.durable;
-    for (entry, why) in &durable.unreadable {
-        sheet.error(format!("{entry} {why}, so this node is not promoted; upgrade pgbaton here"));
-    }
-    if let Recorded::Unreadable(text) = &durable.claim {
-        sheet.error(format!(
-            "the record of synchronous commits cannot be read ('{text}'), so nobody is promoted; a running primary \
-             replaces it, otherwise see pgbaton-sync(7)"
-        ));
-    }
-    for text in &facts.configuration.damaged {
-        sheet.warn(format!("{text}; a primary rewrites its own entries, correct others with crm_attribute"));
     }
     Ok(())
 }

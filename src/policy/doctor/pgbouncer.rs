@@ -1,23 +1,14 @@
 //! Can the PgBouncers hold their clients, and do they recover from a failover?
 
-use core::net::IpAddr;
 use std::time::Duration;
 
-use super::facts::Facts;
-use super::sheet::{Checked, Sheet};
-use crate::policy::pgbouncer::{Access, NO_ADDRESS, Pause, Pooler};
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Sheet, Skip};
+use crate::policy::pgbouncer::{Access, NO_ADDRESS, Pooler};
 use crate::types::span;
 
-/// What the checks are decided on.
-#[derive(Debug)]
-pub(crate) struct Poolers {
-    pub(crate) addresses: Vec<IpAddr>,
-    pub(crate) pause: Option<Pause>,
-    /// Each one's answer, or why none was asked.
-    pub(crate) answers: Result<Vec<Result<Pooler, String>>, String>,
-}
-
-pub(super) fn pausable(_: &Facts, poolers: &Poolers, sheet: &mut Sheet) -> Checked {
+pub(crate) fn pausable(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let poolers = facts.poolers.as_ref().ok_or(Skip::Inapplicable)?;
     if poolers.addresses.is_empty() {
         sheet.error(NO_ADDRESS);
         return Ok(());
@@ -43,7 +34,8 @@ pub(super) fn pausable(_: &Facts, poolers: &Poolers, sheet: &mut Sheet) -> Check
     Ok(())
 }
 
-pub(super) fn timeouts(facts: &Facts, poolers: &Poolers, sheet: &mut Sheet) -> Checked {
+pub(crate) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let poolers = facts.poolers.as_ref().ok_or(Skip::Inapplicable)?;
     let longest = facts.parameters.pgbouncer_timeout().unwrap_or_default();
     for answer in poolers.answers.as_ref()? {
         let Ok(pooler @ Pooler { endpoint, .. }) = answer else {

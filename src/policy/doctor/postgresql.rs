@@ -2,15 +2,18 @@
 
 use std::time::Duration;
 
-use super::facts::{Facts, get, major};
-use super::sheet::{Checked, Grade, Sheet, only_if};
+use super::facts::{get, major};
+use crate::policy::findings::cures::listen_everywhere;
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::lifecycle::raised::SIZES;
+use crate::policy::listening;
 use crate::policy::slots::plan::{BOUNDED_FROM, advice};
 use crate::policy::sync::checks::{advice_on_retry, advice_on_status, warning_of_commit};
 use crate::policy::sync::target::Wish;
-use crate::types::{Follow, Rank, Rejoin, SlotName, UseSlots, parse_span};
+use crate::types::{Follow, NodeName, Rank, Rejoin, Role, SlotName, UseSlots, excerpt, parse_span};
 
-pub(super) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let groups = facts.grouped("version", sheet);
     let all = in_words(&groups);
     if groups.windows(2).any(|pair| major(pair[0].0) != major(pair[1].0)) {
@@ -21,7 +24,31 @@ pub(super) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn standby_settings(facts: &Facts, sheet: &mut Sheet) -> Checked {
+/// The running values count. A server keeps its addresses when it is promoted.
+pub(crate) fn listen_addresses(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let overview = &facts.overview;
+    for member in overview.status.members.iter().filter(|member| overview.is_expected(member)) {
+        let node = &member.name;
+        let Some(list) = overview.server(node).and_then(|server| server.listens_on.as_deref()) else { continue };
+        let Some(lack) = listening::lack(list, &facts.addresses, facts.binds_nonlocal) else { continue };
+        let is_primary = overview.role(member) == Some(Role::Primary);
+        // The issue not-listening tells of that.
+        if is_primary && !facts.closed.is_empty() {
+            continue;
+        }
+        let when = if is_primary { "after its next start" } else { "as the primary" };
+        let restart = if is_primary { format!("--in-place {node}") } else { node.to_string() };
+        sheet
+            .error(format!("{when} nobody could reach {node}{lack}: its listen_addresses is '{}'", excerpt(list)))
+            .about(node)
+            .on(node)
+            .cure(listen_everywhere(facts, &restart));
+    }
+    facts.note_silent_servers(sheet);
+    Ok(())
+}
+
+pub(crate) fn standby_settings(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for name in SIZES {
         let groups = facts.grouped(name, sheet);
         let numbers = || groups.iter().filter_map(|(value, _)| value.parse::<u32>().ok());
@@ -30,14 +57,25 @@ pub(super) fn standby_settings(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let (grade, when) =
             if numbers().min() < of_primary { (Grade::Error, "") } else { (Grade::Warning, "after a failover ") };
         let all = in_words(&groups);
-        sheet
-            .add(grade, format!("{name} is {all}: {when}a standby with less than the primary stops replaying"))
-            .cure(format!("{} && {} restart --pending", facts.set(name, &highest.to_string()), facts.program));
+        let too_high = above_another_standby(facts, &facts.values(name, sheet));
+        let finding =
+            sheet.add(grade, format!("{name} is {all}: {when}a standby with less than the primary stops replaying"));
+        too_high.iter().for_each(|node| _ = finding.about(node));
+        finding.cure(format!("{} && {} restart --pending", facts.set(name, &highest.to_string()), facts.program));
     }
     Ok(())
 }
 
-pub(super) fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
+/// The nodes whose promotion would stop the replay on another. A demoted primary starts with the higher value anyway.
+fn above_another_standby(facts: &Facts, values: &[(&NodeName, &str)]) -> Vec<NodeName> {
+    let primary = facts.overview.primary().map(|member| &member.name);
+    let standbys = values.iter().filter(|(node, _)| Some(*node) != primary);
+    let numbers = standbys.filter_map(|(node, value)| Some((*node, value.parse::<u32>().ok()?)));
+    let lowest = numbers.clone().map(|(_, number)| number).min();
+    numbers.filter(|(_, number)| Some(*number) > lowest).map(|(node, _)| node.clone()).collect()
+}
+
+pub(crate) fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.parameters.rejoin() != Ok(Rejoin::None))?;
     let hints = facts.values("wal_log_hints", sheet);
     for (node, checksums) in facts.values("data_checksums", sheet) {
@@ -63,7 +101,7 @@ pub(super) fn rewindable(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn slot_bound(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn slot_bound(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const NAME: &str = "max_slot_wal_keep_size";
     let wish = facts.parameters.slots().unwrap_or(UseSlots::No);
     only_if(wish != UseSlots::No)?;
@@ -86,25 +124,30 @@ pub(super) fn slot_bound(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// The agent creates only its own slots on the other nodes.
-pub(super) fn slot_name(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn slot_name(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let named = facts.values("primary_slot_name", sheet).into_iter();
     for (node, name) in named.filter(|(_, name)| !name.is_empty() && SlotName::recognized(name).is_none()) {
-        let mut others = facts.values("slots", sheet).into_iter().filter(|(other, _)| *other != node);
-        if let Some((other, _)) = others.find(|(_, slots)| slots.split(", ").all(|slot| slot != name)) {
-            sheet.error(format!(
+        let lacks = |(other, slots): &(&NodeName, &str)| *other != node && slots.split(", ").all(|slot| slot != name);
+        let others: Vec<_> = facts.values("slots", sheet).into_iter().filter(lacks).map(|(other, _)| other).collect();
+        if let Some(other) = others.first() {
+            let finding = sheet.error(format!(
                 "{node} cannot stream from {other}, which lacks its slot {name}; clear primary_slot_name on {node}, \
                  and drop that slot where it exists"
             ));
+            others.iter().for_each(|other| _ = finding.about(other));
         }
     }
     Ok(())
 }
 
-pub(super) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let modes = facts.grouped("archive_mode", sheet);
     if modes.len() > 1 && modes.iter().any(|(mode, _)| *mode == "off") {
         let all = in_words(&modes);
-        sheet.warn(format!("archive_mode is {all}: a failover leaves a gap in the archive; configure all nodes alike"));
+        let values = facts.values("archive_mode", sheet);
+        let finding = sheet
+            .warn(format!("archive_mode is {all}: a failover leaves a gap in the archive; configure all nodes alike"));
+        values.iter().filter(|(_, mode)| *mode == "off").for_each(|(node, _)| _ = finding.about(node));
     }
     for (node, file) in facts.values("unarchived", sheet).into_iter().filter(|(_, file)| !file.is_empty()) {
         sheet.error(format!(
@@ -115,7 +158,7 @@ pub(super) fn archiver(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let Ok(Some(wish)) = Wish::of(&facts.parameters) else { return only_if(false) };
     let may_confirm =
         facts.servers.iter().filter(|(node, _)| facts.overview.durable.ranks.get(node) != Some(&Rank::Excluded));
@@ -134,13 +177,19 @@ pub(super) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn sync_commit(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn sync_commit(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const NAME: &str = "synchronous_commit";
     only_if(Wish::is_on(&facts.parameters))?;
+    let of_primary = facts.primary(NAME).map(|(_, answer)| get(answer, NAME)).ok();
+    let values = facts.values(NAME, sheet);
     for (value, nodes) in facts.grouped(NAME, sheet) {
-        if let Some(text) = warning_of_commit(value, &format!("on {nodes}")) {
-            sheet.error(text).cure(facts.set(NAME, "on"));
+        let Some(text) = warning_of_commit(value, &format!("on {nodes}")) else { continue };
+        let finding = sheet.error(text);
+        // A switchover makes nothing worse if the primary has that value too.
+        if of_primary != Some(value) {
+            values.iter().filter(|(_, its)| *its == value).for_each(|(node, _)| _ = finding.about(node));
         }
+        finding.cure(facts.set(NAME, "on"));
     }
     // That names the values of roles and databases, and would repeat the server's.
     let is_told = sheet.0.iter().any(|finding| finding.grade == Grade::Error);
@@ -150,7 +199,7 @@ pub(super) fn sync_commit(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn sync_intervals(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn sync_intervals(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(Wish::is_on(&facts.parameters) && facts.parameters.follow() == Ok(Follow::Conninfo))?;
     let mut check = |name: &str, wanted: &str, advice: fn(Duration) -> Option<String>| {
         for (value, nodes) in facts.grouped(name, sheet) {
@@ -165,7 +214,7 @@ pub(super) fn sync_intervals(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Elsewhere PostgreSQL's own restart does no harm: only the gate makes a promotion safer than that.
-pub(super) fn restart_after_crash(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn restart_after_crash(facts: &Facts, sheet: &mut Sheet) -> Checked {
     const NAME: &str = "restart_after_crash";
     only_if(Wish::is_on(&facts.parameters) && facts.parameters.follow() == Ok(Follow::Promoted))?;
     if let Some(nodes) = facts.nodes_with(NAME, "on", sheet) {

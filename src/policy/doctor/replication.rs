@@ -1,22 +1,27 @@
 //! Replication after a promotion: the connections that this node then needs, tried for real, and whether logical slots
 //! survive.
 
-use super::facts::{Facts, REWIND_FUNCTIONS, get, major, silent};
-use super::sheet::{Checked, Sheet, only_if};
+use super::facts::{REWIND_FUNCTIONS, get, major, silent};
+use crate::policy::findings::cures::{identifier, psql};
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Sheet, only_if};
 use crate::policy::overview::facts::Silence;
+use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::slots::failover::FIRST_VERSION;
-use crate::types::{Follow, Rejoin, for_shell};
+use crate::types::{Follow, Rejoin};
 
-pub(super) fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for (node, answer) in facts.streaming.iter().filter(|(node, _)| !facts.is_here(node)) {
         match answer {
             Ok(_) => {}
             Err(Silence::NotAsked(why)) => sheet.unchecked(why),
             Err(Silence::NoAnswer(why)) => {
-                sheet.error(format!(
-                    "this node cannot stream from {node}: {why}; check the server there, its pg_hba.conf, \
+                sheet
+                    .error(format!(
+                        "this node cannot stream from {node}: {why}; check the server there, its pg_hba.conf, \
                      listen_addresses and firewall, and the password here"
-                ));
+                    ))
+                    .about(node);
             }
         }
     }
@@ -24,11 +29,11 @@ pub(super) fn to_others(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 /// Only a refusal by `pg_hba.conf` proves anything. That name is in the message in every language.
-pub(super) fn to_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn to_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.parameters.follow() != Ok(Follow::Promoted))?;
     let by_file = facts.local.as_ref()?.hba.as_ref()?;
     match (facts.streaming.iter().find(|(node, _)| facts.is_here(node)), by_file) {
-        (Some((_, Err(Silence::NoAnswer(why)))), None) if why.contains("pg_hba.conf") => {}
+        (Some((_, Err(silence @ Silence::NoAnswer(_)))), None) if silence.kind() == SilenceKind::NoHbaEntry => {}
         (_, Some(text)) => _ = sheet.warn(text),
         (Some((node, Ok(_))), None) => {
             sheet.warn(format!(
@@ -42,7 +47,7 @@ pub(super) fn to_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-pub(super) fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.parameters.rejoin() != Ok(Rejoin::None))?;
     for (node, answer) in facts.rewinding.iter().filter(|(node, _)| !facts.is_here(node)) {
         match answer {
@@ -72,18 +77,11 @@ fn denied(facts: &Facts, answer: &str, sheet: &mut Sheet) {
         sheet.warn(found + "; grant that on the primary");
         return;
     };
-    let (user, host, database) = (for_shell(&it.system_user), for_shell(&it.pghost), for_shell(&it.pgdatabase));
-    // With root's own terminal, the system user could type into it.
-    let psql = format!("runuser --pty -u {user} -- psql -X -h {host} -p {} -d {database}", it.pgport().unwrap_or(5432));
-    let grant = |right| format!(" -c {}", for_shell(&format!("GRANT {right} TO {}", identifier(role))));
-    sheet.warn(found).cure(psql + &rights.iter().map(grant).collect::<String>());
+    let grants: Vec<_> = rights.iter().map(|right| format!("GRANT {right} TO {}", identifier(role))).collect();
+    sheet.warn(found).cure(psql(facts, &grants));
 }
 
-fn identifier(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
-}
-
-pub(super) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn slot_sync(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (primary, answer) = facts.primary("failover_slots")?;
     let (lasting, others) = (get(answer, "failover_slots"), get(answer, "local_slots"));
     let is_wanted = facts.parameters.failover_slots() == Ok(true);

@@ -1,37 +1,17 @@
 //! Two sites: the ticket, the site's address, and the logins at the other site.
 
-use super::facts::{Facts, Known};
-use super::sheet::{Checked, Sheet, Skip, modify};
+use super::facts::Sites;
+use crate::policy::findings::cures::modify;
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Sheet, Skip};
 use crate::policy::overview::facts::Silence;
 use crate::policy::site::adoption::Refusal;
-use crate::policy::site::advice::is_standby;
-use crate::policy::site::facts::{UNBOUND, View, complaint, constraint_command};
-use crate::types::{Rejoin, Role, for_shell};
+use crate::policy::site::facts::{UNBOUND, complaint, constraint_command};
+use crate::policy::site::report::is_standby;
+use crate::types::{Rejoin, for_shell};
 
-/// What the checks for two sites are decided on.
-#[derive(Debug)]
-pub(crate) struct Sites {
-    pub(crate) view: View,
-    pub(crate) placement: Placement,
-    /// The rights that `pg_rewind` lacks at the other site, or why it cannot connect. `None` if that site is silent.
-    pub(crate) denied: Option<Known<String>>,
-}
-
-/// The constraints of the site's address.
-#[derive(Debug, Default)]
-pub(crate) struct Placement {
-    /// The id of its colocation with the promoted role, and whether that is mandatory.
-    pub(crate) with_primary: Option<(String, bool)>,
-    /// A mandatory colocation keeps it with an instance.
-    pub(crate) with_instance: bool,
-    /// A rule places it by the promotion scores.
-    pub(crate) by_score: bool,
-    /// The id of its order after the promotion, and whether that is mandatory.
-    pub(crate) after_promotion: Option<(String, bool)>,
-    pub(crate) after_demotion: bool,
-}
-
-pub(super) fn ticket(facts: &Facts, sites: &Sites, sheet: &mut Sheet) -> Checked {
+pub(crate) fn ticket(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let sites = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
     let Some(ticket) = &sites.view.site.ticket else {
         let add = constraint_command(facts.resource(), &facts.overview.definition.clone);
         // The constraint alone would demote a running primary.
@@ -53,7 +33,8 @@ pub(super) fn ticket(facts: &Facts, sites: &Sites, sheet: &mut Sheet) -> Checked
     Ok(())
 }
 
-pub(super) fn address(facts: &Facts, Sites { view, placement, .. }: &Sites, sheet: &mut Sheet) -> Checked {
+pub(crate) fn address(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let Sites { view, placement, .. } = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
     const DOWN: &str = "the address does not start at a standby site, which then has no standby leader";
     if let Some(text) = complaint(&facts.parameters, &facts.overview.durable.nodes) {
         sheet.error(text);
@@ -103,7 +84,8 @@ pub(super) fn address(facts: &Facts, Sites { view, placement, .. }: &Sites, shee
     Ok(())
 }
 
-pub(super) fn other_site(facts: &Facts, Sites { view, denied, .. }: &Sites, sheet: &mut Sheet) -> Checked {
+pub(crate) fn other_site(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let Sites { view, denied, .. } = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
     match &view.other {
         Err(Silence::NotAsked(why)) => return Err(Skip::Unknown(why.clone())),
         Err(Silence::NoAnswer(why)) => {
@@ -114,9 +96,6 @@ pub(super) fn other_site(facts: &Facts, Sites { view, denied, .. }: &Sites, shee
         }
         Ok((_, Err(refusal))) if is_standby(view, &facts.overview) || matches!(refusal, Refusal::Foreign(..)) => {
             sheet.error(refusal.to_string());
-        }
-        Ok((other, _)) if other.server.role == Role::Primary && view.site.has_ticket() => {
-            sheet.error("the other site takes writes, and this one has the ticket; see pgbaton-sites(7)");
         }
         Ok(_) => {}
     }

@@ -1,16 +1,20 @@
 //! Every text, word for word: a healthy cluster is broken in one way, and one check is read.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::checks::{ALL, examine, examine_in_zones};
-use super::facts::{Address, Configuration, Corosync, Device, Facts, Local, Run, Systemd};
-use super::sheet::Grade;
+use super::facts::{Address, Configuration, Corosync, Device, Local, Run, Systemd, Unlogged};
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::row::{Applies, Check};
+use crate::policy::findings::sheet::Grade;
+use crate::policy::findings::table::TABLE;
+use crate::policy::findings::views::Findings;
 use crate::policy::lifecycle::raised::SIZES;
 use crate::policy::overview::definition::{Move, Operation, Pairs, Pause};
 use crate::policy::overview::facts::{Silence, Source};
-use crate::policy::overview::sample::{changed, fail, node, preference, stop};
+use crate::policy::overview::sample::{changed, fail, node, preference, server, stop};
 use crate::policy::sync::zones::Zones;
-use crate::types::{Moment, Newer, Recorded, Role, Stored};
+use crate::types::{HbaReport, Moment, Newer, Recorded, Role, Stored};
 
 /// One paragraph for each case: `id: changes`, then the findings with their cures. See [`apply`].
 const EXPECTED: &str = include_str!("texts.txt");
@@ -29,7 +33,7 @@ fn op(name: &str, role: Option<Role>, seconds: u64, options: &str) -> Operation 
     Operation { name: name.to_owned(), role, interval: Duration::from_secs(seconds), timeout: None, options }
 }
 
-fn healthy() -> Facts {
+pub(crate) fn healthy() -> Facts {
     let mut overview = changed(&[]);
     overview.definition.meta = pairs("promotable=true notify=true migration-threshold=5 failure-timeout=60s");
     overview.definition.operations = vec![
@@ -45,8 +49,6 @@ fn healthy() -> Facts {
            synchronous_commit=on restart_after_crash=on wal_retrieve_retry_interval=5s wal_receiver_status_interval=10s \
            checkpoint_bytes=8192 checkpoint_sync_ms=5 slots= primary_slot_name=";
     let answers = |text: &str| NODES.map(|name| (node(name), Ok(pairs(text)))).to_vec();
-    let mut servers = answers(&settings);
-    servers.iter_mut().flat_map(|it| &mut it.1).for_each(|it| drop(it.insert("hba".into(), "1 2".into())));
     let mut streaming = answers("");
     streaming[2].1 = refused("pg_hba.conf rejects replication connection");
     let device = Device {
@@ -56,9 +58,8 @@ fn healthy() -> Facts {
         is_monitored: true,
     };
     Facts {
-        parameters: overview.definition.parameters(),
-        overview,
-        program: "pgbaton".to_owned(),
+        addresses: vec!["192.0.2.100".parse().unwrap()],
+        hba: NODES.map(|name| (node(name), HbaReport::parse("1 2").unwrap())).into(),
         advised: [("stop", 60), ("monitor", 10), ("reload-agent", 120)]
             .map(|(it, s)| (it, Duration::from_secs(s)))
             .into(),
@@ -68,13 +69,14 @@ fn healthy() -> Facts {
             devices: vec![device],
             ..Configuration::default()
         },
-        servers,
+        servers: answers(&settings),
         streaming,
         rewinding: answers("denied="),
         local: Ok(healthy_instance()),
         corosync: Ok(healthy_corosync()),
         systemd: Ok(healthy_systemd()),
         sbd: Ok(pairs("SBD_WATCHDOG_TIMEOUT=10")),
+        ..Facts::of(overview, "pgbaton".to_owned())
     }
 }
 
@@ -121,7 +123,7 @@ fn refused(why: &str) -> Result<Pairs, Silence> {
 }
 
 /// Makes changes like `srv2 version=15.7; meta notify=false`.
-fn apply(facts: &mut Facts, changes: &str) {
+pub(crate) fn apply(facts: &mut Facts, changes: &str) {
     for (place, values) in changes.split("; ").filter(|it| it.contains('=')).map(|it| it.split_once(' ').unwrap()) {
         let target = match place {
             "parameter" => &mut facts.overview.definition.values,
@@ -166,7 +168,15 @@ fn advice() -> Result<Option<String>, String> {
 const FAULTS: &[Case] = &[
     ("srv2 is silent", |it| it.servers[1].1 = refused("no answer within 3.0 s")),
     ("srv1 takes no SQL", |it| it.servers[0].1 = Ok(Pairs::new())),
-    ("srv2 keeps its rules", |it| drop(it.servers[1].1.as_mut().unwrap().insert("hba".into(), "1 3 why".into()))),
+    ("srv2 keeps its rules", |it| drop(it.hba.insert(node("srv2"), HbaReport::parse("1 3 why").unwrap()))),
+    ("srv2 listens on a list", |it| server(&mut it.overview, 1).listens_on = Some("srv2,192.0.2.100".to_owned())),
+    ("srv1 listens on loopback", |it| server(&mut it.overview, 0).listens_on = Some("localhost".to_owned())),
+    ("binds nonlocal addresses", |it| it.binds_nonlocal = true),
+    ("the address is closed", |it| it.closed = it.addresses.clone()),
+    ("unlogged tables", |it| {
+        let tables = vec![("shop".to_owned(), 1, "public.cache".to_owned())];
+        it.unlogged = Unlogged { tables, unknown: Some("refused".to_owned()) };
+    }),
     ("no dbname", |it| local(it).lacks_database = true),
     ("no primary", |it| it.overview.status.members.clear()),
     ("on the primary", |it| it.overview.here = Some(node("srv1"))),
@@ -209,7 +219,7 @@ const FAULTS: &[Case] = &[
     ("cluster in maintenance", |it| it.overview.status.in_maintenance = true),
     ("node in maintenance", |it| it.overview.status.members[1].in_maintenance = true),
     ("paused", |it| it.overview.definition.pause = Some(Pause { until: None, by: "root@srv1".to_owned() })),
-    ("unmanaged by a rule", |it| it.overview.status.is_unmanaged = true),
+    ("unmanaged", |it| it.overview.status.is_unmanaged = true),
     ("no quorum", |it| it.overview.status.has_quorum = false),
     ("cluster down", |it| it.overview.source = Source::Disk),
     ("newer", |it| it.overview.durable.unreadable.push((Stored::Record, Newer(2)))),
@@ -230,19 +240,24 @@ fn told(heading: &str) -> String {
     apply(&mut facts, changes);
     let zones =
         facts.servers.iter().filter_map(|(node, it)| Some((node.clone(), it.as_ref().ok()?.get("zone")?.clone())));
-    let zones = Zones::new("zone", zones);
-    let report = examine_in_zones(&facts, Some(&zones), &[]).into_iter().find(|report| report.check.id == id).unwrap();
+    facts.zones = Some(Zones::new("zone", zones));
+    let report = Findings::of(&facts).checks(&[]).into_iter().find(|report| report.check.id == id).unwrap();
     let mut lines = vec![heading.to_owned()];
     lines.extend(report.findings.is_empty().then(|| format!("  {}", report.grade.word())));
     for finding in report.findings {
-        lines.push(format!("  {}: {}", finding.grade.word(), finding.found));
+        lines.push(format!("  {}: {}", finding.grade.word(), finding.cause));
         lines.extend(finding.cure.map(|cure| format!("    {cure}")));
     }
     lines.join("\n")
 }
 
 fn with_grade(facts: &Facts, is_meant: fn(Grade) -> bool) -> Vec<&'static str> {
-    examine(facts, &[]).iter().filter(|report| is_meant(report.grade)).map(|report| report.check.id).collect()
+    Findings::of(facts)
+        .checks(&[])
+        .iter()
+        .filter(|report| is_meant(report.grade))
+        .map(|report| report.check.id)
+        .collect()
 }
 
 #[test]
@@ -267,8 +282,9 @@ fn what_was_not_seen_is_never_ok() {
     for answers in [&mut facts.servers, &mut facts.streaming, &mut facts.rewinding] {
         answers[0].1 = Err(Silence::NotAsked(why()));
     }
-    let by_configuration = "sync-standbys parameters clone monitors timeouts reload-timeout start-failure thresholds \
-                            constraints address-order maintenance record fencing fence-devices";
+    let by_configuration = "maintenance disabled constraints pgbouncer-paused fencing record parameters scheduled \
+                            sync-standbys clone monitors timeouts reload-timeout start-failure thresholds \
+                            address-order fence-devices";
     assert_eq!(with_grade(&facts, |grade| grade == Grade::Ok).join(" "), by_configuration);
 }
 
@@ -276,9 +292,15 @@ fn what_was_not_seen_is_never_ok() {
 fn each_check_has_a_case_and_an_entry_in_the_manual() {
     let page = include_str!("../../../docs/doctor.md");
     let listed: Vec<_> = page.lines().filter_map(|line| line.strip_prefix("| `")?.split(" |").next()).collect();
-    let entries = ALL.iter().map(|check| format!("{}`{}", check.id, if check.is_local { " (local)" } else { "" }));
-    assert_eq!(listed, entries.collect::<Vec<_>>());
-    for check in ALL {
+    // The manual of `status` has the checks that are named after its issues, and those of two sites and PgBouncer
+    // have pages of their own.
+    let is_released = |check: &Check| super::checks::ALL.iter().any(|it| it.id == check.id);
+    let rows = TABLE.iter().filter(|row| row.applies == Applies::Always);
+    let checks = rows.filter_map(|row| row.check.filter(|check| !row.is_issue || is_released(check)));
+    let entry = |check: &Check| format!("{}`{}", check.id, if check.is_local { " (local)" } else { "" });
+    let listed: BTreeSet<_> = listed.into_iter().map(str::to_owned).collect();
+    assert_eq!(listed, checks.clone().map(|check| entry(&check)).collect());
+    for check in checks {
         assert!(EXPECTED.lines().any(|line| line.starts_with(&format!("{}: ", check.id))), "{}", check.id);
     }
 }

@@ -1,60 +1,39 @@
 //! Unlogged tables. PostgreSQL keeps their rows over a clean restart of a primary, but every instance here starts as a
 //! standby.
 
-use super::facts::{Facts, get};
-use super::sheet::{Checked, Sheet};
+use super::facts::Unlogged;
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Sheet};
 
-/// The columns that [`Unlogged::add_to`] adds to the local server's answer.
-const TABLES: &str = "unlogged";
-const UNKNOWN: &str = "unlogged_unknown";
-
-/// What the databases have said.
-#[derive(Debug, Default)]
-pub(crate) struct Unlogged {
-    /// Each database that has some, with their number and the first name.
-    pub(crate) tables: Vec<(String, u64, String)>,
-    /// Why there may be more.
-    pub(crate) unknown: Option<String>,
+/// What to know before a switchover.
+pub(crate) fn warnings(unlogged: &Unlogged) -> Vec<String> {
+    let found = in_words(unlogged).map(|tables| format!("unlogged tables that would be emptied: {tables}"));
+    let unknown = unlogged.unknown.as_ref().map(|why| format!("unlogged tables are not known: {why}"));
+    found.into_iter().chain(unknown).collect()
 }
 
-impl Unlogged {
-    /// What to know before a switchover.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> + use<> {
-        let found = self.in_words().map(|tables| format!("unlogged tables that would be emptied: {tables}"));
-        found.into_iter().chain(self.unknown.as_ref().map(|why| format!("unlogged tables are not known: {why}")))
-    }
-
-    pub(crate) fn add_to(&self, facts: &mut Facts) {
-        let here = facts.overview.here.as_ref();
-        if let Some((_, Ok(answer))) = facts.servers.iter_mut().find(|(node, _)| Some(node) == here) {
-            answer.extend(self.in_words().map(|words| (TABLES.to_owned(), words)));
-            answer.extend(self.unknown.clone().map(|why| (UNKNOWN.to_owned(), why)));
-        }
-    }
-
-    fn in_words(&self) -> Option<String> {
-        let phrases = self.tables.iter().map(|(database, count, first)| match count {
-            0 | 1 => format!("{first} in database {database}"),
-            _ => format!("{first} and {} more in database {database}", count - 1),
-        });
-        (!self.tables.is_empty()).then(|| Vec::from_iter(phrases).join(", "))
-    }
+fn in_words(unlogged: &Unlogged) -> Option<String> {
+    let phrases = unlogged.tables.iter().map(|(database, count, first)| match count {
+        0 | 1 => format!("{first} in database {database}"),
+        _ => format!("{first} and {} more in database {database}", count - 1),
+    });
+    (!unlogged.tables.is_empty()).then(|| Vec::from_iter(phrases).join(", "))
 }
 
-pub(super) fn tables(facts: &Facts, sheet: &mut Sheet) -> Checked {
+pub(crate) fn tables(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.local.as_ref()?;
-    let Some((_, Ok(answer))) = facts.servers.iter().find(|(node, _)| Some(node) == facts.overview.here.as_ref())
-    else {
+    if !facts.servers.iter().any(|(node, answer)| facts.is_here(node) && answer.is_ok()) {
         sheet.unchecked("no server answers on this node");
         return Ok(());
-    };
-    let tables = get(answer, TABLES);
-    if !tables.is_empty() {
+    }
+    if let Some(tables) = in_words(&facts.unlogged) {
         sheet.note(format!(
             "unlogged tables are emptied by a failover, a switchover and even a planned restart: {tables}; keep their rows \
              with ALTER TABLE ... SET LOGGED"
         ));
     }
-    answer.get(UNKNOWN).into_iter().for_each(|why| sheet.unchecked(why));
+    if let Some(why) = &facts.unlogged.unknown {
+        sheet.unchecked(why);
+    }
     Ok(())
 }

@@ -1,18 +1,18 @@
 //! Can the cluster do without any one of its zones?
 
-use super::facts::Facts;
-use super::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
 use crate::policy::sync::target::Wish;
 use crate::policy::sync::zones::Zones;
 use crate::types::{NodeName, Rank, excerpt, listed};
 
-pub(super) fn sync_zone(facts: &Facts, zones: Option<&Zones>, sheet: &mut Sheet) -> Checked {
+pub(crate) fn sync_zone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(!facts.parameters.sync_zone.is_empty())?;
     let Ok(Some(wish)) = Wish::of(&facts.parameters) else {
         sheet.warn("sync_zone has no effect without sync=on or sync=strict");
         return Ok(());
     };
-    let zones = zones.ok_or_else(|| Skip::Unknown("the zones were not read".to_owned()))?;
+    let zones = facts.zones.as_ref().ok_or_else(|| Skip::Unknown("the zones were not read".to_owned()))?;
     standbys(facts, zones, &wish, sheet);
     quorum(facts, zones, sheet)
 }

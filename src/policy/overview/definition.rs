@@ -36,6 +36,9 @@ pub struct Definition {
 /// The meta attribute that names the node of an unfinished `pgbaton restore`.
 pub(crate) const RESTORED_ON: &str = "pgbaton-restore-on";
 
+/// The meta attribute that names the node whose restore has replaced the records.
+pub(crate) const ACCEPTED_ON: &str = "pgbaton-restore-accepted-on";
+
 impl Definition {
     /// The recurring monitors that are not disabled.
     pub fn monitors(&self) -> impl Iterator<Item = &Operation> {

@@ -1,9 +1,9 @@
 //! The whole cluster as one node sees it, and what follows from that for an administrator.
 
-pub mod advice;
 pub mod definition;
 pub mod facts;
 pub mod forecast;
+pub(crate) mod moves;
 pub mod outlook;
 pub mod pacemaker;
 pub mod reinit;
@@ -12,4 +12,10 @@ pub(crate) mod sample;
 pub(crate) mod schedule;
 pub(crate) mod silence_kind;
 pub mod switchover;
-pub(crate) mod zones;
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub mod advice {
+    pub use super::moves::clear_command;
+    pub use crate::compat::findings::{Issue, issues};
+}

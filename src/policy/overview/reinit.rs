@@ -5,10 +5,15 @@
 //! while commits need it.
 
 use super::facts::Overview;
-use super::pacemaker::{Member, Presence};
-use crate::policy::rejoin::requested::is_unfinished;
+use super::pacemaker::Member;
+use crate::policy::findings::gate::{self, Forbidden, Operation};
+use crate::policy::findings::views::Findings;
 use crate::policy::site::facts::follows_other_site;
 use crate::types::{NodeName, Role, SyncMode};
+
+// The path of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::findings::permit;
 
 /// A clone that may be asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,22 +27,36 @@ pub struct Permit {
     pub warnings: Vec<String>,
 }
 
+/// Why no clone is asked for.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error(transparent)]
+    Forbidden(#[from] Forbidden),
+    #[error("{0} is the primary; move that role first: pgbaton switchover")]
+    IsPrimary(NodeName),
+    #[error("no single primary answers, so the data of {0} may be needed; see pgbaton status")]
+    NoPrimary(NodeName),
+    #[error("{other} is being rewound or cloned, and {node} streams; wait until both do")]
+    OtherIsUnfinished { other: NodeName, node: NodeName },
+    #[error(
+        "with sync=strict all commits would wait for the clone: sync_standbys is {needed}, and {left} would be left; \
+         bring back another standby, or set sync=on meanwhile"
+    )]
+    CommitsWouldWait { needed: usize, left: usize },
+}
+
 /// Judges a new copy on `target`.
-///
-/// # Errors
-/// The refusal, with the cure.
-pub fn permit(overview: &Overview, target: &Member) -> Result<Permit, String> {
+pub(crate) fn judge(overview: &Overview, findings: &Findings, target: &Member) -> Result<Permit, Refusal> {
     let node = &target.name;
     if target.role == Some(Role::Primary) || overview.role(target) == Some(Role::Primary) {
-        return Err(format!("{node} is the primary; move that role first: pgbaton switchover"));
+        return Err(Refusal::IsPrimary(node.clone()));
     }
     let primary = overview.leader().filter(|it| is_steady(it));
     let primary = primary.filter(|it| !overview.is_silent(&it.name)).map(|it| it.name.clone());
     // The node itself checks that the other site takes writes.
     let primary = primary.or_else(|| follows_other_site(overview).then(NodeName::other_site));
-    let primary = primary
-        .ok_or_else(|| format!("no single primary answers, so the data of {node} may be needed; see pgbaton status"))?;
-    obstacle(overview, target).map_or(Ok(()), Err)?;
+    let primary = primary.ok_or_else(|| Refusal::NoPrimary(node.clone()))?;
+    gate::permit(findings, overview, Operation::Reinit(node))?;
     let warnings = match overview.streams(target) {
         true => going_without(overview, node, &primary)?,
         false => {
@@ -54,44 +73,19 @@ pub fn is_steady(member: &Member) -> bool {
     member.role.is_some() && !member.has_failed && member.doing.is_none()
 }
 
-/// What keeps the node's agent from acting.
-fn obstacle(overview: &Overview, target: &Member) -> Option<String> {
-    let node = &target.name;
-    Some(match &target.banned_by {
-        _ if target.presence != Presence::Online => {
-            format!("{node} is {}; start it first: pcs cluster start {node}", target.presence)
-        }
-        _ if overview.status.is_unmanaged || target.in_maintenance => {
-            format!("Pacemaker does not manage the instance on {node}; pgbaton status shows how to end that")
-        }
-        _ if target.in_standby_mode => format!("{node} is in standby mode; first: pcs node unstandby {node}"),
-        Some(ban) => format!("{ban} keeps the instance off {node}; first: pcs constraint delete {ban}"),
-        None if is_being_rebuilt(target) => format!("{node} is being rewound or cloned already; see pgbaton status"),
-        None => return None,
-    })
-}
-
-fn is_being_rebuilt(member: &Member) -> bool {
-    let is_work = |state: &str| (state.starts_with("cloning") || state == "rewinding") && !state.ends_with("fails");
-    member.role.is_some() && member.state.as_deref().is_some_and(is_work)
-}
-
 /// The consequences of losing a standby that streams.
-fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Result<Vec<String>, String> {
+fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Result<Vec<String>, Refusal> {
     let (members, parameters) = (&overview.status.members, overview.definition.parameters());
     if let Some(Member { name, .. }) =
-        members.iter().find(|it| it.name != *node && it.state.as_deref().is_some_and(is_unfinished))
+        members.iter().find(|it| it.name != *node && it.instance_state().is_some_and(|state| state.is_unfinished()))
     {
-        return Err(format!("{name} is being rewound or cloned, and {node} streams; wait until both do"));
+        return Err(Refusal::OtherIsUnfinished { other: name.clone(), node: node.clone() });
     }
     let others = || members.iter().filter(|member| member.name != *node && overview.streams(member));
     let on_record = |name: &NodeName| overview.durable.claim.claim().is_none_or(|claim| claim.nodes.contains(name));
     let (left, needed) = (others().filter(|it| on_record(&it.name)).count(), parameters.sync_standbys().unwrap_or(1));
     if parameters.sync() == Ok(SyncMode::Strict) && !primary.is_other_site() && on_record(node) && left < needed {
-        return Err(format!(
-            "with sync=strict all commits would wait for the clone: sync_standbys is {needed}, and {left} would be \
-             left; bring back another standby, or set sync=on meanwhile"
-        ));
+        return Err(Refusal::CommitsWouldWait { needed, left });
     }
     let is_alone = others().next().is_none();
     let names = overview.server(primary).and_then(|server| server.standby_names.as_deref());
@@ -109,6 +103,7 @@ fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Re
 #[cfg(test)]
 mod tests {
     use super::super::facts::Silence;
+    use super::super::pacemaker::Presence;
     use super::super::sample::{Change, changed, node, server, stop};
     use super::*;
     use crate::types::{Claim, Recorded, SystemId};
@@ -133,8 +128,8 @@ mod tests {
             (&[|it| server(it, 1).role = Role::Primary], "Err(srv2 is the primary"),
             (&[|it| server(it, 2).role = Role::Primary], "Err(no single primary"),
             (&[|it| it.servers[0].1 = Err(Silence::NoAnswer(String::new()))], "Err(no single primary"),
-            (&[|it| it.status.is_unmanaged = true], "Err(Pacemaker does not manage"),
-            (&[|it| stop(it, 1).presence = Presence::Offline], "Err(srv2 is offline"),
+            (&[|it| it.status.is_unmanaged = true], "Err(pgsql-clone is unmanaged"),
+            (&[|it| stop(it, 1).presence = Presence::Offline], "Err(srv2 is not in the cluster"),
             (&[|it| stop(it, 1).banned_by = Some("a-ban".into())], "Err(a-ban keeps"),
             (&[|it| it.status.members[1].state = Some("cloning".into())], "Err(srv2 is being"),
             (&[|it| it.status.members[1].state = Some("cloning fails".into())], "Ok("),

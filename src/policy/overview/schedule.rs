@@ -9,12 +9,9 @@
 
 use std::time::Duration;
 
-use super::advice::Issue;
-use super::facts::Overview;
-use super::pacemaker::Presence;
 use crate::types::{Moment, NodeName, span};
 
-const LATE: Duration = Duration::from_secs(300);
+pub(crate) const LATE: Duration = Duration::from_secs(300);
 
 /// The outcome of a command that has not ended.
 pub(crate) const BEGUN: &str = "it has begun, and not ended";
@@ -63,17 +60,9 @@ impl Scheduled {
             .map(|then| format!("{then} is no longer the primary"))
     }
 
-    /// What needs attention.
-    pub(crate) fn issue(&self, overview: &Overview, program: &str) -> Option<Issue> {
-        let is_away = overview.status.member(self.node.as_str()).is_none_or(|it| it.presence == Presence::Offline);
-        let primary = overview.durable.record.as_ref().map(|record| &record.primary);
-        let why = self.outcome.clone().or_else(|| self.objection(overview.at, primary));
-        let why = why.or_else(|| is_away.then(|| format!("its timer is on {}, which is away", self.node)))?;
-        let (command, on) = match why == BEGUN && !is_away && overview.at.since(self.at) <= LATE {
-            true => (format!("systemctl status pgbaton-scheduled@{}", self.at.0), Some(self.node.clone())),
-            false => (format!("{program} {} --cancel --at {}", self.verb(), self.at), None),
-        };
-        Some(Issue { id: "scheduled", is_error: false, text: format!("{}: {why}", self.in_words()), command, on })
+    /// Whether the command has begun, and has not ended.
+    pub(crate) fn has_begun(&self) -> bool {
+        self.outcome.as_deref() == Some(BEGUN)
     }
 }
 

@@ -1,127 +1,60 @@
 //! May the primary be moved to this node, and when is that over?
 //!
-//! The election guards the data whatever is decided here. These rules spare the clients an outage that leads nowhere.
+//! What speaks against a node is in [`crate::policy::findings`].
 
 use std::cmp::Reverse;
 
-use super::advice::clear_command;
-use super::definition::Move;
-use super::facts::{Overview, Published, Server, Silence};
+use super::facts::{Overview, Published};
 use super::forecast::{Election, promotes};
 use super::pacemaker::{Member, Planned, Presence};
-use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::election::scores::TOLERANCE;
-use crate::policy::site::facts::{BOTH_WRITE, follows_other_site};
-use crate::types::{NodeName, Role, Score, SyncMode, size};
+use crate::policy::findings::gate::{Forbidden, Operation, permit};
+use crate::policy::findings::views::Findings;
+use crate::types::{NodeName, Role, Score};
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use super::moves::is_established;
+#[doc(hidden)]
+pub use crate::compat::findings::{best, objection, origin};
+
+/// Why a switchover is not begun.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error(transparent)]
+    Forbidden(#[from] Forbidden),
+    #[error("there is no primary to move; see pgbaton explain")]
+    NoPrimary,
+    #[error("{0} is the primary already; name a standby")]
+    IsPrimary(NodeName),
+    #[error("no standby can take over: there is no other node")]
+    NoOtherNode,
+    /// With what speaks against the first of them.
+    #[error("no standby can take over: {0}")]
+    NoCandidate(Box<Refusal>),
+}
 
 /// The primary, if it can be moved at all.
-///
-/// # Errors
-/// Why not, with the cure.
-pub fn origin(overview: &Overview) -> Result<&Member, String> {
-    if follows_other_site(overview) {
-        return Err(
-            "this is a standby site; to take writes here, use pgbaton site activate; to change the standby leader, \
-            move the site's address with pcs resource move, and clear the move"
-                .to_owned(),
-        );
-    }
-    let primary = overview.leader().ok_or("there is no primary to move; see pgbaton explain")?;
-    if primary.state.as_deref() == Some(BOTH_WRITE) {
-        return Err("both sites take writes, so nobody would be promoted here; release one of them first".to_owned());
-    }
-    if overview.status.is_unmanaged || primary.in_maintenance {
-        return Err("the primary is paused, unmanaged or in maintenance; see pgbaton status".to_owned());
-    }
-    if let Some(Member { name, .. }) = overview.status.members.iter().find(|it| it.in_maintenance && it.role.is_some())
-    {
-        return Err(format!("{name} is in maintenance, and the election would wait for its vote; end that first"));
-    }
-    match overview.definition.moves.iter().find(|it| !it.is_ban && !is_spent(overview, it)) {
-        Some(other) if other.is_switchover => Err(format!(
-            "a switchover to {} is under way; wait for it, or if its command was killed: {}",
-            other.node,
-            clear_command(other)
-        )),
-        Some(other) => Err(format!("{} prefers {}; remove it with: {}", other.id, other.node, clear_command(other))),
-        None => Ok(primary),
-    }
+pub(crate) fn movable_primary<'a>(overview: &'a Overview, findings: &Findings) -> Result<&'a Member, Refusal> {
+    permit(findings, overview, Operation::HandOver)?;
+    overview.leader().ok_or(Refusal::NoPrimary)
 }
 
-/// Whether this is the constraint of a switchover that has expired, or has done its work.
-pub(crate) fn is_spent(overview: &Overview, constraint: &Move) -> bool {
-    constraint.is_switchover && (constraint.has_expired(overview.at) || is_established(overview, &constraint.node))
-}
-
-/// Why this node cannot take over, if there is a reason.
-#[must_use]
-pub fn objection(overview: &Overview, target: &Member) -> Option<String> {
-    let name = &target.name;
-    if let Some(id) = target.banned_by.as_ref().or(target.unpromotable_by.as_ref()) {
-        let ban = overview.definition.moves.iter().find(|it| it.id == *id);
-        let cure = ban.map_or("choose another node".to_owned(), |it| format!("remove it with: {}", clear_command(it)));
-        return Some(format!("{id} keeps the primary off {name}; {cure}"));
+/// Whether this node can take over.
+pub(crate) fn check_target(overview: &Overview, findings: &Findings, target: &Member) -> Result<(), Refusal> {
+    if target.role == Some(Role::Primary) {
+        return Err(Refusal::IsPrimary(target.name.clone()));
     }
-    let backlog = overview.behind(name).unwrap_or(0) + overview.unreplayed(name).unwrap_or(0);
-    let why = match overview.answer(name) {
-        _ if target.role == Some(Role::Primary) => {
-            return Some(format!("{name} is the primary already; name a standby"));
-        }
-        _ if target.presence != Presence::Online => format!("is {}", target.presence),
-        _ if target.in_maintenance => "is in maintenance".to_owned(),
-        _ if target.role.is_none() || target.has_failed => "runs no standby".to_owned(),
-        Some(Err(Silence::NoAnswer(why))) => format!("could not be asked: {why}"),
-        Some(Err(silence)) if silence.is_refusal() => {
-            return Some(format!("{name} refuses the login: {}", silence.why()));
-        }
-        Some(Ok(server)) if server.listens_on.as_deref().is_some_and(is_loopback) => {
-            return Some(format!("nobody could reach {name}; set its listen_addresses, and restart it"));
-        }
-        Some(Ok(server)) if waits_for_itself(overview, name, server) => {
-            return Some(format!("commits on {name} would wait for itself; correct its synchronous_standby_names"));
-        }
-        _ if overview.is_paused(target) => "has paused its replay".to_owned(),
-        _ if overview.is_obscure(target) => "is not known yet to stream".to_owned(),
-        _ if !overview.streams(target) => "does not stream".to_owned(),
-        _ if backlog > REPLAY_TOLERANCE => format!("has {} to replay before it could take writes", size(backlog)),
-        _ if !target.score.is_some_and(Score::allows_promotion) => "has no promotion score yet".to_owned(),
-        _ => return lost_subscriber(overview, name),
-    };
-    Some(format!("{name} {why}; see pgbaton status"))
-}
-
-/// A subscriber whose slot is lost has to start over. A server that has not told its replay position has run no SQL.
-fn lost_subscriber(overview: &Overview, node: &NodeName) -> Option<String> {
-    overview.definition.parameters().failover_slots().ok().filter(|is_on| *is_on)?;
-    let primary = overview.server(&overview.leader()?.name)?;
-    let target = overview.server(node).filter(|server| server.replayed.is_some())?;
-    let slot = primary.failover_slots.iter().find(|slot| !target.failover_slots.contains(slot))?;
-    Some(format!("{node} has no usable copy of the failover slot {slot} yet; see pgbaton doctor"))
-}
-
-fn is_loopback(addresses: &str) -> bool {
-    addresses.split(',').all(|address| matches!(address.trim(), "" | "localhost" | "127.0.0.1" | "::1"))
-}
-
-/// Whether the user's own setting cannot be met without this node, as after a base backup of the primary.
-fn waits_for_itself(overview: &Overview, node: &NodeName, server: &Server) -> bool {
-    matches!(overview.definition.parameters().sync(), Ok(SyncMode::Off))
-        && server.standby_names.as_deref().is_some_and(|setting| needs(setting, node))
-}
-
-fn needs(standby_names: &str, node: &NodeName) -> bool {
-    let (head, list) = standby_names.split_once('(').unwrap_or(("1", standby_names));
-    let count = head.split_whitespace().last().and_then(|count| count.parse().ok()).unwrap_or(1);
-    let names: Vec<_> = list.split(',').map(|name| name.trim_matches([' ', '"', ')'])).collect();
-    names.len() <= count && !names.contains(&"*") && names.iter().any(|name| node.is_named(name))
+    Ok(permit(findings, overview, Operation::TakeOver(&target.name))?)
 }
 
 /// The standby to take if none is named: one that is not delayed on purpose, has the highest priority among those
 /// that keep up, would win an election, and has the least to replay.
-///
-/// # Errors
-/// When none can take over.
-pub fn best<'a>(overview: &'a Overview, primary: &NodeName) -> Result<&'a Member, String> {
+pub(crate) fn choose_target<'a>(
+    overview: &'a Overview,
+    findings: &Findings,
+    primary: &NodeName,
+) -> Result<&'a Member, Refusal> {
     let published = Published::default();
     let election = Election::new(overview, &published, std::slice::from_ref(primary));
     let priorities = overview.definition.parameters().failover_priority().unwrap_or_default();
@@ -138,10 +71,14 @@ pub fn best<'a>(overview: &'a Overview, primary: &NodeName) -> Result<&'a Member
         )
     };
     let mut others = overview.status.members.iter().filter(|member| member.name != *primary);
-    others.clone().filter(|member| objection(overview, member).is_none()).max_by_key(rank).ok_or_else(|| {
-        let first = others.find_map(|member| objection(overview, member));
-        format!("no standby can take over: {}", first.as_deref().unwrap_or("there is no other node"))
-    })
+    let candidates = others.clone().filter(|member| check_target(overview, findings, member).is_ok());
+    if let Some(best) = candidates.max_by_key(rank) {
+        return Ok(best);
+    }
+    match others.find_map(|member| check_target(overview, findings, member).err()) {
+        Some(first) => Err(Refusal::NoCandidate(Box::new(first))),
+        None => Err(Refusal::NoOtherNode),
+    }
 }
 
 /// Why Pacemaker's plan is not just this switchover, if it is not. Colocated resources may move or restart.
@@ -185,17 +122,6 @@ pub fn setback(before: &Overview, now: &Overview, to: &NodeName) -> Option<Strin
     })
 }
 
-/// Whether this node would stay the primary without a constraint. Until its first monitor the old primary has the
-/// higher score.
-#[must_use]
-pub fn is_established(overview: &Overview, node: &NodeName) -> bool {
-    let Some(primary) = overview.status.promoted().filter(|it| it.name == *node && it.doing.is_none()) else {
-        return false;
-    };
-    let is_lower = |other: &Member| other.name == *node || other.role.is_none() || other.score < primary.score;
-    !primary.has_failed && overview.status.members.iter().all(is_lower)
-}
-
 /// What is amiss after the promotion, when Pacemaker has nothing more to do.
 #[must_use]
 pub fn lack(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> {
@@ -209,30 +135,24 @@ pub fn lack(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::policy::findings::facts::Facts;
+    use crate::policy::overview::definition::Move;
+    use crate::policy::overview::facts::Silence;
     use crate::policy::overview::sample::{Change, changed, fail, node, preference, server, step, stop};
+    use crate::policy::sync::zones::Zones;
     use crate::types::{Lsn, Moment};
-
-    #[test]
-    fn a_setting_that_cannot_do_without_srv2() {
-        for setting in ["srv2", "FIRST 1 (\"srv2\")", "ANY 2 (srv2, srv3)", "2(srv3,srv2)"] {
-            assert!(needs(setting, &node("srv2")), "{setting}");
-        }
-        for setting in ["", "srv3", "srv2, srv3", "ANY 2 (srv1, srv2, srv3)", "2 (srv2, *)"] {
-            assert!(!needs(setting, &node("srv2")), "{setting}");
-        }
-    }
 
     #[test]
     fn a_standby_that_could_not_take_over_at_once_is_refused_and_passed_over() {
         let table: &[(Change, &str)] = &[
-            (|it| stop(it, 1).presence = Presence::Offline, "srv2 is offline"),
+            (|it| stop(it, 1).presence = Presence::Offline, "srv2 is not in the cluster"),
             (|it| it.servers[1].1 = Err(Silence::NotAsked("no pg_hba.conf entry".into())), "srv2 refuses the login"),
-            (|it| server(it, 1).listens_on = Some("localhost".into()), "nobody could reach srv2"),
+            (|it| server(it, 1).listens_on = Some("localhost".into()), "as the primary nobody could reach srv2"),
             (|it| server(it, 1).standby_names = Some("ANY 1 (\"srv2\")".into()), "commits on srv2 would wait"),
-            (|it| server(it, 1).is_paused = true, "srv2 has paused its replay"),
+            (|it| server(it, 1).is_paused = true, "replay is paused on srv2"),
             (|it| server(it, 1).streams = Some(false), "srv2 does not stream"),
-            (|it| server(it, 1).replayed = Some(Lsn(0)), "srv2 has 1.0 GB to replay"),
-            (|it| it.status.members[1].score = Some(Score::NEVER), "srv2 has no promotion score"),
+            (|it| server(it, 1).replayed = Some(Lsn(0)), "srv2 is 1.0 GB behind in replay"),
+            (|it| it.status.members[1].score = Some(Score::NEVER), "srv2 streams, but the primary does not"),
             (|it| it.status.members[1].unpromotable_by = Some("dr".to_owned()), "dr keeps the primary off srv2"),
         ];
         assert_eq!(best(&changed(&[]), &node("srv1")).unwrap().name, node("srv2"));
@@ -250,6 +170,18 @@ mod tests {
             server(&mut overview, 1).failover_slots = vec![copy.to_owned()];
             overview.definition.values.insert("failover_slots".to_owned(), wish.to_owned());
             assert_eq!(objection(&overview, &overview.status.members[1]).is_some(), is_refused, "{wish} {copy}");
+        }
+    }
+
+    #[test]
+    fn strict_passes_over_a_node_without_a_zone() {
+        let zones = Zones::new("zone", [(node("srv1"), "x".to_owned()), (node("srv3"), "y".to_owned())]);
+        for (sync, expected) in [("on", "srv2"), ("strict", "srv3")] {
+            let mut overview = changed(&[]);
+            overview.definition.values.insert("sync".to_owned(), sync.to_owned());
+            let findings =
+                Findings::of(&Facts { zones: Some(zones.clone()), ..Facts::of(overview.clone(), String::new()) });
+            assert_eq!(choose_target(&overview, &findings, &node("srv1")).unwrap().name, node(expected));
         }
     }
 

@@ -2,6 +2,7 @@
 
 use core::net::IpAddr;
 
+use crate::policy::listening;
 use crate::policy::overview::definition::Pairs;
 use crate::types::{NodeName, SlotName, quoted};
 
@@ -19,7 +20,7 @@ pub(crate) const SLOT_BOUND: &str = "max_slot_wal_keep_size";
 
 pub(crate) const NEEDS: [Need; 8] = [
     // The virtual address does not exist yet when the server starts.
-    at_start("listen_addresses", "*", |it| it.split(',').any(|address| address.trim() == "*")),
+    at_start("listen_addresses", "*", listening::is_everywhere),
     at_start("wal_level", "replica", |it| it != "minimal"),
     at_start("hot_standby", "on", |it| it != "off"),
     at_start("max_wal_senders", "10", |it| !is_within(it, 0, 9)),

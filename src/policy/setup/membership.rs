@@ -10,36 +10,36 @@
 //! | the others have no quorum without those that go | Corosync expects their votes until it is reloaded |
 //! | too few standbys stay for `sync=strict`, or the administrator's own setting names one that goes | commits would wait |
 
+use crate::policy::findings::gate::{self, Operation};
+use crate::policy::findings::views::Findings;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::types::{NodeName, SyncMode};
 
 /// What holds for adding and removing alike.
-pub(crate) fn permit_change(overview: &Overview, nodes: &[NodeName]) -> Result<(), String> {
+pub(crate) fn permit_change(overview: &Overview, findings: &Findings, nodes: &[NodeName]) -> Result<(), String> {
     if overview.leader().is_none_or(|primary| overview.is_silent(&primary.name)) {
         return Err("no single primary answers; see pgbaton status".to_owned());
     }
-    if overview.status.has_unwatched() {
-        return Err("the resource or a node is in maintenance; pgbaton status shows how to end that".to_owned());
-    }
-    let is_away = |it: &&Member| !nodes.contains(&it.name) && !it.is_remote && it.presence != Presence::Online;
-    match overview.status.members.iter().find(is_away) {
-        Some(Member { name, presence, .. }) => {
-            Err(format!("{name} is {presence}, and would miss the change; start it, or remove it too if it is dead"))
-        }
-        None => Ok(()),
-    }
+    let Err(forbidden) = gate::permit(findings, overview, Operation::Membership(nodes)) else { return Ok(()) };
+    let is_away =
+        |node: &NodeName| overview.status.member(node.as_str()).is_some_and(|it| it.presence != Presence::Online);
+    Err(match forbidden.0.finding.nodes() {
+        [node] if is_away(node) => format!("{node} would miss the change, unless you remove it too: {forbidden}"),
+        _ => forbidden.to_string(),
+    })
 }
 
 /// Returns the warnings. `spare_votes` is how many votes the partition can lose, if Corosync tells.
 pub(crate) fn permit_removal(
     overview: &Overview,
+    findings: &Findings,
     nodes: &[NodeName],
     spare_votes: Option<usize>,
 ) -> Result<Vec<String>, String> {
     let (going, staying): (Vec<_>, Vec<_>) = overview.status.members.iter().partition(|it| nodes.contains(&it.name));
     going.iter().find_map(|member| obstacle(overview, member)).map_or(Ok(()), Err)?;
-    permit_change(overview, nodes)?;
+    permit_change(overview, findings, nodes)?;
     let voters = staying.iter().filter(|it| !it.is_remote).count();
     let votes = going.iter().filter(|it| it.presence != Presence::Offline).count();
     if votes > 0 && spare_votes.map_or(voters <= going.len(), |spare| votes > spare) {
@@ -97,6 +97,7 @@ fn obstacle(overview: &Overview, member: &Member) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::policy::findings::facts::Facts;
     use crate::policy::overview::sample::{Change, changed, node, server, stop};
 
     #[test]
@@ -110,13 +111,14 @@ mod tests {
             ("srv2 srv3", |_| (), 1, "Err(the other nodes would lose quorum"),
             ("srv3", |it| stop(it, 2).presence = Presence::Offline, 0, "Ok("),
             ("srv3", |it| stop(it, 2).presence = Presence::Unclean, 0, "Err(srv3 is lost"),
-            ("srv3", |it| stop(it, 1).presence = Presence::Offline, 0, "Err(srv2 is offline"),
-            ("srv3", |it| it.status.is_unmanaged = true, 1, "Err(the resource or a node"),
+            ("srv3", |it| stop(it, 1).presence = Presence::Offline, 0, "Err(srv2 would miss the change"),
+            ("srv3", |it| it.status.is_unmanaged = true, 1, "Err(pgsql-clone is unmanaged"),
             ("srv2 srv3", |it| drop(it.definition.values.insert("sync".into(), "strict".into())), 2, "Err(with sync"),
         ];
         for (nodes, change, spare, expected) in rows {
             let nodes: Vec<_> = nodes.split(' ').map(node).collect();
-            let verdict = format!("{:?}", permit_removal(&changed(&[elsewhere, change]), &nodes, Some(spare)));
+            let facts = Facts::of(changed(&[elsewhere, change]), String::new());
+            let verdict = format!("{:?}", permit_removal(&facts.overview, &Findings::of(&facts), &nodes, Some(spare)));
             assert!(verdict.replace('"', "").starts_with(expected), "{verdict}, not {expected}");
         }
     }

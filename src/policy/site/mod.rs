@@ -6,8 +6,8 @@
 
 pub mod activation;
 pub mod adoption;
-pub(crate) mod advice;
 pub(crate) mod facts;
 pub(crate) mod readiness;
+pub(crate) mod report;
 pub(crate) mod standby;
 pub(crate) mod upstream;

@@ -21,7 +21,10 @@ pub(crate) fn doctor_accepts_the_example(lab: &Lab) -> Verdict {
     let watched = lab.expect(node, &format!("{} {DOCTOR}", lab.as_haclient(node)?), &[0])?;
     assert_says(&watched, &["that needs root (versions,", "Corosync cannot be asked here"])?;
     let saved = format!("cibadmin --query >/tmp/saved.xml && pgbaton {DOCTOR} --cib /tmp/saved.xml");
-    assert_says(&lab.expect(node, &saved, &[0])?, &["not checked the CIB is from a file (versions,"])
+    assert_says(
+        &lab.expect(node, &saved, &[0])?,
+        &["not checked the CIB is from a file (settings, hba, pending-restart, versions,"],
+    )
 }
 
 fn obstacles(lab: &Lab, node: &str) -> Verdict {
@@ -53,10 +56,10 @@ pub(crate) fn doctor_in_a_failing_cluster(lab: &Lab) -> Verdict {
     lab.stop_services(&others)?;
     lab.wait_for_findings(
         node,
-        &["ERROR successor", "ERROR quorum this partition has no quorum", "runs no server (versions,"],
+        &["ERROR successor", "ERROR quorum this part of the cluster has no quorum", "runs no server (hba, versions,"],
     )?;
     let report = lab.expect(&others[0], &format!("pgbaton {DOCTOR}"), &[102])?;
-    assert_says(&report, &["the cluster does not run here (durations,", "Corosync cannot be asked here"])?;
+    assert_says(&report, &["the cluster does not run here (successor,", "Corosync cannot be asked here"])?;
     lab.wait_for_grade(&others[0], &["instance", "timeouts", "fence-devices"], "ok")?;
     others.iter().try_for_each(|other| lab.start_services(other))
 }
@@ -109,7 +112,7 @@ fn on_a_copy(lab: &Lab, node: &str) -> Verdict {
     // The new clone has yet to start, which restarts the primary.
     let unmanage = format!("{COPY}; pcs resource meta pgsql-clone is-managed=false maintenance=true");
     slip(lab, node, &unmanage)?;
-    assert_says(&lab.expect(node, &doctor, &[1])?, &["is unmanaged, and ending that is not harmless"])?;
+    assert_says(&lab.expect(node, &doctor, &[1])?, &["is unmanaged; there is no failover; finish or undo the work"])?;
     slip(lab, node, &format!("cibadmin --query >/tmp/copy.xml; {unmanage}"))?;
     lab.type_cures(node, COPY, &lab.expect(node, &doctor, &[1])?, &["maintenance"])?;
     lab.expect(node, &doctor, &[0]).map(drop)

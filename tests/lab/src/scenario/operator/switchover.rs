@@ -40,7 +40,7 @@ pub(crate) fn is_refused(lab: &Lab) -> Verdict {
     let [old, new, here] = lab.cast()?;
     let server = lab.server_of(&old)?;
     for (obstacle, words) in [
-        (format!("pgsql-clone --move --promoted --node {old} --force"), "cli-prefer-pgsql-clone prefers"),
+        (format!("pgsql-clone --move --promoted --node {old} --force"), "cli-prefer-pgsql-clone binds the primary"),
         (format!("pgsql-clone --ban --promoted --node {new}"), "keeps the primary off"),
         (format!("pgsql-vip --ban --node {new}"), "Pacemaker would"),
     ] {

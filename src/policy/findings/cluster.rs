@@ -1,0 +1,227 @@
+//! The cluster as a whole: its nodes, its quorum, and whether clients have a primary.
+
+use super::cures::{self, READ_OPERATIONS};
+use super::facts::Facts;
+use super::instances::with_reason;
+use super::sheet::{Checked, Grade, Sheet, only_if};
+use crate::policy::instance_state::Activity;
+use crate::policy::overview::facts::Source;
+use crate::policy::overview::outlook;
+use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
+use crate::types::{Recorded, for_shell, listed};
+
+/// Its unit requires Corosync's.
+const START: &str = "systemctl start pacemaker";
+
+/// From here nobody can tell whether the cluster runs on the other nodes.
+pub(super) fn down(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    const DOWN: &str = "the cluster does not run on this node";
+    only_if(facts.overview.source == Source::Disk)?;
+    let outsider = outlook::outsider(&facts.overview);
+    let finding = sheet.error(match outsider {
+        Some(node) if facts.is_here(node) => {
+            format!("{DOWN}, but {node} takes writes; starting it may stop that server")
+        }
+        Some(node) => {
+            format!("{DOWN}; if {node} serves without the cluster, do NOT start it here: see pgbaton-operations(7)")
+        }
+        None => DOWN.to_owned(),
+    });
+    finding.on.clone_from(&facts.overview.here);
+    if outsider.is_some_and(|node| facts.is_here(node)) {
+        finding.see(READ_OPERATIONS);
+    } else {
+        finding.cure(START);
+    }
+    Ok(())
+}
+
+pub(super) fn outsider(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    if facts.overview.source == Source::Disk {
+        return facts.require_status();
+    }
+    if let Some(node) = outlook::outsider(&facts.overview) {
+        sheet
+            .error(format!(
+                "{node} may take writes outside of this cluster's control; run status there. If it was started or \
+                 promoted by hand, starting nodes or ending a maintenance stops it, and may discard its commits"
+            ))
+            .see(READ_OPERATIONS);
+    }
+    Ok(())
+}
+
+pub(super) fn two_primaries(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let primaries = facts.overview.primaries();
+    // One outside of the cluster may have the clients' last commits, and must not simply be stopped.
+    let has_outsider = facts.overview.source != Source::Disk && outlook::outsider(&facts.overview).is_some();
+    if primaries.len() > 1 && !has_outsider {
+        let names = listed(primaries.iter().map(|member| &member.name), " and ");
+        sheet
+            .error(format!("{names} may take writes; stop the server that the cluster did not promote last"))
+            .see(facts.own("history"));
+    }
+    Ok(())
+}
+
+/// A part without quorum fences nobody, so there the node is merely away.
+pub(super) fn unclean_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    only_if(facts.overview.status.has_quorum)?;
+    for Member { name, .. } in facts.overview.status.members.iter().filter(|it| it.presence == Presence::Unclean) {
+        sheet
+            .error(format!("{name} is lost, and nothing is recovered until it is fenced"))
+            .in_doctor(Grade::Warning)
+            .about(name)
+            .see(format!("stonith_admin --history {name} --verbose"));
+    }
+    Ok(())
+}
+
+pub(super) fn absent_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    for member in facts.overview.status.members.iter().filter(|it| it.presence != Presence::Online) {
+        let name = &member.name;
+        if member.presence == Presence::Unknown {
+            sheet.normal(format!("Pacemaker has no status of {name}")).about(name);
+            continue;
+        }
+        let start = if member.is_remote { format!("{START}_remote") } else { START.to_owned() };
+        sheet
+            .warn(format!("{name} is not in the cluster; check its power and network"))
+            .about(name)
+            .on(name)
+            .cure(start);
+    }
+    Ok(())
+}
+
+/// Pacemaker cannot stop what may run on such a node.
+pub(super) fn pending_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let is_in_doubt = |it: &&Member| matches!(it.presence, Presence::Pending | Presence::Unknown | Presence::Unclean);
+    for Member { name, .. } in facts.overview.status.members.iter().filter(is_in_doubt) {
+        sheet.normal(format!("{name} may still run a server; wait until it has joined or is fenced")).about(name);
+    }
+    Ok(())
+}
+
+pub(super) fn nodes_in_standby_mode(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for member in facts.overview.status.members.iter().filter(|it| it.in_standby_mode) {
+        let name = &member.name;
+        let grade = if facts.overview.is_expected(member) { Grade::Warning } else { Grade::Ok };
+        sheet
+            .add(grade, format!("{name} is in standby mode, so nothing runs there"))
+            .about(name)
+            .cure(format!("crm_standby --node {name} --delete"));
+    }
+    Ok(())
+}
+
+pub(super) fn quorum(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    if !facts.overview.status.has_quorum {
+        sheet
+            .error("this part of the cluster has no quorum; another part may have it, and a primary")
+            .see("corosync-quorumtool -s");
+    }
+    Ok(())
+}
+
+pub(super) fn no_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    only_if(facts.standby_site().is_none())?;
+    let overview = &facts.overview;
+    // Pacemaker would notice by itself if it watched that server.
+    let is_dead = |it: &Member| overview.is_silent(&it.name) && overview.status.is_unwatched(it.name.as_str());
+    if overview.serving().is_none_or(is_dead) {
+        sheet.error("no promoted node is known to take writes").see(facts.own("explain"));
+    }
+    Ok(())
+}
+
+pub(super) fn stopped_dependent(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    only_if(facts.overview.leader().is_some())?;
+    if let Some(id) = facts.overview.stopped_followers().pop() {
+        explain_stop(facts, id, &format!("{id} does not run, so clients may not reach the database"), sheet);
+    }
+    Ok(())
+}
+
+pub(super) fn broken_fence_device(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let status = &facts.overview.status;
+    only_if(status.has_fencing)?;
+    if let Some(id) = status.broken_devices.first() {
+        let effect = format!("the fence device {id} is disabled or has failed, and a failover may need it");
+        explain_stop(facts, id, &effect, sheet);
+    }
+    Ok(())
+}
+
+/// Enters the error that another resource does not run, with the failure that has stopped it if one is listed.
+pub(super) fn explain_stop(facts: &Facts, id: &str, effect: &str, sheet: &mut Sheet) {
+    match facts.overview.status.failures.iter().rfind(|failure| failure.resource == id) {
+        Some(failure @ FailedAction { action, node, reason, .. }) => {
+            sheet.error(format!("{effect}: its {action} failed on {node}: {reason}")).cure(cures::clean_up(failure));
+        }
+        None => sheet.error(effect).see(format!("crm_resource --why -r {}", for_shell(id))),
+    }
+}
+
+pub(super) fn commits(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    let Some(primary) = facts.overview.leader() else { return only_if(false) };
+    let (grade, what) = if facts.overview.commits_wait(primary) {
+        (Grade::Error, "they wait for the standbys in synchronous_standby_names")
+    } else if primary.shows(&Activity::NotInSync) {
+        (Grade::Warning, "not in sync")
+    } else if primary.shows(&Activity::SyncFails) {
+        (Grade::Warning, "sync fails")
+    } else {
+        return Ok(());
+    };
+    let cause = with_reason(facts, primary, format!("synchronous commits on {}: {what}", primary.name));
+    sheet.add(grade, cause).on(&primary.name).see(cures::agents_log(facts));
+    Ok(())
+}
+
+pub(super) fn zones(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let (Some(zones), Some(primary)) = (&facts.zones, facts.overview.leader()) else { return only_if(false) };
+    if let Some(complaint) = zones.complaint(&primary.name, facts.overview.durable.claim.claim()) {
+        sheet.warn(complaint);
+    }
+    Ok(())
+}
+
+/// No cure is offered: removing an entry can allow a promotion that loses data.
+pub(super) fn records(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let durable = &facts.overview.durable;
+    for (entry, why) in &durable.unreadable {
+        sheet
+            .warn(format!("{entry} {why}, so this node is not promoted; upgrade pgbaton here"))
+            .in_doctor(Grade::Error)
+            .about_all_nodes()
+            .see("man pgbaton-upgrades");
+    }
+    if let Recorded::Unreadable(text) = &durable.claim {
+        sheet
+            .warn(format!(
+                "the record of synchronous commits cannot be read ('{text}'), so nobody is promoted; a running primary \
+                 replaces it"
+            ))
+            .in_doctor(Grade::Error)
+            .see("man pgbaton-sync");
+    }
+    for text in &facts.published.damaged {
+        sheet.warn(damage(text)).see("man pgbaton-stored-state");
+    }
+    // No election depends on the rest.
+    for text in &facts.configuration.damaged {
+        sheet.normal(damage(text)).in_doctor(Grade::Warning);
+    }
+    Ok(())
+}
+
+fn damage(text: &str) -> String {
+    format!("{text}; a primary rewrites its own entries, correct others with crm_attribute")
+}

@@ -1,0 +1,220 @@
+//! What the rules are decided on. A command gathers as much of it as it can afford.
+
+use core::net::IpAddr;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::sheet::{Checked, Grade, Sheet, Skip};
+use crate::parameters::Parameters;
+use crate::policy::condition::Reasons;
+use crate::policy::doctor::facts::{Answers, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd, Unlogged};
+use crate::policy::doctor::facts::{get, silent};
+use crate::policy::overview::definition::Pairs;
+use crate::policy::overview::facts::{Overview, Published, Source};
+use crate::policy::overview::schedule::Scheduled;
+use crate::policy::pgbouncer::Pause;
+use crate::policy::site::facts::View;
+use crate::policy::site::report::is_standby;
+use crate::policy::sync::zones::Zones;
+use crate::types::{HbaReport, NodeName};
+
+/// Everything that was gathered, the cheapest first.
+#[derive(Debug)]
+pub(crate) struct Facts {
+    /// The resource and Pacemaker's status. It has the servers' answers if they were asked.
+    pub(crate) overview: Overview,
+    pub(crate) parameters: Parameters,
+    /// How a command of pgbaton's begins for this resource.
+    pub(crate) program: String,
+
+    // From the CIB.
+    pub(crate) configuration: Configuration,
+    /// The virtual addresses that go with the primary.
+    pub(crate) addresses: Vec<IpAddr>,
+    pub(crate) zones: Option<Zones>,
+    pub(crate) scheduled: Vec<Scheduled>,
+    pub(crate) held_clients: HeldClients,
+
+    // For `status`: from the agents, the other site and this machine.
+    pub(crate) published: Published,
+    pub(crate) reasons: Reasons,
+    pub(crate) hba: BTreeMap<NodeName, HbaReport>,
+    /// `None` with one site.
+    pub(crate) sites: Option<Sites>,
+    /// Whether a server on this machine can listen on a virtual address that is elsewhere: `ip_nonlocal_bind`.
+    pub(crate) binds_nonlocal: bool,
+    /// The virtual addresses at which the primary's port is closed.
+    pub(crate) closed: Vec<IpAddr>,
+
+    // Before the primary is moved: two more connections to each server.
+    /// The servers' settings and statistics.
+    pub(crate) servers: Answers,
+    /// The result of connecting as this node's standby would.
+    pub(crate) streaming: Answers,
+
+    // For `doctor`.
+    /// The timeout that the meta-data advises for each action.
+    pub(crate) advised: Vec<(&'static str, Duration)>,
+    /// The result of connecting as `pg_rewind` would.
+    pub(crate) rewinding: Answers,
+    pub(crate) local: Known<Local>,
+    pub(crate) unlogged: Unlogged,
+    pub(crate) corosync: Known<Corosync>,
+    pub(crate) systemd: Known<Systemd>,
+    /// The variables in this node's configuration of SBD.
+    pub(crate) sbd: Known<Pairs>,
+    /// `None` without the parameter `pgbouncer`.
+    pub(crate) poolers: Option<Poolers>,
+}
+
+/// What a command that holds the clients of PgBouncer has put on record, each with the command that removes it.
+#[derive(Debug, Default)]
+pub(crate) struct HeldClients {
+    pub(crate) pause: Option<(Pause, String)>,
+    pub(crate) checkpoint: Option<String>,
+}
+
+impl Facts {
+    /// Nothing but an overview.
+    pub(crate) fn of(overview: Overview, program: String) -> Self {
+        let unknown = || "only doctor examines that".to_owned();
+        Facts {
+            parameters: overview.definition.parameters(),
+            overview,
+            program,
+            configuration: Configuration::default(),
+            addresses: Vec::new(),
+            zones: None,
+            scheduled: Vec::new(),
+            held_clients: HeldClients::default(),
+            published: Published::default(),
+            reasons: Reasons::new(),
+            hba: BTreeMap::new(),
+            sites: None,
+            binds_nonlocal: false,
+            closed: Vec::new(),
+            servers: Answers::new(),
+            streaming: Answers::new(),
+            advised: Vec::new(),
+            rewinding: Answers::new(),
+            local: Err(unknown()),
+            unlogged: Unlogged::default(),
+            corosync: Err(unknown()),
+            systemd: Err(unknown()),
+            sbd: Err(unknown()),
+            poolers: None,
+        }
+    }
+
+    /// One of pgbaton's commands, for this resource.
+    pub(crate) fn own(&self, command: &str) -> String {
+        format!("{} {command}", self.program)
+    }
+
+    /// Both sites, if there are two.
+    pub(crate) fn site_view(&self) -> Option<&View> {
+        self.sites.as_ref().map(|sites| &sites.view)
+    }
+
+    /// The same, if this is the standby site.
+    pub(crate) fn standby_site(&self) -> Option<&View> {
+        self.site_view().filter(|view| is_standby(view, &self.overview))
+    }
+
+    pub(crate) fn resource(&self) -> &str {
+        &self.overview.definition.resource
+    }
+
+    pub(crate) fn property(&self, name: &str) -> &str {
+        get(&self.configuration.properties, name)
+    }
+
+    pub(crate) fn meta(&self, name: &str) -> &str {
+        get(&self.overview.definition.meta, name)
+    }
+
+    pub(crate) fn is_here(&self, node: &NodeName) -> bool {
+        self.overview.here.as_ref() == Some(node)
+    }
+
+    /// Ends a rule that needs Pacemaker's status, if there is none.
+    pub(crate) fn require_status(&self) -> Checked {
+        let why = match self.overview.source {
+            Source::Disk => "the cluster does not run here",
+            _ if !self.overview.has_status() => "the CIB has no status",
+            Source::Live | Source::File => return Ok(()),
+        };
+        Err(Skip::Unknown(why.to_owned()))
+    }
+
+    /// Ends a rule that needs the agents' private attributes, if they were not read.
+    pub(crate) fn require_reports(&self) -> Checked {
+        if self.overview.source == Source::File {
+            return Err(Skip::Unknown("the CIB is from a file".to_owned()));
+        }
+        self.require_status()?;
+        self.published.unread.clone().map_or(Ok(()), |why| Err(Skip::Unknown(why)))
+    }
+
+    /// Enters the servers that have not answered as unchecked.
+    pub(crate) fn note_silent_servers(&self, sheet: &mut Sheet) {
+        for (node, answer) in &self.servers {
+            if let Err(silence) = answer {
+                sheet.unchecked(silent(node, silence));
+            }
+        }
+    }
+
+    /// A column's value on each server. Those that have not told it are entered as unchecked.
+    pub(crate) fn values(&self, column: &str, sheet: &mut Sheet) -> Vec<(&NodeName, &str)> {
+        let mut values = Vec::new();
+        for (node, answer) in &self.servers {
+            match answer.as_ref().map(|pairs| pairs.get(column)) {
+                Ok(Some(value)) => values.push((node, value.as_str())),
+                Ok(None) => sheet.unchecked(format!("{node} does not tell that to this node; run doctor there")),
+                Err(silence) => sheet.unchecked(silent(node, silence)),
+            }
+        }
+        values
+    }
+
+    /// The same, with each value once and the list of the nodes that have it.
+    pub(crate) fn grouped(&self, column: &str, sheet: &mut Sheet) -> Vec<(&str, String)> {
+        let mut groups: Vec<(&str, String)> = Vec::new();
+        for (node, value) in self.values(column, sheet) {
+            match groups.iter_mut().find(|(other, _)| *other == value) {
+                Some((_, nodes)) => *nodes += &format!(", {node}"),
+                None => groups.push((value, node.to_string())),
+            }
+        }
+        groups
+    }
+
+    /// The list of the nodes that have this value, if any has.
+    pub(crate) fn nodes_with(&self, column: &str, value: &str, sheet: &mut Sheet) -> Option<String> {
+        self.grouped(column, sheet).into_iter().find(|(found, _)| *found == value).map(|(_, nodes)| nodes)
+    }
+
+    /// The primary's node and its answer, which has this column.
+    pub(crate) fn primary(&self, column: &str) -> Result<(&NodeName, &Pairs), Skip> {
+        let name = self.overview.primary().map(|member| &member.name);
+        Err(Skip::Unknown(match self.servers.iter().find(|(node, _)| Some(node) == name) {
+            Some((node, Ok(pairs))) if pairs.contains_key(column) => return Ok((node, pairs)),
+            Some((node, Ok(_))) => format!("{node} does not tell that to this node; run doctor there"),
+            Some((node, Err(silence))) => silent(node, silence),
+            None => "no single primary is known".to_owned(),
+        }))
+    }
+
+    /// Whether another rule, on which a cure's safety depends, is complete and finds no error.
+    pub(crate) fn passes(&self, rule: fn(&Facts, &mut Sheet) -> Checked) -> bool {
+        let mut sheet = Sheet::default();
+        !matches!(rule(self, &mut sheet), Err(Skip::Unknown(_)))
+            && sheet.0.iter().all(|finding| matches!(finding.grade, Grade::Note | Grade::Warning))
+    }
+
+    /// The command that changes a setting on all nodes.
+    pub(crate) fn set(&self, name: &str, value: &str) -> String {
+        format!("{} settings set {name}={value}", self.program)
+    }
+}

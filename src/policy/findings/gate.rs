@@ -1,0 +1,101 @@
+//! May a command go ahead?
+//!
+//! An operation is a list of [`Step`]s, each on one node. It is refused if a finding is about that node, and its row
+//! forbids that step. The election guards the data whatever is decided here: these rules spare the clients an outage
+//! that leads nowhere. A finding that a command lacks the facts for forbids nothing.
+
+use std::fmt;
+
+use super::row::Step;
+use super::sheet::{Grade, Scope};
+use super::views::{Findings, Found};
+use crate::policy::overview::facts::Overview;
+use crate::types::NodeName;
+
+/// What a command is about to do.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Operation<'a> {
+    /// The first half of a switchover.
+    HandOver,
+    /// The second half, or that of a swap of the sites, on this standby.
+    TakeOver(&'a NodeName),
+    /// Granting or revoking a site's ticket.
+    Ticket,
+    /// The promotion of this standby, once the other site is released.
+    Activate(&'a NodeName),
+    Restart(&'a NodeName),
+    Reinit(&'a NodeName),
+    /// Any other request to this node's agent, or without a node to all that run an instance.
+    Change(Option<&'a NodeName>),
+    Restore(&'a NodeName),
+    /// Adding or removing these nodes.
+    Membership(&'a [NodeName]),
+}
+
+/// A finding that forbids an operation.
+#[derive(Clone, Debug)]
+pub(crate) struct Forbidden(pub(crate) Box<Found>);
+
+/// Each step with its node. A step without one is forbidden only by findings about the whole cluster.
+type Steps<'a> = Vec<(Step, Option<&'a NodeName>)>;
+
+fn steps<'a>(operation: Operation<'a>, overview: &'a Overview) -> Steps<'a> {
+    let members = || overview.status.members.iter();
+    let on_all = |step| members().map(move |it| (step, Some(&it.name)));
+    let on_running = |step| members().filter(|it| it.role.is_some()).map(move |it| (step, Some(&it.name)));
+    match operation {
+        Operation::HandOver => {
+            let primary = overview.leader().map(|primary| &primary.name);
+            on_running(Step::Vote).chain([(Step::Demote, primary)]).collect()
+        }
+        Operation::TakeOver(node) => vec![(Step::TakeOver, Some(node))],
+        Operation::Ticket => on_all(Step::Vote).collect(),
+        Operation::Activate(node) => vec![(Step::Promote, Some(node))],
+        Operation::Restart(node) => vec![(Step::Restart, Some(node))],
+        Operation::Reinit(node) => vec![(Step::Clone, Some(node))],
+        Operation::Change(Some(node)) => vec![(Step::Change, Some(node))],
+        Operation::Change(None) => on_running(Step::Change).collect(),
+        Operation::Restore(node) => on_all(Step::Stop).chain([(Step::Restore, Some(node))]).collect(),
+        Operation::Membership(nodes) => {
+            let staying = members().filter(|it| !nodes.contains(&it.name) && !it.is_remote);
+            // The records about a node that goes are updated by the monitors, its own included.
+            on_all(Step::Vote).chain(staying.map(|it| (Step::Reconfigure, Some(&it.name)))).collect()
+        }
+    }
+}
+
+/// Refuses the operation for the first finding that forbids it.
+pub(crate) fn permit(findings: &Findings, overview: &Overview, operation: Operation<'_>) -> Result<(), Forbidden> {
+    let steps = steps(operation, overview);
+    for found in &findings.all {
+        let is_about = |node: &Option<&NodeName>| match &found.finding.scope {
+            Scope::Nowhere => false,
+            Scope::Nodes(nodes) => node.is_some_and(|node| nodes.contains(node)),
+            Scope::Cluster => true,
+        };
+        if steps.iter().any(|(step, node)| found.row.forbids.contains(step) && is_about(node)) {
+            return Err(Forbidden(Box::new(findings.cause_of(found).clone())));
+        }
+    }
+    Ok(())
+}
+
+/// The warnings and errors about a node, for whoever is about to make it the primary.
+pub(crate) fn cautions(findings: &Findings, node: &NodeName) -> Vec<String> {
+    let is_meant = |it: &&Found| it.finding.grade >= Grade::Warning && it.finding.nodes().contains(node);
+    findings.shown().filter(is_meant).map(|found| found.finding.cause.clone()).collect()
+}
+
+impl fmt::Display for Forbidden {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let finding = &self.0.finding;
+        f.write_str(&finding.cause)?;
+        match (finding.command(), &finding.on) {
+            (Some(command), Some(node)) => write!(f, "; on {node}: {command}"),
+            (Some(command), None) => write!(f, "; next: {command}"),
+            (None, _) => Ok(()),
+        }
+    }
+}
+
+impl std::error::Error for Forbidden {}

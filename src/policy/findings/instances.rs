@@ -1,0 +1,292 @@
+//! Each instance: whether it runs, answers, streams and keeps up. The rules are the same at both sites.
+
+use super::cures;
+use super::facts::Facts;
+use super::sheet::{Checked, Finding, Grade, Sheet, only_if};
+use crate::policy::election::rules::REPLAY_TOLERANCE;
+use crate::policy::election::scores::GRACE;
+use crate::policy::instance_state::{Activity, InstanceState};
+use crate::policy::overview::facts::Silence;
+use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
+use crate::policy::rejoin::refusal::StartRefusal;
+use crate::policy::site::report::follows;
+use crate::types::{Role, Score, excerpt, for_shell, size};
+
+pub(super) fn not_listening(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    let Some(Member { name, .. }) = facts.overview.leader() else { return only_if(false) };
+    let list = facts.overview.server(name).and_then(|server| server.listens_on.as_deref()).unwrap_or_default();
+    if let Some(address) = facts.closed.first() {
+        sheet
+            .error(format!(
+                "{name} does not listen on {address}, so neither clients nor standbys reach it there: its \
+                 listen_addresses is '{}', and a server starts without the virtual address",
+                excerpt(list)
+            ))
+            .on(name)
+            .cure(cures::listen_everywhere(facts, &format!("--in-place {name}")));
+    }
+    Ok(())
+}
+
+/// A former primary needs some seconds to start.
+pub(super) fn returning_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for member in online(facts).filter(|it| it.doing.as_deref() == Some("starting") && was_just_replaced(facts, it)) {
+        sheet.normal(format!("{} is starting", member.name)).about(&member.name);
+    }
+    Ok(())
+}
+
+/// No program can know which file is of no use, so the command only lists the largest.
+pub(super) fn full_disk(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    for member @ Member { name, .. } in online(facts) {
+        let has_failed = standing_refusal(facts, member).is_some_and(|(refusal, _)| refusal.is_volume_full());
+        let is_shown = member.shows(&Activity::NoSpace) && !facts.overview.streams(member);
+        if has_failed || is_shown {
+            let wal = for_shell(&facts.parameters.data_directory().join("pg_wal/.").to_string_lossy());
+            sheet
+                .warn(format!("a volume of {name} is full; enlarge it or remove files, but never WAL"))
+                .about(name)
+                .on(name)
+                .see(format!("du -ahx $(findmnt -no TARGET -T {wal}) | sort -h | tail -20"));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn need_of_clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    let Some(upstream) = upstream(facts) else { return only_if(false) };
+    for member @ Member { name, .. } in online(facts).filter(|it| facts.overview.leader() != Some(it)) {
+        let by_state = member.instance_state().filter(InstanceState::needs_clone).map(|state| state.to_string());
+        let by_start = standing_refusal(facts, member).filter(|(refusal, _)| refusal.is_cured_by_clone());
+        // What follows the cause in an exit reason is advice.
+        let by_start = by_start.and_then(|(_, failure)| failure.reason.split(';').next()).map(str::to_owned);
+        let Some(why) = by_state.or(by_start) else { continue };
+        if !streams(facts, member) {
+            let why = reason(facts, member).unwrap_or(&why);
+            let cure = facts.own(&format!("reinit {name}"));
+            sheet.warn(format!("{name} cannot follow {upstream}: {why}")).about(name).cure(cure);
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn rejoin(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    for member in online(facts) {
+        if let Some(state) = member.instance_state().filter(InstanceState::may_have_no_server) {
+            trouble(facts, sheet, member, format!("{} has not returned yet: {state}", member.name));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn rebuild(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for member @ Member { name, .. } in online(facts).filter(|it| it.role.is_some()) {
+        if member.instance_state().is_some_and(|state| state.is_being_rebuilt()) {
+            sheet.normal(format!("{name} is being rewound or cloned already")).about(name).see(facts.own("status"));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn hidden_trouble(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    for member in online(facts) {
+        if let Some(state) = member.instance_state().filter(InstanceState::has_hidden_trouble) {
+            trouble(facts, sheet, member, format!("the state of {} is: {state}", member.name));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn silence(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    for member in online(facts) {
+        if let Some(Err(Silence::NoAnswer(why))) = facts.overview.answer(&member.name) {
+            trouble(facts, sheet, member, format!("{} could not be asked: {why}", member.name));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn stopped(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    for member @ Member { name, .. } in online(facts).filter(|it| it.role.is_none()) {
+        // Otherwise the failure, or the lack of a primary, is the issue.
+        let is_unexplained = upstream(facts).is_some() && last_failure(facts, member).is_none();
+        let is_expected = facts.overview.is_expected(member);
+        let grade = if is_expected && is_unexplained { Grade::Warning } else { Grade::Ok };
+        sheet
+            .add(grade, format!("{name} is stopped"))
+            .in_doctor(if is_expected { Grade::Warning } else { Grade::Ok })
+            .about(name)
+            .see(format!("crm_resource --why -r {} --node {name}", for_shell(&facts.overview.definition.clone)));
+    }
+    Ok(())
+}
+
+/// A restart ends every kind of pause. `pg_wal_replay_resume()` would promote a server at its recovery target.
+pub(super) fn paused_replay(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    only_if(upstream(facts).is_some())?;
+    for member @ Member { name, .. } in online(facts).filter(|it| facts.overview.is_paused(it)) {
+        let cause = with_reason(facts, member, format!("replay is paused on {name}"));
+        sheet.warn(cause).about(name).cure(facts.own(&format!("restart {name}")));
+    }
+    Ok(())
+}
+
+pub(super) fn stream(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    let Some(upstream) = upstream(facts) else { return only_if(false) };
+    let overview = &facts.overview;
+    let standby_leader = facts.standby_site().and_then(|view| view.site.leader(&overview.status));
+    for member in online(facts).filter(|it| overview.role(it) == Some(Role::Standby) && !streams(facts, it)) {
+        let verb = if overview.is_obscure(member) { "is not known yet to" } else { "does not" };
+        let finding = trouble(facts, sheet, member, format!("{} {verb} stream from {upstream}", member.name));
+        // The whole site gets its WAL through that node.
+        if standby_leader == Some(&member.name) {
+            finding.grade = Grade::Error;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn behind(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    for Member { name, .. } in streaming(facts) {
+        if let Some(bytes) = facts.overview.behind(name).filter(|bytes| *bytes > REPLAY_TOLERANCE) {
+            let explain = facts.own(&format!("explain {name}"));
+            sheet.warn(format!("{name} has yet to receive {}", size(bytes))).about(name).see(explain);
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn backlog(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    let overview = &facts.overview;
+    for member @ Member { name, .. } in streaming(facts) {
+        let unreplayed = overview.unreplayed(name).unwrap_or(0);
+        let backlog = overview.behind(name).unwrap_or(0) + unreplayed;
+        let is_on_time = overview.server(name).is_some_and(|server| server.delay.is_none());
+        let explain = facts.own(&format!("explain {name}"));
+        if is_on_time && unreplayed > REPLAY_TOLERANCE {
+            let cause =
+                format!("{name} is {} behind in replay: a promotion there would wait for that", size(unreplayed));
+            sheet.warn(with_reason(facts, member, cause)).about(name).see(explain);
+        } else if backlog > REPLAY_TOLERANCE {
+            let cause = format!("{name} has {} to replay before it could take writes", size(backlog));
+            sheet.normal(cause).about(name).see(explain);
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn score(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    only_if(facts.overview.leader().is_some())?;
+    for member @ Member { name, .. } in streaming(facts).filter(|it| !it.score.is_some_and(Score::allows_promotion)) {
+        // A former primary gets its score from a monitor of its successor.
+        let finding = if was_just_replaced(facts, member) {
+            sheet.normal(format!("{name} has no promotion score yet"))
+        } else {
+            sheet.warn(format!("{name} streams, but the primary does not count it as a candidate"))
+        };
+        finding.about(name).see(facts.own(&format!("explain {name}")));
+    }
+    Ok(())
+}
+
+/// `status` shows the last failure of each instance, and `doctor` also the earlier ones and those of the address.
+pub(super) fn failures(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    let (status, definition) = (&facts.overview.status, &facts.overview.definition);
+    for failure in status.failures.iter().filter(|it| definition.concerns(&it.resource)) {
+        let FailedAction { resource, action, node, reason, .. } = failure;
+        let finding = match status.member(node).filter(|member| last_failure(facts, member) == Some(failure)) {
+            Some(member) => {
+                let given_up = if member.is_given_up { ", too often to be tried again" } else { "" };
+                sheet.warn(format!("{action} failed on {node}{given_up}: {reason}"))
+            }
+            None => {
+                let verb = if failure.is_degraded { "was degraded" } else { "failed" };
+                sheet.normal(format!("{action} of {resource} {verb} on {node}: {reason}")).in_doctor(Grade::Warning)
+            }
+        };
+        // A cleanup would have Pacemaker forget the role until its next probe, and stop the address.
+        match status.member(node) {
+            Some(member) if status.is_unwatched(node) => finding.on(&member.name).see(cures::agents_log(facts)),
+            Some(_) | None => finding.cure(cures::clean_up(failure)),
+        }
+    }
+    for Member { name, .. } in status.members.iter().filter(|it| it.has_failed) {
+        sheet.normal(format!("{name} has failed, and is not recovered yet")).about(name).see(facts.own("status"));
+    }
+    Ok(())
+}
+
+/// The cause, with the reason that the node's agent has given for its present state.
+pub(super) fn with_reason(facts: &Facts, member: &Member, cause: String) -> String {
+    match reason(facts, member) {
+        Some(reason) => format!("{cause}; {reason}"),
+        None => cause,
+    }
+}
+
+fn reason<'a>(facts: &'a Facts, member: &Member) -> Option<&'a str> {
+    let (state, reason) = facts.reasons.get(&member.name)?;
+    (member.state.as_ref() == Some(state)).then_some(reason)
+}
+
+/// Enters a trouble that only the node itself can tell more about.
+fn trouble<'a>(facts: &Facts, sheet: &'a mut Sheet, member: &Member, cause: String) -> &'a mut Finding {
+    let finding = sheet.warn(with_reason(facts, member, cause)).about(&member.name).on(&member.name);
+    finding.see(cures::agents_log(facts));
+    finding
+}
+
+fn online(facts: &Facts) -> impl Iterator<Item = &Member> {
+    facts.overview.status.members.iter().filter(|member| member.presence == Presence::Online)
+}
+
+/// Whom the standbys are meant to follow; `None` while there is no primary.
+fn upstream(facts: &Facts) -> Option<&str> {
+    if facts.standby_site().is_some() {
+        return Some("the other site");
+    }
+    facts.overview.leader().map(|primary| primary.name.as_str())
+}
+
+fn streams(facts: &Facts, member: &Member) -> bool {
+    match facts.standby_site() {
+        Some(view) => follows(view, &facts.overview, member),
+        None => facts.overview.streams(member),
+    }
+}
+
+fn streaming(facts: &Facts) -> impl Iterator<Item = &Member> {
+    online(facts).filter(|member| upstream(facts).is_some() && streams(facts, member))
+}
+
+fn was_just_replaced(facts: &Facts, member: &Member) -> bool {
+    let recent = facts.published.promotion.as_ref().filter(|it| facts.overview.at.since(it.at) < GRACE);
+    recent.is_some_and(|it| it.previous.as_ref() == Some(&member.name) && it.node != member.name)
+}
+
+fn last_failure<'a>(facts: &'a Facts, member: &Member) -> Option<&'a FailedAction> {
+    let mut ours = facts.overview.status.failures.iter().filter(|it| it.resource == facts.resource());
+    ours.rfind(|failure| failure.node == member.name.as_str() && !failure.is_degraded)
+}
+
+/// Why the instance does not start. A failure stays listed after the instance has recovered.
+fn standing_refusal<'a>(facts: &'a Facts, member: &Member) -> Option<(StartRefusal, &'a FailedAction)> {
+    if facts.overview.streams(member) || facts.overview.leader() == Some(member) {
+        return None;
+    }
+    let failure = last_failure(facts, member)?;
+    Some((StartRefusal::parse(&failure.reason)?, failure))
+}

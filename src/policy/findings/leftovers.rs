@@ -1,0 +1,134 @@
+//! What somebody has asked of Pacemaker for a while, and what an unfinished or killed command has left in the CIB.
+
+use super::cures;
+use super::facts::Facts;
+use super::sheet::{Checked, Finding, Grade, Sheet};
+use crate::policy::overview::definition::{ACCEPTED_ON, Move, RESTORED_ON};
+use crate::policy::overview::moves::{clear_command, is_spent, joining_ban_id};
+use crate::policy::overview::pacemaker::Presence;
+use crate::types::{for_shell, joined, span};
+
+pub(super) fn restore_or_target_role(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let role = facts.meta("target-role");
+    if !facts.meta(RESTORED_ON).is_empty() {
+        restore(facts, sheet);
+    } else if ["stopped", "unpromoted", "slave"].iter().any(|word| role.eq_ignore_ascii_case(word)) {
+        sheet
+            .error(format!("target-role={role} allows no primary"))
+            .about_all_nodes()
+            .cure(cures::unset_meta(facts, "target-role"));
+    }
+    Ok(())
+}
+
+/// Until it is accepted, only cancelling gives up no data.
+fn restore(facts: &Facts, sheet: &mut Sheet) {
+    let node = facts.meta(RESTORED_ON);
+    let holder = facts.overview.status.member(node).filter(|it| it.presence != Presence::Offline);
+    let (accept, cancel) = (facts.own("restore --accept"), facts.own("restore --cancel"));
+    let is_accepted = facts.meta(ACCEPTED_ON) == node;
+    let finding = sheet.error(match holder {
+        Some(_) if is_accepted => format!("a restore on {node} is accepted, but not finished"),
+        None if is_accepted => {
+            format!("a restore on {node} is accepted; start that node to finish it, or restore again")
+        }
+        Some(_) => format!(
+            "a restore is unfinished on {node}, so the cluster takes no writes; once you have checked its data, keep \
+             that with {accept}, or go back to the old data"
+        ),
+        None => {
+            format!("a restore is unfinished on {node}, which is away; start that node, or go back to the old data")
+        }
+    });
+    finding.about_all_nodes();
+    match holder {
+        Some(holder) => finding.on(&holder.name).cure(if is_accepted { accept } else { cancel }),
+        None if is_accepted => finding.see("man pgbaton-backups"),
+        None => finding.cure(cancel),
+    }
+}
+
+pub(super) fn constraints(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let overview = &facts.overview;
+    for constraint @ Move { id, node, .. } in &overview.definition.moves {
+        let what = if constraint.is_for_primary { "the primary" } else { "an instance" };
+        let until = constraint.until.map(|end| format!(" until {} UTC", end.plain())).unwrap_or_default();
+        let finding = if constraint.has_expired(overview.at) {
+            sheet.warn(format!("{id} has expired")).in_doctor(Grade::Note)
+        } else if constraint.is_switchover {
+            let cause = format!("a switchover is under way, or its command was killed; {node} is preferred{until}");
+            sheet.warn(cause).in_doctor(Grade::Note)
+        } else if *id == joining_ban_id(&overview.definition.clone, node) {
+            sheet.warn(format!("{node} is being added, or that command was interrupted; it is not promoted meanwhile"))
+        } else if constraint.is_ban {
+            sheet.warn(format!("{id} keeps {what} off {node}{until}"))
+        } else {
+            sheet.warn(format!("{id} binds {what} to {node}{until}"))
+        };
+        // A switchover would replace this preference, or work against it.
+        if !constraint.is_ban && !is_spent(overview, constraint) {
+            finding.about_all_nodes();
+        }
+        finding.cure(removal(facts, constraint));
+    }
+    Ok(())
+}
+
+/// The ban of a new node must stay until that has caught up, which `node add` waits for.
+fn removal(facts: &Facts, constraint: &Move) -> String {
+    let node = &constraint.node;
+    if constraint.id != joining_ban_id(&facts.overview.definition.clone, node) {
+        return clear_command(constraint);
+    }
+    let member = facts.overview.status.member(node.as_str());
+    let zone = member.and_then(|member| member.attributes.get(&facts.parameters.sync_zone));
+    let zone = zone.map(|zone| format!(" --zone {}", for_shell(zone))).unwrap_or_default();
+    facts.own(&format!("node add {node}{zone}"))
+}
+
+pub(super) fn bans(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for member in &facts.overview.status.members {
+        if let Some(id) = &member.banned_by {
+            let finding = sheet.normal(format!("{id} keeps the instance off {}", member.name)).about(&member.name);
+            offer_removal(facts, id, finding);
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn bans_of_the_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for member in &facts.overview.status.members {
+        if let Some(id) = &member.unpromotable_by {
+            let finding = sheet.normal(format!("{id} keeps the primary off {}", member.name)).about(&member.name);
+            offer_removal(facts, id, finding);
+        }
+    }
+    Ok(())
+}
+
+/// A constraint of the administrator's own is meant to stay.
+fn offer_removal(facts: &Facts, id: &str, finding: &mut Finding) {
+    match facts.overview.definition.moves.iter().find(|constraint| constraint.id == id) {
+        Some(constraint) => finding.cure(removal(facts, constraint)),
+        None => finding.cause += "; choose another node, or remove that constraint",
+    }
+}
+
+/// The nodes end a pause by themselves, but only while the parameter names the PgBouncers.
+pub(super) fn pgbouncer(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let held = &facts.held_clients;
+    if let Some((pause, removal)) = &held.pause {
+        let cause = format!("a switchover or restart has paused PgBouncer {}", joined(&pause.targets, ", "));
+        if facts.parameters.has_pgbouncer() {
+            let longest = span(facts.parameters.pgbouncer_timeout().unwrap_or_default());
+            sheet.warn(format!("{cause}; the nodes resume it within {longest}, if they can reach it"));
+        } else {
+            sheet.warn(format!("{cause}, and no node will resume it; type RESUME there first")).cure(removal);
+        }
+    } else if let Some(removal) = &held.checkpoint {
+        sheet
+            .warn("a switchover or restart waits for the primary's checkpoint, or its command was killed")
+            .cure(removal);
+    }
+    Ok(())
+}

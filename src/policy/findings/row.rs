@@ -1,0 +1,132 @@
+//! What a row of the table consists of.
+
+use super::facts::Facts;
+use super::sheet::{Checked, Sheet};
+
+pub(crate) type Rule = fn(&Facts, &mut Sheet) -> Checked;
+
+/// One kind of finding.
+#[derive(Debug)]
+pub(crate) struct Row {
+    /// Scripts and alert rules depend on it, so it never changes. Rows may share one.
+    pub(crate) id: &'static str,
+    pub(crate) rule: Rule,
+    /// Whether `status` shows its warnings and errors.
+    pub(crate) is_issue: bool,
+    /// The check under which `doctor` shows its findings.
+    pub(crate) check: Option<Check>,
+    /// What its findings forbid on the nodes that they are about.
+    pub(crate) forbids: &'static [Step],
+    pub(crate) precedence: Precedence,
+    pub(crate) applies: Applies,
+}
+
+/// One question of `doctor`'s.
+#[derive(Clone, Copy, Debug)]
+pub struct Check {
+    /// Its name. Scripts depend on it, so it never changes.
+    pub id: &'static str,
+    /// What passes it.
+    pub wanted: &'static str,
+    /// Whether it speaks only for the node that it runs on.
+    pub is_local: bool,
+    _private: (),
+}
+
+/// What an operation does to one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// Its standby takes over from a running primary, which may be the other site's.
+    TakeOver,
+    /// Its standby is promoted while there is no primary.
+    Promote,
+    /// Its primary hands over, and starts again as a standby.
+    Demote,
+    /// Its instance is asked for its vote.
+    Vote,
+    Restart,
+    /// Its data is replaced by a new copy.
+    Clone,
+    /// Its agent applies a change.
+    Change,
+    /// Its instance is stopped for a restore.
+    Stop,
+    /// A backup is restored there, to become the primary.
+    Restore,
+    /// Its Corosync gets a new list of nodes.
+    Reconfigure,
+}
+
+/// How a row's findings stand to those of the rows below it, which are often their effects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Precedence {
+    Plain,
+    /// Of all such rows, only the first finding about each node is shown.
+    FirstOfNode,
+    /// `status` shows no later issue: none of their commands could work.
+    HidesAll,
+    /// `status` shows only the later issues that are [`Precedence::Urgent`]: the commands of others would do harm.
+    HidesAdvice,
+    Urgent,
+}
+
+/// The clusters that have a row at all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Applies {
+    Always,
+    WithTwoSites,
+    WithPgBouncer,
+}
+
+pub(super) const fn check(id: &'static str, wanted: &'static str) -> Check {
+    Check { id, wanted, is_local: false, _private: () }
+}
+
+/// A row that is shown only when it forbids something.
+pub(super) const fn obstacle(id: &'static str, rule: Rule) -> Row {
+    let (precedence, applies) = (Precedence::Plain, Applies::Always);
+    Row { id, rule, is_issue: false, check: None, forbids: &[], precedence, applies }
+}
+
+/// A row about the running cluster, for both `status` and `doctor`.
+pub(super) const fn issue(id: &'static str, rule: Rule, wanted: &'static str) -> Row {
+    issue_under(check(id, wanted), id, rule)
+}
+
+/// The same, where `doctor` has released another name for it.
+pub(super) const fn issue_under(check: Check, id: &'static str, rule: Rule) -> Row {
+    Row { is_issue: true, check: Some(check), ..obstacle(id, rule) }
+}
+
+/// A row for `status` alone: a check of `doctor`'s tells the same from more facts.
+pub(super) const fn brief_issue(id: &'static str, rule: Rule) -> Row {
+    Row { is_issue: true, ..obstacle(id, rule) }
+}
+
+/// A row about the setup, for `doctor`.
+pub(super) const fn setup(id: &'static str, rule: Rule, wanted: &'static str) -> Row {
+    setup_under(check(id, wanted), rule)
+}
+
+pub(super) const fn setup_under(check: Check, rule: Rule) -> Row {
+    Row { check: Some(check), ..obstacle(check.id, rule) }
+}
+
+/// A row about the setup of the node that the command runs on.
+pub(super) const fn local(id: &'static str, rule: Rule, wanted: &'static str) -> Row {
+    setup_under(Check { is_local: true, ..check(id, wanted) }, rule)
+}
+
+impl Row {
+    pub(super) const fn forbids(self, forbids: &'static [Step]) -> Row {
+        Row { forbids, ..self }
+    }
+
+    pub(super) const fn with(self, precedence: Precedence) -> Row {
+        Row { precedence, ..self }
+    }
+
+    pub(super) const fn only(self, applies: Applies) -> Row {
+        Row { applies, ..self }
+    }
+}

@@ -1,0 +1,176 @@
+//! What one rule has found.
+
+use crate::types::NodeName;
+
+/// How a check has ended, from harmless to grave.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Grade {
+    /// The user does not want it.
+    Ignored,
+    /// It is about something that this cluster does not use.
+    Inapplicable,
+    /// All is well.
+    Ok,
+    /// A fact is missing.
+    Unchecked,
+    /// A legitimate choice that has a price.
+    Note,
+    /// A failure takes longer, or a repair is manual.
+    Warning,
+    /// Data or availability is at stake.
+    Error,
+}
+
+impl Grade {
+    /// Its name in JSON.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Grade::Ignored => "ignored",
+            Grade::Inapplicable => "inapplicable",
+            Grade::Ok => "ok",
+            Grade::Unchecked => "unchecked",
+            Grade::Note => "note",
+            Grade::Warning => "warning",
+            Grade::Error => "error",
+        }
+    }
+}
+
+/// One statement of a rule.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Finding {
+    pub(crate) grade: Grade,
+    /// The grade in `doctor`. Scripts rely on the exit status of both commands, and some grades were released unequal.
+    pub(crate) doctors_grade: Grade,
+    /// The cause with its values, and its consequence. Where no command can cure it, this also says what to do.
+    pub(crate) cause: String,
+    /// A line for root's shell that ends it, and gives up no data. Its names may come from anybody, so they are quoted.
+    pub(crate) cure: Option<String>,
+    /// A line that only shows more, for a finding without a cure.
+    pub(crate) see: Option<String>,
+    /// The node to type that line on, if it matters.
+    pub(crate) on: Option<NodeName>,
+    /// Where it forbids the steps that its row names.
+    pub(crate) scope: Scope,
+}
+
+/// The nodes that a finding is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// It forbids nothing.
+    Nowhere,
+    Nodes(Vec<NodeName>),
+    Cluster,
+}
+
+impl Finding {
+    /// Adds a node that it is about.
+    pub(crate) fn about(&mut self, node: &NodeName) -> &mut Self {
+        match &mut self.scope {
+            Scope::Nowhere => self.scope = Scope::Nodes(vec![node.clone()]),
+            Scope::Nodes(nodes) => nodes.push(node.clone()),
+            Scope::Cluster => {}
+        }
+        self
+    }
+
+    pub(crate) fn about_all_nodes(&mut self) -> &mut Self {
+        self.scope = Scope::Cluster;
+        self
+    }
+
+    pub(crate) fn in_doctor(&mut self, grade: Grade) -> &mut Self {
+        self.doctors_grade = grade;
+        self
+    }
+
+    pub(crate) fn on(&mut self, node: &NodeName) -> &mut Self {
+        self.on = Some(node.clone());
+        self
+    }
+
+    pub(crate) fn cure(&mut self, command: impl Into<String>) {
+        self.cure = Some(command.into());
+    }
+
+    pub(crate) fn see(&mut self, command: impl Into<String>) {
+        self.see = Some(command.into());
+    }
+
+    /// The line to type next.
+    pub(crate) fn command(&self) -> Option<&str> {
+        self.cure.as_deref().or(self.see.as_deref())
+    }
+
+    /// The cure, unless it has to be typed on another node than this.
+    pub(crate) fn cure_on(&self, here: Option<&NodeName>) -> Option<&str> {
+        if self.on.is_some() && self.on.as_ref() != here { None } else { self.cure.as_deref() }
+    }
+
+    /// The nodes that it names; none if it is about the whole cluster.
+    pub(crate) fn nodes(&self) -> &[NodeName] {
+        match &self.scope {
+            Scope::Nodes(nodes) => nodes,
+            Scope::Nowhere | Scope::Cluster => &[],
+        }
+    }
+}
+
+/// Why a rule ends early.
+#[derive(Debug)]
+pub(crate) enum Skip {
+    Inapplicable,
+    Unknown(String),
+}
+
+impl From<&String> for Skip {
+    fn from(why: &String) -> Self {
+        Skip::Unknown(why.clone())
+    }
+}
+
+/// The end of a rule.
+pub(crate) type Checked = Result<(), Skip>;
+
+/// Ends a rule that does not apply.
+pub(crate) fn only_if(applies: bool) -> Checked {
+    if applies { Ok(()) } else { Err(Skip::Inapplicable) }
+}
+
+/// The findings of one rule.
+#[derive(Debug, Default)]
+pub(crate) struct Sheet(pub(crate) Vec<Finding>);
+
+impl Sheet {
+    /// Adds a finding, unless it is there already.
+    pub(crate) fn add(&mut self, grade: Grade, cause: String) -> &mut Finding {
+        let index = self.0.iter().position(|it| it.cause == cause).unwrap_or(self.0.len());
+        if index == self.0.len() {
+            let scope = Scope::Nowhere;
+            self.0.push(Finding { grade, doctors_grade: grade, cause, cure: None, see: None, on: None, scope });
+        }
+        &mut self.0[index]
+    }
+
+    pub(crate) fn error(&mut self, cause: impl Into<String>) -> &mut Finding {
+        self.add(Grade::Error, cause.into())
+    }
+
+    pub(crate) fn warn(&mut self, cause: impl Into<String>) -> &mut Finding {
+        self.add(Grade::Warning, cause.into())
+    }
+
+    pub(crate) fn note(&mut self, cause: impl Into<String>) -> &mut Finding {
+        self.add(Grade::Note, cause.into())
+    }
+
+    /// Something that needs nobody's attention, and is only told if it forbids an operation.
+    pub(crate) fn normal(&mut self, cause: impl Into<String>) -> &mut Finding {
+        self.add(Grade::Ok, cause.into())
+    }
+
+    pub(crate) fn unchecked(&mut self, why: impl Into<String>) {
+        self.add(Grade::Unchecked, why.into());
+    }
+}

@@ -1,0 +1,130 @@
+//! Could a standby take over from the primary, and how would the clients fare there?
+
+use std::collections::BTreeSet;
+
+use super::facts::Facts;
+use super::sheet::{Checked, Grade, Sheet, only_if};
+use crate::policy::overview::outlook::keeps_quorum;
+use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::policy::sync::guards::covers;
+use crate::policy::sync::target::Wish;
+use crate::types::{NodeName, Rank, Role, Score, SyncMode};
+
+pub(super) fn no_failover(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    let overview = &facts.overview;
+    let Some(primary) = overview.leader() else { return only_if(false) };
+    let votes = |it: &&Member| it.role == Some(Role::Standby) && it.presence == Presence::Online && !it.in_maintenance;
+    let voters: Vec<_> = overview.status.members.iter().filter(votes).collect();
+    let names: BTreeSet<_> = voters.iter().map(|it| it.name.clone()).collect();
+    let is_allowed = |it: &&Member| it.unpromotable_by.is_none() && !overview.durable.lacks.contains_key(&it.name);
+    let is_ready = |it: &&Member| {
+        let is_barred = it.in_standby_mode || it.banned_by.is_some() || it.unpromotable_by.is_some();
+        !is_barred && it.score.is_some_and(Score::allows_promotion)
+    };
+    let has_candidate = voters.iter().any(is_ready);
+
+    let (grade, why) = if voters.is_empty() {
+        (Grade::Error, "none runs")
+    } else if !voters.iter().any(is_allowed) {
+        (Grade::Error, "each is disqualified or banned")
+    } else if primary.in_maintenance {
+        (Grade::Error, "Pacemaker does not watch that node")
+    } else if keeps_quorum(overview, std::slice::from_ref(&primary.name), None) == Some(false) {
+        (Grade::Error, "the other nodes would have no quorum")
+    } else if overview.durable.claim.claim().is_some_and(|claim| !covers(&names, claim)) {
+        (Grade::Error, "an acknowledged commit may be only on nodes that cannot vote")
+    } else if !has_candidate {
+        // So it is for some seconds after each promotion, and later `no-score` names the nodes.
+        (Grade::Ok, "none has a promotion score")
+    } else {
+        return Ok(());
+    };
+    // A maintenance is an issue itself, and says the same.
+    let grade = if overview.status.is_unmanaged { Grade::Ok } else { grade };
+    sheet
+        .add(grade, format!("if {} is lost now, no standby takes over: {why}", primary.name))
+        .in_doctor(if has_candidate { grade.min(Grade::Warning) } else { Grade::Error })
+        .see(facts.own("explain"));
+    Ok(())
+}
+
+/// Such a server is alive, so this is no issue. As the primary it would refuse this node's standby too.
+pub(super) fn refused_login(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    for (node, answer) in &facts.overview.servers {
+        if let Some(silence) = answer.as_ref().err().filter(|silence| silence.kind().is_login_refused()) {
+            sheet.normal(format!("{node} refuses the login: {}", silence.why())).about(node);
+        }
+    }
+    Ok(())
+}
+
+/// The administrator's own setting may need this very node, as after a base backup of the primary.
+pub(super) fn waits_for_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    only_if(facts.parameters.sync() == Ok(SyncMode::Off))?;
+    for (node, answer) in &facts.overview.servers {
+        let setting = answer.as_ref().ok().and_then(|server| server.standby_names.as_deref());
+        if setting.is_some_and(|setting| needs(setting, node)) {
+            let cause = format!("commits on {node} would wait for itself; correct its synchronous_standby_names");
+            sheet.normal(cause).about(node);
+        }
+    }
+    Ok(())
+}
+
+fn needs(standby_names: &str, node: &NodeName) -> bool {
+    let (head, list) = standby_names.split_once('(').unwrap_or(("1", standby_names));
+    let count = head.split_whitespace().last().and_then(|count| count.parse().ok()).unwrap_or(1);
+    let names: Vec<_> = list.split(',').map(|name| name.trim_matches([' ', '"', ')'])).collect();
+    names.len() <= count && !names.contains(&"*") && names.iter().any(|name| node.is_named(name))
+}
+
+/// Under `sync=strict` with `sync_zone`, all commits would wait on a node that has too few standbys in other zones.
+pub(super) fn waits_for_zone(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let overview = &facts.overview;
+    let (Some(zones), Some(primary)) = (&facts.zones, overview.leader()) else { return only_if(false) };
+    let Ok(Some(Wish { is_strict: true, standbys: wanted, .. })) = Wish::of(&facts.parameters) else { return Ok(()) };
+    for Member { name, .. } in &overview.status.members {
+        let may_confirm = |it: &&Member| {
+            let is_excluded = overview.durable.ranks.get(&it.name) == Some(&Rank::Excluded);
+            (*it == primary || overview.streams(it)) && !is_excluded && zones.are_apart(name, &it.name)
+        };
+        let found = overview.status.members.iter().filter(may_confirm).count();
+        if found < wanted {
+            let cause = format!("commits on {name} would wait: it has {found} of {wanted} standbys in other zones");
+            sheet.normal(cause).about(name).see(facts.own("doctor"));
+        }
+    }
+    Ok(())
+}
+
+/// A subscriber whose slot is lost has to start over. A server that has not told its replay position has run no SQL.
+pub(super) fn lacks_failover_slot(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    only_if(facts.parameters.failover_slots() == Ok(true))?;
+    let overview = &facts.overview;
+    let Some(primary) = overview.leader().and_then(|primary| overview.server(&primary.name)) else { return Ok(()) };
+    for Member { name, .. } in &overview.status.members {
+        let Some(standby) = overview.server(name).filter(|server| server.replayed.is_some()) else { continue };
+        if let Some(slot) = primary.failover_slots.iter().find(|slot| !standby.failover_slots.contains(slot)) {
+            let cause = format!("{name} has no usable copy of the failover slot {slot} yet");
+            sheet.normal(cause).about(name).see(facts.own("doctor"));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::policy::overview::sample::node;
+
+    #[test]
+    fn a_setting_that_cannot_do_without_srv2() {
+        for setting in ["srv2", "FIRST 1 (\"srv2\")", "ANY 2 (srv2, srv3)", "2(srv3,srv2)"] {
+            assert!(needs(setting, &node("srv2")), "{setting}");
+        }
+        for setting in ["", "srv3", "srv2, srv3", "ANY 2 (srv1, srv2, srv3)", "2 (srv2, *)"] {
+            assert!(!needs(setting, &node("srv2")), "{setting}");
+        }
+    }
+}

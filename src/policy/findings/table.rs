@@ -1,0 +1,164 @@
+//! The table of findings. Causes stand above their effects, so the first command that `status` prints is the one to
+//! type, and a refusal names the cause.
+
+use super::row::Applies::{WithPgBouncer, WithTwoSites};
+use super::row::Precedence::{FirstOfNode, HidesAdvice, HidesAll, Urgent};
+use super::row::Step::{Change, Clone, Demote, Promote, Reconfigure, Restart, Restore, Stop, TakeOver, Vote};
+use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
+use super::{changes, cluster, instances, leftovers, maintenance, sites, successors};
+use crate::policy::doctor::{
+    corosync, fencing, hba, node, operations, pacemaker, pgbouncer, postgresql, replication, site, unlogged, zones,
+};
+
+const CONSTRAINTS: Check = check("constraints", "no constraint left by a move or ban");
+const FAILED_ACTIONS: Check = check("failed-actions", "no failed action");
+const FENCING: Check = check("fencing", "stonith-enabled=true");
+const HBA: Check = check("hba", "the same rules in pg_hba.conf on all nodes");
+const MAINTENANCE: Check = check("maintenance", "a managed resource on all nodes");
+const QUORUM: Check = check("quorum", "quorum, and no writes without it");
+const SUCCESSOR: Check = check("successor", "a primary, and a standby that may be promoted");
+
+/// Every step depends on an agent that Pacemaker calls.
+const ANY_STEP: &[Step] = &[TakeOver, Promote, Demote, Vote, Restart, Clone, Change, Stop, Restore, Reconfigure];
+const ANY_PROMOTION: &[Step] = &[TakeOver, Promote];
+
+pub(crate) static TABLE: &[Row] = &[
+    // The two sites.
+    brief_issue("site-ticket", sites::ticket).only(WithTwoSites).forbids(&[Demote]),
+    brief_issue("site-address", sites::address).only(WithTwoSites),
+    brief_issue("other-site-silent", sites::silence).only(WithTwoSites),
+    brief_issue("other-site-refused", sites::refusal).only(WithTwoSites),
+    issue("two-writers", sites::two_writers, "at most one site that takes writes").only(WithTwoSites),
+    obstacle("two-writers", sites::two_writers_seen_by_agent).forbids(&[Demote]),
+    issue("no-writer", sites::no_writer, "a site that takes writes").only(WithTwoSites),
+    issue("site-behind", sites::behind, "a standby site that keeps up").only(WithTwoSites),
+    issue("other-site-behind", sites::other_behind, "another site that keeps up").only(WithTwoSites),
+    obstacle("standby-site", sites::standby_site).forbids(&[Demote]),
+    // The cluster and its nodes.
+    issue_under(SUCCESSOR, "two-primaries", cluster::two_primaries),
+    brief_issue("cluster-down", cluster::down).with(HidesAll),
+    issue("outside-primary", cluster::outsider, "no primary outside of Pacemaker's control").with(HidesAdvice),
+    issue("node-unclean", cluster::unclean_nodes, "no lost node that waits for fencing").with(FirstOfNode).forbids(&[
+        TakeOver,
+        Restart,
+        Clone,
+        Change,
+        Stop,
+        Reconfigure,
+    ]),
+    issue_under(SUCCESSOR, "node-away", cluster::absent_nodes).with(FirstOfNode).forbids(&[
+        TakeOver,
+        Restart,
+        Clone,
+        Change,
+        Reconfigure,
+    ]),
+    obstacle("node-pending", cluster::pending_nodes).forbids(&[Stop]),
+    issue_under(SUCCESSOR, "node-standby", cluster::nodes_in_standby_mode)
+        .with(FirstOfNode)
+        .forbids(&[TakeOver, Restart, Clone, Change, Restore]),
+    issue_under(MAINTENANCE, "node-maintenance", maintenance::of_nodes).forbids(ANY_STEP),
+    issue_under(QUORUM, "no-quorum", cluster::quorum).with(Urgent),
+    // What somebody has asked of Pacemaker, or a command has left behind.
+    issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
+        .forbids(&[TakeOver, Promote]),
+    issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote]),
+    obstacle("banned", leftovers::bans).with(FirstOfNode).forbids(&[TakeOver, Restart, Clone, Change, Restore]),
+    obstacle("unpromotable", leftovers::bans_of_the_primary).forbids(&[TakeOver, Restore]),
+    issue("pgbouncer-paused", leftovers::pgbouncer, "no pause or checkpoint for PgBouncer under way"),
+    issue_under(MAINTENANCE, "maintenance", maintenance::of_cluster).forbids(ANY_STEP),
+    issue_under(MAINTENANCE, "paused", maintenance::pause).with(Urgent).forbids(ANY_STEP),
+    issue_under(MAINTENANCE, "unmanaged", maintenance::of_resource).forbids(ANY_STEP),
+    brief_issue("unmonitored", maintenance::of_monitor),
+    // Each instance.
+    issue("not-listening", instances::not_listening, "a primary that listens on its virtual address"),
+    obstacle("starting", instances::returning_primary).with(FirstOfNode),
+    issue("disk-full", instances::full_disk, "no instance that has run out of space").with(FirstOfNode),
+    issue("needs-clone", instances::need_of_clone, "no standby that needs a new copy").with(FirstOfNode),
+    issue("rejoining", instances::rejoin, "no unfinished rewind or clone").with(FirstOfNode),
+    obstacle("rebuilding", instances::rebuild).forbids(&[Clone]),
+    issue("degraded", instances::hidden_trouble, "no trouble that only an agent sees").with(FirstOfNode),
+    issue("no-answer", instances::silence, "an answer from every server").with(FirstOfNode).forbids(&[TakeOver]),
+    issue_under(SUCCESSOR, "stopped", instances::stopped).with(FirstOfNode).forbids(&[TakeOver, Restart, Change]),
+    obstacle("login-refused", successors::refused_login).forbids(&[TakeOver]),
+    issue("replay-paused", instances::paused_replay, "no paused replay").with(FirstOfNode).forbids(&[TakeOver]),
+    issue("not-streaming", instances::stream, "standbys that stream").with(FirstOfNode).forbids(&[TakeOver]),
+    issue("behind", instances::behind, "standbys that keep up in receiving").with(FirstOfNode).forbids(&[TakeOver]),
+    issue("unreplayed", instances::backlog, "standbys that keep up in replay").with(FirstOfNode).forbids(&[TakeOver]),
+    issue("no-score", instances::score, "a promotion score on every standby").with(FirstOfNode).forbids(&[TakeOver]),
+    issue_under(FAILED_ACTIONS, "failed-action", instances::failures).forbids(&[TakeOver]),
+    // What clients get, now and after a failure.
+    brief_issue("site-address", sites::standby_leader).only(WithTwoSites),
+    issue_under(SUCCESSOR, "no-primary", cluster::no_primary),
+    issue("dependent-stopped", cluster::stopped_dependent, "a running address, and all else that follows the primary"),
+    issue_under(FENCING, "no-fencing", fencing::enabled),
+    brief_issue("no-fencing", cluster::broken_fence_device),
+    issue_under(SUCCESSOR, "no-failover", successors::no_failover),
+    issue("sync", cluster::commits, "synchronous commits that neither wait nor lack their standbys"),
+    brief_issue("sync-zone", cluster::zones),
+    obstacle("waits-for-itself", successors::waits_for_itself).forbids(&[TakeOver]),
+    obstacle("waits-for-zone", successors::waits_for_zone).forbids(&[TakeOver]),
+    obstacle("lacks-failover-slot", successors::lacks_failover_slot).forbids(&[TakeOver]),
+    issue("record", cluster::records, "readable entries of pgbaton in the CIB").forbids(&[Vote, Stop]),
+    // Changes that have not taken effect.
+    issue("parameters", changes::parameters, "well-formed parameters"),
+    issue("settings", changes::settings, "the parameter settings in effect on all nodes"),
+    issue_under(HBA, "hba", changes::hba),
+    issue("pending-restart", changes::pending_restart, "no setting that waits for a restart"),
+    issue("scheduled", changes::scheduled, "no scheduled command that has failed or cannot run"),
+    // The setup of PostgreSQL.
+    setup("versions", postgresql::versions, "one version of PostgreSQL"),
+    setup("listen-addresses", postgresql::listen_addresses, "servers that clients could reach after a promotion")
+        .forbids(ANY_PROMOTION),
+    setup("standby-settings", postgresql::standby_settings, "the five standby settings equal on all nodes")
+        .forbids(&[TakeOver]),
+    setup("rewindable", postgresql::rewindable, "checksums or wal_log_hints, and full_page_writes"),
+    setup("slot-bound", postgresql::slot_bound, "a max_slot_wal_keep_size"),
+    setup("slot-name", postgresql::slot_name, "no primary_slot_name that another node lacks").forbids(&[TakeOver]),
+    setup("archiver", postgresql::archiver, "a working archiver on all nodes, or on none"),
+    setup("unlogged", unlogged::tables, "no unlogged table in any database"),
+    setup("slot-sync", replication::slot_sync, "logical slots that survive a failover"),
+    setup_under(HBA, hba::alike),
+    local("instance", node::instance, "an instance that validate-all accepts"),
+    local("agent-login", node::login, "a login for the agent, without a password"),
+    local("upstream", node::upstream, "a primary_conninfo that finds any primary"),
+    local("replication", replication::to_others, "a replication connection to every other node").forbids(&[TakeOver]),
+    local("self-replication", replication::to_itself, "no replication connection to the node itself"),
+    local("rewind-rights", replication::rewind_rights, "the login and rights that pg_rewind needs"),
+    local("rejoin", node::rejoin, "the programs and the directory for a rejoin"),
+    setup("sync-standbys", postgresql::sync_standbys, "enough nodes for sync_standbys"),
+    setup("sync-zone", zones::sync_zone, "standbys and quorum outside of each zone"),
+    setup("sync-commit", postgresql::sync_commit, "synchronous_commit on, or remote_apply").forbids(&[TakeOver]),
+    setup("sync-intervals", postgresql::sync_intervals, "standbys that reconnect within a second"),
+    setup("crash-restart", postgresql::restart_after_crash, "restart_after_crash off"),
+    // The setup of Pacemaker.
+    setup("clone", pacemaker::clone, "promotable=true, notify=true and promoted-max=1").forbids(ANY_PROMOTION),
+    setup("monitors", operations::monitors, "a monitor for each role, at different intervals"),
+    setup("timeouts", operations::timeouts, "at least the advised timeouts"),
+    setup("reload-timeout", operations::reload_timeout, "at least the advised timeout for reload-agent"),
+    setup("stop-timeout", operations::stop_timeout, "time for a shutdown checkpoint"),
+    setup("durations", operations::durations, "actions that take at most half their timeout"),
+    setup("start-failure", pacemaker::start_failure, "start-failure-is-fatal=false"),
+    setup("thresholds", pacemaker::thresholds, "a migration-threshold above 1, and a failure-timeout"),
+    setup("address-order", pacemaker::orders, "an address that comes after promotion and goes after demotion")
+        .forbids(&[Demote]),
+    setup_under(QUORUM, pacemaker::quorum_policy),
+    // The setup of Corosync, fencing and systemd.
+    setup("token", corosync::token, "a token as short as the machines allow"),
+    setup("two-nodes", corosync::two_nodes, "a quorum device, or two_node with a fencing delay"),
+    local("quorum-device", corosync::quorum_device, "a quorum device that votes"),
+    local("links", corosync::links, "two links, both up"),
+    setup("fence-devices", fencing::devices, "a fence device for every node"),
+    setup("fence-monitors", fencing::monitors, "fence devices whose monitors succeed"),
+    local("watchdog", fencing::watchdog, "a stonith-watchdog-timeout of twice SBD's"),
+    local("systemd", node::units, "Pacemaker started at boot, and PostgreSQL not"),
+    local("socket-directory", node::socket_directory, "a socket directory that is created at boot"),
+    local("memory", node::memory, "no memory limit for Pacemaker, and OOMPolicy=continue"),
+    // The setup of two sites, and of PgBouncer.
+    setup("site-ticket", site::ticket, "a ticket constraint that demotes the primary").only(WithTwoSites),
+    setup("site-address", site::address, "a site_address that also runs without a primary").only(WithTwoSites),
+    local("other-site", site::other_site, "the same database at the other site, and logins there").only(WithTwoSites),
+    local("pgbouncer", pgbouncer::pausable, "PgBouncers that this node can pause").only(WithPgBouncer),
+    setup("pgbouncer-times", pgbouncer::timeouts, "timeouts that outlast a pause, and a short server_login_retry")
+        .only(WithPgBouncer),
+];

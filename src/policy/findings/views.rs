@@ -1,0 +1,149 @@
+//! The result of all rules, and what `status` and `doctor` show of it.
+
+use std::collections::BTreeSet;
+
+use super::facts::Facts;
+use super::row::{Applies, Check, Precedence, Row};
+use super::sheet::{Finding, Grade, Sheet, Skip};
+use super::table::TABLE;
+
+/// What the rules have found, in the order of the table.
+#[derive(Debug)]
+pub(crate) struct Findings {
+    pub(super) all: Vec<Found>,
+    /// The rows that this cluster has, and whether each rule has applied.
+    rows: Vec<(&'static Row, bool)>,
+}
+
+/// A finding with its row.
+#[derive(Clone, Debug)]
+pub(crate) struct Found {
+    pub(crate) row: &'static Row,
+    pub(crate) finding: Finding,
+    /// Whether an earlier finding about the same node explains it.
+    is_effect: bool,
+}
+
+/// How a check of `doctor`'s has ended.
+#[derive(Debug)]
+pub(crate) struct Report {
+    pub(crate) check: &'static Check,
+    /// The grade of its gravest finding.
+    pub(crate) grade: Grade,
+    /// What it has found, and what it could not look at.
+    pub(crate) findings: Vec<Finding>,
+}
+
+impl Found {
+    /// Whether the database is without a primary, or without the protection of the cluster.
+    pub(crate) fn is_error(&self) -> bool {
+        self.finding.grade == Grade::Error
+    }
+}
+
+impl Findings {
+    /// Applies every rule. One whose facts were not gathered finds nothing, and says so.
+    pub(crate) fn of(facts: &Facts) -> Self {
+        let mut findings = Findings { all: Vec::new(), rows: Vec::new() };
+        let mut explained = BTreeSet::new();
+        for row in TABLE.iter().filter(|row| applies(row, facts)) {
+            let mut sheet = Sheet::default();
+            let end = (row.rule)(facts, &mut sheet);
+            if let Err(Skip::Unknown(why)) = &end {
+                sheet.unchecked(why);
+            }
+            findings.rows.push((row, !matches!(end, Err(Skip::Inapplicable))));
+            for finding in sheet.0 {
+                let mut is_effect = false;
+                if let (Precedence::FirstOfNode, [node]) = (row.precedence, finding.nodes()) {
+                    is_effect = !explained.insert(node.clone());
+                }
+                findings.all.push(Found { row, finding, is_effect });
+            }
+        }
+        findings
+    }
+
+    /// What needs an administrator's attention now. Each has a command.
+    pub(crate) fn issues(&self, facts: &Facts) -> Vec<Found> {
+        let mut issues = Vec::new();
+        let mut only_urgent = false;
+        for found in self.shown().filter(|it| it.row.is_issue && it.finding.grade >= Grade::Warning) {
+            if only_urgent && found.row.precedence != Precedence::Urgent {
+                continue;
+            }
+            let mut issue = found.clone();
+            if issue.finding.command().is_none() {
+                issue.finding.see(facts.own("doctor"));
+            }
+            issues.push(issue);
+            match found.row.precedence {
+                Precedence::HidesAll => break,
+                Precedence::HidesAdvice => only_urgent = true,
+                Precedence::Plain | Precedence::FirstOfNode | Precedence::Urgent => {}
+            }
+        }
+        issues
+    }
+
+    /// All checks of `doctor`'s, with the grades that findings have there. The `ignored` ones have no findings.
+    pub(crate) fn checks(&self, ignored: &[String]) -> Vec<Report> {
+        let mut reports: Vec<Report> = Vec::new();
+        for check in self.rows.iter().filter_map(|(row, _)| row.check.as_ref()) {
+            if reports.iter().any(|report| report.check.id == check.id) {
+                continue;
+            }
+            if ignored.iter().any(|id| id == check.id) {
+                reports.push(Report { check, grade: Grade::Ignored, findings: Vec::new() });
+            } else {
+                reports.push(self.report(check));
+            }
+        }
+        reports
+    }
+
+    fn report(&self, check: &'static Check) -> Report {
+        let is_under = |row: &Row| row.check.is_some_and(|it| it.id == check.id);
+        let has_applied = self.rows.iter().any(|(row, has_applied)| is_under(row) && *has_applied);
+        let at_best = if has_applied { Grade::Ok } else { Grade::Inapplicable };
+        let mut report = Report { check, grade: at_best, findings: Vec::new() };
+        for Found { finding, .. } in self.shown().filter(|found| is_under(found.row)) {
+            let grade = finding.doctors_grade;
+            if grade > Grade::Ok && report.findings.iter().all(|it| it.cause != finding.cause) {
+                report.grade = report.grade.max(grade);
+                report.findings.push(Finding { grade, ..finding.clone() });
+            }
+        }
+        report
+    }
+
+    /// The findings that no earlier one explains.
+    pub(super) fn shown(&self) -> impl Iterator<Item = &Found> {
+        self.all.iter().filter(|found| !found.is_effect)
+    }
+
+    /// The finding itself, or the issue that explains it.
+    pub(super) fn cause_of<'a>(&'a self, found: &'a Found) -> &'a Found {
+        if !found.is_effect {
+            return found;
+        }
+        let explains = |it: &&Found| {
+            let is_alike = it.row.precedence == Precedence::FirstOfNode && it.finding.scope == found.finding.scope;
+            is_alike && it.finding.grade >= Grade::Warning
+        };
+        self.shown().find(explains).unwrap_or(found)
+    }
+}
+
+/// Whether `doctor` has a check of this name.
+pub(crate) fn is_check(id: &str) -> bool {
+    TABLE.iter().filter_map(|row| row.check).any(|check| check.id == id)
+}
+
+fn applies(row: &Row, facts: &Facts) -> bool {
+    match row.applies {
+        Applies::Always => true,
+        Applies::WithTwoSites => facts.sites.is_some(),
+        Applies::WithPgBouncer => facts.poolers.is_some(),
+    }
+}

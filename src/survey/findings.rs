@@ -1,0 +1,154 @@
+//! The facts for the table of findings, in the stages that commands can afford.
+//!
+//! | function | adds | costs |
+//! |---|---|---|
+//! | [`from_cib`] | all that the CIB has | nothing |
+//! | [`for_status`] | the servers' answers, the agents' reports, the other site | a connection to each server |
+//! | [`for_move`] | the servers' settings, and whether this node may stream from each | two more |
+//! | [`for_doctor`] | this node's instance, Corosync, systemd, the databases, PgBouncer | seconds |
+
+use std::net::{IpAddr, TcpStream};
+use std::time::Duration;
+
+use super::snapshot::Snapshot;
+use super::{configuration, doctor, overview, pgbouncer, site, unlogged};
+use crate::cluster::cib::Cib;
+use crate::cluster::{self, Cluster, ClusterError, reports, schedule, zones};
+use crate::policy::findings::facts::{Facts, HeldClients};
+use crate::policy::listening::has_wildcard_for;
+use crate::policy::overview::definition::Definition;
+use crate::policy::overview::facts::{Overview, Source};
+use crate::sys::{Deadline, concurrently, read_text};
+
+/// A closed port answers at once.
+const HANDSHAKE: Duration = Duration::from_millis(200);
+
+/// Completes an overview by the rest of the CIB. `program` is how pgbaton is called for this resource.
+pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts {
+    let (definition, cluster) = (&overview.definition, &Cluster::new(&overview.definition.resource));
+    let pending = cluster::pgbouncer::read(cluster, &cib.root);
+    let held_clients = HeldClients {
+        pause: pending.pause.map(|pause| (pause, cluster::pgbouncer::remove_command(cluster))),
+        checkpoint: pending.checkpoint.map(|_| cluster::pgbouncer::remove_checkpoint_command(cluster)),
+    };
+    Facts {
+        configuration: configuration::read(cib, definition),
+        addresses: cluster::pgbouncer::addresses(cib, definition).into_iter().map(|(_, address)| address).collect(),
+        zones: zones::in_use(cib, &definition.parameters()),
+        scheduled: schedule::read(cib, cluster),
+        held_clients,
+        ..Facts::of(overview, program)
+    }
+}
+
+/// What `status` knows.
+pub(crate) fn for_status(
+    snapshot: &Snapshot,
+    definition: &Definition,
+    program: String,
+    deadline: Deadline,
+) -> Result<Facts, ClusterError> {
+    let share = |sixths: u32| deadline.at_most(deadline.remaining() * sixths / 6);
+    let (of_agents, of_other_site) = (share(4), share(5));
+    let ((published, view), overview) = concurrently(
+        || {
+            concurrently(
+                || overview::gather_published(snapshot, &definition.resource, of_agents),
+                || site::view(snapshot, definition, of_other_site),
+            )
+        },
+        || overview::gather(snapshot, definition, deadline),
+    );
+    let mut facts = Facts { published, ..from_cib(&snapshot.cib, overview?, program) };
+    if let Some(view) = view {
+        // The site's address has rules of its own.
+        facts.configuration.addresses.retain(|address| Some(&address.id) != view.site.address.as_ref());
+        facts.sites = Some(site::with_placement(&snapshot.cib, definition, view));
+    }
+    add_reports(&mut facts, deadline);
+    facts.binds_nonlocal = facts.overview.source != Source::File && binds_nonlocal(&facts.addresses);
+    facts.closed = closed_addresses(&facts);
+    Ok(facts)
+}
+
+/// What a command knows that makes another node the primary.
+pub(crate) fn for_move(
+    snapshot: &Snapshot,
+    definition: &Definition,
+    program: String,
+    deadline: Deadline,
+) -> Result<Facts, ClusterError> {
+    let mut facts = for_status(snapshot, definition, program, deadline)?;
+    // One after the other, to take no more than one of a server's WAL senders.
+    facts.servers = doctor::server_settings(&facts.overview, deadline);
+    facts.streaming = doctor::streaming_from_others(&facts.overview, deadline);
+    // A server that had no time left to answer has not refused.
+    if deadline.has_passed() {
+        facts.streaming.clear();
+    }
+    Ok(facts)
+}
+
+/// Everything.
+pub(crate) fn for_doctor(
+    snapshot: &Snapshot,
+    definition: &Definition,
+    program: String,
+    deadline: Deadline,
+) -> Result<Facts, ClusterError> {
+    let sooner = deadline.at_most(deadline.remaining() / 2);
+    let mut facts = for_status(snapshot, definition, program, sooner)?;
+    if let Some(sites) = &mut facts.sites {
+        sites.denied = site::denied(snapshot, definition, &sites.view, sooner);
+    }
+    let overview = facts.overview.clone();
+    let poolers = || pgbouncer::gather(snapshot, definition, deadline);
+    let ((poolers, unlogged), ()) = concurrently(
+        || concurrently(poolers, || unlogged::gather(&overview, deadline)),
+        || doctor::add_setup(&mut facts, deadline),
+    );
+    Ok(Facts { poolers, unlogged, ..facts })
+}
+
+/// Adds what the agents have published beside [`Facts::published`]. What cannot be read counts as not published.
+pub(crate) fn add_reports(facts: &mut Facts, deadline: Deadline) {
+    if facts.overview.source != Source::Live {
+        return;
+    }
+    let cluster = &Cluster::new(facts.resource());
+    let mut states = facts.overview.status.members.iter().filter_map(|member| member.instance_state());
+    let has_reasons = states.any(|state| state.needs_reason());
+    let reasons = || has_reasons.then(|| reports::read_reasons(cluster, deadline).ok()).flatten();
+    let (reasons, hba) = concurrently(reasons, || reports::read_hba(cluster, deadline));
+    facts.reasons = reasons.unwrap_or_default();
+    facts.hba = hba.unwrap_or_default();
+}
+
+/// Whether this machine lets a server listen on those addresses while they are elsewhere. The other nodes are taken to
+/// be alike.
+pub(crate) fn binds_nonlocal(addresses: &[IpAddr]) -> bool {
+    let is_on = |address: &IpAddr| {
+        let family = if address.is_ipv4() { "ipv4" } else { "ipv6" };
+        read_text(format!("/proc/sys/net/{family}/ip_nonlocal_bind")).is_ok_and(|value| value.trim() == "1")
+    };
+    addresses.iter().all(is_on)
+}
+
+/// Only a try tells whether a primary with a list of addresses has bound the virtual ones: they may have been on its
+/// node when it started.
+fn closed_addresses(facts: &Facts) -> Vec<IpAddr> {
+    let overview = &facts.overview;
+    let primary = overview.leader().map(|primary| &primary.name);
+    let list = primary.and_then(|node| overview.server(node)?.listens_on.as_deref());
+    let (Some(list), Ok(port)) = (list, facts.parameters.pgport()) else { return Vec::new() };
+    // While an address moves, its old node answers.
+    let is_in_place = |id: &String| overview.status.others.contains(&(id.clone(), primary.cloned()));
+    if !overview.definition.followers.iter().all(is_in_place) {
+        return Vec::new();
+    }
+    let is_closed = |address: &IpAddr| {
+        let connection = TcpStream::connect_timeout(&(*address, port).into(), HANDSHAKE);
+        connection.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
+    };
+    facts.addresses.iter().copied().filter(|address| !has_wildcard_for(list, *address)).filter(is_closed).collect()
+}
