@@ -2,3 +2,4 @@
 //! replaced it, and is re-exported under its old path. Nothing else in the crate may call into this module.
 
 pub(crate) mod findings;
+pub(crate) mod rejoin;

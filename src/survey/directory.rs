@@ -6,10 +6,10 @@ use super::requirements::{Advice, advice_on_parent};
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
-use crate::instance::rejoin::supervisor::{self, Rejoining};
-use crate::instance::rejoin::{Marker, obstacles};
+use crate::instance::rejoin::{obstacles, supervisor};
 use crate::instance::wal::reach;
 use crate::policy::rejoin::marker::{Change, Marked, Stage, Untouched, has_instance, holds_nothing};
+use crate::policy::rejoin::plan::Plan;
 use crate::policy::rejoin::standing::waits_for_primary;
 use crate::types::Failure;
 
@@ -30,7 +30,7 @@ impl<'a> Directory<'a> {
     /// Whether the directory's contents do not count, because the instance is being rebuilt from a primary, or is
     /// waiting for that. Data that an administrator has put there meanwhile does count.
     pub fn holds_nothing(&self) -> bool {
-        let stage = marked(supervisor::rejoining(self.instance).ok().as_ref());
+        let stage = marked(supervisor::stage(self.instance).ok().as_ref());
         holds_nothing(
             stage,
             || data_directory::missing(self.instance).is_some(),
@@ -40,8 +40,8 @@ impl<'a> Directory<'a> {
 
     /// Whether a rewind or clone is pending, running or interrupted. `monitor` reports such an instance as a standby.
     pub fn is_being_rebuilt(&self) -> bool {
-        use Rejoining::{Interrupted, UnderWay, Waiting};
-        matches!(supervisor::rejoining(self.instance), Ok(Waiting(_) | UnderWay(_) | Interrupted(_)))
+        use Stage::{Interrupted, UnderWay, Waiting};
+        matches!(supervisor::stage(self.instance), Ok(Waiting(_) | UnderWay(_) | Interrupted(_)))
     }
 
     /// Whether the directory is empty and may wait for a primary, to be cloned as soon as there is one.
@@ -56,38 +56,27 @@ impl<'a> Directory<'a> {
     /// Whether there is an instance that may stand for election. One that is being rebuilt, or is waiting for that,
     /// does not count; a directory that was filled while the node waited for a primary counts like any other.
     pub fn has_instance(&self) -> bool {
-        let rejoining = supervisor::rejoining(self.instance).ok();
+        let stage = supervisor::stage(self.instance).ok();
         let was_put_back = || {
-            let Some(Rejoining::Interrupted(marker)) = &rejoining else { return false };
-            supervisor::was_put_back(self.instance, marker)
+            let Some(Stage::Interrupted(plan)) = &stage else { return false };
+            supervisor::is_filled(self.instance, plan)
         };
         let is_empty = || data_directory::is_empty(self.instance);
-        has_instance(marked(rejoining.as_ref()), processes::is_running(self.instance), is_empty, was_put_back)
+        has_instance(marked(stage.as_ref()), processes::is_running(self.instance), is_empty, was_put_back)
     }
 }
 
-/// The marker's state as the policy sees it; `None` stands for a marker that cannot be read.
-fn marked(rejoining: Option<&Rejoining>) -> Marked {
-    Some(stage_of(rejoining?).map(|marker| Untouched(marker.is_untouched())))
-}
-
-/// The state of the rejoin in the policy's terms.
-pub(crate) fn stage_of(rejoining: &Rejoining) -> Stage<&Marker> {
-    match rejoining {
-        Rejoining::No => Stage::None,
-        Rejoining::Waiting(marker) => Stage::Waiting(marker),
-        Rejoining::UnderWay(marker) => Stage::UnderWay(marker),
-        Rejoining::Interrupted(marker) => Stage::Interrupted(marker),
-        Rejoining::Done(marker) => Stage::Done(marker),
-    }
+/// How far the rejoin has got; `None` stands for a marker that cannot be read.
+fn marked(stage: Option<&Stage<Plan>>) -> Marked {
+    Some(stage?.as_ref().map(|plan| Untouched(plan.work.is_untouched())))
 }
 
 /// What somebody else did to the data directory since the marker was written.
-pub(crate) fn change_of(instance: &Instance, marker: &Marker) -> Option<Change> {
-    if supervisor::was_put_back(instance, marker) {
+pub(crate) fn change_of(instance: &Instance, plan: &Plan) -> Option<Change> {
+    if supervisor::is_filled(instance, plan) {
         return Some(Change::Filled);
     }
-    supervisor::was_replaced(instance, marker).then_some(Change::Replaced)
+    supervisor::is_replaced(instance, plan).then_some(Change::Replaced)
 }
 
 /// What in and around the data directory rules out a rewind or clone, of this node or from it: one finding a line.

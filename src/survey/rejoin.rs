@@ -7,12 +7,11 @@ use super::primary::Primaries;
 use crate::cluster::{Cluster, record, wal_retention};
 use crate::instance::files::{control, data_directory, promise, settings};
 use crate::instance::other_site::Client;
-use crate::instance::rejoin::{Found, Marker, Task};
+use crate::instance::rejoin::{Found, Marker, marker};
 use crate::instance::wal::{gap, reach, timelines};
 use crate::instance::{ControlData, Instance, Session, position};
-use crate::policy::rejoin::attempt::{
-    Attempted, Facts, FirstRewind, Progress, Source, is_futile, may_be_behind, source,
-};
+use crate::policy::rejoin::attempt::{Attempted, Facts, Progress, is_futile, may_be_behind};
+use crate::policy::rejoin::plan::{Plan, Work};
 use crate::policy::rejoin::standing::{OwnWal, Reference, Standing, Trouble, diagnose, standing_with, too_far_behind};
 use crate::policy::site::facts::StandbySite;
 use crate::sys::Deadline;
@@ -51,8 +50,13 @@ impl<'a> Comparison<'a> {
     /// Whether a rewound instance can never become consistent with the current primary. If so, returns the history of
     /// the source it was rewound from, and how far it may have replayed.
     pub fn is_futile(&self, done: &Marker) -> Fact<Option<(History, Lsn)>> {
-        let primary = if done.task == Task::Rewind { self.primaries.promoted()? } else { None };
-        let Some(primary) = primary else { return Ok(None) };
+        self.futility(&done.into())
+    }
+
+    /// [`Self::is_futile`] for a plan.
+    pub(crate) fn futility(&self, done: &Plan) -> Fact<Option<(History, Lsn)>> {
+        let Work::Rewind(rewind) = &done.work else { return Ok(None) };
+        let Some(primary) = self.primaries.promoted()? else { return Ok(None) };
         let judged = || {
             let control = control::read(self.instance, self.deadline).map_err(|e| e.to_string())?;
             let Some(needed) = control.min_recovery else { return Ok(None) };
@@ -61,7 +65,7 @@ impl<'a> Comparison<'a> {
             let history = history.map_err(|e| e.to_string())?;
             let source = OwnWal { system: control.system, history, end: Some(needed.end) };
             // Its server keeps connecting to the node named in its configuration.
-            let asks_another = done.host.is_some() && done.primary != primary.primary.as_str();
+            let asks_another = rewind.primary.host.is_some() && rewind.primary.node != primary.primary.as_str();
             let futile = is_futile(end, &source, asks_another, &Reference::of(&primary));
             Ok::<_, String>(futile.then_some((source.history, end.unwrap_or(needed.end))))
         };
@@ -73,29 +77,35 @@ impl<'a> Comparison<'a> {
     /// # Errors
     /// When the parameter `rejoin` is invalid.
     pub fn attempt_facts(&self, marker: &Marker, primary: Option<&Record>) -> Result<Facts, Failure> {
-        let progress = match (marker.task, marker.find(self.instance.data_directory())) {
-            _ if marker.is_untouched() => Progress::Untouched,
-            (_, Found::Nothing) => Progress::Missing,
-            (_, Found::Another) => Progress::Replaced,
-            (Task::Clone, _) if marker.whole => Progress::Copied,
-            (Task::Rewind, _) => Progress::HalfRewound,
-            (Task::Clone, _) => Progress::HalfCloned,
+        self.facts_for_attempt(&marker.into(), primary)
+    }
+
+    /// [`Self::attempt_facts`] for a plan.
+    pub(crate) fn facts_for_attempt(&self, plan: &Plan, primary: Option<&Record>) -> Result<Facts, Failure> {
+        // What an administrator has asked for is finished whatever the parameter says.
+        let rejoin = if plan.work.is_requested() { Rejoin::Clone } else { self.node.parameters.rejoin()? };
+        Ok(self.facts_if(plan, primary, rejoin))
+    }
+
+    /// The same as if the parameter `rejoin` had this value.
+    pub(crate) fn facts_if(&self, plan: &Plan, primary: Option<&Record>, rejoin: Rejoin) -> Facts {
+        let progress = match marker::find(plan, self.instance.data_directory()) {
+            Found::Same => Progress::of(&plan.work),
+            Found::Nothing => Progress::Missing,
+            Found::Another => Progress::Replaced,
         };
-        let same = primary.is_some_and(|primary| {
-            primary.primary.as_str() == marker.primary && primary.history.last().timeline.0 == marker.timeline
-        });
-        let first =
-            marker.first_fork().map(|(history, fork)| FirstRewind { history, fork, replayed: marker.replayed() });
         let system = || control::read(self.instance, self.deadline).ok().map(|control| control.system);
-        let source = primary.map_or(Source::Nobody, |primary| source(progress, primary, same, first, system));
-        let hopeless = marker.hopeless.clone().filter(|_| same);
-        let rejoin = if marker.requested { Rejoin::Clone } else { self.node.parameters.rejoin()? };
-        Ok(Facts { progress, source, rejoin, hopeless })
+        Facts::of(plan, progress, primary, rejoin, system)
     }
 
     /// What still keeps this instance from following after an attempt. Its own files alone do not show that it is too
     /// far behind.
     pub fn after_attempt(&self, old: &Marker, primary: &Record) -> Fact<Option<Trouble>> {
+        self.trouble_after(&old.into(), primary)
+    }
+
+    /// [`Self::after_attempt`] for a plan.
+    pub(crate) fn trouble_after(&self, old: &Plan, primary: &Record) -> Fact<Option<Trouble>> {
         let deadline = self.deadline.at_most(Duration::from_secs(5));
         let behind = || {
             // A rewound instance may not be consistent yet.
@@ -108,7 +118,7 @@ impl<'a> Comparison<'a> {
         let trouble = if was_done { Ok(None) } else { self.of_stopped(primary) };
         let facts = Attempted {
             has_trouble: matches!(trouble, Ok(Some(_))),
-            was_clone: old.task == Task::Clone,
+            was_clone: !old.work.is_rewind(),
             was_done,
             rejoin: self.node.parameters.rejoin().ok(),
         };

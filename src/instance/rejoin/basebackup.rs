@@ -12,7 +12,7 @@ use std::time::Duration;
 use nix::unistd::{AccessFlags, access};
 
 use super::abandon::keep_from_start;
-use super::complaints::Complaints;
+use super::complaints::{CloneFailure, Complaints};
 use super::hold::Hold;
 use super::kept::{self, SPARE, remove_oldest};
 use super::lock::Lock;
@@ -350,11 +350,13 @@ impl Clone<'_> {
             return Ok(hold);
         }
         let (why, primary) = (complaints.text(), marker.primary.clone());
-        if !complaints.blame_a_file() {
-            return Err(format!("pg_basebackup failed ({status}): {why}"));
+        match complaints.failure() {
+            CloneFailure::Other => Err(format!("pg_basebackup failed ({status}): {why}")),
+            CloneFailure::FileOfSource => {
+                self.put_back(marker).unwrap_or_else(|e| log::warn!("cannot put the old data directory back: {e}"));
+                Err(format!("a file of the source cannot be copied: {why}; run pgbaton doctor on {primary}"))
+            }
         }
-        self.put_back(marker).unwrap_or_else(|e| log::warn!("cannot put the old data directory back: {e}"));
-        Err(format!("a file of the source cannot be copied: {why}; run pgbaton doctor on {primary}"))
     }
 
     /// Makes the old directory the instance again. Only the copy itself shows whether the source's files can be copied:

@@ -5,6 +5,15 @@ use std::path::Path;
 use super::paths::entries;
 use crate::policy::rejoin::obstacles::holds_data;
 
+/// Why `pg_basebackup` has made no usable copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CloneFailure {
+    /// One of the source's files cannot be copied, so every further attempt would fail too.
+    FileOfSource,
+    /// Another attempt may succeed.
+    Other,
+}
+
 /// The cause of a failure: the first error, or else the last line. After an error it goes on to report its cleanup.
 #[derive(Default)]
 pub(super) struct Complaints {
@@ -38,12 +47,16 @@ impl Complaints {
         file_in(line).is_some_and(|name| !copy.join(name).exists()) || data_in_tablespace(line).is_some_and(is_in_none)
     }
 
-    /// Whether the cause is one of the source's files, on which every further attempt would fail too.
-    pub(super) fn blame_a_file(&self) -> bool {
+    /// The kind of failure, by its cause.
+    pub(super) fn failure(&self) -> CloneFailure {
         let text = self.text();
         let names_tar = text.split(|c: char| !c.is_ascii_alphabetic()).any(|word| word.eq_ignore_ascii_case("tar"));
         let is_left_out = self.error.is_none() && self.of_data.is_some();
-        is_left_out || file_in(text).is_some() || names_tar || text.ends_with("Permission denied")
+        if is_left_out || file_in(text).is_some() || names_tar || text.ends_with("Permission denied") {
+            CloneFailure::FileOfSource
+        } else {
+            CloneFailure::Other
+        }
     }
 }
 
@@ -76,6 +89,21 @@ mod tests {
             let mut complaints = Complaints::default();
             complaints.hear(&format!("WARNING:  skipping special file \"{name}\""));
             assert_eq!(complaints.show_gap_in(Path::new("/nonexistent")), is_gap, "{name}");
+        }
+    }
+
+    #[test]
+    fn only_a_file_of_the_source_rules_out_another_attempt() {
+        for (line, failure) in [
+            ("pg_basebackup: error: could not open file \"./x.bak\": Permission denied", CloneFailure::FileOfSource),
+            ("pg_basebackup: error: ERROR:  file name too long for tar format: \"x\"", CloneFailure::FileOfSource),
+            ("WARNING:  skipping special file \"/volume/PG_15_202209061/16384\"", CloneFailure::FileOfSource),
+            ("pg_basebackup: error: could not write to file: No space left on device", CloneFailure::Other),
+            ("pg_basebackup: error: could not start: server closed the connection unexpectedly", CloneFailure::Other),
+        ] {
+            let mut complaints = Complaints::default();
+            complaints.hear(line);
+            assert_eq!(complaints.failure(), failure, "{line}");
         }
     }
 

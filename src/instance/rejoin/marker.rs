@@ -3,6 +3,11 @@
 //! It is stored beside the data directory, because `pg_rewind` removes every file that the source lacks. While it
 //! exists, the directory is not started: an interrupted rewind leaves files that only look like an instance.
 //! [`crate::policy::rejoin::marker`] has the rules for markers of older and newer agents.
+//!
+//! [`Marker`] is the stored format, which the worker fills in field by field. The agent decides on the `Plan` that it
+//! converts to.
+
+mod view;
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -16,6 +21,7 @@ use super::paths::resolve;
 use crate::instance::files::io::{beside, read_up_to, replace, sync_parent};
 use crate::instance::files::layout::{identity, marker_path};
 use crate::policy::rejoin::marker::{self, Control, Label, Origin, Traces, Version};
+use crate::policy::rejoin::plan::{Plan, Replayed};
 use crate::policy::rejoin::standing::Trouble;
 use crate::types::{History, Lsn, NodeName, Rejoin};
 
@@ -186,26 +192,41 @@ impl Marker {
     #[must_use]
     pub fn new(task: Task, trouble: &Trouble, rejoin: Rejoin, node: &NodeName, keep: u32) -> Marker {
         Marker {
-            version: Version::to_write(false),
-            ticket: 0,
             task,
-            phase: Phase::Waiting,
             may_clone: rejoin == Rejoin::Clone,
-            requested: false,
-            from: None,
             why: trouble.to_string(),
             node: node.to_string(),
+            keep,
+            was_empty: *trouble == Trouble::Empty,
+            apart: *trouble == Trouble::Empty,
+            spare: matches!(trouble, Trouble::TooFarBehind { .. }),
+            ..Marker::blank()
+        }
+    }
+
+    /// A clone that waits, and has nothing in any other field.
+    fn blank() -> Marker {
+        Marker {
+            version: Version::to_write(false),
+            ticket: 0,
+            task: Task::Clone,
+            phase: Phase::Waiting,
+            may_clone: false,
+            requested: false,
+            from: None,
+            why: String::new(),
+            node: String::new(),
             primary: String::new(),
             timeline: 0,
             host: None,
-            keep,
+            keep: 0,
             worked_in: Vec::new(),
             kept: None,
             outside: Places::default(),
             kept_before: None,
             done: None,
-            was_empty: *trouble == Trouble::Empty,
-            apart: *trouble == Trouble::Empty,
+            was_empty: false,
+            apart: false,
             staging: String::new(),
             whole: false,
             filled: String::new(),
@@ -218,7 +239,7 @@ impl Marker {
             identity: None,
             replayed: None,
             restored: false,
-            spare: matches!(trouble, Trouble::TooFarBehind { .. }),
+            spare: false,
             crowded: false,
             hopeless: None,
             percent: None,
@@ -256,12 +277,7 @@ impl Marker {
     /// Whether the directory is still the instance that it was when this was planned.
     #[must_use]
     pub fn is_untouched(&self) -> bool {
-        match (self.task, self.phase) {
-            _ if self.touched => false,
-            (Task::Rewind, phase) => matches!(phase, Phase::Planned | Phase::Saved),
-            // The marker records the new name before the first rename. An empty directory is not an instance.
-            (Task::Clone, phase) => phase == Phase::Planned && self.kept.is_none() && !self.was_empty,
-        }
+        Plan::from(self).work.is_untouched()
     }
 
     /// Whether this is a clone that has moved the old directory aside, or had none to move.
@@ -300,33 +316,7 @@ impl Marker {
     /// until it has moved it aside.
     #[must_use]
     pub fn find(&self, data: &Path) -> Found {
-        let is_expected = match self.task {
-            Task::Rewind => !self.is_untouched(),
-            Task::Clone => self.phase == Phase::Planned && self.kept.is_none() && self.identity.is_some(),
-        };
-        if !is_expected {
-            return Found::Same;
-        }
-        match (identity(data), self.origin(data)) {
-            (None, _) => Found::Nothing,
-            // Somebody may have moved it to another disk.
-            (_, Origin::Rewind) => Found::Same,
-            (now, Origin::Unknown) if self.identity.is_none() || self.identity == now => Found::Same,
-            _ => Found::Another,
-        }
-    }
-
-    /// The directory's origin according to its files: a backup that was restored in place leaves the directory's
-    /// identity unchanged.
-    fn origin(&self, data: &Path) -> Origin {
-        let label = |name: &str| Label::of(&read_up_to(&data.join(name), LONGEST).unwrap_or_default());
-        let kept = self.kept.as_ref().or(self.kept_before.as_ref());
-        marker::origin(&Traces {
-            label: label("backup_label"),
-            used: label("backup_label.old"),
-            control: kept.map_or(Control::Unknown, |kept| control_file::compare(data, kept)),
-            has_replayed: self.replayed.is_some(),
-        })
+        find(&Plan::from(self), data)
     }
 
     /// Checks the directory before anything is written to it: an administrator may have restored a database there since
@@ -356,26 +346,10 @@ impl Marker {
         Some((self.own.as_ref()?.parse().ok()?, self.fork.as_ref()?.parse().ok()?))
     }
 
-    /// The WAL that a server has replayed since the rewind. `Err` if the field cannot be parsed.
-    pub(crate) fn replayed(&self) -> Result<Option<(History, Lsn)>, ()> {
-        let parsed = |text: &String| {
-            let (end, history) = text.split_once(' ').ok_or(())?;
-            Ok((history.parse().map_err(drop)?, end.parse().map_err(drop)?))
-        };
-        self.replayed.as_ref().map(parsed).transpose()
-    }
-
     /// The kept directory that holds the original instance's data, rather than an intermediate result of this rejoin.
     #[must_use]
     pub fn first_kept(&self) -> Option<&PathBuf> {
         self.kept_before.as_ref().or(self.kept.as_ref())
-    }
-
-    /// The marker of a finished rewind that has to be repeated.
-    #[must_use]
-    pub(crate) fn again(self, replayed: Option<(&History, Lsn)>) -> Marker {
-        let replayed = replayed.map(|(history, end)| format!("{end} {history}")).or(self.replayed);
-        Marker { phase: Phase::Kept, touched: true, replayed, hopeless: None, failures: 0, last_failure: None, ..self }
     }
 
     /// Writes the marker, durably and atomically.
@@ -407,6 +381,34 @@ impl Marker {
             _ => sync_parent(&path),
         }
     }
+}
+
+/// What is in the place of the directory that a rewind has changed.
+pub(crate) fn find(plan: &Plan, data: &Path) -> Found {
+    if !plan.work.expects_rewound_directory() {
+        return Found::Same;
+    }
+    let Some(now) = identity(data) else { return Found::Nothing };
+    let before = plan.work.rewound().and_then(|rewound| rewound.identity.as_ref());
+    match origin(plan, data) {
+        // Whatever its identity: somebody may have moved it to another disk.
+        Origin::Rewind => Found::Same,
+        Origin::Unknown if before.is_none_or(|before| *before == now) => Found::Same,
+        Origin::Unknown | Origin::Another => Found::Another,
+    }
+}
+
+/// The directory's origin according to its files: a backup that was restored in place leaves the directory's identity
+/// unchanged.
+fn origin(plan: &Plan, data: &Path) -> Origin {
+    let label = |name: &str| Label::of(&read_up_to(&data.join(name), LONGEST).unwrap_or_default());
+    let kept = plan.work.kept().or(plan.earlier.kept.as_deref());
+    marker::origin(&Traces {
+        label: label("backup_label"),
+        used: label("backup_label.old"),
+        control: kept.map_or(Control::Unknown, |kept| control_file::compare(data, kept)),
+        has_replayed: plan.work.rewound().is_some_and(|rewound| rewound.replayed != Replayed::Nothing),
+    })
 }
 
 #[cfg(test)]

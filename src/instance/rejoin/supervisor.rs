@@ -14,6 +14,8 @@ use crate::instance::files::data_directory;
 use crate::instance::files::layout::{self, identity};
 use crate::instance::process::launch::{self, LaunchError};
 use crate::policy::rejoin::attempt::pause_after;
+use crate::policy::rejoin::marker::Stage;
+use crate::policy::rejoin::plan::Plan;
 use crate::sys::{Deadline, Pace, ProcessHandle, since_boot};
 use crate::types::Failure;
 
@@ -73,10 +75,20 @@ pub fn rejoining(instance: &Instance) -> Result<Rejoining, Failure> {
     })
 }
 
-/// Whether the pause after the last failure has passed.
-#[must_use]
-pub fn rejoin_is_due(instance: &Instance, marker: &Marker) -> bool {
-    let pause = pause_after(marker.failures);
+/// The same with the marker as a plan, for decisions.
+pub(crate) fn stage(instance: &Instance) -> Result<Stage<Plan>, Failure> {
+    Ok(match rejoining(instance)? {
+        Rejoining::No => Stage::None,
+        Rejoining::Waiting(marker) => Stage::Waiting(Plan::from(&marker)),
+        Rejoining::UnderWay(marker) => Stage::UnderWay(Plan::from(&marker)),
+        Rejoining::Interrupted(marker) => Stage::Interrupted(Plan::from(&marker)),
+        Rejoining::Done(marker) => Stage::Done(Plan::from(&marker)),
+    })
+}
+
+/// Whether the pause after the last of so many failures has passed.
+pub(crate) fn pause_is_over(instance: &Instance, failures: u32) -> bool {
+    let pause = pause_after(failures);
     let written =
         std::fs::symlink_metadata(layout::marker_path(instance.data_directory())).and_then(|file| file.modified());
     // A clock that was set back makes it due.
@@ -127,17 +139,17 @@ pub fn start_archiving(instance: &Instance, resource: &str) -> Result<(), Launch
 }
 
 /// Whether somebody has put an instance in the target of a clone before any part of the copy was in place.
-#[must_use]
-pub fn was_put_back(instance: &Instance, marker: &Marker) -> bool {
-    marker.apart && instance.data_directory().join("PG_VERSION").exists()
+pub(crate) fn is_filled(instance: &Instance, plan: &Plan) -> bool {
+    plan.work.expects_empty_directory() && instance.data_directory().join("PG_VERSION").exists()
 }
 
 /// Whether somebody has replaced a directory that was to be rewound or cloned and was still unchanged. The replacement
 /// may be incomplete.
-#[must_use]
-pub fn was_replaced(instance: &Instance, marker: &Marker) -> bool {
-    let is_another = || identity(instance.data_directory()) != marker.planned_for;
-    marker.is_untouched() && marker.planned_for.is_some() && !data_directory::is_empty(instance) && is_another()
+pub(crate) fn is_replaced(instance: &Instance, plan: &Plan) -> bool {
+    if !plan.work.is_untouched() || plan.planned_for.is_none() || data_directory::is_empty(instance) {
+        return false;
+    }
+    identity(instance.data_directory()) != plan.planned_for
 }
 
 /// Removes the staging directories. No worker may be running.
@@ -246,3 +258,7 @@ fn kill_holders(instance: &Instance, holders: &[i32], deadline: Deadline) {
         log::warn!("cannot terminate the worker: {error}");
     }
 }
+
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::rejoin::{rejoin_is_due, was_put_back, was_replaced};

@@ -45,27 +45,13 @@
 //! | it was no clone, or `rejoin` is no longer `clone` | no |
 //! | the clone was to replace an instance that had just been rewound or cloned | yes |
 //! | any other clone | unless there is an archive: it may have been unavailable then, and supply the WAL now |
-//!
-//! # Errors of a rewind
-//!
-//! Can another attempt help after a rewind has failed?
-//!
-//! | `pg_rewind` or the source complains of | the failure is |
-//! |---|---|
-//! | the role's privileges, its password or `pg_hba.conf` | for an administrator to correct |
-//! | a file on the source that cannot be read, though it could just before | temporary |
-//! | `restore_command` or `full_page_writes` | for an administrator to correct |
-//! | no checksums or hints, no common ancestor, another system | permanent |
-//! | missing WAL, and there is an archive | for an administrator to correct: the archive may be unavailable |
-//! | missing WAL, and there is no archive | permanent |
-//! | anything else | temporary |
-//!
-//! With `rejoin=clone`, a clone replaces the rewind unless the failure is temporary.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use super::plan::{Plan, Replayed, Work};
 use super::refusal::StartRefusal::{AnotherCluster, HalfMade, ReinitAdvised};
+pub use super::rewind_failure::RewindError;
 use super::standing::{OwnWal, Reference, Standing, standing};
 use crate::types::{History, Lsn, Record, Rejoin, SystemId};
 
@@ -84,6 +70,21 @@ pub enum Progress {
     HalfCloned,
     /// The copy is complete and can be moved into place without a primary: it may be the only copy left.
     Copied,
+}
+
+impl Progress {
+    /// By the plan alone, for a directory that is the one which the plan is about.
+    pub(crate) fn of(work: &Work) -> Progress {
+        if work.is_untouched() {
+            Progress::Untouched
+        } else if work.is_rewind() {
+            Progress::HalfRewound
+        } else if work.is_copied() {
+            Progress::Copied
+        } else {
+            Progress::HalfCloned
+        }
+    }
 }
 
 /// The primary that is there now, as a source.
@@ -125,6 +126,22 @@ pub struct Facts {
     pub rejoin: Rejoin,
     /// Why an earlier attempt with this same source found that a rewind cannot succeed.
     pub hopeless: Option<String>,
+}
+
+impl Facts {
+    /// What a plan means with the present primary. `system` reads the instance's system identifier.
+    pub(crate) fn of(
+        plan: &Plan,
+        progress: Progress,
+        primary: Option<&Record>,
+        rejoin: Rejoin,
+        system: impl FnOnce() -> Option<SystemId>,
+    ) -> Facts {
+        let Some(primary) = primary else { return Facts { progress, source: Source::Nobody, rejoin, hopeless: None } };
+        let is_same = plan.work.primary().is_some_and(|planned| planned.is(primary));
+        let source = source(progress, primary, is_same, FirstRewind::of(&plan.work), system);
+        Facts { progress, source, rejoin, hopeless: plan.hopeless_with(primary).map(ToString::to_string) }
+    }
 }
 
 /// Decides the next attempt by the table above.
@@ -239,6 +256,19 @@ pub struct FirstRewind {
     pub replayed: Result<Option<(History, Lsn)>, ()>,
 }
 
+impl FirstRewind {
+    fn of(work: &Work) -> Option<FirstRewind> {
+        let rewound = work.rewound()?;
+        let first = rewound.first.as_ref()?;
+        let replayed = match &rewound.replayed {
+            Replayed::Nothing => Ok(None),
+            Replayed::UpTo { history, end } => Ok(Some((history.clone(), *end))),
+            Replayed::Unreadable(_) => Err(()),
+        };
+        Some(FirstRewind { history: first.own.clone(), fork: first.fork, replayed })
+    }
+}
+
 /// Judges `primary` as a source. `is_same` is whether it was the source of the earlier attempt; `system` reads the
 /// instance's system identifier.
 pub fn source(
@@ -281,93 +311,9 @@ pub fn may_be_behind(facts: Attempted, has_archive: impl FnOnce() -> bool) -> bo
     !facts.has_trouble && facts.was_clone && facts.rejoin == Some(Rejoin::Clone) && (facts.was_done || !has_archive())
 }
 
-/// Why an instance was not rewound.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum RewindError {
-    /// Another attempt may succeed.
-    Temporary(String),
-    /// No attempt will succeed with this directory.
-    Permanent(String),
-    /// An administrator has to correct what the reason names. A clone does not need that.
-    ByHand(String),
-}
-
-impl From<String> for RewindError {
-    fn from(reason: String) -> Self {
-        RewindError::Temporary(reason)
-    }
-}
-
-/// Begins the reason of a rewind for which the instance's own WAL is gone.
-pub(crate) const LACKS_OWN_WAL: &str = "its WAL since the last common checkpoint is gone";
-
-impl RewindError {
-    /// The same failure, of a search for the last common checkpoint on this node.
-    pub(crate) fn of_missing_wal(self, node: &str) -> RewindError {
-        match self {
-            RewindError::Permanent(why) => {
-                RewindError::Permanent(format!("{LACKS_OWN_WAL}; run 'pgbaton {ReinitAdvised} {node}' ({why})"))
-            }
-            RewindError::Temporary(_) | RewindError::ByHand(_) => self,
-        }
-    }
-
-    /// The reason, for the log and the marker.
-    #[must_use]
-    pub fn reason(&self) -> &str {
-        let (RewindError::Temporary(reason) | RewindError::Permanent(reason) | RewindError::ByHand(reason)) = self;
-        reason
-    }
-
-    /// Whether the instance is cloned instead.
-    #[must_use]
-    pub fn leads_to_clone(&self, may_clone: bool) -> bool {
-        match self {
-            RewindError::Temporary(_) => false,
-            RewindError::Permanent(_) | RewindError::ByHand(_) => may_clone,
-        }
-    }
-}
-
-/// Classifies the error of a query on the source. A role that may only replicate can still clone.
-#[must_use]
-pub fn error_of_query(why: String) -> RewindError {
-    let says = |causes: &[&str]| causes.iter().any(|cause| why.contains(cause));
-    match says(&["pg_hba.conf", "permission denied", "no password supplied"]) {
-        true => RewindError::ByHand(format!("{why}; for what a rewind needs, see RIGHTS in pgbaton-rejoin(7)")),
-        // In upper case it is the operating system's error, for a directory on the source.
-        false if says(&["Permission denied"]) => RewindError::Temporary(format!(
-            "{why}; check what that is on the primary, and move it out of the instance's directories"
-        )),
-        false => RewindError::Temporary(why),
-    }
-}
-
-/// Classifies a failure of `pg_rewind` by its standard error. `has_archive` is asked only when WAL is missing.
-pub fn error_of_pg_rewind(status: &str, stderr: &str, has_archive: impl FnOnce() -> bool) -> RewindError {
-    const PERMANENT: [&str; 3] =
-        ["needs to use either data checksums", "could not find common ancestor", "different systems"];
-    const LACKS_WAL: [&str; 3] =
-        ["could not find previous WAL record", "could not read WAL record", "could not open file"];
-    let complaints = stderr.lines().filter(|line| line.contains("error:") || line.contains("fatal:"));
-    let words: Vec<_> = complaints.map(str::trim).collect();
-    let words = if words.is_empty() { stderr.trim().to_owned() } else { words.join("; ") };
-    let words: String = words.chars().take(400).collect();
-    let mut reason = format!("pg_rewind failed ({status}): {words}");
-    if words.contains("permission denied for") {
-        reason.push_str("; grant the role of primary_conninfo what is listed under RIGHTS in pgbaton-rejoin(7)");
-        return RewindError::ByHand(reason);
-    }
-    let says = |complaints: &[&str]| complaints.iter().any(|complaint| words.contains(complaint));
-    match says(&LACKS_WAL) {
-        _ if says(&["remote file"]) => RewindError::Temporary(reason),
-        _ if says(&["restore_command", "full_page_writes"]) => RewindError::ByHand(reason),
-        _ if says(&PERMANENT) => RewindError::Permanent(reason),
-        true if has_archive() => RewindError::ByHand(reason),
-        true => RewindError::Permanent(reason),
-        false => RewindError::Temporary(reason),
-    }
-}
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::rejoin::{error_of_pg_rewind, error_of_query};
 
 #[cfg(test)]
 mod tests {
@@ -548,54 +494,5 @@ mod tests {
             let facts = Attempted { has_trouble, was_clone, was_done, rejoin };
             assert_eq!(may_be_behind(facts, || archive.unwrap()), expected, "{facts:?}");
         }
-    }
-
-    fn kind(error: &RewindError) -> &'static str {
-        match error {
-            RewindError::Permanent(_) => "permanent",
-            RewindError::ByHand(_) => "by hand",
-            RewindError::Temporary(_) => "temporary",
-        }
-    }
-
-    #[test]
-    fn what_another_attempt_may_help() {
-        for (words, has_archive, expected) in [
-            ("permission denied for function pg_ls_dir", false, "by hand"),
-            (
-                "while fetching remote files: ERROR:  could not open file \"x.bak\": Permission denied",
-                false,
-                "temporary",
-            ),
-            ("restore_command is not set in the target cluster", false, "by hand"),
-            ("full_page_writes must be enabled in the source server", false, "by hand"),
-            ("target server needs to use either data checksums or \"wal_log_hints = on\"", true, "permanent"),
-            ("could not find common ancestor of the source and target cluster's timelines", true, "permanent"),
-            ("source and target clusters are from different systems", true, "permanent"),
-            ("could not find previous WAL record at 0/1", false, "permanent"),
-            ("could not find previous WAL record at 0/1", true, "by hand"),
-            ("could not connect to server", false, "temporary"),
-        ] {
-            let stderr = format!("pg_rewind: connected to server\npg_rewind: error: {words}\n");
-            let error = error_of_pg_rewind("exit status: 1", &stderr, || has_archive);
-            assert_eq!(kind(&error), expected, "{words}");
-            assert!(error.reason().contains(words) && !error.reason().contains("connected"), "{error:?}");
-        }
-    }
-
-    #[test]
-    fn only_a_query_that_the_role_may_not_run_leads_to_a_clone() {
-        for (why, expected, is_cloned) in [
-            ("no pg_hba.conf entry for host", "by hand", true),
-            ("permission denied for function pg_ls_dir", "by hand", true),
-            ("fe_sendauth: no password supplied", "by hand", true),
-            ("could not open directory \"x\": Permission denied", "temporary", false),
-            ("Connection refused", "temporary", false),
-        ] {
-            let error = error_of_query(why.to_owned());
-            assert_eq!((kind(&error), error.leads_to_clone(true)), (expected, is_cloned), "{why}");
-            assert!(!error.leads_to_clone(false), "{why}");
-        }
-        assert!(RewindError::Permanent(String::new()).leads_to_clone(true));
     }
 }

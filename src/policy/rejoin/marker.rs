@@ -89,6 +89,17 @@ pub enum Stage<M> {
 }
 
 impl<M> Stage<M> {
+    /// The same stage with its marker borrowed.
+    pub(crate) fn as_ref(&self) -> Stage<&M> {
+        match self {
+            Stage::None => Stage::None,
+            Stage::Waiting(marker) => Stage::Waiting(marker),
+            Stage::UnderWay(marker) => Stage::UnderWay(marker),
+            Stage::Interrupted(marker) => Stage::Interrupted(marker),
+            Stage::Done(marker) => Stage::Done(marker),
+        }
+    }
+
     /// The same stage with another view of its marker.
     pub fn map<N>(self, view: impl FnOnce(M) -> N) -> Stage<N> {
         match self {

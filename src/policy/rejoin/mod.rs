@@ -6,9 +6,12 @@ pub mod attempt;
 pub mod marker;
 pub(crate) mod obstacles;
 pub mod placing;
+pub(crate) mod plan;
 pub(crate) mod refusal;
 pub mod repair;
 pub mod requested;
+pub(crate) mod rewind_failure;
+pub(crate) mod shown;
 pub mod standing;
 
 // The paths of earlier releases.

@@ -52,7 +52,6 @@ impl StartRefusal {
     }
 
     /// The kind of an exit reason; `None` for any other failure.
-    #[allow(dead_code, reason = "the findings are about to use it")]
     pub(crate) fn parse(reason: &str) -> Option<Self> {
         let of_space = Self::OF_SPACE.into_iter().find(|kind| reason.contains(kind.phrase()));
         of_space.or_else(|| Self::parse_ignoring_space(reason))
@@ -72,7 +71,6 @@ impl StartRefusal {
     }
 
     /// Whether the node needs space on a volume.
-    #[allow(dead_code, reason = "the findings are about to use it")]
     pub(crate) fn is_volume_full(self) -> bool {
         Self::OF_SPACE.contains(&self)
     }

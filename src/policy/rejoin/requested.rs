@@ -11,8 +11,6 @@
 //! | the source is a standby that does not stream | that may have diverged |
 //! | the source is a standby, and commits are synchronous | the copy could lack commits that this node has confirmed, and still vouch for them in an election |
 
-use super::refusal::StartRefusal;
-use crate::policy::condition::shows_rejoin;
 use crate::types::{NodeName, Record, SystemId};
 
 /// What the node knows when it is asked.
@@ -72,18 +70,9 @@ pub fn permit(facts: Facts<'_>) -> Result<&Record, String> {
     }
 }
 
-/// Whether a node that shows this state is no usable copy yet, however well its rewind or clone is going.
-#[must_use]
-pub fn is_unfinished(state: &str) -> bool {
-    shows_rejoin(state) || state == "recovering"
-}
-
-/// Whether a start that was refused for this reason needs a new copy. Pacemaker keeps only 128 bytes of a reason, which
-/// seldom reach the cure.
-#[must_use]
-pub fn is_cured_by_clone(reason: &str) -> bool {
-    StartRefusal::parse_ignoring_space(reason).is_some_and(StartRefusal::is_cured_by_clone)
-}
+// The paths of earlier releases.
+#[doc(hidden)]
+pub use crate::compat::rejoin::{is_cured_by_clone, is_unfinished};
 
 #[cfg(test)]
 mod tests {

@@ -5,8 +5,8 @@
 //! looks for a primary. `start` returns 0, as it does during a clone, so that nothing needs a cleanup when the primary
 //! appears. `stop` ends the wait by removing the marker, and the next `start` begins again.
 
-use super::words::condition_of;
-use super::{plan, repair};
+use super::plan::{self, Completed};
+use super::{marker, repair, worker};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::steps::report;
@@ -14,87 +14,93 @@ use crate::agent::steps::server::startup;
 use crate::agent::steps::server::takeover::Check;
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
-use crate::instance::rejoin::{Found, Marker, Task, supervisor};
+use crate::instance::rejoin::marker::{Found, find};
+use crate::instance::rejoin::supervisor;
 use crate::policy::condition::Condition;
-use crate::policy::rejoin::attempt::{self, Attempt};
+use crate::policy::instance_state::Activity;
+use crate::policy::rejoin::attempt::Attempt;
 use crate::policy::rejoin::marker::{AtMonitor, at_monitor, is_due, started_by_hand};
+use crate::policy::rejoin::plan::Plan;
+use crate::policy::rejoin::shown::condition_of;
 use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
-use crate::survey::directory::{change_of, stage_of};
+use crate::survey::directory::change_of;
 use crate::types::{ExitCode, Failure, State};
 
-/// The state attribute and its reason while a half rewound or cloned instance has no primary to continue from.
-const NO_SOURCE: &str = "waiting for a primary to go on with";
-const NO_SOURCE_REASON: &str = "the instance is half rewound or cloned, and no other node is promoted to continue from";
-
-const NOBODY: &str = "empty, and no other node may become the primary";
-const FILLED: &str = "not started: the data directory was filled";
-
 /// Begins another attempt when one is due.
-fn monitor_interrupted(cx: &Context, marker: &Marker) -> Result<ExitCode, Failure> {
+fn monitor_interrupted(cx: &Context, old: &Plan) -> Result<ExitCode, Failure> {
     let primary = cx.primaries().promoted().or_warn(None);
-    if !is_due(supervisor::rejoin_is_due(cx.instance(), marker), marker.is_untouched(), primary.is_some()) {
-        return Ok(report_progress(cx, marker));
+    let pause_is_over = supervisor::pause_is_over(cx.instance(), old.failures.count);
+    if !is_due(pause_is_over, old.work.is_untouched(), primary.is_some()) {
+        return Ok(report_progress(cx, old));
     }
-    let next = match attempt::next(&cx.comparison().attempt_facts(marker, primary.as_ref())?) {
+    let next = match plan::judge_attempt(cx, old, primary.as_ref())? {
         Attempt::Wait => {
-            return Ok(report::publish(cx, &Condition::standby(NO_SOURCE, Some(NO_SOURCE_REASON.to_owned()))));
+            let why = "the instance is half rewound or cloned, and no other node is promoted to continue from";
+            return Ok(report::publish(cx, &Condition::degraded_standby(Activity::WaitingToGoOn, why)));
         }
         Attempt::Refuse(why) => Err(Failure::generic(why)),
-        going @ (Attempt::Resume | Attempt::Clone) => plan::next_marker(cx, &going, marker, primary.as_ref()),
+        Attempt::Resume => plan::resumed(cx, old.clone(), primary.as_ref()),
+        Attempt::Clone => plan::resumed(cx, old.clone().clone_instead(), primary.as_ref()),
         Attempt::Replan => {
-            plan::call_off_request(cx, marker);
-            match primary
-                .and_then(|primary| Some((cx.comparison().after_attempt(marker, &primary).or_warn(None)?, primary)))
-            {
-                None => return rejoin_done(cx),
-                Some((trouble, primary)) => plan::plan_repair(cx, &trouble, &primary, Some(marker)),
-            }
+            marker::call_off_request(cx, old);
+            // The instance is as it was. Without a primary it is started, so that it takes part in the election.
+            let Some(primary) = primary else { return rejoin_done(cx) };
+            let Some(trouble) = cx.comparison().trouble_after(old, &primary).or_warn(None) else {
+                return rejoin_done(cx);
+            };
+            plan::repair(cx, &trouble, &primary, Some(old))
         }
     };
     match next {
-        Ok(marker) => plan::start_worker(cx, &marker).map(|()| report_progress(cx, &marker)),
-        Err(refused) => note_refusal(cx, marker, &refused.to_string()),
+        Ok(next) => {
+            worker::start(cx, &next)?;
+            Ok(report_progress(cx, &next))
+        }
+        Err(refused) => note_refusal(cx, old, &refused.to_string()),
     }
 }
 
 /// Notes a refusal in the marker. It is retried later, with a delay that grows with every refusal.
-fn note_refusal(cx: &Context, marker: &Marker, why: &str) -> Result<ExitCode, Failure> {
+fn note_refusal(cx: &Context, plan: &Plan, why: &str) -> Result<ExitCode, Failure> {
     cx.notes.warn_once(why);
-    let (failures, last_failure) = (marker.failures.saturating_add(1), Some(why.to_owned()));
-    let marker = Marker { failures, last_failure, ..marker.clone() };
-    supervisor::plan_rejoin(cx.instance(), marker.clone(), cx.deadline())?;
-    Ok(report_progress(cx, &marker))
+    let refused = plan.clone().refused(why);
+    marker::write(cx, &refused)?;
+    Ok(report_progress(cx, &refused))
 }
 
 /// Advances a rejoin and returns the monitor's result, or `None` if the instance itself is to be monitored. A
 /// rejoining instance counts as running, because the node takes part in the cluster and needs no recovery.
 pub(crate) fn advance(cx: &Context) -> Option<Result<ExitCode, Failure>> {
     let (probe, runs) = (cx.request.meta.probe, || processes::is_running(cx.instance()));
-    let rejoining = match supervisor::rejoining(cx.instance()) {
-        Ok(rejoining) => rejoining,
+    let stage = match supervisor::stage(cx.instance()) {
+        Ok(stage) => stage,
         // A damaged marker fails neither a running server nor a probe.
         Err(failure) => return (!runs() && !probe).then_some(Err(failure)),
     };
-    Some(match at_monitor(stage_of(&rejoining), probe, runs, |marker| change_of(cx.instance(), marker)) {
+    let verdict = at_monitor(stage.as_ref(), probe, runs, |plan| change_of(cx.instance(), plan));
+    log::debug!("verdict on the rejoin: {verdict:?}, from {:?} and probe={probe}", stage.as_ref().map(|_| ()));
+    Some(match verdict {
         AtMonitor::Server => return None,
-        AtMonitor::ReportProgress(marker) => Ok(report_progress(cx, marker)),
-        AtMonitor::WatchWorker(marker) => match plan::end_work_for_lost(cx, marker) {
+        AtMonitor::ReportProgress(plan) => Ok(report_progress(cx, plan)),
+        AtMonitor::WatchWorker(plan) => match worker::end_if_source_is_lost(cx, plan) {
             Some(ended) => monitor_interrupted(cx, &ended),
-            None => Ok(report_progress(cx, marker)),
+            None => Ok(report_progress(cx, plan)),
         },
-        AtMonitor::WatchRecovery(marker) => Ok(monitor_recovery(cx, marker)?),
+        AtMonitor::WatchRecovery(plan) => Ok(monitor_recovery(cx, plan)?),
         // The action that took the request was killed before it could stop the server.
-        AtMonitor::StartedByHand(marker) if marker.requested && marker.is_untouched() => {
-            plan::remove_marker(cx).err().iter().for_each(|failure| log::warn!("{failure}"));
+        AtMonitor::StartedByHand(plan) if plan.work.is_requested() && plan.work.is_untouched() => {
+            if let Err(failure) = marker::remove(cx) {
+                log::warn!("{failure}");
+            }
             return None;
         }
-        AtMonitor::StartedByHand(marker) => Err(refuse_started_by_hand(cx, marker)?),
-        AtMonitor::CloneOrWait(marker) => clone_or_keep_waiting(cx, marker),
+        AtMonitor::StartedByHand(plan) => Err(refuse_started_by_hand(cx, plan)?),
+        AtMonitor::CloneOrWait(plan) => clone_or_keep_waiting(cx, plan),
         AtMonitor::ReportChange => Ok(report_filled(cx)),
-        AtMonitor::Retry(marker) => plan::renew_marker(cx, marker).and_then(|marker| monitor_interrupted(cx, &marker)),
-        AtMonitor::Launch(marker) => match plan::replan_if_futile(cx, marker) {
-            Ok(Some(again)) => monitor_interrupted(cx, &again),
-            Ok(None) => rejoin_done(cx),
+        AtMonitor::Retry(plan) => plan::in_effect(cx, plan).and_then(|plan| monitor_interrupted(cx, &plan)),
+        AtMonitor::Launch(plan) => match plan::reopen_if_futile(cx, plan) {
+            Ok(Completed::Stands) => rejoin_done(cx),
+            Ok(Completed::Reopened(reopened)) => monitor_interrupted(cx, &reopened),
             Err(failure) => Err(failure),
         },
     })
@@ -102,9 +108,9 @@ pub(crate) fn advance(cx: &Context) -> Option<Result<ExitCode, Failure>> {
 
 /// The failure for a server started manually during a rejoin. The start that follows deals with its directory, or
 /// says what to do.
-fn refuse_started_by_hand(cx: &Context, marker: &Marker) -> Option<Failure> {
-    let found = marker.find(cx.instance().data_directory());
-    let why = started_by_hand(marker.is_untouched(), (marker.task, found) == (Task::Rewind, Found::Same))?;
+fn refuse_started_by_hand(cx: &Context, plan: &Plan) -> Option<Failure> {
+    let is_half_rewound = plan.work.is_rewind() && find(plan, cx.instance().data_directory()) == Found::Same;
+    let why = started_by_hand(plan.work.is_untouched(), is_half_rewound)?;
     Some(Failure::generic(format!(
         "{} {why}, and its server was started manually; it must be stopped",
         cx.instance().data_directory().display()
@@ -116,18 +122,18 @@ fn rejoin_done(cx: &Context) -> Result<ExitCode, Failure> {
 }
 
 /// Monitors the recovery after a rewind or clone. `None` if the server is to be monitored like any other.
-fn monitor_recovery(cx: &Context, marker: &Marker) -> Option<ExitCode> {
+fn monitor_recovery(cx: &Context, plan: &Plan) -> Option<ExitCode> {
     match cx.node.state() {
         State::Starting if cx.request.meta.probe => Some(ExitCode::Success),
         State::Starting => {
-            let repair = repair::repair_recovering(cx, marker).unwrap_or_else(|failure| {
+            let repair = repair::repair_recovering(cx, plan).unwrap_or_else(|failure| {
                 log::warn!("cannot check or repair this recovering instance: {failure}");
                 None
             });
             Some(report::publish(cx, &repair.unwrap_or_else(recovering)))
         }
         State::Running(_) | State::Restricted { .. } => {
-            plan::forget_rejoin(cx);
+            marker::forget_rejoin(cx);
             None
         }
         State::Absent(_) | State::Stopped | State::Orphaned { .. } | State::Stopping | State::Silent { .. } => None,
@@ -137,44 +143,50 @@ fn monitor_recovery(cx: &Context, marker: &Marker) -> Option<ExitCode> {
 /// The condition of an instance whose recovery needs no help.
 fn recovering() -> Condition {
     let reason = "the instance is recovering after a rewind or clone, and will stream afterwards";
-    Condition::standby("recovering", Some(reason.to_owned()))
+    Condition::degraded_standby(Activity::Recovering, reason)
 }
 
 /// Publishes the state of the rejoin, and returns the monitor's exit code.
-pub(crate) fn report_progress(cx: &Context, marker: &Marker) -> ExitCode {
-    report::publish(cx, &condition_of(marker))
+fn report_progress(cx: &Context, plan: &Plan) -> ExitCode {
+    report::publish(cx, &condition_of(plan))
 }
 
 /// Begins the clone once there is a primary. The monitor reports "running" in any case: a recovery would change
 /// nothing.
-pub(crate) fn clone_or_keep_waiting(cx: &Context, marker: &Marker) -> Result<ExitCode, Failure> {
+fn clone_or_keep_waiting(cx: &Context, plan: &Plan) -> Result<ExitCode, Failure> {
     let is_empty = data_directory::is_empty(cx.instance());
     let primary = if is_empty { cx.primaries().promoted().or_warn(None) } else { None };
-    let found = prospect(is_empty, primary.is_some(), cx.peers().other_candidates().or_warn(1));
-    let (words, why) = match (found, primary) {
+    let candidates = cx.peers().other_candidates().or_warn(1);
+    let verdict = prospect(is_empty, primary.is_some(), candidates);
+    log::debug!(
+        "verdict on the wait to clone: {verdict:?}, from empty={is_empty}, {primary:?}, {candidates} candidates"
+    );
+    match (verdict, primary) {
         (Prospect::Clone, Some(primary)) => {
-            let planned = plan::plan_repair(cx, &Trouble::Empty, &primary, None)?;
-            plan::start_worker(cx, &planned)?;
-            return Ok(report_progress(cx, &planned));
+            let clone = plan::repair(cx, &Trouble::Empty, &primary, None)?;
+            worker::start(cx, &clone)?;
+            Ok(report_progress(cx, &clone))
         }
         (Prospect::Clone | Prospect::Wait, _) => {
             cx.notes.change(|notes| notes.logged.warning = None);
-            return Ok(report_progress(cx, marker));
+            Ok(report_progress(cx, plan))
         }
         // The primary is to be found at the other site, whatever the scores here.
-        (Prospect::Nobody, _) if cx.standby_site().is_some() => return Ok(report_progress(cx, marker)),
-        (Prospect::Nobody, _) => (NOBODY, nobody_in_words(cx)),
-        (Prospect::Filled, _) => return Ok(report_filled(cx)),
-    };
-    cx.notes.warn_once(&why);
-    Ok(report::publish(cx, &Condition::standby(words, Some(why))))
+        (Prospect::Nobody, _) if cx.standby_site().is_some() => Ok(report_progress(cx, plan)),
+        (Prospect::Nobody, _) => {
+            let why = nobody_in_words(cx);
+            cx.notes.warn_once(&why);
+            Ok(report::publish(cx, &Condition::degraded_standby(Activity::EmptyWithoutCandidate, why)))
+        }
+        (Prospect::Filled, _) => Ok(report_filled(cx)),
+    }
 }
 
 /// Reports that somebody has put an instance where the clone was to go.
-pub(crate) fn report_filled(cx: &Context) -> ExitCode {
+fn report_filled(cx: &Context) -> ExitCode {
     let why = filled_in_words(cx);
     cx.notes.warn_once(&why);
-    report::publish(cx, &Condition::standby(FILLED, Some(why)))
+    report::publish(cx, &Condition::degraded_standby(Activity::Filled, why))
 }
 
 fn nobody_in_words(cx: &Context) -> String {

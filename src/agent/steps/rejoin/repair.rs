@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use super::plan;
-use super::words::{condition_of, state_of};
+use super::{plan, worker};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::notes::{ArchiveNote, now, time_since};
@@ -15,20 +14,22 @@ use crate::agent::steps::server::{startup, stopping};
 use crate::cluster::state;
 use crate::instance::files::settings;
 use crate::instance::process::{processes, progress};
-use crate::instance::rejoin::{Marker, restored};
+use crate::instance::rejoin::restored;
 use crate::instance::server::{replay, upstream};
 use crate::instance::wal::{history_files, reach, timelines};
 use crate::instance::{Session, position};
 use crate::policy::condition::Condition;
+use crate::policy::instance_state::Activity;
 use crate::policy::lifecycle::overrides::{Override, abandoned_timeline};
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::policy::rejoin::archive::{Before, FromArchive, Look, from_archive};
+use crate::policy::rejoin::plan::Plan;
 use crate::policy::rejoin::repair::{self, Step};
-use crate::policy::rejoin::requested::is_unfinished;
+use crate::policy::rejoin::shown::{activity_in, condition_of};
 use crate::policy::rejoin::standing::{Trouble, was_cloned_in_vain};
 use crate::sys::Deadline;
-use crate::types::{Failure, Lsn, Record};
+use crate::types::{Failure, Lsn, Record, Role};
 
 /// Restarts a standby with the primary's timeline as its target, if only an abandoned timeline keeps it from
 /// following.
@@ -89,7 +90,7 @@ fn leave_foreign_timeline(cx: &Context) -> Result<Option<Condition>, Failure> {
 /// Starts a server that was stopped for a relaunch.
 fn restart(cx: &Context, launching: Launching) -> Result<Option<Condition>, Failure> {
     startup::launch_standby(cx, Check::Nothing, launching)?;
-    Ok(Some(Condition::standby("starting", None)))
+    Ok(Some(Condition::new(Role::Standby, Activity::Starting, None)))
 }
 
 /// Drops the overrides of a standby that has replayed all its WAL and still accepts no connections. It may be
@@ -115,7 +116,7 @@ fn drop_overrides(cx: &Context, primary: &Record, needs_archive: bool) -> Result
     log::info!("the server was started {overrides}; restarting it to follow {}", primary.primary);
     stopping::stop_for_restart(cx)?;
     startup::become_standby(cx, Check::Nothing)?;
-    Ok(Some(Condition::standby("starting", None)))
+    Ok(Some(Condition::new(Role::Standby, Activity::Starting, None)))
 }
 
 /// Finds out why this running standby is not streaming and repairs it, or returns the reason why it is not
@@ -125,6 +126,7 @@ pub(crate) fn repair_running(cx: &Context, session: &Session) -> Result<Option<C
     let Some(primary) = cx.primaries().published(deadline).or_warn(None) else { return Ok(None) };
     let trouble = cx.comparison().of_running(session, &primary, deadline)?;
     for step in repair::steps(trouble.as_ref()) {
+        log::debug!("verdict on a standby that does not stream: try {step:?}, from {trouble:?}");
         let condition = match step {
             Step::DropOverrides { needs_archive } => drop_overrides(cx, &primary, needs_archive)?,
             Step::TargetTimeline => restart_for_timeline(cx, &primary, session)?,
@@ -144,16 +146,16 @@ pub(crate) fn repair_running(cx: &Context, session: &Session) -> Result<Option<C
 
 /// Repairs a rewound or cloned instance whose server would wait forever for WAL that the primary removed before
 /// sending it, or never had.
-pub(crate) fn repair_recovering(cx: &Context, marker: &Marker) -> Result<Option<Condition>, Failure> {
+pub(crate) fn repair_recovering(cx: &Context, done: &Plan) -> Result<Option<Condition>, Failure> {
     if let Some(condition) = leave_foreign_timeline(cx)? {
         return Ok(Some(condition));
     }
     if !candidacy::note_stream(cx, false) {
         return Ok(None);
     }
-    if cx.comparison().is_futile(marker).or_warn(None).is_some() {
+    if cx.comparison().futility(done).or_warn(None).is_some() {
         stopping::stop_for_restart(cx)?;
-        return Ok(Some(condition_of(marker)));
+        return Ok(Some(condition_of(done)));
     }
     let deadline = cx.deadline().at_most(Duration::from_secs(5));
     let Some(primary) = cx.primaries().promoted().or_warn(None) else {
@@ -166,7 +168,7 @@ pub(crate) fn repair_recovering(cx: &Context, marker: &Marker) -> Result<Option<
     if let Some(condition) = track_recovery(cx, &trouble, replayed, deadline) {
         return Ok(Some(condition));
     }
-    repair_or_refuse(cx, &trouble, &primary, Some(marker)).map(Some)
+    repair_or_refuse(cx, &trouble, &primary, Some(done)).map(Some)
 }
 
 /// Stops the server and begins a rewind or clone, or reports why that is refused.
@@ -174,23 +176,23 @@ fn repair_or_refuse(
     cx: &Context,
     trouble: &Trouble,
     primary: &Record,
-    done: Option<&Marker>,
+    done: Option<&Plan>,
 ) -> Result<Condition, Failure> {
-    let was_cloned = done.is_some_and(|done| done.spare) || cx.notes.load().rejoin.cloned_behind;
+    let was_cloned = done.is_some_and(|done| done.work.is_to_catch_up()) || cx.notes.load().rejoin.cloned_behind;
     // A backup may have stopped at a gap in the archive; the next clone copies the primary.
     let planned = match was_cloned_in_vain(trouble, was_cloned && !restored::is_noted(cx.instance())) {
         true => Err(Failure::generic(cloned_in_vain(trouble, primary))),
-        false => await_other_copies(cx, trouble).and_then(|()| plan::plan_repair(cx, trouble, primary, done)),
+        false => await_other_copies(cx, trouble).and_then(|()| plan::repair(cx, trouble, primary, done)),
     };
     match planned {
         Err(refused) => {
             cx.notes.warn_once(&refused.to_string());
-            Ok(Condition::standby(state_of(trouble), Some(refused.to_string())))
+            Ok(Condition::degraded_standby(activity_in(trouble), refused.to_string()))
         }
-        Ok(marker) => {
+        Ok(plan) => {
             stopping::stop_for_restart(cx)?;
-            plan::start_worker(cx, &marker)?;
-            Ok(condition_of(&marker))
+            worker::start(cx, &plan)?;
+            Ok(condition_of(&plan))
         }
     }
 }
@@ -200,8 +202,8 @@ fn await_other_copies(cx: &Context, trouble: &Trouble) -> Result<(), Failure> {
     if cx.standby_site().is_none() || !matches!(trouble, Trouble::TooFarBehind { .. }) {
         return Ok(());
     }
-    let (own, states) = (cx.node.name()?, state::read_all(cx.cluster(), cx.deadline()).map_err(Failure::of)?);
-    match states.iter().find(|(node, state)| **node != own && is_unfinished(state)) {
+    let (own, states) = (cx.node.name()?, state::of_all(cx.cluster(), cx.deadline()).map_err(Failure::of)?);
+    match states.iter().find(|(node, state)| **node != own && state.is_unfinished()) {
         Some((node, _)) => Err(Failure::generic(format!("it is too far behind, and waits until {node} has rejoined"))),
         None => Ok(()),
     }
@@ -246,6 +248,7 @@ fn track_progress(cx: &Context, trouble: &Trouble, mut look: Look) -> Option<Con
     let note = cx.notes.load().rejoin.archive;
     let before = note.as_ref().map(|note| Before { replayed: Lsn(note.replayed), since: time_since(note.since_ms) });
     let verdict = from_archive(&look, before);
+    log::debug!("verdict on catching up from the archive: {verdict:?}, from {look:?} and {before:?}");
     match verdict {
         FromArchive::CatchesUp => cx.notes.change(|notes| {
             notes.rejoin.archive = Some(ArchiveNote { replayed: look.replayed.0, since_ms: now() });

@@ -5,24 +5,24 @@
 
 use std::time::Duration;
 
-use super::plan;
-use super::words::in_words;
+use super::{marker, plan, worker};
 use crate::agent::context::Context;
 use crate::agent::steps::report;
 use crate::agent::steps::server::stopping;
 use crate::cluster::{members, retry, safety_records, state};
 use crate::instance::files::{control, data_directory, signal_file};
 use crate::instance::process::{processes, progress};
-use crate::instance::rejoin::supervisor::{self, Rejoining};
-use crate::instance::rejoin::{Marker, Phase, Task};
-use crate::policy::condition::shows_streaming;
+use crate::instance::rejoin::supervisor;
 use crate::policy::follow::address;
+use crate::policy::instance_state::InstanceState;
 use crate::policy::rejoin::attempt::{self, Attempt};
-use crate::policy::rejoin::requested::{Facts, is_unfinished, permit};
-use crate::policy::rejoin::standing::Trouble;
+use crate::policy::rejoin::marker::Stage;
+use crate::policy::rejoin::plan::{OldDirectory, Plan, Purpose, Work};
+use crate::policy::rejoin::requested::{Facts, permit};
+use crate::policy::rejoin::shown::activity_of;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
-use crate::types::{self, Failure, NodeName, Order, Record, Recorded, Reply, Role, State, SyncMode};
+use crate::types::{Failure, NodeName, Order, Record, Recorded, Rejoin, Reply, Role, State, SyncMode, Task};
 
 /// How long the reply waits for the worker's checks of source and space. Pacemaker handles no failure meanwhile.
 const CHECKS: Duration = Duration::from_secs(5);
@@ -31,25 +31,25 @@ const CHECKS: Duration = Duration::from_secs(5);
 pub(crate) fn left_for_start(cx: &Context) -> Option<Order> {
     let cluster = cx.cluster();
     let order = retry::order(cluster, cluster.given_name()?, cx.deadline().at_most(ONE_LOOK)).ok()?;
-    order.filter(|order| matches!(order.task, types::Task::Clone(_)))
+    order.filter(|order| matches!(order.task, Task::Clone(_)))
 }
 
 /// Stops the server and starts the worker, which copies `source` or else the primary.
 pub(crate) fn begin(cx: &Context, source: Option<&NodeName>) -> Reply {
-    match plan(cx, source).map(|marker| set_to_work(cx, &marker)) {
+    match plan(cx, source).map(|plan| set_to_work(cx, &plan)) {
         Ok(Ok(())) => Reply::Done,
         Ok(Err(failure)) => Reply::Failed(failure.to_string()),
         Err(refusal) => Reply::Refused(refusal.to_string()),
     }
 }
 
-fn plan(cx: &Context, source: Option<&NodeName>) -> Result<Marker, Failure> {
+fn plan(cx: &Context, source: Option<&NodeName>) -> Result<Plan, Failure> {
     let (own, cluster) = (cx.node.name()?, cx.cluster());
     let primary = cx.primaries().promoted().map_err(Failure::of)?;
     let standby = source.filter(|source| primary.as_ref().is_some_and(|record| record.primary != **source));
-    let states = state::read_all(cluster, cx.deadline()).map_err(Failure::of)?;
-    let streams = |node: &NodeName| states.get(node).is_some_and(|state| shows_streaming(state));
-    let unfinished = states.iter().find(|(node, state)| **node != own && is_unfinished(state));
+    let states = state::of_all(cluster, cx.deadline()).map_err(Failure::of)?;
+    let streams = |node: &NodeName| states.get(node).is_some_and(InstanceState::is_streaming);
+    let unfinished = states.iter().find(|(node, state)| **node != own && state.is_unfinished());
     let look = cx.deadline().at_most(ONE_LOOK);
     let system = control::read(cx.instance(), look).ok().map(|control| control.system);
     let is_unidentified = system.is_none() && (look.has_passed() || holds_something_else(cx));
@@ -67,10 +67,19 @@ fn plan(cx: &Context, source: Option<&NodeName>) -> Result<Marker, Failure> {
         is_synchronous: cx.node.parameters.sync()? != SyncMode::Off
             || safety_records::read(cluster, cx.deadline()).map_err(Failure::of)?.claim != Recorded::Absent,
     };
-    let marker = marker(cx, permit(facts).map_err(Failure::generic)?)?;
-    let Some(standby) = standby else { return Ok(marker) };
-    let addresses = members::addresses(cluster, cx.deadline()).map_err(Failure::of)?;
-    Ok(Marker { from: Some(address(standby, &addresses.of_nodes).to_owned()), ..marker })
+    let verdict = permit(facts);
+    log::debug!("verdict on the requested clone: {verdict:?}, from {facts:?}");
+    let primary = verdict.map_err(Failure::generic)?;
+    let standby_address = match standby {
+        Some(standby) => {
+            let addresses = members::addresses(cluster, cx.deadline()).map_err(Failure::of)?;
+            Some(address(standby, &addresses.of_nodes).to_owned())
+        }
+        None => None,
+    };
+    let plan = plan_clone(cx, primary, standby_address)?;
+    log::info!("cloning from {} on request", standby.unwrap_or(&primary.primary));
+    Ok(plan)
 }
 
 /// While a reload is pending, Pacemaker takes the role from the monitors' results. One from before the last stop
@@ -94,70 +103,81 @@ fn holds_something_else(cx: &Context) -> bool {
     let has_trace = ["PG_VERSION", "global"].iter().any(|name| cx.instance().data_directory().join(name).exists());
     !has_trace
         && !data_directory::is_empty(cx.instance())
-        && matches!(supervisor::rejoining(cx.instance()), Ok(Rejoining::No))
+        && matches!(supervisor::stage(cx.instance()), Ok(Stage::None))
 }
 
-fn marker(cx: &Context, primary: &Record) -> Result<Marker, Failure> {
-    let marker = match supervisor::rejoining(cx.instance())? {
-        Rejoining::No | Rejoining::Waiting(_) => new_marker(cx)?,
-        Rejoining::Interrupted(old) if !old.is_untouched() => take_over(cx, old, primary)?,
-        Rejoining::Interrupted(old) | Rejoining::UnderWay(old) | Rejoining::Done(old) => Marker {
-            kept_before: old.first_kept().cloned(),
-            done: old.done_for_next(),
-            restored: old.restored || old.phase == Phase::Done,
-            ..new_marker(cx)?
-        },
-    };
-    plan::next_marker(cx, &Attempt::Resume, &marker, Some(primary))
+/// The plan of the clone, which takes over from any rejoin that is there.
+fn plan_clone(cx: &Context, primary: &Record, standby: Option<String>) -> Result<Plan, Failure> {
+    match supervisor::stage(cx.instance())? {
+        Stage::None | Stage::Waiting(_) => new_clone(cx, primary, standby),
+        Stage::Interrupted(old) if !old.work.is_untouched() => take_over(cx, old, primary, standby),
+        Stage::Interrupted(old) | Stage::UnderWay(old) | Stage::Done(old) => {
+            Ok(new_clone(cx, primary, standby)?.in_place_of(&old))
+        }
+    }
 }
 
-fn new_marker(cx: &Context) -> Result<Marker, Failure> {
-    let is_empty = data_directory::is_empty(cx.instance());
-    Ok(Marker {
-        why: "an administrator asked for a new copy".to_owned(),
-        requested: true,
-        was_empty: is_empty,
-        apart: is_empty,
-        ..plan::new_marker(cx, Task::Clone, &Trouble::Empty)?
-    })
+fn new_clone(cx: &Context, primary: &Record, standby: Option<String>) -> Result<Plan, Failure> {
+    let old = if data_directory::is_empty(cx.instance()) { OldDirectory::Empty } else { OldDirectory::Instance };
+    let work = Work::clone_of(old, Purpose::Requested { standby }, plan::to_follow(cx, primary)?);
+    plan::new(cx, work, "an administrator asked for a new copy".to_owned())
 }
 
 /// Goes on with a half rewound or half cloned directory, where `rejoin=clone` could.
-fn take_over(cx: &Context, old: Marker, primary: &Record) -> Result<Marker, Failure> {
-    let marker = Marker { requested: true, spare: false, failures: 0, last_failure: None, ..old };
-    match attempt::next(&cx.comparison().attempt_facts(&marker, Some(primary))?) {
-        Attempt::Refuse(why) => Err(Failure::generic(why)),
-        _ if marker.task == Task::Rewind => Ok(marker.clone_instead()),
-        _ => Ok(marker),
+fn take_over(cx: &Context, old: Plan, primary: &Record, standby: Option<String>) -> Result<Plan, Failure> {
+    let facts = cx.comparison().facts_if(&old, Some(primary), Rejoin::Clone);
+    let verdict = attempt::next(&facts);
+    log::debug!("verdict on taking over the interrupted rejoin: {verdict:?}, from {facts:?}");
+    if let Attempt::Refuse(why) = verdict {
+        return Err(Failure::generic(why));
     }
+    // A clone is what was asked for, even if the rewind could be finished.
+    let clone = plan::resumed(cx, old.clone_instead(), Some(primary))?;
+    Ok(clone.requested(standby))
 }
 
 /// The marker comes first: with it, a monitor that finds the server down starts it again instead of failing.
-fn set_to_work(cx: &Context, marker: &Marker) -> Result<(), Failure> {
-    supervisor::plan_rejoin(cx.instance(), marker.clone(), cx.deadline())?;
+fn set_to_work(cx: &Context, plan: &Plan) -> Result<(), Failure> {
+    marker::write(cx, plan)?;
     if processes::is_running(cx.instance()) {
         stopping::stop_for_restart(cx)?;
     }
-    plan::start_worker(cx, marker)?;
+    worker::start(cx, plan)?;
     await_checks(cx)?;
-    report::show_at_once(cx, &in_words(marker));
+    report::show_at_once(cx, &InstanceState::from(activity_of(plan)));
     Ok(())
 }
 
+/// Waits until the worker has checked its source and the space. Fails if the request is over by then.
 fn await_checks(cx: &Context) -> Result<(), Failure> {
     let patience = cx.deadline().at_most(CHECKS.min(cx.deadline().remaining() / 2));
     let mut pace = Pace::up_to(Duration::from_millis(50));
     loop {
-        match supervisor::rejoining(cx.instance())? {
-            Rejoining::Interrupted(marker) if marker.failures > 0 && !marker.is_untouched() => return Ok(()),
-            Rejoining::Interrupted(Marker { last_failure: Some(why), .. }) => return Err(Failure::generic(why)),
-            Rejoining::Interrupted(_) if pace.step(patience) => {}
-            Rejoining::Interrupted(marker) if marker.is_untouched() => {
+        match supervisor::stage(cx.instance())? {
+            Stage::Interrupted(plan) => {
+                // With the old directory aside or half changed, the clone is retried like any other.
+                if plan.failures.count > 0 && !plan.work.is_untouched() {
+                    return Ok(());
+                }
+                if let Some(why) = plan.failures.last {
+                    return Err(Failure::generic(why));
+                }
+                // No failure and no lock: the worker has not begun yet.
+                if pace.step(patience) {
+                    continue;
+                }
+                if !plan.work.is_untouched() {
+                    return Ok(());
+                }
                 supervisor::end_worker(cx.instance(), cx.deadline())?;
                 return Err(Failure::generic("the worker did not begin in time; see the system log"));
             }
-            Rejoining::UnderWay(marker) if marker.phase == Phase::Planned && pace.step(patience) => {}
-            _ => return Ok(()),
+            Stage::UnderWay(plan) if plan.work.is_clone_before_copy() => {
+                if !pace.step(patience) {
+                    return Ok(());
+                }
+            }
+            Stage::UnderWay(_) | Stage::None | Stage::Waiting(_) | Stage::Done(_) => return Ok(()),
         }
     }
 }

@@ -8,7 +8,7 @@ use super::takeover::{self, Check};
 use super::{overrides, recovery, stopping, unarchived};
 use crate::agent::context::{Context, out_of_time};
 use crate::agent::steps::change::configuration;
-use crate::agent::steps::rejoin::plan::Preparation;
+use crate::agent::steps::rejoin::entry::Preparation;
 use crate::agent::steps::{checks, rejoin, restored};
 use crate::instance::ControlData;
 use crate::instance::files::{control, data_directory, signal_file};
@@ -56,7 +56,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
         }
         if step == Step::Done {
             launched.server.iter().for_each(|_| configuration::note_started(cx));
-            rejoin::plan::forget_rejoin(cx);
+            rejoin::marker::forget_rejoin(cx);
             cx.notes.change(|notes| notes.wal.flushed = None);
             let as_configured =
                 launched.server.is_some() && launched.overrides().is_none() && !launched.without_upstream;

@@ -115,12 +115,15 @@ fn what_was_replayed_has_a_version_of_its_own() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("main");
     let history: History = "1@0/0 2@0/500".parse().unwrap();
-    let again = Marker { phase: Phase::Done, ..marker() }.again(Some((&history, Lsn(0x600))));
-    assert_eq!((again.phase, again.clone().again(None).replayed()), (Phase::Kept, Ok(Some((history, Lsn(0x600))))));
-    again.write(&data).unwrap();
-    assert_eq!(Marker::read(&data).unwrap().unwrap(), Marker { version: 3, ..again.clone() });
-    assert_eq!(marker().replayed(), Ok(None));
-    assert!(Marker { replayed: Some("later".to_owned()), ..again }.replayed().is_err());
+    let done = Plan::from(&Marker { phase: Phase::Done, ..marker() });
+    let reopened = done.clone().reopened(Some((history.clone(), Lsn(0x600))));
+    assert_eq!(reopened.work.rewound().unwrap().replayed, Replayed::UpTo { history, end: Lsn(0x600) });
+    assert_eq!(reopened.clone().reopened(None), reopened);
+    for (plan, version) in [(done.reopened(None), 2), (reopened, 3)] {
+        Marker { version: 1, ..Marker::from(&plan) }.write(&data).unwrap();
+        let read = Marker::read(&data).unwrap().unwrap();
+        assert_eq!((read.version, read.phase, Plan::from(&read)), (version, Phase::Kept, plan));
+    }
 }
 
 #[test]

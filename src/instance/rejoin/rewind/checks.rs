@@ -18,8 +18,9 @@ use crate::instance::rejoin::paths::names;
 use crate::instance::wal::segments::{name_of_segment, parse_segment_name};
 use crate::instance::wal::timelines::read_history_by;
 use crate::instance::wal::{archive, gap, reach};
-use crate::policy::rejoin::attempt::{self, RewindError, first_gap};
+use crate::policy::rejoin::attempt::{RewindError, first_gap};
 use crate::policy::rejoin::refusal::StartRefusal::AnotherCluster;
+use crate::policy::rejoin::rewind_failure::judge_query;
 use crate::sys::Deadline;
 use crate::types::{History, Lsn, ParsePositionError, Timeline};
 
@@ -47,7 +48,7 @@ pub(super) fn refuse_unfit_source(rewind: &Rewind<'_>, marker: &Marker) -> Resul
 
 /// `pg_rewind` copies the source's control file, which would declare checksums that the pages it does not copy lack.
 pub(super) fn refuse_without_checksums(rewind: &Rewind<'_>, control: &ControlData) -> Result<(), RewindError> {
-    let theirs = rewind.ask("show data_checksums", Deadline::after(SHORT)).map_err(attempt::error_of_query)?;
+    let theirs = rewind.ask("show data_checksums", Deadline::after(SHORT)).map_err(judge_query)?;
     if control.checksums || theirs != "on" {
         return Ok(());
     }

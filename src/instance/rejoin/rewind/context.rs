@@ -8,7 +8,8 @@ use crate::instance::files::settings;
 use crate::instance::rejoin::lock::Lock;
 use crate::instance::rejoin::marker::Marker;
 use crate::instance::rejoin::source::Source;
-use crate::policy::rejoin::attempt::{self, RewindError};
+use crate::policy::rejoin::attempt::RewindError;
+use crate::policy::rejoin::rewind_failure::judge_query;
 use crate::sys::{Deadline, Owner};
 use crate::types::ParsePositionError;
 
@@ -45,7 +46,7 @@ impl Rewind<'_> {
         let ask = || self.ask(sql, Deadline::after(limit));
         ask().or_else(|why| match self.source.identify(self.instance, &self.owner) {
             Ok(_) => ask().map_err(|why| RewindError::ByHand(format!("{why}; {cure}"))),
-            Err(_) => Err(attempt::error_of_query(why)),
+            Err(_) => Err(judge_query(why)),
         })
     }
 
@@ -67,7 +68,7 @@ impl Rewind<'_> {
     pub(super) fn history_of_source(&self, marker: &Marker) -> Result<String, RewindError> {
         let file = format!("pg_wal/{:08X}.history", marker.timeline);
         let sql = format!("select encode(pg_read_binary_file('{file}', 0, 1000000, true), 'escape')");
-        self.ask(&sql, Deadline::after(SHORT)).map_err(attempt::error_of_query)
+        self.ask(&sql, Deadline::after(SHORT)).map_err(judge_query)
     }
 
     pub(super) fn control_data(&self) -> Result<ControlData, String> {

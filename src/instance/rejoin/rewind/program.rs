@@ -13,7 +13,8 @@ use crate::instance::rejoin::own_wal;
 use crate::instance::rejoin::paths::links;
 use crate::instance::rejoin::target_archive::{self, TemporaryConfig};
 use crate::instance::wal::unarchived;
-use crate::policy::rejoin::attempt::{self, RewindError};
+use crate::policy::rejoin::attempt::RewindError;
+use crate::policy::rejoin::rewind_failure::{PgRewindFailure, of_search_for_checkpoint};
 use crate::sys::{Deadline, Output, Pace, Program, ProgramError, sync_filesystem_of, sync_reports_errors};
 use crate::types::{Lsn, Timeline};
 
@@ -61,7 +62,7 @@ pub(super) fn rewind_durably(
     if !output.status.success() {
         let taken = marker.kept.iter().try_for_each(|kept| take_away_of_source(kept, rewind.instance.data_directory()));
         taken.unwrap_or_else(|why| log::warn!("cannot remove the extra files that pg_rewind copied: {why}"));
-        return Err(attempt::error_of_pg_rewind(&output.status.to_string(), &output.stderr, || rewind.has_archive()));
+        return Err(error_of(rewind, &output));
     }
     if output.stderr.contains(NOT_REQUIRED) {
         return Err(RewindError::Temporary(format!(
@@ -72,6 +73,14 @@ pub(super) fn rewind_durably(
         sync_volumes(rewind).map_err(|e| format!("cannot sync the rewound directory: {e}"))?;
     }
     Ok(())
+}
+
+/// Whether another attempt can help after this failed run.
+fn error_of(rewind: &Rewind<'_>, output: &Output) -> RewindError {
+    let failure = PgRewindFailure::parse(&output.status.to_string(), &output.stderr);
+    let verdict = failure.clone().judge(|| rewind.has_archive());
+    log::debug!("verdict on the failure of pg_rewind: {verdict:?}, from {failure:?}");
+    verdict
 }
 
 /// Repeats `attempt` until `pg_rewind` gets a connection. It needs an ordinary one, and clients that wait for this very
@@ -137,9 +146,8 @@ pub(super) fn plan_by_dry_run(rewind: &Rewind<'_>, marker: &mut Marker) -> Resul
             return Ok(plan);
         }
         if fetched.transpose()? != Some(true) {
-            let error =
-                attempt::error_of_pg_rewind(&output.status.to_string(), &output.stderr, || rewind.has_archive());
-            return Err(if fork.is_some() { error.of_missing_wal(&marker.node) } else { error });
+            let error = error_of(rewind, &output);
+            return Err(if fork.is_some() { of_search_for_checkpoint(error, &marker.node) } else { error });
         }
         // Each run reads all of it again.
         at_once *= 2;

@@ -1,0 +1,59 @@
+//! How a node shows a rejoin in the status of the cluster.
+//!
+//! One failure is common, for instance just after a promotion, and the next attempt follows at once. So a rejoin is
+//! shown as failing from its second failure on, or as soon as it is known to be stuck.
+
+use super::plan::{Plan, Work};
+use super::standing::Trouble;
+use crate::policy::condition::Condition;
+use crate::policy::instance_state::Activity;
+
+/// The state of an instance with this plan.
+pub(crate) fn activity_of(plan: &Plan) -> Activity {
+    let keeps_failing = plan.failures.count > 1;
+    match &plan.work {
+        Work::AwaitPrimary => Activity::WaitingToClone,
+        Work::Rewind(rewind) if rewind.lacks_connection => {
+            rewind.primary.node.parse().map_or(Activity::RewindingFails, Activity::WaitingForConnection)
+        }
+        Work::Rewind(_) if plan.failures.hopeless.is_some() => Activity::CannotBeRewound,
+        Work::Rewind(_) if keeps_failing => Activity::RewindingFails,
+        Work::Rewind(_) => Activity::Rewinding,
+        Work::Clone(_) if keeps_failing => Activity::CloningFails,
+        Work::Clone(clone) => Activity::Cloning(clone.copy.percent),
+    }
+}
+
+/// That state, with the reason why the instance is degraded.
+pub(crate) fn condition_of(plan: &Plan) -> Condition {
+    let activity = activity_of(plan);
+    let failure = plan.failures.last.as_deref().unwrap_or("see the system log");
+    let gets_on = matches!(activity, Activity::Rewinding | Activity::Cloning(_));
+    let reason = match plan.work {
+        Work::AwaitPrimary => "the data directory is empty and waits for a primary to be cloned from".to_owned(),
+        Work::Rewind(_) if gets_on => "the instance is being rewound and will stream afterwards".to_owned(),
+        Work::Clone(_) if gets_on => "the instance is being cloned and will stream afterwards".to_owned(),
+        Work::Rewind(_) => format!("the instance cannot be rewound: {failure}"),
+        Work::Clone(_) => format!("the instance cannot be cloned: {failure}"),
+    };
+    Condition::degraded_standby(activity, reason)
+}
+
+/// The state of an instance that cannot follow and is not repaired.
+pub(crate) fn activity_in(trouble: &Trouble) -> Activity {
+    match trouble {
+        Trouble::Diverged(divergence, _) => Activity::DivergedAt(divergence.fork),
+        Trouble::Wrote(timeline) => Activity::DivergedOnTimeline(*timeline),
+        Trouble::TooFarBehind { .. } => Activity::TooFarBehind,
+        Trouble::Empty => Activity::Empty,
+        Trouble::Foreign { .. } => Activity::AnotherCluster,
+    }
+}
+
+/// The work as a verb, for the log.
+pub(crate) fn doing(work: &Work) -> &'static str {
+    match work {
+        Work::Rewind(_) => "rewinding",
+        Work::AwaitPrimary | Work::Clone(_) => "cloning",
+    }
+}
