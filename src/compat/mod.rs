@@ -3,3 +3,4 @@
 
 pub(crate) mod findings;
 pub(crate) mod rejoin;
+pub(crate) mod states;

@@ -51,11 +51,11 @@ use super::instance_state::{Activity, InstanceState, Remark};
 use super::lifecycle::raised::{Lower, in_words};
 use crate::types::{NodeName, Role};
 
+#[doc(hidden)]
+pub use crate::compat::states::{NO_SPACE, shows_hidden_trouble, shows_need_of_clone, shows_rejoin};
+
 /// A standby that is further behind than this is catching up: four WAL segments of the usual size.
 const FAR: u64 = 64 << 20;
-
-/// The state of a standby whose WAL volume is full.
-pub const NO_SPACE: &str = "no space for WAL";
 
 /// Whether a standby that shows this state was receiving WAL from another server.
 #[must_use]
@@ -63,33 +63,10 @@ pub fn shows_streaming(words: &str) -> bool {
     InstanceState::parse(words).is_streaming()
 }
 
-/// Whether an instance that shows this state is being rewound or cloned, or waits for that.
-#[must_use]
-pub fn shows_rejoin(words: &str) -> bool {
-    InstanceState::parse(words).is_rejoining()
-}
-
 /// Whether an instance that shows this state may have no server.
 #[must_use]
 pub fn shows_no_server(words: &str) -> bool {
     InstanceState::parse(words).may_have_no_server()
-}
-
-/// Whether this state tells of a trouble that the server does not show to anybody else.
-#[must_use]
-pub fn shows_hidden_trouble(words: &str) -> bool {
-    InstanceState::parse(words).has_hidden_trouble()
-}
-
-/// Whether only a new copy helps an instance that shows this state.
-#[must_use]
-pub fn shows_need_of_clone(words: &str) -> bool {
-    InstanceState::parse(words).needs_clone()
-}
-
-/// Whether this state has a cause that its words do not tell, and that only the node itself knows.
-pub(crate) fn needs_reason(words: &str) -> bool {
-    InstanceState::parse(words).needs_reason()
 }
 
 /// For each node, a state that it has shown and the reason for it.

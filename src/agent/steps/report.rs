@@ -95,8 +95,7 @@ fn publish_reason(cx: &Context, condition: &Condition) {
 }
 
 /// Publishes a state that the agent has brought about itself, and so needs no second look.
-pub(crate) fn show_at_once(cx: &Context, state: &impl ToString) {
-    let state = &InstanceState::parse(&state.to_string());
+pub(crate) fn show_at_once(cx: &Context, state: &InstanceState) {
     cx.notes.change(|notes| {
         notes.report.state_seen = Some(state.to_string());
         show(cx, state, notes);

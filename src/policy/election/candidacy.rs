@@ -75,6 +75,8 @@ use super::final_position::covers;
 use crate::types::{Claim, Moment, Newer, NodeName, Nodes, Position, Score, Stored, Timeline, Vote};
 
 pub use super::cause::CAME_BACK_ALONE;
+#[doc(hidden)]
+pub use crate::compat::states::came_back;
 
 /// A disqualification: since when, and from which position, a node lacks the last primary's WAL.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -331,12 +333,6 @@ pub(crate) fn cause_on_return(own: &NodeName, on_record: &OnRecord) -> Cause {
         Some((last, _)) if last != own => Cause::CameBackInMinority { node: own.clone(), last: last.clone() },
         Some(_) | None => Cause::CameBackAlone(Some(own.clone())),
     }
-}
-
-/// The reason with which a node disqualifies itself when the cluster may have gone on without it.
-#[must_use]
-pub fn came_back(own: &NodeName, on_record: &OnRecord) -> String {
-    cause_on_return(own, on_record).to_string()
 }
 
 /// A node, and what is on record.
