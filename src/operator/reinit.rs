@@ -14,7 +14,7 @@ use super::options::{Options, duration};
 use super::output::{Tone, confirm};
 use crate::cluster::{retry, state};
 use crate::policy::change::orders::VALID_FOR;
-use crate::policy::condition::shows_streaming;
+use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::overview::pacemaker::{Member, Planned};
 use crate::policy::overview::reinit::{Permit, is_steady, judge};
 use crate::sys::{Deadline, Pace, now};
@@ -182,17 +182,23 @@ impl Plan {
 fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), Error> {
     let (mut pace, mut shown) = (Pace::up_to(Duration::from_secs(2)), String::new());
     loop {
-        let state = match look(context, node) {
-            Err(error) if error.exit == Exit::CannotTell => context.again().map(|_| "not known".to_owned())?,
+        let (state, has_failed) = match look(context, node) {
+            Err(error) if error.exit == Exit::CannotTell => {
+                context.again()?;
+                ("not known".to_owned(), false)
+            }
             Err(error) => return Err(error),
-            Ok(Some(state)) => state,
-            Ok(None) => return Ok(()),
+            Ok(Some(state)) if state.is_streaming() => return Ok(()),
+            Ok(Some(state)) => {
+                (state.to_string(), matches!(state.activity(), Activity::CloningFails | Activity::TooFarBehind))
+            }
+            Ok(None) => ("stopped".to_owned(), true),
         };
         if state != shown {
             context.out.step(&format!("{node}: {state}"));
             shown = state;
         }
-        if matches!(shown.as_str(), "cloning fails" | "too far behind" | "stopped") {
+        if has_failed {
             let cure = format!("the reason is in its log: journalctl -t 'pgbaton({})'", context.definition.resource);
             return Err(
                 Exit::Attention.because(format!("the clone on {node} has not succeeded so far: {shown}; {cure}"))
@@ -206,14 +212,14 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
     }
 }
 
-/// The node's state, or `None` once it streams. The attribute has to say so, because the next command goes by it.
-fn look(context: &Context, node: &NodeName) -> Result<Option<String>, Error> {
+/// The node's state, or `None` if its instance is stopped. The attribute has to show that it streams, because
+/// the next command goes by it.
+fn look(context: &Context, node: &NodeName) -> Result<Option<InstanceState>, Error> {
     // The CIB may still have the state from before the order; the attribute daemon had the new one before the reply.
-    let state = state::read_all(&context.cluster, context.options.deadline(5))?.remove(node);
+    let state = state::of_all(&context.cluster, context.options.deadline(5))?.remove(node);
     // Last, because the agent takes its reply back before it starts the old instance again.
     if let Some((_, failed @ Reply::Failed(_))) = last_reply(context, node)? {
         accept(node, failed)?;
     }
-    let is_done = state.as_deref().is_some_and(shows_streaming);
-    Ok((!is_done).then(|| state.unwrap_or_else(|| "stopped".to_owned())))
+    Ok(state)
 }

@@ -10,7 +10,7 @@ use crate::cluster::{members, state};
 use crate::instance::peer::{PHYSICAL, Route};
 use crate::instance::server::{standbys, sync};
 use crate::instance::{Session, SqlError};
-use crate::policy::condition::shows_no_server;
+use crate::policy::instance_state::InstanceState;
 use crate::policy::election::ballots::{others_among, vote_of};
 use crate::policy::election::count::Round;
 use crate::policy::election::rules::Grounds;
@@ -70,7 +70,7 @@ fn attach(cx: &Context, candidate: &NodeName, patience: Duration) {
 fn served_by(cx: &Context, node: &NodeName) -> Option<Position> {
     let (instance, deadline) = (cx.instance(), cx.deadline().at_most(2 * ONE_LOOK));
     // Without a server, any user may listen on its port and ask for the password.
-    if state::read_all(cx.cluster(), deadline).ok()?.get(node).is_some_and(|words| shows_no_server(words)) {
+    if state::of_all(cx.cluster(), deadline).ok()?.get(node).is_some_and(InstanceState::may_have_no_server) {
         return None;
     }
     let addresses = members::addresses(cx.cluster(), deadline).ok()?;
