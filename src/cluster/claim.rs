@@ -1,8 +1,9 @@
 //! The record of synchronous commits: the property `pgbaton-<resource>-sync`, as `<system identifier> <copies> <node,...>`.
 //! A permanent node attribute of the same name is `no`, or a priority. [`super::safety_records`] reads both.
 //!
-//! The property `-sync-epoch` has the `admin_epoch` of the record's last write, and `-sync-copy` in the status section is
-//! `<admin_epoch> <record>`. Earlier agents ignore them; [`crate::policy::sync::rollback`] has their reason.
+//! The property `-sync-epoch` is `<admin_epoch> <time>` of the record's last write, and `-sync-copy` in the status section
+//! is `<admin_epoch> <record>`. Earlier agents ignore them; [`crate::policy::sync::rollback`] has their reason. Nobody
+//! reads the time, which may be missing.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use super::record::{configuration_xml, modify, property_tool, property_words, pr
 use super::xml::ON_DISK;
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::sync::rollback::Found;
-use crate::sys::{Deadline, Pace, Program, ms_since_boot, read_text};
+use crate::sys::{Deadline, Pace, Program, ms_since_boot, now, read_text};
 use crate::types::{Claim, NodeName, Rank, Recorded, SystemId, excerpt, is_false, listed};
 
 const EPOCH: &str = "-sync-epoch";
@@ -97,7 +98,10 @@ pub(super) fn as_xml(cluster: &Cluster, admin_epoch: u32, system: SystemId, clai
     let pair = |name: &str, value: &str| property_xml(cluster, None, name, value);
     let copy = pair(&copy_name, &format!("{admin_epoch} {record}"));
     let status = format!(r#"<status><pgbaton id="pgbaton.copies">{copy}</pgbaton></status>"#);
-    (pair(&name(cluster), &record) + &pair(&epoch_name, &admin_epoch.to_string()), status)
+    // The DC warns of an element in the status that it does not know, unless the same write has changed the
+    // configuration (`te_update_diff`). The time makes sure of that when only the copy is missing.
+    let epoch = format!("{admin_epoch} {}", now().as_secs());
+    (pair(&name(cluster), &record) + &pair(&epoch_name, &epoch), status)
 }
 
 pub(crate) fn admin_epoch(deadline: Deadline) -> Result<u32, ClusterError> {
@@ -164,6 +168,15 @@ pub fn ring_answers(cluster: &Cluster, own: &NodeName, deadline: Deadline) -> Re
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_epoch_is_read_with_and_without_its_time() {
+        for value in ["9", "9 1767225600"] {
+            let mut found = Found::default();
+            enter_epoch_or_copy(&Cluster::new("pgsql"), "pgbaton-pgsql-sync-epoch", value, &mut found);
+            assert_eq!((found.epoch, found.epochs), (Some(9), vec![9]), "{value}");
+        }
+    }
 
     #[test]
     fn a_record_is_read_back_and_anything_else_is_unreadable() {
