@@ -1,5 +1,7 @@
 //! Changing a parameter of the resource, in a copy of the CIB or in the cluster.
 
+pub(crate) mod probes;
+
 use super::cib::{Cib, Index, delete};
 use super::xml::Element;
 use super::{ClusterError, bounded};
@@ -39,7 +41,7 @@ impl Change {
     pub fn of_order(resource: &str, order: &Order) -> Self {
         let part = |tag: &str, attributes: &[(&str, &str)]| {
             let mut element = Element::new(tag, attributes);
-            element.set("id", &format!("pgbaton-{resource}-request-{tag}"));
+            element.set("id", &order_id(resource, tag));
             element
         };
         let node = part("expression", &[("attribute", "#uname"), ("operation", "eq"), ("value", order.node.as_str())]);
@@ -82,19 +84,21 @@ pub fn withdraw(resource: &str, order: &Order, deadline: Deadline) -> Result<(),
     delete(&path, deadline)
 }
 
+/// The CIB as it would be after [`withdraw`].
+pub(crate) fn withdrawn(cib: &Cib, resource: &str) -> Cib {
+    let id = order_id(resource, "instance_attributes");
+    cib.edited(&mut |element| element.children.retain(|child| child.get("id") != id))
+}
+
+fn order_id(resource: &str, tag: &str) -> String {
+    format!("pgbaton-{resource}-request-{tag}")
+}
+
 /// Whether an action of this resource has begun and not ended.
 #[must_use]
 pub fn has_pending_action(cib: &Cib, resource: &str) -> bool {
     let histories = cib.root.all("lrm_resource").into_iter().filter(|it| it.get("id") == resource);
     histories.flat_map(|it| &it.children).any(|op| op.get("op-status") == "-1" && op.get("interval") == "0")
-}
-
-/// The nodes on which a probe has found the instance running. Pacemaker files that unexpected result as a failure,
-/// without the digest that allows a reload.
-pub(crate) fn found_by_probe<'a>(cib: &'a Cib, resource: &str) -> Vec<&'a str> {
-    let key = format!("{resource}_monitor_0");
-    let probes = cib.root.all("lrm_rsc_op").into_iter().filter(|op| op.get("operation_key") == key);
-    probes.filter(|op| matches!(op.get("rc-code"), "0" | "8")).map(|op| op.get("on_node")).collect()
 }
 
 /// As `cibadmin --modify` does it.

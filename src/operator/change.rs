@@ -1,5 +1,6 @@
 //! Making other nodes act, by changing a reloadable parameter. Pacemaker's plan is asked for first: it restarts an
-//! instance that a probe has found running, or that an agent without `reload-agent` has started.
+//! instance that an agent without `reload-agent` has started, or that a probe has found running. The second cause is
+//! removed before the change, as [`probes`] describes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,10 +8,11 @@ use std::time::Duration;
 use super::context::Context;
 use super::error::{Error, Exit};
 use super::output::Tone;
+use crate::cluster::cib::Cib;
+use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::parameter::{self, Change};
 use crate::cluster::{reports, scheduler};
 use crate::policy::change::orders::VALID_FOR;
-use crate::policy::condition::shows_streaming;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::pacemaker::Planned;
 use crate::sys::{Deadline, Pace, now};
@@ -18,6 +20,8 @@ use crate::types::{About, NodeName, Order, Reply, Role, Task, span};
 
 /// How long Pacemaker gets to finish what it is doing to the resource.
 const SETTLING: Duration = Duration::from_secs(30);
+/// How long Pacemaker gets for one step towards forgetting a probe.
+const FORGETTING: Duration = Duration::from_secs(15);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
 
 /// A node that gets no `reload-agent` answers with its next monitor.
@@ -62,26 +66,31 @@ pub(super) fn settled(context: &Context) -> Result<Context, Error> {
     }
 }
 
+/// What Pacemaker would do in addition if the CIB were `after` instead of `before`, other than reloads.
+fn side_effects(context: &Context, before: &Cib, after: &Cib) -> Result<Vec<Planned>, Error> {
+    let (anyway, mut steps) = (context.plan_of(before)?, context.plan_of(after)?);
+    steps.retain(|step| step.verb != "reload" && !anyway.contains(step));
+    Ok(steps)
+}
+
+fn in_words(steps: &[Planned]) -> String {
+    steps.iter().map(Planned::to_string).collect::<Vec<_>>().join(", ")
+}
+
 /// Refuses a change to which Pacemaker would answer with anything but reloads, or which would not reach a node. `only`
-/// is the node that it is for, unless it is for all.
-pub(super) fn check(context: &Context, change: &Change, only: Option<&NodeName>) -> Result<(), Error> {
+/// is the node that it is for, unless it is for all. Probes are left out of account: [`make_reloadable`] sees to them.
+fn check(context: &Context, change: &Change, only: Option<&NodeName>) -> Result<(), Error> {
     let Context { definition, snapshot, .. } = context;
     let refuse = |why: String| Err(Exit::Refused.because(why));
-    let (status, abouts) =
-        (scheduler::status(&snapshot.cib, definition, context.options.deadline(5))?, abouts(context)?);
-    let (before, after) = (context.plan_of(&snapshot.cib)?, context.plan_of(&change.tried_on(&snapshot.cib))?);
-    let more = after.iter().filter(|step| step.verb != "reload" && !before.contains(step));
-    let more: Vec<_> = more.map(Planned::to_string).collect();
-    if !more.is_empty() {
-        let probed = parameter::found_by_probe(&snapshot.cib, &definition.resource);
-        let cause = match probed.into_iter().any(|node| after.iter().any(|it| it.node == node && it.verb != "reload")) {
-            true => "that a probe has found running, as after crm_resource --cleanup or --refresh",
-            false => "that an older pgbaton has started",
-        };
+    let status = scheduler::status(&snapshot.cib, definition, context.options.deadline(5))?;
+    let abouts = abouts(context)?;
+    let cib = probes::forgotten(&snapshot.cib, &definition.resource);
+    let steps = side_effects(context, &cib, &change.tried_on(&cib))?;
+    if !steps.is_empty() {
         return refuse(format!(
-            "Pacemaker would {}, since it cannot reload an instance {cause}; restart each such instance once, as a \
-             standby: pcs resource restart {} NODE",
-            more.join(", "),
+            "Pacemaker would {}, since it cannot reload an instance that an older pgbaton has started; restart each \
+             such instance once, as a standby: pcs resource restart {} NODE",
+            in_words(&steps),
             definition.clone
         ));
     }
@@ -95,7 +104,7 @@ pub(super) fn check(context: &Context, change: &Change, only: Option<&NodeName>)
         }
         // An instance that is being rewound or cloned has nothing to tell yet.
         if !abouts.contains_key(node)
-            && (member.role == Some(Role::Primary) || member.state.as_deref().is_some_and(shows_streaming))
+            && (member.role == Some(Role::Primary) || member.instance_state().is_some_and(|it| it.is_streaming()))
         {
             return refuse(format!(
                 "the agent on {node} has not reported yet; wait a minute, or upgrade pgbaton there"
@@ -105,21 +114,108 @@ pub(super) fn check(context: &Context, change: &Change, only: Option<&NodeName>)
     Ok(())
 }
 
-/// The change of a parameter from the text `old` to `new`, if it is safe now.
-pub(super) fn plan(context: &Context, name: &str, old: &str, new: &str) -> Result<Change, Error> {
-    let has = |definition: &Definition, text| definition.values.get(name).map_or("", |value| value.trim()) == text;
-    let fresh = settled(context)?;
-    let (cib, resource) = (&fresh.snapshot.cib, &fresh.definition.resource);
-    if !has(&fresh.definition, old) {
-        return Err(Exit::Refused.because(format!("somebody has changed the parameter {name} meanwhile; try again")));
+/// Has Pacemaker forget the probes because of which it would restart an instance after this change. Takes and returns
+/// a settled resource.
+fn make_reloadable(context: Context, change: &Change) -> Result<Context, Error> {
+    let restarts = |context: &Context| {
+        let cib = &context.snapshot.cib;
+        side_effects(context, cib, &change.tried_on(cib))
+    };
+    let mut nodes = probes::nodes(&context.snapshot.cib, &context.definition.resource);
+    if !nodes.is_empty() {
+        let steps = restarts(&context)?;
+        nodes.retain(|node| steps.iter().any(|step| step.node == node.as_str()));
     }
+    if nodes.is_empty() && !Marks::are_left(&context.definition) {
+        return Ok(context);
+    }
+    forget_probes(&context, &nodes)?;
+    let fresh = settled(&context)?;
+    let steps = restarts(&fresh)?;
+    if steps.is_empty() {
+        return Ok(fresh);
+    }
+    Err(Exit::Refused.because(format!(
+        "Pacemaker would {}, since it has not forgotten that a probe found the instance running; try again, or \
+         restart each such instance once, as a standby: pcs resource restart {} NODE",
+        in_words(&steps),
+        fresh.definition.clone
+    )))
+}
+
+/// If this command is killed, a fail count of -1 or the monitors' marks may stay. Neither stops or restarts anything,
+/// and the next change removes both.
+fn forget_probes(context: &Context, nodes: &[NodeName]) -> Result<(), Error> {
+    let Context { cluster, definition, options, snapshot, .. } = context;
+    let (resource, marks) = (&definition.resource, Marks::of(definition, now().as_secs()));
+    let steps = side_effects(context, &snapshot.cib, &marks.tried_on(&snapshot.cib))?;
+    if !steps.is_empty() {
+        let why = format!("Pacemaker would {} if the monitors were changed; see pgbaton doctor", in_words(&steps));
+        return Err(Exit::Refused.because(why));
+    }
+    let on_all_nodes = |is_so: &dyn Fn(&Cib, &NodeName) -> bool| {
+        wait_for(FORGETTING, || {
+            let cib = context.again()?.snapshot.cib;
+            Ok(nodes.iter().all(|node| is_so(&cib, node)))
+        })
+    };
+    let is_forgotten = |cib: &Cib, node: &NodeName| !probes::nodes(cib, resource).contains(node);
+
+    // Pacemaker looks at the fail count only once, when it notices the marks.
+    for node in nodes {
+        if probes::fail_count(&snapshot.cib, resource, node) == 0 {
+            probes::add_fail_count(cluster, node, options.deadline(5))?;
+        }
+    }
+    on_all_nodes(&|cib, node| probes::fail_count(cib, resource, node) != 0);
+    marks.write(options.deadline(10))?;
+    on_all_nodes(&is_forgotten);
+    // This is a second change, for a monitor that had not begun before the first.
+    marks.remove(options.deadline(10))?;
+    if !on_all_nodes(&is_forgotten) {
+        for node in nodes {
+            probes::remove_fail_count(cluster, node, options.deadline(5))?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks that [`prepare`] would succeed, and changes nothing.
+pub(super) fn check_parameter(context: &Context, name: &str, old: &str, new: &str) -> Result<(), Error> {
+    plan(&settled(context)?, name, old, new).map(drop)
+}
+
+/// The change of a parameter from the text `old` to `new`, once it is safe to write.
+pub(super) fn prepare(context: &Context, name: &str, old: &str, new: &str) -> Result<Change, Error> {
+    let fresh = settled(context)?;
+    let change = plan(&fresh, name, old, new)?;
+    let fresh = make_reloadable(fresh, &change)?;
+    require_unchanged(&fresh, name, old)?;
+    Ok(change)
+}
+
+fn plan(context: &Context, name: &str, old: &str, new: &str) -> Result<Change, Error> {
+    let (cib, resource) = (&context.snapshot.cib, &context.definition.resource);
+    require_unchanged(context, name, old)?;
     let change = Change::of_parameter(cib, resource, name, new);
-    if !change.tried_on(cib).definition(resource).is_some_and(|definition| has(&definition, new)) {
+    if !change.tried_on(cib).definition(resource).is_some_and(|definition| value(&definition, name) == new) {
         return Err(
             Exit::Refused.because(format!("parameter {name} comes from a template or by an id-ref; change it there"))
         );
     }
-    check(&fresh, &change, None).map(|()| change)
+    check(context, &change, None)?;
+    Ok(change)
+}
+
+fn require_unchanged(context: &Context, name: &str, old: &str) -> Result<(), Error> {
+    if value(&context.definition, name) != old {
+        return Err(Exit::Refused.because(format!("somebody has changed the parameter {name} meanwhile; try again")));
+    }
+    Ok(())
+}
+
+fn value<'a>(definition: &'a Definition, name: &str) -> &'a str {
+    definition.values.get(name).map_or("", |value| value.trim())
 }
 
 /// Prints the lines that go, and those that come.
@@ -136,6 +232,33 @@ pub(super) fn print_difference(context: &Context, old: &[String], new: &[String]
 pub(super) fn check_order(context: &Context, node: &NodeName, task: Task) -> Result<(), Error> {
     let order = Order { time: now().as_secs(), node: node.clone(), task };
     check(context, &Change::of_order(&context.definition.resource, &order), Some(node))
+}
+
+/// The resource once this order is safe to write.
+pub(super) fn prepare_order(context: &Context, node: &NodeName, task: &Task) -> Result<Context, Error> {
+    let fresh = settled(context)?;
+    let order = Order { time: now().as_secs(), node: node.clone(), task: task.clone() };
+    let change = Change::of_order(&fresh.definition.resource, &order);
+    check(&fresh, &change, Some(node))?;
+    let fresh = make_reloadable(fresh, &change)?;
+    if *task == Task::RestartInPlace {
+        require_reload(&fresh, &change, node)?;
+    }
+    Ok(fresh)
+}
+
+/// A monitor has too little time to restart a primary. Pacemaker plans no `reload-agent` if the node's history has only
+/// monitors, as when a new DC has had it written anew between [`forget_probes`] and the next change.
+fn require_reload(context: &Context, change: &Change, node: &NodeName) -> Result<(), Error> {
+    let resource = &context.definition.resource;
+    let steps = context.plan_of(&change.tried_on(&context.snapshot.cib))?;
+    if steps.iter().any(|step| step.verb == "reload" && step.resource == *resource && step.node == node.as_str()) {
+        return Ok(());
+    }
+    Err(Exit::Refused.because(format!(
+        "Pacemaker has no start or probe of {resource} on {node} on record, and would run no reload-agent; run \
+         crm_resource --refresh -r {resource} -N {node}, and try again"
+    )))
 }
 
 /// Has the running instance of a node carry out a task, and waits so long for its reply. If this command is killed, the
@@ -161,26 +284,33 @@ pub(super) fn accept(node: &NodeName, reply: Reply) -> Result<(), Error> {
 
 /// `ahead` is the wrapping difference between that node's clock and this one's.
 fn give(context: &Context, node: &NodeName, task: &Task, ahead: u64, wait: Duration) -> Result<Reply, Error> {
-    let (context, resource) = (&settled(context)?, &context.definition.resource);
+    let (context, resource) = (&prepare_order(context, node, task)?, &context.definition.resource);
     let mut order = Order { time: now().as_secs().wrapping_add(ahead), node: node.clone(), task: task.clone() };
     // A second order within one second would pass for the first.
     order.time += u64::from(last_reply(context, node)?.is_some_and(|(id, _)| id == order.id()));
-    let change = Change::of_order(resource, &order);
-    check(context, &change, Some(node))?;
-    change.write(context.options.deadline(5))?;
+    Change::of_order(resource, &order).write(context.options.deadline(5))?;
     let mut reply = None;
     wait_for(wait, || {
         reply = last_reply(context, node)?.filter(|(id, _)| *id == order.id()).map(|(_, reply)| reply);
         Ok(reply.is_some())
     });
-    // The withdrawal is a change too. An order that stays does less harm than a change at the wrong moment.
-    if settled(context).is_ok() && parameter::withdraw(resource, &order, context.options.deadline(5)).is_ok() {
-        let _ = settled(context);
-    }
+    let _ = withdraw(context, &order);
     reply.ok_or_else(|| {
         Exit::UnderWay
             .because(format!("{node} has not replied within {}, and may still be at work; see its log", span(wait)))
     })
+}
+
+/// The withdrawal is a change too. An order that stays does less harm than a change at the wrong moment.
+fn withdraw(context: &Context, order: &Order) -> Result<(), Error> {
+    let fresh = settled(context)?;
+    let (cib, resource) = (&fresh.snapshot.cib, &fresh.definition.resource);
+    let is_probed = probes::nodes(cib, resource).contains(&order.node);
+    if is_probed && !side_effects(&fresh, cib, &parameter::withdrawn(cib, resource))?.is_empty() {
+        return Ok(());
+    }
+    parameter::withdraw(resource, order, context.options.deadline(5))?;
+    settled(context).map(drop)
 }
 
 /// Warns of resources that the second promotion of a reloaded primary restarts. No simulation of one transition shows it.

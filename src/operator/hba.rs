@@ -194,7 +194,7 @@ fn check(context: &Context, files: &HbaFiles, next: &SharedHba, is_own: bool) ->
 
 fn store(context: &Context, wanted: &SharedHba, arguments: &Arguments) -> Outcome {
     let (old, new) = (context.definition.parameters().hba, wanted.stored());
-    change::plan(context, "hba", &old, &new)?;
+    change::check_parameter(context, "hba", &old, &new)?;
     change::warn_of_dependents(context);
     if connections(context)?.iter().all(|(_, failure)| failure.is_some()) {
         context.out.labelled(Tone::Warning, "warn  ", "no other server answers, so replication's login is not tried");
@@ -208,13 +208,13 @@ fn store(context: &Context, wanted: &SharedHba, arguments: &Arguments) -> Outcom
     }
     confirm(arguments.yes, "pg_hba.conf will be replaced on all nodes.", "yes")?;
     let before = connections(context)?;
-    let change = change::plan(context, "hba", &old, &new)?;
+    let change = change::prepare(context, "hba", &old, &new)?;
     // Ctrl-C takes effect once the rules have been tried.
     let _held = Interrupts::hold();
     change.write(context.options.deadline(5))?;
     let states = try_out(context, &before).map_err(|why| {
         let written =
-            change::plan(context, "hba", &new, &old).and_then(|it| Ok(it.write(context.options.deadline(5))?));
+            change::prepare(context, "hba", &new, &old).and_then(|it| Ok(it.write(context.options.deadline(5))?));
         match written.and_then(|()| await_acceptance(context)) {
             Ok(_) => Exit::Refused.because(format!("{why}; the change was taken back")),
             Err(error) => Exit::Attention.because(format!("{why}; the change could not be taken back: {error}")),

@@ -201,7 +201,8 @@ fn in_place(
     let mut hold = None;
     if pausing != Pausing::No && context.definition.parameters().has_pgbouncer() {
         checkpoint::request(context, node, wait)?;
-        let context = change::settled(context)?;
+        // Now, so that the clients are not held meanwhile.
+        let context = change::prepare_order(context, node, &Task::RestartInPlace)?;
         let pause = PausePlan::make(&context, before, pausing)?;
         let interrupts = Interrupts::hold().map_err(|error| refused(format!("cannot catch signals: {error}")))?;
         hold = Hold::begin(&context, &pause, &interrupts)?;

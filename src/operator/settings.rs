@@ -195,7 +195,7 @@ fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool, yes: bool
         ));
     }
     check_here(context, wanted)?;
-    change::plan(context, "settings", &old, &new)?;
+    change::check_parameter(context, "settings", &old, &new)?;
     change::print_difference(context, &before.clone().unwrap_or_default().assignments(), &wanted.assignments());
     change::warn_of_dependents(context);
     warn_of_commits(context, &before.clone().unwrap_or_default(), wanted);
@@ -235,7 +235,7 @@ fn check_here(context: &Context, wanted: &SharedSettings) -> Result<(), Error> {
 }
 
 fn replace(context: &Context, old: &str, new: &SharedSettings) -> Result<Effects, Error> {
-    change::plan(context, "settings", old, &new.stored(old))?.write(context.options.deadline(5))?;
+    change::prepare(context, "settings", old, &new.stored(old))?.write(context.options.deadline(5))?;
     let effects = || effects(&context.again()?, new);
     change::wait_for(change::ANSWERS, || Ok(have_all_answered(&effects()?)));
     // The next command must find the primary promoted again.
