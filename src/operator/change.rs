@@ -12,6 +12,7 @@ use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::parameter::{self, Change};
 use crate::cluster::{reports, scheduler};
+use crate::policy::change::cure::{self, Cure};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::pacemaker::Planned;
@@ -41,6 +42,22 @@ pub(super) fn wait_for(time: Duration, mut is_so: impl FnMut() -> Result<bool, E
 /// What the nodes tell about their instances.
 pub(super) fn abouts(context: &Context) -> Result<BTreeMap<NodeName, About>, Error> {
     Ok(reports::read_about(&context.cluster, context.options.deadline(5))?)
+}
+
+/// What puts the settings that wait for a restart into effect now.
+pub(super) fn cure_of_pending(context: &Context) -> Result<Option<Cure>, Error> {
+    let fresh = context.again()?;
+    let status = scheduler::status(&fresh.snapshot.cib, &fresh.definition, fresh.options.deadline(5))?;
+    let shared = fresh.definition.parameters().settings.parse().unwrap_or_default();
+    Ok(cure::of_pending(&status.members, &abouts(context)?, &shared))
+}
+
+/// Prints the command, after the reason if it is more than a restart.
+pub(super) fn print_cure(context: &Context, cure: &Cure) {
+    if let Some(obstacle) = cure.obstacle() {
+        context.out.labelled(Tone::Warning, "warn  ", &obstacle);
+    }
+    context.out.command("next: ", &cure.command(&context.program()));
 }
 
 /// The id of a node's last order, and what became of it.

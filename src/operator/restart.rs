@@ -15,6 +15,7 @@ use super::pgbouncer::hold::Hold;
 use super::pgbouncer::plan::{PausePlan, Pausing};
 use super::schedule::{self, Request, When};
 use super::switchover::carry_out_pausing;
+use crate::policy::change::cure::Cure;
 use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::follows_other_site;
@@ -69,7 +70,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let stops_primary = steps.iter().any(|(_, manner)| matches!(manner, Manner::Switchover | Manner::InPlace));
     let pausing = Pausing::of(arguments.no_pause || !stops_primary, arguments.when.at.is_some(), arguments.dry_run);
     let (pause, mut held) = (PausePlan::make(&context, &before, pausing)?, None);
-    show(&context, &steps);
+    show(&context, &steps, arguments)?;
     pause.present(&context);
     if let Some(at) = arguments.when.at {
         let request = Request { at, words: arguments.words(), reason: None, primary: None };
@@ -85,6 +86,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     }
     let left = if arguments.dry_run { Vec::new() } else { still_pending(&context, arguments, !steps.is_empty()) };
     left.iter().for_each(|line| context.out.labelled(Tone::Warning, "! ", line));
+    if !left.is_empty() && !steps.is_empty() {
+        change::cure_of_pending(&context).iter().flatten().for_each(|cure| change::print_cure(&context, cure));
+    }
     let exit = if left.is_empty() { Exit::Done } else { Exit::Attention };
     let step = |(node, manner): &Step| json!({"node": node.as_str(), "how": how(*manner)});
     let steps: Value = steps.iter().map(step).collect();
@@ -138,7 +142,10 @@ fn plan(context: &Context, overview: &Overview, arguments: &Arguments) -> Result
         }
     }
     let wish = Wish { only_pending: arguments.pending, in_place: arguments.in_place };
-    let steps = restarts::plan(primary, &standbys, wish).map_err(|why| Exit::Refused.because(why))?;
+    let steps = restarts::plan(primary, &standbys, wish).map_err(|why| match change::cure_of_pending(context) {
+        Ok(Some(cure @ Cure::Share { .. })) => refused(format!("{why}: {}", cure.command(&context.program()))),
+        _ => refused(why),
+    })?;
     if standbys.is_empty() && steps.iter().any(|(_, manner)| *manner == Manner::Switchover) {
         return Err(Exit::Refused.because("no standby runs that could take over; start one, or add --in-place"));
     }
@@ -153,16 +160,26 @@ fn how(manner: Manner) -> &'static str {
     }
 }
 
-fn show(context: &Context, steps: &[Step]) {
+fn show(context: &Context, steps: &[Step], arguments: &Arguments) -> Result<(), Error> {
     for (number, (node, manner)) in (1..).zip(steps) {
         let cost = if *manner == Manner::InPlace { ": no node takes writes meanwhile" } else { "" };
         context.out.say(&format!("{number}. restart {node} {}{cost}", how(*manner)));
     }
-    if steps.is_empty() {
-        context.out.say("There is nothing to restart.");
-    } else if steps.iter().any(|(_, manner)| *manner == Manner::InPlace) {
+    if steps.iter().any(|(_, manner)| *manner == Manner::InPlace) {
         change::warn_of_dependents(context);
     }
+    if !steps.is_empty() {
+        return Ok(());
+    }
+    match change::cure_of_pending(context)? {
+        None => context.out.say("There is nothing to restart."),
+        Some(cure) => {
+            let these = if arguments.nodes.is_empty() { "" } else { " of these nodes" };
+            context.out.say(&format!("Settings are pending, but a restart{these} would put none into effect."));
+            change::print_cure(context, &cure);
+        }
+    }
+    Ok(())
 }
 
 /// Returns how long the clients of PgBouncer were held.
@@ -265,12 +282,11 @@ fn still_pending(context: &Context, arguments: &Arguments, has_restarted: bool) 
             status.members.iter().filter(|it| arguments.pending && it.role.is_some() && arguments.means(&it.name))
         {
             for pending in abouts.get(&member.name).iter().flat_map(|about| &about.pending) {
-                let (name, node, program) = (&pending.name, &member.name, context.program());
+                let (name, node) = (&pending.name, &member.name);
                 lines.push(match pending.values {
-                    Some((now, next)) if next < now => format!(
-                        "{name} stays {now} on {node} until it has replayed a lower value of the primary; to have one \
-                         value on all nodes: {program} settings set {name}={now}"
-                    ),
+                    Some((now, next)) if next < now => {
+                        format!("{name} stays {now} on {node} until it has replayed a lower value of the primary")
+                    }
                     _ => format!("{name} still waits for a restart on {node}"),
                 });
             }

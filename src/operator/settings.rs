@@ -10,6 +10,7 @@ use super::{change, editor};
 use crate::cluster::scheduler;
 use crate::instance::files::shared_settings;
 use crate::instance::process::processes;
+use crate::policy::change::cure::Cure;
 use crate::policy::change::pending::Effect;
 use crate::policy::overview::facts::Source;
 use crate::survey::overview;
@@ -125,7 +126,8 @@ fn show_nodes(context: &Context, settings: &SharedSettings, effects: &Effects) -
         }));
     }
     if is_pending {
-        context.out.command("next: ", &format!("{} restart --pending", context.program()));
+        let cure = change::cure_of_pending(context).ok().flatten().unwrap_or(Cure::Restart);
+        change::print_cure(context, &cure);
     }
     let values = settings.values();
     context.json("settings", json!({"settings": values, "nodes": objects}));

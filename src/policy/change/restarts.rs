@@ -77,7 +77,8 @@ fn changes(about: &About, compare: fn(&u32, &u32) -> bool) -> bool {
     about.pending.iter().filter_map(|it| it.values).any(|(now, next)| compare(&now, &next))
 }
 
-fn size(about: &About, name: &str, is_restarted: bool) -> Option<u32> {
+/// The value of one of the five: as it runs, or as it would after a restart.
+pub(super) fn size(about: &About, name: &str, is_restarted: bool) -> Option<u32> {
     let next = about.pending.iter().find(|it| is_restarted && it.name == name).and_then(|it| it.values);
     next.map(|(_, next)| next).or_else(|| about.sizes.get(name)?.parse().ok())
 }
