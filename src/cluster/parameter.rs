@@ -6,7 +6,7 @@ use super::cib::{Cib, Index, delete};
 use super::xml::Element;
 use super::{ClusterError, bounded};
 use crate::sys::{Deadline, Program};
-use crate::types::Order;
+use crate::types::{NodeName, NodeOrder, Order};
 
 /// A set of instance attributes, to be merged into the resource's primitive.
 #[derive(Clone, Debug)]
@@ -39,6 +39,11 @@ impl Change {
     /// Sets `request` under a rule, so that Pacemaker reloads only the node that is meant. It replaces an earlier order.
     #[must_use]
     pub fn of_order(resource: &str, order: &Order) -> Self {
+        Self::ordering(resource, &order.into())
+    }
+
+    /// [`Self::of_order`] for an order with any task.
+    pub(crate) fn ordering(resource: &str, order: &NodeOrder) -> Self {
         let part = |tag: &str, attributes: &[(&str, &str)]| {
             let mut element = Element::new(tag, attributes);
             element.set("id", &order_id(resource, tag));
@@ -79,8 +84,13 @@ impl Change {
 /// # Errors
 /// When the cluster does not answer.
 pub fn withdraw(resource: &str, order: &Order, deadline: Deadline) -> Result<(), ClusterError> {
-    let set = Change::of_order(resource, order).set;
-    let path = format!("//instance_attributes[@id='{}'][nvpair/@value='{order}']", set.get("id"));
+    remove_order(resource, &order.into(), deadline)
+}
+
+/// [`withdraw`] for an order with any task.
+pub(crate) fn remove_order(resource: &str, order: &NodeOrder, deadline: Deadline) -> Result<(), ClusterError> {
+    let id = order_id(resource, "instance_attributes");
+    let path = format!("//instance_attributes[@id='{id}'][nvpair/@value='{order}']");
     delete(&path, deadline)
 }
 
@@ -99,6 +109,14 @@ fn order_id(resource: &str, tag: &str) -> String {
 pub fn has_pending_action(cib: &Cib, resource: &str) -> bool {
     let histories = cib.root.all("lrm_resource").into_iter().filter(|it| it.get("id") == resource);
     histories.flat_map(|it| &it.children).any(|op| op.get("op-status") == "-1" && op.get("interval") == "0")
+}
+
+/// The digests of the parameters with which a node's recurring monitors have returned.
+pub(crate) fn monitored_digests(cib: &Cib, resource: &str, node: &NodeName) -> Vec<String> {
+    let states = cib.root.at("status/node_state").into_iter().filter(|state| state.get("uname") == node.as_str());
+    let histories = states.flat_map(|state| state.all("lrm_resource")).filter(|it| it.get("id") == resource);
+    let has_returned = |op: &&Element| op.get("interval") != "0" && op.get("op-status") == "0";
+    histories.flat_map(|it| &it.children).filter(has_returned).map(|op| op.get("op-digest").to_owned()).collect()
 }
 
 /// As `cibadmin --modify` does it.

@@ -17,12 +17,14 @@ use crate::policy::change::orders::VALID_FOR;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::pacemaker::Planned;
 use crate::sys::{Deadline, Pace, now};
-use crate::types::{About, NodeName, Order, Reply, Role, Task, span};
+use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role, span};
 
 /// How long Pacemaker gets to finish what it is doing to the resource.
 const SETTLING: Duration = Duration::from_secs(30);
 /// How long Pacemaker gets for one step towards forgetting a probe.
 const FORGETTING: Duration = Duration::from_secs(15);
+/// How long a reply may lag behind the result of the action that has published it.
+const ON_ITS_WAY: Duration = Duration::from_secs(3);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
 
 /// A node that gets no `reload-agent` answers with its next monitor.
@@ -246,19 +248,19 @@ pub(super) fn print_difference(context: &Context, old: &[String], new: &[String]
 }
 
 /// Checks that [`order`] would be accepted, and changes nothing.
-pub(super) fn check_order(context: &Context, node: &NodeName, task: Task) -> Result<(), Error> {
-    let order = Order { time: now().as_secs(), node: node.clone(), task };
-    check(context, &Change::of_order(&context.definition.resource, &order), Some(node))
+pub(super) fn check_order(context: &Context, node: &NodeName, task: NodeTask) -> Result<(), Error> {
+    let order = NodeOrder { time: now().as_secs(), node: node.clone(), task };
+    check(context, &Change::ordering(&context.definition.resource, &order), Some(node))
 }
 
 /// The resource once this order is safe to write.
-pub(super) fn prepare_order(context: &Context, node: &NodeName, task: &Task) -> Result<Context, Error> {
+pub(super) fn prepare_order(context: &Context, node: &NodeName, task: &NodeTask) -> Result<Context, Error> {
     let fresh = settled(context)?;
-    let order = Order { time: now().as_secs(), node: node.clone(), task: task.clone() };
-    let change = Change::of_order(&fresh.definition.resource, &order);
+    let order = NodeOrder { time: now().as_secs(), node: node.clone(), task: task.clone() };
+    let change = Change::ordering(&fresh.definition.resource, &order);
     check(&fresh, &change, Some(node))?;
     let fresh = make_reloadable(fresh, &change)?;
-    if *task == Task::RestartInPlace {
+    if *task == NodeTask::RestartInPlace {
         require_reload(&fresh, &change, node)?;
     }
     Ok(fresh)
@@ -280,7 +282,7 @@ fn require_reload(context: &Context, change: &Change, node: &NodeName) -> Result
 
 /// Has the running instance of a node carry out a task, and waits so long for its reply. If this command is killed, the
 /// order stays in the definition, where it has no effect after a minute.
-pub(super) fn order(context: &Context, node: &NodeName, task: Task, wait: Duration) -> Result<(), Error> {
+pub(super) fn order(context: &Context, node: &NodeName, task: NodeTask, wait: Duration) -> Result<(), Error> {
     let mut reply = give(context, node, &task, 0, wait)?;
     if let Reply::Untimely(clock) = reply {
         reply = give(context, node, &task, clock.wrapping_sub(now().as_secs()), wait)?;
@@ -300,42 +302,80 @@ pub(super) fn accept(node: &NodeName, reply: Reply) -> Result<(), Error> {
 }
 
 /// `ahead` is the wrapping difference between that node's clock and this one's.
-fn give(context: &Context, node: &NodeName, task: &Task, ahead: u64, wait: Duration) -> Result<Reply, Error> {
+fn give(context: &Context, node: &NodeName, task: &NodeTask, ahead: u64, wait: Duration) -> Result<Reply, Error> {
     let (context, resource) = (&prepare_order(context, node, task)?, &context.definition.resource);
-    let mut order = Order { time: now().as_secs().wrapping_add(ahead), node: node.clone(), task: task.clone() };
+    let mut order = NodeOrder { time: now().as_secs().wrapping_add(ahead), node: node.clone(), task: task.clone() };
     // A second order within one second would pass for the first.
     order.time += u64::from(last_reply(context, node)?.is_some_and(|(id, _)| id == order.id()));
-    Change::of_order(resource, &order).write(context.options.deadline(5))?;
-    let mut reply = None;
-    wait_for(wait, || {
-        reply = last_reply(context, node)?.filter(|(id, _)| *id == order.id()).map(|(_, reply)| reply);
-        Ok(reply.is_some())
-    });
+    let change = Change::ordering(resource, &order);
+    // Every release knows the other tasks.
+    let digests = if order.as_released().is_none() { digests_with(context, &change, node)? } else { Vec::new() };
+    change.write(context.options.deadline(5))?;
+    let reply = await_reply(context, &order, &digests, wait);
     let _ = withdraw(context, &order);
-    reply.ok_or_else(|| {
-        Exit::UnderWay
-            .because(format!("{node} has not replied within {}, and may still be at work; see its log", span(wait)))
-    })
+    reply
+}
+
+/// The digests that a node's monitors will have on record once they have run with this change.
+fn digests_with(context: &Context, change: &Change, node: &NodeName) -> Result<Vec<String>, Error> {
+    let (cib, resource) = (&context.snapshot.cib, &context.definition.resource);
+    let outcome = scheduler::outcome(&change.tried_on(cib), context.options.deadline(5))?;
+    let earlier = parameter::monitored_digests(cib, resource, node);
+    let mut digests = parameter::monitored_digests(&outcome, resource, node);
+    digests.retain(|digest| !earlier.contains(digest));
+    Ok(digests)
+}
+
+/// An agent that knows the task has replied when a monitor with one of these `digests` has returned.
+fn await_reply(context: &Context, order: &NodeOrder, digests: &[String], wait: Duration) -> Result<Reply, Error> {
+    let node = &order.node;
+    let replied = || Ok::<_, Error>(last_reply(context, node)?.filter(|(id, _)| *id == order.id()));
+    let mut reply = None;
+    let mut is_passed_over = false;
+    wait_for(wait, || {
+        reply = replied()?;
+        if reply.is_none() && !digests.is_empty() {
+            let recorded =
+                parameter::monitored_digests(&context.again()?.snapshot.cib, &context.definition.resource, node);
+            is_passed_over = recorded.iter().any(|digest| digests.contains(digest));
+        }
+        Ok(reply.is_some() || is_passed_over)
+    });
+    if is_passed_over {
+        wait_for(ON_ITS_WAY, || {
+            reply = replied()?;
+            Ok(reply.is_some())
+        });
+    }
+    match reply {
+        Some((_, reply)) => Ok(reply),
+        None if is_passed_over => Err(Exit::Refused.because(format!(
+            "the agent on {node} has not taken the request, which an older pgbaton does not know; upgrade it there"
+        ))),
+        None => Err(Exit::UnderWay
+            .because(format!("{node} has not replied within {}, and may still be at work; see its log", span(wait)))),
+    }
 }
 
 /// The withdrawal is a change too. An order that stays does less harm than a change at the wrong moment.
-fn withdraw(context: &Context, order: &Order) -> Result<(), Error> {
+fn withdraw(context: &Context, order: &NodeOrder) -> Result<(), Error> {
     let fresh = settled(context)?;
     let (cib, resource) = (&fresh.snapshot.cib, &fresh.definition.resource);
     let is_probed = probes::nodes(cib, resource).contains(&order.node);
     if is_probed && !side_effects(&fresh, cib, &parameter::withdrawn(cib, resource))?.is_empty() {
         return Ok(());
     }
-    parameter::withdraw(resource, order, context.options.deadline(5))?;
+    parameter::remove_order(resource, order, context.options.deadline(5))?;
     settled(context).map(drop)
 }
 
 /// Warns of resources that the second promotion of a reloaded primary restarts. No simulation of one transition shows it.
-pub(super) fn warn_of_dependents(context: &Context) {
-    if let Ok(Some(id)) = context.cluster.reversed_order(context.options.deadline(5)) {
-        let text = format!(
-            "the order {id} is symmetrical: if it is mandatory, Pacemaker restarts what it starts after the promotion; see pgbaton-settings(7)"
-        );
-        context.out.labelled(Tone::Warning, "warn  ", &text);
-    }
+/// Returns whether there are any.
+pub(super) fn warn_of_dependents(context: &Context) -> bool {
+    let Ok(Some(id)) = context.cluster.reversed_order(context.options.deadline(5)) else { return false };
+    let text = format!(
+        "the order {id} is symmetrical: if it is mandatory, Pacemaker restarts what it starts after the promotion; see pgbaton-settings(7)"
+    );
+    context.out.labelled(Tone::Warning, "warn  ", &text);
+    true
 }

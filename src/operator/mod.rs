@@ -19,6 +19,7 @@ pub mod output;
 pub mod pause;
 mod pgbouncer;
 pub mod reinit;
+mod reload;
 pub mod restart;
 pub mod restore;
 pub mod schedule;
@@ -30,7 +31,7 @@ pub mod switchover;
 mod usage;
 
 use clap::error::ErrorKind;
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use serde_json::json;
 
 use error::{Error, Exit, Outcome};
@@ -61,7 +62,7 @@ pub enum Caller {
     #[command(flatten)]
     Operator(Command),
     /// Run an action of the resource agent, as Pacemaker does
-    #[command(after_help = "Example:\n  pgbaton ocf meta-data")]
+    #[command(after_help = "Example:\n  pgbaton ocf meta-data", display_order = 100)]
     Ocf {
         /// One of the actions that `pgbaton ocf methods` lists
         action: String,
@@ -129,30 +130,80 @@ impl Command {
     }
 }
 
+// The administrator's commands that `Command` lacks. That enum is public, and a new variant would break its users'
+// `match`, so new commands go here. (clap would make a doc comment the program's description.)
+#[derive(Debug, Subcommand)]
+enum NewerCommand {
+    Reload(reload::Arguments),
+}
+
+impl NewerCommand {
+    fn run(&self, options: &Options) -> Outcome {
+        match self {
+            NewerCommand::Reload(arguments) => reload::run(options, arguments),
+        }
+    }
+}
+
+/// What the arguments ask for.
+enum Invocation {
+    Released(Box<CommandLine>),
+    Newer(NewerCommand, Options),
+}
+
+/// The command line with all commands, for the help, the manual and the completions.
+#[doc(hidden)]
+#[must_use]
+pub fn whole_command_line() -> clap::Command {
+    NewerCommand::augment_subcommands(CommandLine::command())
+}
+
 /// Reads this process's arguments.
 ///
 /// # Errors
-/// The exit code, after help or a complaint has been printed.
+/// The exit code, after help or a complaint has been printed. A command that [`Command`] has no variant for cannot be
+/// returned either; it is run, and this is its exit code.
 pub fn parse() -> Result<CommandLine, Exit> {
-    CommandLine::try_parse().map_err(|error| {
-        if !error.use_stderr() {
-            note_written(error.print());
-            return unless_unwritten(Exit::Done);
+    match read_arguments().map_err(|error| explain_usage(&error))? {
+        Invocation::Released(line) => Ok(*line),
+        Invocation::Newer(command, options) => {
+            crate::sys::start_command_log();
+            Err(conclude(&options, command.run(&options)))
         }
-        if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
-            let _ = error.print();
-            return Exit::Usage;
-        }
-        let words: Vec<_> = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
-        let is_json = words.iter().take_while(|word| *word != "--").any(|word| word == "--json");
-        fail(Output::plain(is_json), &Exit::Usage.because(usage::in_one_line(&error, &words)))
-    })
+    }
+}
+
+fn read_arguments() -> Result<Invocation, clap::Error> {
+    let matches = whole_command_line().try_get_matches()?;
+    if matches.subcommand_name().is_some_and(NewerCommand::has_subcommand) {
+        return Ok(Invocation::Newer(NewerCommand::from_arg_matches(&matches)?, Options::from_arg_matches(&matches)?));
+    }
+    Ok(Invocation::Released(Box::new(CommandLine::from_arg_matches(&matches)?)))
+}
+
+/// Prints the help, or what is wrong with the arguments.
+fn explain_usage(error: &clap::Error) -> Exit {
+    if !error.use_stderr() {
+        note_written(error.print());
+        return unless_unwritten(Exit::Done);
+    }
+    if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+        let _ = error.print();
+        return Exit::Usage;
+    }
+    let words: Vec<_> = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    let is_json = words.iter().take_while(|word| *word != "--").any(|word| word == "--json");
+    fail(Output::plain(is_json), &Exit::Usage.because(usage::in_one_line(error, &words)))
 }
 
 /// Runs a command, and prints its error if it has one.
 #[must_use]
 pub fn run(options: &Options, command: &Command) -> Exit {
-    command.run(options).map_or_else(|error| fail(Output::new(options), &error), unless_unwritten)
+    conclude(options, command.run(options))
+}
+
+fn conclude(options: &Options, outcome: Outcome) -> Exit {
+    outcome.map_or_else(|error| fail(Output::new(options), &error), unless_unwritten)
 }
 
 /// Runs `pgbaton pgbouncer TASK`, a worker that the agent or a command has started.

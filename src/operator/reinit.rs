@@ -18,7 +18,7 @@ use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::overview::pacemaker::{Member, Planned};
 use crate::policy::overview::reinit::{Permit, is_steady, judge};
 use crate::sys::{Deadline, Pace, now};
-use crate::types::{NodeName, Order, Reply, Task};
+use crate::types::{NodeName, NodeTask, Order, Reply, Task};
 
 /// How long a node may take to reply.
 const REPLY: Duration = Duration::from_secs(VALID_FOR);
@@ -97,11 +97,11 @@ impl Plan {
     /// Returns once the record counts on all its nodes but this one. That ends by itself if no clone follows.
     fn release(&self) -> Result<(), Error> {
         let (context, node, primary) = (&self.context, &self.target.name, &self.permit.primary);
-        change::check_order(context, node, Task::Clone(None))?;
+        change::check_order(context, node, NodeTask::Clone(None))?;
         let mut others = context.glance()?.durable.claim.claim().map(|claim| claim.nodes.clone()).unwrap_or_default();
         others.remove(node);
         context.out.step(&format!("asking {primary} to take {node} out of its synchronous commits"));
-        change::order(context, primary, Task::Release(node.clone()), REPLY)?;
+        change::order(context, primary, NodeTask::Release(node.clone()), REPLY)?;
         let is_released = change::wait_for(REPLY / 2, || {
             let now = context.again()?.glance()?;
             Ok(now.leader().is_some_and(|it| it.name == *primary)
@@ -124,11 +124,11 @@ impl Plan {
     /// A running instance gets the order as a parameter, and a stopped one with its next start.
     fn give_order(&self) -> Result<(), Error> {
         let Context { cluster, options, .. } = &self.context;
-        let (node, task) = (&self.target.name, Task::Clone(self.from.clone()));
+        let node = &self.target.name;
         if !is_steady(&self.target) {
             self.refuse_harmful_start()?;
             self.context.out.step(&format!("the instance on {node} is down; having Pacemaker try another start"));
-            let order = Order { time: now().as_secs(), node: node.clone(), task: task.clone() };
+            let order = Order { time: now().as_secs(), node: node.clone(), task: Task::Clone(self.from.clone()) };
             let reply = match self.order_at_start(&order) {
                 Ok(Some(Reply::Untimely(time))) => self.order_at_start(&Order { time, ..order }),
                 reply => reply,
@@ -139,7 +139,7 @@ impl Plan {
                 return accept(node, reply);
             }
         }
-        change::order(&self.context, node, task, REPLY)
+        change::order(&self.context, node, NodeTask::Clone(self.from.clone()), REPLY)
     }
 
     fn refuse_harmful_start(&self) -> Result<(), Error> {

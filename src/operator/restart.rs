@@ -20,7 +20,7 @@ use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::follows_other_site;
 use crate::sys::Interrupts;
-use crate::types::{About, NodeName, Role, Score, Task, listed, span};
+use crate::types::{About, NodeName, NodeTask, Role, Score, listed, span};
 
 /// A standby's monitor, which tells what is still pending, has run within this time.
 const REPORTED: Duration = Duration::from_secs(15);
@@ -133,7 +133,7 @@ fn plan(context: &Context, overview: &Overview, arguments: &Arguments) -> Result
         let node = &member.name;
         let running = Running { node, about: abouts.get(node).unwrap_or(&nothing), is_chosen: arguments.means(node) };
         if running.is_chosen && (member.role.is_some() || !arguments.nodes.is_empty()) {
-            change::check_order(context, node, Task::Restart)?;
+            change::check_order(context, node, NodeTask::Restart)?;
         }
         match member.role {
             Some(Role::Primary) => primary = Some(running),
@@ -197,7 +197,7 @@ fn take(
     context.out.step(&format!("restarting {node} {}", how(*manner)));
     let held = match manner {
         Manner::Standby | Manner::StandbyAfterPrimary => {
-            change::order(context, node, Task::Restart, wait)?;
+            change::order(context, node, NodeTask::Restart, wait)?;
             await_return(context, before, node, wait)?;
             None
         }
@@ -219,12 +219,12 @@ fn in_place(
     if pausing != Pausing::No && context.definition.parameters().has_pgbouncer() {
         checkpoint::request(context, node, wait)?;
         // Now, so that the clients are not held meanwhile.
-        let context = change::prepare_order(context, node, &Task::RestartInPlace)?;
+        let context = change::prepare_order(context, node, &NodeTask::RestartInPlace)?;
         let pause = PausePlan::make(&context, before, pausing)?;
         let interrupts = Interrupts::hold().map_err(|error| refused(format!("cannot catch signals: {error}")))?;
         hold = Hold::begin(&context, &pause, &interrupts)?;
     }
-    if let Err(error) = change::order(context, node, Task::RestartInPlace, wait) {
+    if let Err(error) = change::order(context, node, NodeTask::RestartInPlace, wait) {
         return Err(Hold::give_up(hold, error));
     }
     hold.map(Hold::release).transpose().map_err(|why| Exit::Attention.because(format!("{node} is back, but {why}")))

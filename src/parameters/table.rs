@@ -11,8 +11,8 @@ use super::entry::Unset::{Empty, SameAs, Value};
 use super::entry::{Content, Entry, Field, parameters, value};
 use super::parsers::{limit, malformed, one_of, positive, seconds};
 use crate::types::{
-    Degraded, ExitCode, Failure, Follow, LogFormat, Order, Priorities, Rejoin, SharedHba, SharedSettings, SyncMethod,
-    SyncMode, UseSlots, stable_hash, start_option,
+    Degraded, ExitCode, Failure, Follow, LogFormat, NodeOrder, Order, Priorities, Rejoin, SharedHba, SharedSettings,
+    SyncMethod, SyncMode, UseSlots, stable_hash, start_option,
 };
 
 parameters! {
@@ -388,13 +388,14 @@ parameters! {
     }
 
     request: String => Option<Order> {
-        parser: |text: &str| if text.is_empty() { Some(None) } else { Order::parse(text).map(Some) },
-        expected: "'TIME restart NODE' or 'TIME clone NODE', with the time in seconds since 1970",
+        parser: |text: &str| if text.is_empty() { Some(None) } else { Some(NodeOrder::parse(text)?.as_released()) },
+        expected: "'TIME restart NODE', 'TIME reload NODE' or 'TIME clone NODE', with the time in seconds since 1970",
         default: Empty,
         reloadable: true,
-        short: "Order for one node; set by `pgbaton restart` and `pgbaton reinit`",
-        long: "An order for one node, which `pgbaton restart` and `pgbaton reinit` set. A running instance obeys it \
-            once, and only within a minute of the time that it names. An old value has no effect and may be removed.",
+        short: "Order for one node; set by pgbaton's commands",
+        long: "An order for one node, which `pgbaton restart`, `pgbaton reload` and `pgbaton reinit` set. A running \
+            instance obeys it once, and only within a minute of the time that it names. An old value has no effect \
+            and may be removed.",
     }
 
     pub recovery_template: Option<String> {
@@ -424,6 +425,11 @@ impl Parameters {
         reasons
             .into_iter()
             .filter_map(|(name, why)| Some(Failure::new(ExitCode::Arguments, format!("parameter {name}: {}", why?))))
+    }
+
+    /// The order in `request`, unless that is empty or malformed.
+    pub(crate) fn order(&self) -> Option<NodeOrder> {
+        NodeOrder::parse(&self.request)
     }
 
     /// The server's main configuration file.

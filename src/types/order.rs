@@ -31,38 +31,101 @@ pub enum Task {
 }
 
 impl Order {
-    /// Reads the parameter's value.
+    /// Reads the parameter's value. The order to reload is not among those that this type can hold.
     #[must_use]
     pub fn parse(text: &str) -> Option<Order> {
-        let words: Vec<_> = text.split_whitespace().collect();
-        let [time, kind, node, rest @ ..] = words.as_slice() else { return None };
-        let task = match (*kind, rest) {
-            ("restart", []) => Task::Restart,
-            ("restart", ["in-place"]) => Task::RestartInPlace,
-            ("clone", []) => Task::Clone(None),
-            ("clone", [source]) => Task::Clone(Some(source.parse().ok()?)),
-            ("release", [standby]) => Task::Release(standby.parse().ok()?),
-            _ => return None,
-        };
-        Some(Order { time: time.parse().ok()?, node: node.parse().ok()?, task })
+        NodeOrder::parse(text)?.as_released()
     }
 
     /// The number by which notes and replies refer to it.
     #[must_use]
     pub fn id(&self) -> u64 {
-        stable_hash(&self.to_string())
+        NodeOrder::from(self).id()
     }
 }
 
 impl fmt::Display for Order {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Order { time, node, task } = self;
+        NodeOrder::from(self).fmt(f)
+    }
+}
+
+/// Any value of the parameter `request`: an [`Order`], or `TIME reload NODE`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct NodeOrder {
+    pub time: u64,
+    pub node: NodeName,
+    pub task: NodeTask,
+}
+
+/// All that a node can be asked for. [`Task`] is public, and so cannot grow; new tasks go here. An agent that does not
+/// know one logs it as malformed, and does not reply.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum NodeTask {
+    Restart,
+    RestartInPlace,
+    Clone(Option<NodeName>),
+    Release(NodeName),
+    /// Have the server read its configuration files and certificates again.
+    Reload,
+}
+
+impl NodeOrder {
+    pub(crate) fn parse(text: &str) -> Option<NodeOrder> {
+        let words: Vec<_> = text.split_whitespace().collect();
+        let [time, kind, node, rest @ ..] = words.as_slice() else { return None };
+        let task = match (*kind, rest) {
+            ("restart", []) => NodeTask::Restart,
+            ("restart", ["in-place"]) => NodeTask::RestartInPlace,
+            ("clone", []) => NodeTask::Clone(None),
+            ("clone", [source]) => NodeTask::Clone(Some(source.parse().ok()?)),
+            ("release", [standby]) => NodeTask::Release(standby.parse().ok()?),
+            ("reload", []) => NodeTask::Reload,
+            _ => return None,
+        };
+        Some(NodeOrder { time: time.parse().ok()?, node: node.parse().ok()?, task })
+    }
+
+    /// The number by which notes and replies refer to it.
+    pub(crate) fn id(&self) -> u64 {
+        stable_hash(&self.to_string())
+    }
+
+    /// The same as the public type, if that has its task.
+    pub(crate) fn as_released(&self) -> Option<Order> {
+        let task = match self.task.clone() {
+            NodeTask::Restart => Task::Restart,
+            NodeTask::RestartInPlace => Task::RestartInPlace,
+            NodeTask::Clone(source) => Task::Clone(source),
+            NodeTask::Release(standby) => Task::Release(standby),
+            NodeTask::Reload => return None,
+        };
+        Some(Order { time: self.time, node: self.node.clone(), task })
+    }
+}
+
+impl From<&Order> for NodeOrder {
+    fn from(order: &Order) -> Self {
+        let task = match order.task.clone() {
+            Task::Restart => NodeTask::Restart,
+            Task::RestartInPlace => NodeTask::RestartInPlace,
+            Task::Clone(source) => NodeTask::Clone(source),
+            Task::Release(standby) => NodeTask::Release(standby),
+        };
+        NodeOrder { time: order.time, node: order.node.clone(), task }
+    }
+}
+
+impl fmt::Display for NodeOrder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let NodeOrder { time, node, task } = self;
         match task {
-            Task::Restart => write!(f, "{time} restart {node}"),
-            Task::RestartInPlace => write!(f, "{time} restart {node} in-place"),
-            Task::Clone(None) => write!(f, "{time} clone {node}"),
-            Task::Clone(Some(source)) => write!(f, "{time} clone {node} {source}"),
-            Task::Release(standby) => write!(f, "{time} release {node} {standby}"),
+            NodeTask::Restart => write!(f, "{time} restart {node}"),
+            NodeTask::RestartInPlace => write!(f, "{time} restart {node} in-place"),
+            NodeTask::Clone(None) => write!(f, "{time} clone {node}"),
+            NodeTask::Clone(Some(source)) => write!(f, "{time} clone {node} {source}"),
+            NodeTask::Release(standby) => write!(f, "{time} release {node} {standby}"),
+            NodeTask::Reload => write!(f, "{time} reload {node}"),
         }
     }
 }
@@ -70,7 +133,7 @@ impl fmt::Display for Order {
 /// What became of an [`Order`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// The server was restarted, or the clone or the release has begun.
+    /// The server was restarted or reloaded, or the clone or the release has begun.
     Done,
     /// Nothing was changed, for this reason.
     Refused(String),
@@ -90,6 +153,7 @@ mod tests {
         {
             assert_eq!(Order::parse(text).unwrap().to_string(), text);
         }
+        assert_eq!(NodeOrder::parse("7 reload srv1").unwrap().to_string(), "7 reload srv1");
         for text in ["", "restart srv1", "now restart srv1", "7 restart srv1 srv2", "7 stop srv1", "v2 7 clone srv1"] {
             assert_eq!(Order::parse(text), None, "{text}");
         }

@@ -9,9 +9,9 @@ mod tests;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use clap::{Command, CommandFactory};
+use clap::Command;
 use clap_complete::{Generator, Shell};
-use pgbaton::operator::CommandLine;
+use pgbaton::operator::whole_command_line;
 
 fn main() -> io::Result<()> {
     files()?.into_iter().try_for_each(|(path, text)| fs::write(path, text))
@@ -36,10 +36,12 @@ fn packaging(name: &str) -> PathBuf {
 
 /// `clap_complete` would offer hidden commands, and repeat all others below `help`.
 fn public_commands() -> Command {
-    let all = CommandLine::command();
+    let all = whole_command_line();
+    let mut shown: Vec<_> = all.get_subcommands().filter(|command| !command.is_hide_set()).collect();
+    shown.sort_by_key(|command| command.get_display_order());
     Command::new("pgbaton")
         .version(env!("CARGO_PKG_VERSION"))
         .disable_help_subcommand(true)
         .args(all.get_arguments())
-        .subcommands(all.get_subcommands().filter(|command| !command.is_hide_set()))
+        .subcommands(shown)
 }

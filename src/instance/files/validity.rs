@@ -58,8 +58,45 @@ pub(crate) fn examine(
     Some((examined, look.changed_ms))
 }
 
+/// Fails with the cause if the server could not load these files.
+pub(crate) fn check(
+    instance: &Instance,
+    certificate: &Path,
+    key: Option<&Path>,
+    deadline: Deadline,
+) -> Result<(), String> {
+    let user = instance.owner().map_err(|error| error.to_string())?.name().to_owned();
+    let unusable = |path: &Path, is_key: bool| {
+        let (named, user) = (path.to_owned(), user.clone());
+        let look = move || {
+            Ok(match readable(&named) {
+                None => Some(format!("is missing, or {user} cannot read it")),
+                Some(found) if is_key && !is_private(&found) => {
+                    Some(format!("is not private; it needs owner {user} and mode 0600, or root and 0640"))
+                }
+                Some(_) => None,
+            })
+        };
+        let why = as_owner::run(instance, look, deadline).unwrap_or_else(|error| Some(format!("is unknown: {error}")));
+        why.map_or(Ok(()), |why| Err(format!("{} {why}", path.display())))
+    };
+    unusable(certificate, false)?;
+    key.map_or(Ok(()), |key| unusable(key, true))?;
+    let shown = certificate.display();
+    let Some((examined, _)) = examine(instance, certificate, key, None, deadline) else {
+        return Err(format!("openssl has not examined {shown}; install it if it is missing, and try again"));
+    };
+    if examined.ends.is_none() {
+        return Err(format!("{shown} has no certificate in PEM format"));
+    }
+    match key {
+        Some(key) if examined.has_bad_key => Err(format!("{} is not the key of {shown}", key.display())),
+        _ => Ok(()),
+    }
+}
+
 /// Such a key cannot be compared with its certificate.
-fn has_passphrase(instance: &Instance, key: &Path, deadline: Deadline) -> Option<bool> {
+pub(crate) fn has_passphrase(instance: &Instance, key: &Path, deadline: Deadline) -> Option<bool> {
     let key = key.to_owned();
     as_owner::run(instance, move || Ok(read_up_to(&key.canonicalize()?, 1 << 16)?.contains("ENCRYPTED")), deadline).ok()
 }

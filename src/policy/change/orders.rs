@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use crate::types::{Order, Reply, Role, State};
+use crate::types::{NodeOrder, Order, Reply, Role, State};
 
 /// For how many seconds an order is valid.
 pub const VALID_FOR: u64 = 60;
@@ -32,6 +32,11 @@ pub enum Verdict {
 /// Applies the rules. `noted` has the ids of earlier orders; `is_steady` is false for the actions of rule 2.
 #[must_use]
 pub fn verdict(order: &Order, noted: Option<&[u64]>, is_steady: bool, now: u64) -> Verdict {
+    verdict_on(&order.into(), noted, is_steady, now)
+}
+
+/// [`verdict`] for an order with any task.
+pub(crate) fn verdict_on(order: &NodeOrder, noted: Option<&[u64]>, is_steady: bool, now: u64) -> Verdict {
     match noted {
         Some(noted) if noted.contains(&order.id()) => Verdict::Ignore,
         _ if now.abs_diff(order.time) > VALID_FOR => Verdict::Decline(Reply::Untimely(now)),

@@ -1,6 +1,7 @@
 //! Parameters that change while the instance runs: `reload-agent`, the shared settings, and requests.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use crate::support::agent::Call;
@@ -166,6 +167,48 @@ fn a_request_is_obeyed_once_never_late_and_never_after_a_start() {
     assert!(
         matches!(request(&node, monitor(&node), &order), (Reply::Refused(why), false) if why.contains("not start"))
     );
+}
+
+#[test]
+fn a_reload_is_refused_for_files_that_the_server_could_not_use() {
+    let node = started();
+    // Each order needs a time of its own.
+    let mut time = now().as_secs();
+    let mut ask = || {
+        time += 1;
+        let (reply, is_restarted) = request(&node, node.call("reload-agent"), &format!("{time} reload srv1"));
+        assert!(!is_restarted);
+        reply
+    };
+    let refuses = |reply: Reply, words: &str| {
+        assert!(matches!(&reply, Reply::Refused(why) if why.contains(words)), "{reply:?} lacks '{words}'");
+        assert_eq!(node.sql("show ssl"), "off");
+    };
+    for name in ["server", "other"] {
+        let words = format!(
+            "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=a -keyout {name}.key -out {name}.crt"
+        );
+        run(Command::new("openssl").args(words.split(' ')).current_dir(&node.data));
+    }
+    let key = node.data.join("server.key");
+    let set_mode = |mode| fs::set_permissions(&key, fs::Permissions::from_mode(mode)).unwrap();
+
+    node.configure("ssl = on\nwork_mem = much");
+    refuses(ask(), "much");
+    node.configure("ssl = on\nssl_cert_file = 'other.crt'");
+    refuses(ask(), "server.key is missing, or postgres cannot read it");
+    own(&key);
+    set_mode(0o644);
+    refuses(ask(), "server.key is not private");
+    set_mode(0o600);
+    refuses(ask(), "server.key is not the key of");
+
+    node.configure("ssl = on");
+    let rules = fs::read_to_string(node.data.join("pg_hba.conf")).unwrap();
+    node.write("pg_hba.conf", "local all all turst\n");
+    refuses(ask(), "pg_hba.conf, line 1");
+    node.write("pg_hba.conf", &rules);
+    assert_eq!((ask(), node.sql("show ssl").as_str()), (Reply::Done, "on"));
 }
 
 #[test]

@@ -3,5 +3,6 @@
 pub(crate) mod about;
 pub(crate) mod configuration;
 mod hba;
+mod reload;
 pub(crate) mod requests;
 pub(crate) mod restart;

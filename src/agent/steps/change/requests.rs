@@ -1,11 +1,11 @@
 //! Obeys the parameter `request`, by the rules of [`crate::policy::change::orders`].
 
-use super::{about, restart};
+use super::{about, reload, restart};
 use crate::agent::context::Context;
 use crate::agent::steps::rejoin;
-use crate::policy::change::orders::{REMEMBERED, Verdict, verdict};
+use crate::policy::change::orders::{REMEMBERED, Verdict, verdict_on};
 use crate::sys::{ms_since_boot, now};
-use crate::types::{About, NodeName, Order, Reply, Role, Task};
+use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role};
 
 /// Makes sure that the present order is never obeyed.
 pub(crate) fn pass_over(cx: &Context) {
@@ -16,22 +16,23 @@ pub(crate) fn pass_over(cx: &Context) {
 /// One that is left down is for the monitor to find.
 pub(crate) fn obey(cx: &Context) -> bool {
     let is_done = take(cx, true).is_some_and(|order| carry_out(cx, &order));
-    if cx.request.parameters.request().is_ok_and(|order| order.is_some()) {
+    if cx.request.parameters.order().is_some() {
         about::publish(cx);
     }
     is_done
 }
 
-fn carry_out(cx: &Context, order: &Order) -> bool {
+fn carry_out(cx: &Context, order: &NodeOrder) -> bool {
     log::info!("obeying the request '{order}'");
     let reply = match &order.task {
-        Task::Restart => restart::run(cx, Role::Standby),
-        Task::RestartInPlace => restart::run(cx, Role::Primary),
-        Task::Clone(source) => rejoin::requested::begin(cx, source.as_ref()),
-        Task::Release(standby) => release(cx, standby),
+        NodeTask::Restart => restart::run(cx, Role::Standby),
+        NodeTask::RestartInPlace => restart::run(cx, Role::Primary),
+        NodeTask::Clone(source) => rejoin::requested::begin(cx, source.as_ref()),
+        NodeTask::Release(standby) => release(cx, standby),
+        NodeTask::Reload => reload::run(cx),
     };
     note_reply(cx, order, reply.clone());
-    reply == Reply::Done && !matches!(order.task, Task::Release(_))
+    reply == Reply::Done && !matches!(order.task, NodeTask::Release(_) | NodeTask::Reload)
 }
 
 /// The next monitors change the setting and the record.
@@ -41,19 +42,19 @@ fn release(cx: &Context, standby: &NodeName) -> Reply {
 }
 
 /// Notes the order, and returns it if it is to be obeyed.
-fn take(cx: &Context, is_steady: bool) -> Option<Order> {
+fn take(cx: &Context, is_steady: bool) -> Option<NodeOrder> {
     let noted = cx.notes.load().requests.orders;
     if noted.is_none() {
         cx.notes.change(|notes| notes.requests.orders = Some(Vec::new()));
     }
-    admit(cx, cx.request.parameters.request().ok()??, noted, is_steady)
+    admit(cx, cx.request.parameters.order()?, noted, is_steady)
 }
 
 /// For a start that is about to fail: carries out a clone that was ordered for that case, and returns whether it
 /// has begun.
 pub(crate) fn clone_instead_of_failing(cx: &Context) -> bool {
-    let order =
-        rejoin::requested::left_for_start(cx).and_then(|order| admit(cx, order, cx.notes.load().requests.orders, true));
+    let left = rejoin::requested::left_for_start(cx);
+    let order = left.and_then(|order| admit(cx, NodeOrder::from(&order), cx.notes.load().requests.orders, true));
     let has_begun = order.is_some_and(|order| {
         log::info!("the instance cannot be started");
         carry_out(cx, &order)
@@ -62,9 +63,9 @@ pub(crate) fn clone_instead_of_failing(cx: &Context) -> bool {
     has_begun
 }
 
-fn admit(cx: &Context, order: Order, noted: Option<Vec<u64>>, is_steady: bool) -> Option<Order> {
+fn admit(cx: &Context, order: NodeOrder, noted: Option<Vec<u64>>, is_steady: bool) -> Option<NodeOrder> {
     (cx.request.meta.node.as_ref() == Some(&order.node)).then_some(())?;
-    match verdict(&order, noted.as_deref(), is_steady, now().as_secs()) {
+    match verdict_on(&order, noted.as_deref(), is_steady, now().as_secs()) {
         Verdict::Ignore => None,
         Verdict::Obey => note(cx, &order).then_some(order),
         Verdict::Decline(reply) => {
@@ -76,7 +77,7 @@ fn admit(cx: &Context, order: Order, noted: Option<Vec<u64>>, is_steady: bool) -
 }
 
 /// Returns whether the note was written. Without it every monitor would obey again.
-fn note(cx: &Context, order: &Order) -> bool {
+fn note(cx: &Context, order: &NodeOrder) -> bool {
     cx.notes.change(|notes| {
         let noted = notes.requests.orders.get_or_insert_default();
         noted.insert(0, order.id());
@@ -85,7 +86,7 @@ fn note(cx: &Context, order: &Order) -> bool {
     cx.notes.load().requests.orders.is_some_and(|noted| noted.contains(&order.id()))
 }
 
-fn note_reply(cx: &Context, order: &Order, reply: Reply) {
+fn note_reply(cx: &Context, order: &NodeOrder, reply: Reply) {
     match &reply {
         Reply::Done => {}
         Reply::Refused(why) => log::warn!("refusing the request '{order}': {why}"),

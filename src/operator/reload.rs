@@ -1,0 +1,114 @@
+//! `pgbaton reload`: has the servers read their configuration files and certificates again, one by one.
+
+use serde_json::{Value, json};
+
+use super::change;
+use super::context::{Context, named};
+use super::error::{Error, Exit, Outcome, refused};
+use super::options::Options;
+use super::output::{Tone, confirm};
+use crate::policy::overview::pacemaker::Member;
+use crate::types::{NodeTask, Role};
+
+/// Have servers read their configuration files and certificates again
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  pgbaton reload")]
+pub(super) struct Arguments {
+    /// The nodes [default: all whose server runs]
+    #[arg(value_name = "NODE")]
+    nodes: Vec<String>,
+    /// Show which nodes would be asked, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask, even if Pacemaker may restart other resources
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// What became of one node.
+enum Step {
+    Reloaded,
+    /// In a dry run.
+    Planned,
+    /// No server runs there, and the node was not named.
+    Stopped,
+    NotReloaded(Error),
+}
+
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    let context = change::settled(&Context::to_change(options)?)?;
+    let overview = context.glance()?;
+    for name in &arguments.nodes {
+        named(&overview, name)?;
+    }
+    let is_named = |member: &Member| arguments.nodes.iter().any(|name| name == member.name.as_str());
+    let mut members: Vec<_> = overview.status.members.iter().collect();
+    members.retain(|member| arguments.nodes.is_empty() || is_named(member));
+    // The primary comes last, so that Ctrl-C after a standby's refusal can still spare it.
+    members.sort_by_key(|member| member.role == Some(Role::Primary));
+    if members.iter().all(|member| member.role.is_none()) && arguments.nodes.is_empty() {
+        return Err(refused(format!("no instance runs; {} status says why", context.program())));
+    }
+    let has_primary = members.iter().any(|member| member.role == Some(Role::Primary));
+    if has_primary && change::warn_of_dependents(&context) && !arguments.dry_run {
+        confirm(arguments.yes, "The primary will be promoted again.", "yes")?;
+    }
+
+    let (mut steps, mut objects) = (Vec::new(), Vec::new());
+    for member in members {
+        let step = reload(&context, member, is_named(member), arguments.dry_run);
+        objects.push(show(&context, member, &step));
+        steps.push(step);
+    }
+    if steps.iter().any(|step| matches!(step, Step::Reloaded)) {
+        change::cure_of_pending(&context).iter().flatten().for_each(|cure| change::print_cure(&context, cure));
+    }
+    context.json("reload", json!({"nodes": objects, "dry_run": arguments.dry_run}));
+    Ok(exit_code(&steps))
+}
+
+fn reload(context: &Context, member: &Member, is_named: bool, is_dry_run: bool) -> Step {
+    let has_no_server = member.role.is_none() || member.instance_state().is_some_and(|it| it.may_have_no_server());
+    if has_no_server && !is_named {
+        return Step::Stopped;
+    }
+    let done = if is_dry_run {
+        change::check_order(context, &member.name, NodeTask::Reload).map(|()| Step::Planned)
+    } else {
+        change::order(context, &member.name, NodeTask::Reload, change::ANSWERS).map(|()| Step::Reloaded)
+    };
+    done.unwrap_or_else(Step::NotReloaded)
+}
+
+/// Prints a node's line, and returns its object.
+fn show(context: &Context, member: &Member, step: &Step) -> Value {
+    let node = &member.name;
+    let (state, words) = match step {
+        Step::Reloaded => ("reloaded", "reloaded"),
+        Step::Planned => ("planned", "would check its files, and reload"),
+        Step::Stopped => ("stopped", "no server runs; its next start reads the files"),
+        Step::NotReloaded(error) if error.exit == Exit::Refused => ("refused", error.message.as_str()),
+        Step::NotReloaded(error) if error.exit == Exit::Attention => ("failed", error.message.as_str()),
+        Step::NotReloaded(error) => ("unconfirmed", error.message.as_str()),
+    };
+    if !matches!(step, Step::NotReloaded(_)) {
+        context.out.labelled(Tone::Plain, &format!("{node}: "), words);
+        return json!({"node": node.as_str(), "state": state, "reason": null});
+    }
+    context.out.labelled(Tone::Warning, "! ", words);
+    json!({"node": node.as_str(), "state": state, "reason": words})
+}
+
+fn exit_code(steps: &[Step]) -> Exit {
+    let has_reloaded = steps.iter().any(|step| matches!(step, Step::Reloaded));
+    let mut exit = Exit::Done;
+    for step in steps {
+        let Step::NotReloaded(error) = step else { continue };
+        if error.exit != Exit::Refused {
+            return error.exit;
+        }
+        // "Refused" promises that nothing was changed.
+        exit = if has_reloaded { Exit::Attention } else { Exit::Refused };
+    }
+    exit
+}
