@@ -146,14 +146,13 @@ const fn at_two_sites(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario
 const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
     "doctor_accepts_the_example",
-    // Before any failure is cleaned up: Pacemaker restarts a probed instance instead of reloading it.
-    "settings_mistakes",
     "pgbouncer_switchover",
     "return_by_rewind",
     "switchover_by_command",
     "sigkill_of_the_primarys_processes",
     "sigstop_of_the_primarys_postmaster",
     "sigkill_of_a_standbys_processes",
+    "settings_mistakes",
     "broken_nobody_may_be_promoted",
     "power_loss_while_a_standby_is_behind",
     "best_node_is_banned",
@@ -255,11 +254,12 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("reload_takes_effect", operator::reload::takes_effect),
     scenario("reload_fails_on_a_standby", operator::reload::fails_on_a_standby),
     scenario("reload_after_an_upgrade", operator::reload::after_an_upgrade),
+    scenario("reload_after_probes", operator::reload::after_probes),
+    scenario("reload_by_command", operator::reload::by_command),
     scenario("settings_set_and_restart_a_standby", operator::settings::set_and_restart_a_standby),
     scenario("settings_mistakes", operator::settings::mistakes),
     scenario("typed_values", typed_values::typed_values),
     scenario("shared_hba", shared_hba::shared_hba),
-    // The cleanup of its failure leaves a probed instance, beside which the commands refuse to change a parameter.
     scenario("settings_keep_the_primary_from_starting", operator::settings::keep_the_primary_from_starting),
     scenario("settings_up_and_down", operator::settings::up_and_down),
     scenario("refresh_of_a_primary_in_maintenance", node_in_maintenance::refresh_of_a_primary_in_maintenance),
@@ -393,8 +393,6 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
     // Two sites.
     at_two_sites("sites_are_described", sites::commands::describe_both),
-    // Before any failure is cleaned up, as in `SHORT`.
-    at_two_sites("sites_maintenance", sites::commands::maintain_the_standby_site),
     at_two_sites("sites_swap", sites::swap::by_one_command),
     at_two_sites("sites_disaster", sites::lost::and_the_way_back),
     at_two_sites("sites_swap_by_token", sites::swap::by_token),
@@ -406,6 +404,7 @@ pub(crate) const ALL: &[Scenario] = &[
     at_two_sites("sites_ticket_granted_by_mistake", sites::setbacks::ticket_granted_by_mistake),
     at_two_sites("sites_return_with_the_ticket", sites::setbacks::return_with_the_ticket),
     at_two_sites("sites_swap_taken_back", sites::setbacks::swap_taken_back),
+    at_two_sites("sites_maintenance", sites::commands::maintain_the_standby_site),
     at_two_sites("sites_refuse_mistakes", sites::commands::refuse_mistakes),
     at_two_sites("sites_slot", sites::following::slot),
     Scenario { spoils: true, ..at_two_sites("sites_swap_with_sync", sites::swap::with_sync) },

@@ -1,4 +1,4 @@
-//! Input that has to pass through the CIB, the name service or Pacemaker's history.
+//! Input that has to pass through the CIB or the name service.
 
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
@@ -19,9 +19,5 @@ pub(crate) fn typed_values(lab: &Lab) -> Verdict {
     lab.sql(&standby, "alter system reset primary_conninfo")?;
     assert_says(&told?, &["points only at"])?;
 
-    types(&format!("crm_resource --refresh -r pgsql -N {standby} >/dev/null && crm_resource --wait"), 0, &[])?;
-    types("pgbaton settings unset a.b --yes", 107, &["a probe has found running"])?;
-    types(&format!("pcs resource restart pgsql-clone {standby} >/dev/null"), 0, &[])?;
-    lab.wait_for_full_strength()?;
     types("pgbaton settings unset a.b --yes", 0, &[])
 }

@@ -46,10 +46,7 @@ pub(crate) fn diverged_and_running(lab: &Lab) -> Verdict {
         let new = lab.primary()?;
         lab.start_services(old)?;
         read(lab, &new, &["1 of 2 standbys stream", &format!("{old} cannot follow")])?;
-        assert_says(&lab.sql(old, "select count(*) from pg_stat_wal_receiver")?, &["1"])?;
-        // Pacemaker cannot reload an instance that a probe found running, so `reinit` would ask for this first.
-        lab.restart_instance(old)?;
-        lab.wait_for_failure("start", old).map(drop)
+        assert_says(&lab.sql(old, "select count(*) from pg_stat_wal_receiver")?, &["1"])
     })
 }
 

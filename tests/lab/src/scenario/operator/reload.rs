@@ -1,4 +1,4 @@
-//! A reloadable parameter is changed with Pacemaker's own tools.
+//! A reloadable parameter is changed with Pacemaker's own tools, or by pgbaton's commands.
 
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(60);
 const ENTRY: &str = "/usr/lib/ocf/resource.d/pgbaton/postgresql";
+const SCENARIO_CONF: &str = "/etc/postgresql/scenario.conf";
 const CLUSTER: &str = "crm_attribute --name maintenance-mode";
 
 /// Tells the story, after which exactly these nodes have a new postmaster.
@@ -224,4 +225,73 @@ pub(crate) fn after_an_upgrade(lab: &Lab) -> Verdict {
     promote(&next)?;
     change(&[&next], "6")?;
     lab.assert_no_failures()
+}
+
+/// After a refresh, a cleanup and a restart of Pacemaker in maintenance mode. Each leaves the result of a probe.
+pub(crate) fn after_probes(lab: &Lab) -> Verdict {
+    const LEFT: &str = "cibadmin --query | grep -E 'pgbaton_changed_at|#pgbaton_0'";
+    let [primary, standby, other] = lab.cast()?;
+    let types = |line: &str| lab.expect(&other, line, &[0]).map(drop);
+    let refresh = |option: &str| types(&format!("crm_resource --refresh -r pgsql {option} && crm_resource --wait"));
+    lab.take_back_later("settings")?;
+    lab.take_back_later("hba")?;
+    undisturbed(lab, &|_| {
+        refresh("")?;
+        // As if an earlier command had been killed after its first step.
+        types(&format!("attrd_updater -n 'fail-count-pgsql#pgbaton_0' -U -1 -N {primary}"))?;
+        types("pgbaton hba add 'host shop app 198.51.100.0/24 scram-sha-256' --yes")
+    })?;
+
+    restarts(lab, &[], &|| {
+        types(&format!("{CLUSTER} --update true && crm_resource --wait"))?;
+        let restarted = lab.stop_services(&lab.nodes()).and_then(|()| {
+            lab.nodes().iter().try_for_each(|node| lab.start_services(node))?;
+            lab.wait_until("all probes", LIMIT, |state| state.promoted.len() + state.unpromoted.len() == 3)
+        });
+        types(&format!("{CLUSTER} --delete && crm_resource --wait")).and(restarted.map(drop))?;
+        lab.wait_for_full_strength()?;
+        types("pgbaton settings set work_mem=7MB --yes")?;
+        assert_says(&lab.sql(&primary, "show work_mem")?, &["7MB"])
+    })?;
+
+    restarts(lab, &[&primary, &standby], &|| {
+        refresh("")?;
+        types(&format!("pgbaton restart {primary} {standby} --in-place --yes"))
+    })?;
+
+    types(&format!("crm_resource --fail -r pgsql -N {standby} && sleep 3 && crm_resource --wait"))?;
+    lab.wait_for_full_strength()?;
+    restarts(lab, &[&standby], &|| {
+        types(&format!("crm_resource --cleanup -r pgsql -N {standby} && crm_resource --wait"))?;
+        lab.wait_for_full_strength()?;
+        types(&format!("pgbaton reinit {standby} --yes"))
+    })?;
+    lab.expect(&other, LEFT, &[1])?;
+    lab.assert_primary(&primary)
+}
+
+/// One node has a mistake in its files, and then an agent that does not know the request.
+pub(crate) fn by_command(lab: &Lab) -> Verdict {
+    let [primary, standby, other] = lab.cast()?;
+    let types = |line: &str, code, phrases: &[&str]| assert_says(&lab.expect(&other, line, &[code])?, phrases);
+    let loaded_at = |node: &str| lab.sql(node, "select pg_conf_load_time()");
+    undisturbed(lab, &|_| {
+        let before = loaded_at(&primary)?;
+        types("pgbaton reload --dry-run --json", 0, &["planned"])?;
+        types("pgbaton reload nowhere", 68, &[])?;
+        assert_says(&loaded_at(&primary)?, &[&before])?;
+
+        lab.run(&standby, &["cp", "-p", SCENARIO_CONF, "/root/scenario.conf"])?;
+        lab.expect(&standby, &format!("echo 'work_mem = much' >>{SCENARIO_CONF}"), &[0])?;
+        let told = types("pgbaton reload", 1, &[&format!("{standby} refuses"), &format!("{primary}: reloaded")]);
+        lab.run(&standby, &["cp", "-p", "/root/scenario.conf", SCENARIO_CONF])?;
+        told?;
+        if loaded_at(&primary)? == before {
+            return unexpected(format!("{primary} has not reloaded"));
+        }
+
+        let line = format!("pgbaton reload {standby}");
+        with_entry(lab, &standby, "unset OCF_RESKEY_request", &|| types(&line, 107, &["older pgbaton"]))?;
+        types(&line, 0, &[&format!("{standby}: reloaded")])
+    })
 }

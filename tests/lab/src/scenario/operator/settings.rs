@@ -38,6 +38,8 @@ pub(crate) fn mistakes(lab: &Lab) -> Verdict {
     let primary = lab.primary()?;
     lab.take_back_later("settings")?;
     restarts(lab, &[], &|| {
+        // Pacemaker by itself would answer any change with a restart of all instances now.
+        types(lab, "crm_resource --refresh -r pgsql && crm_resource --wait", 0, &[])?;
         types(lab, "pgbaton settings set port=1 --yes", 64, &["own configuration"])?;
         types(lab, "pgbaton settings set work_mem=much --yes", 107, &["invalid value"])?;
         types(lab, "pgbaton settings set work_mem=7MB --dry-run && pgbaton settings", 0, &["No setting is shared"])?;
