@@ -1,11 +1,17 @@
 //! The final check: `promote` reads the votes again, and fetches WAL from a node that is ahead.
+//!
+//! The election in the pre-promote notification can only change scores, and Pacemaker ignores its result. So this is
+//! the one place that can keep a node without some WAL from being promoted.
+//!
+//! A *vote* is a node's position. A *ballot* is the attribute that carries a vote, or the final position of a stopped
+//! node. A *round* is one count of the ballots.
 
 use std::time::Duration;
 
 use super::reservation::{self, Reserved};
 use super::{catch_up, exclusion, lineage, poll, voter};
 use crate::agent::context::Context;
-use crate::agent::steps::site::guard;
+use crate::agent::steps::site::guard::{self, Allowed};
 use crate::agent::steps::sync;
 use crate::cluster::{ballots, members, reserved};
 use crate::instance::Session;
@@ -14,6 +20,7 @@ use crate::instance::wal::gap;
 use crate::policy::election::ballots::{ballot_of, electors, others_among, vote_of};
 use crate::policy::election::catch_up::refuse_stale_votes;
 use crate::policy::election::count::Round;
+use crate::policy::election::durable::Durable;
 use crate::policy::election::patience::{DELIVERY, Wait, wait_for};
 use crate::policy::election::rules::{Grounds, Verdict, electorate};
 use crate::policy::election::words::{unsent_in_words, verdict_in_words};
@@ -21,10 +28,27 @@ use crate::policy::lifecycle::promote::stand_ins;
 use crate::policy::sync::target::{Known, trusted};
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Deadline, Pace, concurrently};
-use crate::types::{Ballot, Failure, NodeName, Position, Reach, Recorded, Timeline, Vote};
+use crate::types::{Ballot, Failure, NodeName, Position, Recorded, Timeline, Vote};
 
 /// How long a node may still be listed as present after its attributes have disappeared.
 const NOTICED: Duration = Duration::from_secs(3);
+
+/// The time kept for the promotion itself when waiting for free space or for WAL.
+pub(crate) const PROMOTION: Duration = Duration::from_secs(5);
+
+/// What a node that has won the election does next.
+#[derive(Debug)]
+pub(crate) enum Confirmation {
+    /// The server may be promoted.
+    Confirmed {
+        /// The nodes that could be promoted instead, should this one get stuck.
+        stand_ins: Vec<NodeName>,
+        /// The ID of the new timeline.
+        reserved: Reserved,
+    },
+    /// The server must be restarted for its commits to wait for standbys. No vote is discarded and no ID reserved yet.
+    RestartFirst,
+}
 
 /// An election that this node has won.
 #[derive(Debug)]
@@ -37,130 +61,221 @@ pub(crate) struct Elected {
     stand_ins: Vec<NodeName>,
     /// The highest timeline on record.
     on_record: Option<Timeline>,
-    /// Its setting for synchronous commits takes effect only with a restart.
-    needs_restart: bool,
+    sync_setting: SyncSetting,
+}
+
+/// Whether the server has the `synchronous_standby_names` under which it may take writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SyncSetting {
+    InEffect,
+    NeedsRestart,
+}
+
+/// What one round is decided on.
+struct Facts {
+    /// This node's vote as it is now, which may be beyond the one in its ballot.
+    vote: Vote,
+    /// The voters that this node's ballot names.
+    voted_among: Vec<NodeName>,
+    /// The voters that any ballot names, without those that were lost since.
+    among: Vec<NodeName>,
+    ballots: Vec<(NodeName, Ballot)>,
+    durable: Durable,
+}
+
+/// What fetches of WAL leave for the rounds after them.
+#[derive(Default)]
+struct Fetches {
+    /// The nodes that were lost when a source left. WAL that only they hold is out of reach.
+    lost: Vec<NodeName>,
+    /// This node's ballot is from before the last fetch.
+    is_ballot_outdated: bool,
+    /// The source of the last fetch, if it knew only a lower bound of its position.
+    hidden_source: Option<NodeName>,
 }
 
 /// A wait for votes.
 struct Awaited {
     /// How many were missing when it began.
-    count: usize,
+    missing: usize,
     pace: Pace,
     until: Deadline,
 }
 
-/// The time kept for the promotion itself when waiting for free space or for WAL.
-pub(crate) const PROMOTION: Duration = Duration::from_secs(5);
-
-/// Evaluates the votes again with this node's current position, discards them, and reserves the number of the new
-/// timeline. The cluster's tools run concurrently to keep the outage short. Returns the nodes that could be
-/// promoted instead should this one get stuck, and the reservation; `None` if the server must first be restarted for
-/// its commits to wait for standbys. A result from `before` in the same action still
-/// holds: the server was only restarted and has the same WAL.
+/// Counts the votes again with this node's current position, discards them, and reserves the ID of the new timeline.
+/// The cluster's tools run concurrently to keep the outage short.
+///
+/// The result is left in `earlier`. One that is there from an earlier attempt of the same action still holds: the
+/// server was only restarted, and has the same WAL.
 ///
 /// # Errors
 /// When no election was held, or it does not allow the promotion.
-pub(crate) fn confirm<'a>(
+pub(crate) fn confirm(
     cx: &Context,
     session: Option<&Session>,
-    before: &'a mut Option<Elected>,
-) -> Result<Option<(&'a [NodeName], Reserved)>, Failure> {
-    let ((reserved, allowed), elected) = concurrently(
-        || (reserved::highest(cx.cluster(), cx.deadline()), guard::allow_promotion(cx)),
-        || before.take().map_or_else(|| catch_up_until_elected(cx, session), Ok),
+    earlier: &mut Option<Elected>,
+) -> Result<Confirmation, Failure> {
+    let ((highest_reserved, allowed), elected) = concurrently(
+        || {
+            let highest_reserved = reserved::highest(cx.cluster(), cx.deadline());
+            let allowed = guard::allow_promotion(cx);
+            (highest_reserved, allowed)
+        },
+        || match earlier.take() {
+            Some(elected) => Ok(elected),
+            None => catch_up_until_elected(cx, session),
+        },
     );
-    let of_other_site = allowed.inspect_err(|_| guard::note_refusal(cx))?;
-    let Elected { timeline: own, voters, stand_ins, on_record, needs_restart } = before.insert(elected?);
-    if std::mem::take(needs_restart) {
-        return Ok(None);
+    // The site's refusal comes first: it holds for every node here, whoever has the most WAL.
+    let allowed = match allowed {
+        Ok(allowed) => allowed,
+        Err(refusal) => {
+            guard::note_refusal(cx);
+            return Err(refusal);
+        }
+    };
+    let elected = earlier.insert(elected?);
+    if elected.sync_setting == SyncSetting::NeedsRestart {
+        // The caller restarts the server before it asks again.
+        elected.sync_setting = SyncSetting::InEffect;
+        return Ok(Confirmation::RestartFirst);
     }
-    // This node's file survives the loss of all nodes, and of a new primary that was not on record yet.
-    let used = reserved.map_err(Failure::of)?.max(*on_record).max(promise::promised_timeline(cx.instance()));
-    let used = used.max(of_other_site);
-    if of_other_site.is_some() {
-        reservation::announce_activation(cx, *own, used)?;
+
+    // An ID may be known in any one of these places alone. This node's file survives the loss of all nodes, and of a
+    // new primary that was not on record yet.
+    let highest_reserved = highest_reserved.map_err(Failure::of)?;
+    let promised = promise::promised_timeline(cx.instance());
+    let mut highest_used = highest_reserved.max(elected.on_record).max(promised);
+    if let Allowed::Activation { left_to_other_site } = allowed {
+        highest_used = highest_used.max(Some(left_to_other_site));
+        reservation::announce_activation(cx, elected.timeline, highest_used)?;
     }
+
+    // Both must precede the first write. After it the votes are out of date, and the timeline exists even if this node
+    // is lost before any other has heard of it.
     let (discarded, reserved) = concurrently(
-        || ballots::discard(cx.cluster(), voters, cx.deadline()).map_err(Failure::of),
-        || reservation::reserve_timeline(cx, *own, used, voters),
+        || ballots::discard(cx.cluster(), &elected.voters, cx.deadline()),
+        || reservation::reserve_timeline(cx, elected.timeline, highest_used, &elected.voters),
     );
-    discarded.and(reserved).map(|reserved| Some((stand_ins.as_slice(), reserved)))
+    discarded.map_err(Failure::of)?;
+    let reserved = reserved?;
+    Ok(Confirmation::Confirmed { stand_ins: elected.stand_ins.clone(), reserved })
 }
 
 /// The result of the election, if it allows the promotion. WAL is first fetched from a node that is ahead:
 /// Pacemaker promotes this node whatever the scores say, and refusing costs a failure and a restart.
 fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Elected, Failure> {
     let own = cx.node.name()?;
-    // WAL held only by nodes that were lost after voting is out of reach.
-    let mut lost: Vec<NodeName> = Vec::new();
-    let mut has_fetched = false;
-    let mut hidden = None;
-    let (mut waiting, mut replaying) = (None, None);
+    let mut fetches = Fetches::default();
+    let mut awaited_votes = None;
+    let mut awaited_replay = None;
     loop {
-        let records = cx.records();
-        let ((ballots, durable), first_look) = concurrently(
-            || records.while_reading_durable(|| records.ballots()),
-            || voter::settled_position(cx, session),
-        );
-        let ballots = ballots?;
-        let Some(Ballot::Vote(voted_among, _)) = ballot_of(&own, &ballots) else {
-            let notify =
-                "set the meta attribute notify=true on the clone; if it is set, the next attempt will hold one";
-            return Err(Failure::generic(format!("no election was held before this promotion: {notify}")));
-        };
-        let mut among = electorate(ballots.iter().filter_map(electors));
-        among.retain(|node| !lost.contains(node));
-        let durable = durable?;
-        let vote = first_look.map_or_else(|| voter::unblock_and_await_position(cx, session), Ok)?;
-        let vote = lineage::limit_to_cluster_history(cx, vote, &durable);
-        let durable = exclusion::disqualify_if_in_minority(cx, (&own, &vote), &among, durable)?;
-        // However this action ends, the next node to be promoted must have the WAL that was fetched.
-        if std::mem::take(&mut has_fetched) {
-            voter::publish(cx, &Ballot::Vote(voted_among.clone(), vote.clone()))?;
+        let Facts { vote, voted_among, among, ballots, durable } = gather_facts(cx, &own, session, &fetches.lost)?;
+        if fetches.is_ballot_outdated {
+            // However this action ends, the next node to be promoted must have the WAL that was fetched.
+            voter::publish(cx, &Ballot::Vote(voted_among, vote.clone()))?;
+            fetches.is_ballot_outdated = false;
         }
-        refuse_stale_votes(&own, &among, hidden.take(), &lost)?;
+        let hidden_source = fetches.hidden_source.take();
+        refuse_stale_votes(&own, &among, hidden_source, &fetches.lost)?;
+
+        // Pacemaker insists on this node, since the promotion is under way.
         let round =
             Round { candidate: &own, vote: &vote, among: &among, ballots: &ballots, durable: &durable, insists: true };
         let verdict = poll::judge_and_note_voters(cx, round)?;
+        log::debug!("verdict of the confirmation: {verdict:?}, from {round:?}");
         let words = verdict_in_words(&verdict, &own, cx.cluster());
-        match (&verdict, &vote) {
-            (Verdict::Promote(grounds), Vote::At(Reach { position, to_replay, .. })) => {
-                read_unreplayed(cx, *position, *to_replay)?;
+        match &verdict {
+            Verdict::Promote(grounds) => {
+                // Whatever the verdict says, a node is not promoted without a position of its own.
+                let Vote::At(reach) = &vote else { return Err(Failure::generic(words)) };
+                // The vote counts WAL that was received. PostgreSQL ends recovery at the first record that it cannot read.
+                check_unreplayed(cx, reach.position, reach.to_replay)?;
                 log::info!("election of {own}: {words}");
-                let needs_restart = !secure_commits(cx, round, grounds, session)?;
-                return Ok(Elected { needs_restart, ..note_victory(cx, round, *position) });
+                let sync_setting = secure_commits(cx, round, grounds, session)?;
+                return Ok(note_victory(cx, round, reach.position, sync_setting));
             }
-            (Verdict::CatchUp { from, theirs, .. }, _) => {
+            Verdict::CatchUp { from, theirs, .. } => {
                 log::info!("election of {own}: {words}");
-                let source = vote_of(from, &ballots);
-                if !fetch(cx, (from, &source), *theirs, session, &words)? {
-                    lost = lost_with(cx, from, &words)?;
+                let their_vote = vote_of(from, &ballots);
+                let source_has_stayed = match catch_up::fetch(cx, from, *theirs, session, before_promotion(cx)) {
+                    Ok(has_stayed) => has_stayed,
+                    Err(why) => {
+                        let unsent = unsent_in_words(from, &their_vote);
+                        return Err(Failure::generic(format!("{words}: {unsent}{why}")));
+                    }
+                };
+                if !source_has_stayed {
+                    fetches.lost = await_loss_of(cx, from, &words)?;
                 }
-                has_fetched = true;
-                hidden = matches!(source, Vote::Unknown { .. }).then(|| from.clone());
+                // Even a fetch that was cut short may have brought some WAL.
+                fetches.is_ballot_outdated = true;
+                if matches!(their_vote, Vote::Unknown { .. }) {
+                    fetches.hidden_source = Some(from.clone());
+                }
             }
-            (Verdict::Replays { other: None, .. }, _) if wait_if_time_remains(cx, &mut replaying, &words) => {}
-            (Verdict::Wait { others }, _) if wait_for_votes(cx, &mut waiting, others, &words) => {}
-            _ => return Err(Failure::generic(words)),
+            // A failed promotion would have the server restarted, and its replay would begin again.
+            Verdict::Replays { other: None, .. } => wait_for_replay(cx, &mut awaited_replay, &words)?,
+            Verdict::Wait { others } => wait_for_votes(cx, &mut awaited_votes, others, &words)?,
+            Verdict::Replays { other: Some(_), .. }
+            | Verdict::Yield { .. }
+            | Verdict::DataElsewhere { .. }
+            | Verdict::DataInFork { .. }
+            | Verdict::Hidden { .. }
+            | Verdict::AnotherPrimary { .. }
+            | Verdict::Barred { .. } => return Err(Failure::generic(words)),
         }
     }
 }
 
-/// Waits for copies of its WAL, and puts the setting into effect that keeps the record of synchronous commits; false if
-/// that needs a restart. It precedes the reservation, so that a refusal uses up no timeline.
+/// Reads the ballots, the records and this node's position. It may terminate clients that block the replay, and
+/// disqualify this node.
+fn gather_facts(cx: &Context, own: &NodeName, session: Option<&Session>, lost: &[NodeName]) -> Result<Facts, Failure> {
+    let records = cx.records();
+    let ((ballots, durable), settled_vote) =
+        concurrently(|| records.while_reading_durable(|| records.ballots()), || voter::settled_position(cx, session));
+    let ballots = ballots?;
+    // Every promotion discards the votes, so one of this node's shows that the nodes were asked since the last.
+    let Some(Ballot::Vote(voted_among, _)) = ballot_of(own, &ballots) else {
+        let notify = "set the meta attribute notify=true on the clone; if it is set, the next attempt will hold one";
+        return Err(Failure::generic(format!("no election was held before this promotion: {notify}")));
+    };
+    let voted_among = voted_among.clone();
+    // Another ballot may name a voter that this node's does not, and that voter may have the most WAL.
+    let mut among = electorate(ballots.iter().filter_map(electors));
+    among.retain(|node| !lost.contains(node));
+
+    let durable = durable?;
+    let vote = match settled_vote {
+        Some(vote) => vote,
+        None => voter::unblock_and_await_position(cx, session)?,
+    };
+    let vote = lineage::limit_to_cluster_history(cx, vote, &durable);
+    let durable = exclusion::disqualify_if_in_minority(cx, (own, &vote), &among, durable)?;
+    Ok(Facts { vote, voted_among, among, ballots, durable })
+}
+
+/// Waits for copies of this node's WAL, and sets `synchronous_standby_names` so that the record of synchronous commits
+/// stays true. It precedes the reservation, so that a refusal uses up no timeline ID.
 fn secure_commits(
     cx: &Context,
     round: Round<'_>,
     grounds: &Grounds,
     session: Option<&Session>,
-) -> Result<bool, Failure> {
+) -> Result<SyncSetting, Failure> {
     sync::copies::await_enough(cx, round, grounds, session, before_promotion(cx))?;
-    let was_last = round.durable.record.as_ref().is_some_and(|record| record.primary == *round.candidate);
-    cx.notes.change(|notes| notes.sync.begin_anew(grounds.ours, grounds.claim.as_ref(), was_last));
+
+    let was_last_primary = round.durable.record.as_ref().is_some_and(|record| record.primary == *round.candidate);
+    cx.notes.change(|notes| notes.sync.begin_anew(grounds.ours, grounds.claim.as_ref(), was_last_primary));
+
+    // A record that did not bind the election does not bind the setting either.
     let recorded = if grounds.claim.is_some() { round.durable.claim.clone() } else { Recorded::Absent };
     let known = Known { recorded, ..Known::of(round.durable) };
     let trusted = trusted(grounds.ours, &others_among(round.candidate, round.among, round.ballots));
-    sync::candidate::prepare(cx, (&known, &trusted), session, before_promotion(cx).at_least(ONE_LOOK))
+    // The setting has to be in effect before the first commit: a monitor would come too late.
+    let is_in_effect =
+        sync::candidate::prepare(cx, (&known, &trusted), session, before_promotion(cx).at_least(ONE_LOOK))?;
+    if is_in_effect { Ok(SyncSetting::InEffect) } else { Ok(SyncSetting::NeedsRestart) }
 }
 
 /// The deadline of a wait that must leave time for the promotion.
@@ -168,81 +283,90 @@ pub(crate) fn before_promotion(cx: &Context) -> Deadline {
     cx.deadline().at_most(cx.deadline().remaining().saturating_sub(PROMOTION))
 }
 
-/// Checks that the WAL still to be replayed is readable. What cannot be read in a quarter of the remaining time
-/// could not be replayed in the rest.
-fn read_unreplayed(cx: &Context, until: Position, to_replay: u64) -> Result<(), Failure> {
-    let why = gap::why_short_of(cx.instance(), until, to_replay, cx.deadline().at_most(cx.deadline().remaining() / 4));
-    why.map_or(Ok(()), |why| Err(Failure::generic(format!("a promotion would not reach {until}: {why}"))))
+/// Fails unless the WAL still to be replayed is readable.
+fn check_unreplayed(cx: &Context, until: Position, to_replay: u64) -> Result<(), Failure> {
+    // What cannot be read in a quarter of the remaining time could not be replayed in the rest.
+    let deadline = cx.deadline().at_most(cx.deadline().remaining() / 4);
+    if let Some(why) = gap::why_short_of(cx.instance(), until, to_replay, deadline) {
+        return Err(Failure::generic(format!("a promotion would not reach {until}: {why}")));
+    }
+    Ok(())
 }
 
-/// Waits briefly for nodes that have not voted. Returns false once they are waited for no longer.
-fn wait_for_votes(cx: &Context, awaited: &mut Option<Awaited>, others: &[(NodeName, Vote)], words: &str) -> bool {
+/// Sleeps briefly for the votes of the `others`. Fails with the verdict's `words` once they are waited for no longer.
+fn wait_for_votes(
+    cx: &Context,
+    awaited: &mut Option<Awaited>,
+    others: &[(NodeName, Vote)],
+    words: &str,
+) -> Result<(), Failure> {
     // A vote that arrives may leave only nodes that are waited for longer.
-    awaited.take_if(|it| it.count > others.len());
+    if awaited.as_ref().is_some_and(|awaited| awaited.missing > others.len()) {
+        *awaited = None;
+    }
     let awaited = awaited.get_or_insert_with(|| begin_waiting(cx, others, words));
-    awaited.pace.step(awaited.until)
+    let has_time = awaited.pace.step(awaited.until);
+    if !has_time {
+        return Err(Failure::generic(words));
+    }
+    Ok(())
 }
 
 fn begin_waiting(cx: &Context, others: &[(NodeName, Vote)], words: &str) -> Awaited {
+    // Pacemaker sends an unmanaged instance no notification, so a further attempt would not bring its vote either.
     let unmanaged = members::unmanaged(cx.cluster(), cx.deadline()).unwrap_or_default();
-    let wait = wait_for(others, cx.notes.load().election.picked_times, &unmanaged);
-    let (until, step) = match wait {
+    let picked_times = cx.notes.load().election.picked_times;
+    let wait = wait_for(others, picked_times, &unmanaged);
+    log::debug!(
+        "verdict on missing votes: {wait:?}, from {others:?}, picked {picked_times} times, unmanaged {unmanaged:?}"
+    );
+    let (until, longest_step) = match wait {
         Wait::No => (cx.deadline().at_most(Duration::ZERO), Duration::ZERO),
         Wait::ForDelivery => (before_promotion(cx).at_most(DELIVERY), DELIVERY / 20),
         Wait::ForTimeout => (before_promotion(cx), Duration::from_secs(1)),
     };
     if wait != Wait::No {
-        let unmanaged = others.iter().map(|(node, _)| node).filter(|node| unmanaged.contains(node));
-        let unmanaged: Vec<_> = unmanaged.map(NodeName::as_str).collect();
-        let why = if unmanaged.is_empty() { "" } else { "; unmanaged, or in maintenance: " };
-        log::warn!("{words}{why}{}", unmanaged.join(", "));
+        let not_notified = others.iter().map(|(node, _)| node).filter(|node| unmanaged.contains(node));
+        let not_notified: Vec<_> = not_notified.map(NodeName::as_str).collect();
+        if not_notified.is_empty() {
+            log::warn!("{words}");
+        } else {
+            log::warn!("{words}; unmanaged, or in maintenance: {}", not_notified.join(", "));
+        }
     }
-    Awaited { count: others.len(), pace: Pace::up_to(step), until }
+    Awaited { missing: others.len(), pace: Pace::up_to(longest_step), until }
 }
 
-/// Waits briefly. Returns false once only the time for the promotion is left.
-fn wait_if_time_remains(cx: &Context, waiting: &mut Option<Pace>, words: &str) -> bool {
-    if waiting.is_none() {
+/// Sleeps briefly for this node's replay. Fails with the verdict's `words` once only the time for the promotion is left.
+fn wait_for_replay(cx: &Context, pace: &mut Option<Pace>, words: &str) -> Result<(), Failure> {
+    if pace.is_none() {
         log::info!("{words}");
     }
     let patience = before_promotion(cx);
-    waiting.get_or_insert_with(|| Pace::up_to(Duration::from_secs(1))).step(patience)
-}
-
-/// Fetches WAL from another node; false if that node has left meanwhile. `verdict` prefixes an error message.
-fn fetch(
-    cx: &Context,
-    (from, vote): (&NodeName, &Vote),
-    theirs: Position,
-    session: Option<&Session>,
-    verdict: &str,
-) -> Result<bool, Failure> {
-    let deadline = before_promotion(cx);
-    let fetched = catch_up::fetch(cx, from, theirs, session, deadline);
-    fetched.map_err(|why| Failure::generic(format!("{verdict}: {}{why}", unsent_in_words(from, vote))))
+    let pace = pace.get_or_insert_with(|| Pace::up_to(Duration::from_secs(1)));
+    let has_time = pace.step(patience);
+    if !has_time {
+        return Err(Failure::generic(words));
+    }
+    Ok(())
 }
 
 /// Notes which nodes are expected to follow this one.
-fn note_victory(cx: &Context, round: Round<'_>, position: Position) -> Elected {
+fn note_victory(cx: &Context, round: Round<'_>, position: Position, sync_setting: SyncSetting) -> Elected {
     let Round { candidate: own, among, ballots, durable, .. } = round;
-    let voted = ballots.iter().filter(|(_, ballot)| !matches!(ballot, Ballot::Final(..)));
-    let voters: Vec<_> = voted.map(|(node, _)| node.clone()).collect();
-    let last = durable.record.as_ref().map(|record| &record.primary);
-    let followers = voters.iter().chain(last).filter(|node| *node != own).map(ToString::to_string);
+    // A final position is no vote, and is not discarded with the votes.
+    let votes = ballots.iter().filter(|(_, ballot)| !matches!(ballot, Ballot::Final(..)));
+    let voters: Vec<_> = votes.map(|(node, _)| node.clone()).collect();
+    let last_primary = durable.record.as_ref().map(|record| &record.primary);
+    let followers = voters.iter().chain(last_primary).filter(|node| *node != own).map(ToString::to_string);
     cx.notes.change(|notes| notes.scoring.followers = followers.collect());
     let stand_ins = stand_ins(position, &others_among(own, among, ballots));
-    Elected {
-        timeline: position.timeline,
-        voters,
-        stand_ins,
-        on_record: durable.highest_timeline(),
-        needs_restart: false,
-    }
+    Elected { timeline: position.timeline, voters, stand_ins, on_record: durable.highest_timeline(), sync_setting }
 }
 
 /// Waits until the cluster lists `node` as lost, and returns all lost nodes. A node's attributes may disappear a
 /// moment earlier.
-fn lost_with(cx: &Context, node: &NodeName, verdict: &str) -> Result<Vec<NodeName>, Failure> {
+fn await_loss_of(cx: &Context, node: &NodeName, words: &str) -> Result<Vec<NodeName>, Failure> {
     let deadline = cx.deadline().at_most(NOTICED);
     let mut pace = Pace::up_to(Duration::from_millis(100));
     loop {
@@ -250,9 +374,11 @@ fn lost_with(cx: &Context, node: &NodeName, verdict: &str) -> Result<Vec<NodeNam
         if lost.contains(node) {
             return Ok(lost);
         }
-        if !pace.step(deadline) {
+        let has_time = pace.step(deadline);
+        if !has_time {
+            // Its WAL is still within reach, so it must not be left out.
             let why = format!("{node} is still in the cluster but no longer reports its position");
-            return Err(Failure::generic(format!("{verdict}: {why}; the next attempt asks it again")));
+            return Err(Failure::generic(format!("{words}: {why}; the next attempt asks it again")));
         }
     }
 }
@@ -260,11 +386,9 @@ fn lost_with(cx: &Context, node: &NodeName, verdict: &str) -> Result<Vec<NodeNam
 /// The nodes that could be promoted instead of this one, by the current votes; none if this node's position is
 /// unknown.
 pub(crate) fn stand_ins_by_votes(cx: &Context) -> Vec<NodeName> {
-    let (Ok(own), Ok(ballots)) = (cx.node.name(), cx.records().ballots()) else {
-        return Vec::new();
-    };
-    match ballot_of(&own, &ballots) {
-        Some(Ballot::Vote(among, Vote::At(ours))) => stand_ins(ours.position, &others_among(&own, among, &ballots)),
-        _ => Vec::new(),
-    }
+    let own = cx.node.name();
+    let ballots = cx.records().ballots();
+    let (Ok(own), Ok(ballots)) = (own, ballots) else { return Vec::new() };
+    let Some(Ballot::Vote(among, Vote::At(ours))) = ballot_of(&own, &ballots) else { return Vec::new() };
+    stand_ins(ours.position, &others_among(&own, among, &ballots))
 }

@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 use crate::agent::context::{Context, out_of_time};
 use crate::agent::notes::PromotionNote;
 use crate::agent::steps::archiving;
-use crate::agent::steps::election::confirmation::{self, Elected};
-use crate::agent::steps::election::{poll, reservation};
+use crate::agent::steps::election::confirmation::{self, Confirmation, Elected};
+use crate::agent::steps::election::poll;
+use crate::agent::steps::election::reservation::{self, Reserved};
 use crate::agent::steps::server::overrides;
 use crate::agent::steps::server::recovery::{self, HELD_UP};
 use crate::agent::steps::server::relaunch::{self, Launching};
@@ -22,16 +23,31 @@ use crate::policy::lifecycle::promote::{Followers, Prospect, Step, next, prospec
 use crate::policy::lifecycle::raised::Lower;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::{Pace, now};
-use crate::types::{Failure, NodeName, Timeline};
+use crate::types::{Failure, NodeName, Position, Timeline};
 
-/// The outcome of a promotion request, or why none was made.
+/// How an attempt to promote the server has ended, unless it has failed.
 #[derive(Debug)]
-enum Ordered {
+pub(crate) enum Attempt {
+    /// The server takes writes.
     Promoted,
+    /// The server was stopped. It must be started with the new options, and the attempt repeated.
+    StoppedForRestart,
+}
+
+/// The same, while the server still runs.
+#[derive(Debug)]
+enum Promotion {
+    Done,
+    RestartFirst(Obstacle),
+}
+
+/// Why the server cannot be promoted without a restart.
+#[derive(Debug)]
+enum Obstacle {
     /// The server would discard WAL beyond its recovery target, or WAL that only its archive has.
     GivesUpWal,
     /// The server has to be restarted for commits to wait for standbys.
-    WouldNotWait,
+    CommitsWouldNotWait,
     /// The archive hangs. Before it ends recovery, PostgreSQL asks it once more for the next segment and for the next
     /// timeline's history.
     ArchiveHangs,
@@ -40,58 +56,73 @@ enum Ordered {
     /// The server is on this timeline, but its recovery targets an abandoned one.
     TargetsAbandoned(Timeline),
     /// Replay has reached a change of the primary's settings, and cannot continue with this server's lower values.
-    Lower(Vec<Lower>),
+    LowerSettings(Vec<Lower>),
 }
 
-/// Promotes the standby. Returns false if the server was stopped instead, and must be restarted with other options.
+/// Promotes the standby, or stops it if it must be restarted with other options first. `elected` carries the result
+/// of the election from one attempt to the next.
 pub(crate) fn promote_standby(
     cx: &Context,
     session: Option<&Session>,
     launched: &mut Launching,
     elected: &mut Option<Elected>,
-) -> Result<bool, Failure> {
-    let ordered = match lower_settings(cx, session) {
-        lower if !lower.is_empty() => Ordered::Lower(lower),
-        _ if would_end_at_target(cx, session) => Ordered::GivesUpWal,
-        _ if !launched.has_left_archive() && would_leave_archived(cx, session) => Ordered::GivesUpWal,
-        _ => elect_and_promote(cx, session, elected)?,
+) -> Result<Attempt, Failure> {
+    let obstacle = match obstacle_to_replay(cx, session, launched) {
+        Some(obstacle) => obstacle,
+        None => match elect_and_promote(cx, session, elected)? {
+            Promotion::Done => return Ok(Attempt::Promoted),
+            Promotion::RestartFirst(obstacle) => obstacle,
+        },
     };
-    match ordered {
-        Ordered::Promoted => return Ok(true),
-        Ordered::GivesUpWal | Ordered::WouldNotWait => relaunch::stop_for_relaunch(cx, launched)?,
-        Ordered::ArchiveHangs => relaunch::leave_archive(cx, launched)?,
-        Ordered::ReceiverHangs => relaunch::leave_upstream(cx, launched)?,
-        Ordered::TargetsAbandoned(own) => relaunch::keep_to(cx, launched, own)?,
-        Ordered::Lower(lower) => relaunch::raise(cx, launched, lower)?,
+    log::debug!("the promotion needs a restart first: {obstacle:?}");
+    match obstacle {
+        Obstacle::GivesUpWal | Obstacle::CommitsWouldNotWait => relaunch::stop_for_relaunch(cx, launched)?,
+        Obstacle::ArchiveHangs => relaunch::leave_archive(cx, launched)?,
+        Obstacle::ReceiverHangs => relaunch::leave_upstream(cx, launched)?,
+        Obstacle::TargetsAbandoned(own) => relaunch::keep_to(cx, launched, own)?,
+        Obstacle::LowerSettings(lower) => relaunch::raise(cx, launched, lower)?,
     }
+    // If this action runs out of time, the next one need not find the obstacle again.
     relaunch::note_relaunch(cx, launched);
-    Ok(false)
+    Ok(Attempt::StoppedForRestart)
 }
 
-/// Whether promoting this server would discard the WAL received beyond its recovery target.
-fn would_end_at_target(cx: &Context, session: Option<&Session>) -> bool {
-    let target = replay::target_in_effect(cx.instance(), session, cx.deadline().at_most(ONE_LOOK));
-    if let Some(target) = &target {
+/// What keeps the server from replaying all the WAL within its reach. It is looked for before the election, which
+/// must count that WAL.
+fn obstacle_to_replay(cx: &Context, session: Option<&Session>, launched: &Launching) -> Option<Obstacle> {
+    let lower = lower_settings(cx, session);
+    if !lower.is_empty() {
+        return Some(Obstacle::LowerSettings(lower));
+    }
+    if let Some(target) = replay::target_in_effect(cx.instance(), session, cx.deadline().at_most(ONE_LOOK)) {
         log::warn!(
             "the server was started with {target}, where a promotion would end recovery and discard all later WAL; \
              restarting it without that target"
         );
+        return Some(Obstacle::GivesUpWal);
     }
-    target.is_some()
-}
-
-/// Whether the server was started without its archive, and the archive now works and has WAL that the server lacks.
-fn would_leave_archived(cx: &Context, session: Option<&Session>) -> bool {
-    let session = session.filter(|_| overrides::runs_without_archive(cx));
-    let Some(own) = session.and_then(|session| cx.positions().current_position(session)) else { return false };
-    let has_more = archive::has_more_in_archive(cx.instance(), own, cx.deadline());
-    if has_more {
+    // Going back to an archive that a promotion has just given up could repeat without end.
+    if launched.has_left_archive() {
+        return None;
+    }
+    if let Some(own) = position_behind_unused_archive(cx, session) {
         log::warn!(
             "the server was started without its archive, which works again and has WAL beyond {own}; restarting it \
              with the archive"
         );
+        return Some(Obstacle::GivesUpWal);
     }
-    has_more
+    None
+}
+
+/// The server's position, if it was started without its archive, and the archive now works and has more WAL.
+fn position_behind_unused_archive(cx: &Context, session: Option<&Session>) -> Option<Position> {
+    let session = session?;
+    if !overrides::runs_without_archive(cx) {
+        return None;
+    }
+    let own = cx.positions().current_position(session)?;
+    if archive::has_more_in_archive(cx.instance(), own, cx.deadline()) { Some(own) } else { None }
 }
 
 /// The settings that made this server pause replay. It would shut down if asked to promote.
@@ -103,54 +134,82 @@ fn elect_and_promote(
     cx: &Context,
     session: Option<&Session>,
     elected: &mut Option<Elected>,
-) -> Result<Ordered, Failure> {
+) -> Result<Promotion, Failure> {
+    // Before the confirmation, so that a refusal for lack of space uses up neither the votes nor a timeline ID.
     await_free_space(cx)?;
-    let (stand_ins, reserved) = match cx.request.in_cluster() {
-        true => match confirmation::confirm(cx, session, elected)? {
-            Some((stand_ins, reserved)) => (stand_ins, Some(reserved)),
-            None => return Ok(Ordered::WouldNotWait),
-        },
-        false => {
-            log::warn!("promoting without an election: Pacemaker does not run this resource as a promotable clone");
-            (&[][..], None)
+
+    if !cx.request.in_cluster() {
+        log::warn!("promoting without an election: Pacemaker does not run this resource as a promotable clone");
+        return promote_server(cx, session, &[], None);
+    }
+    match confirmation::confirm(cx, session, elected)? {
+        Confirmation::Confirmed { stand_ins, reserved } => promote_server(cx, session, &stand_ins, Some(&reserved)),
+        Confirmation::RestartFirst => Ok(Promotion::RestartFirst(Obstacle::CommitsWouldNotWait)),
+    }
+}
+
+/// Requests the promotion, and waits until the server takes writes. Without an election nothing is `reserved`.
+fn promote_server(
+    cx: &Context,
+    session: Option<&Session>,
+    stand_ins: &[NodeName],
+    reserved: Option<&Reserved>,
+) -> Result<Promotion, Failure> {
+    if let Some(session) = session {
+        // Only now is the server's timeline certain: the election may have fetched WAL from another node.
+        if let Some(own) = relaunch::targets_abandoned(cx, session) {
+            return Ok(Promotion::RestartFirst(Obstacle::TargetsAbandoned(own)));
         }
-    };
-    if let Some(own) = session.and_then(|session| relaunch::targets_abandoned(cx, session)) {
-        return Ok(Ordered::TargetsAbandoned(own));
+        // The checkpoint after the promotion removes WAL that the other nodes may still need.
+        keep_size::ensure(cx, session);
     }
-    session.iter().for_each(|session| keep_size::ensure(cx, session));
+
     // Noted before the request: however this action ends, a demotion has to know about it.
-    note_order_to_promote(cx);
-    // A promotion begun by an earlier, interrupted action may complete right now. Then this one fails, and only the
-    // server's own answer counts.
-    if let Some(session) = session.filter(|_| data_directory::major_version(cx.instance()) == Some(12)) {
-        // Later versions resume replay by themselves.
-        let resumed = replay::resume(session, cx.deadline().at_most(ONE_LOOK));
-        resumed.unwrap_or_else(|error| log::warn!("cannot resume replay: {error}"));
+    note_request_to_promote(cx);
+    if let Some(session) = session {
+        resume_replay_on_version_12(cx, session);
     }
-    let ordered = processes::promote(cx.instance(), cx.deadline());
-    let ordered = unblock_until_promoted(cx, session, ordered, stand_ins)?;
-    if !matches!(ordered, Ordered::Promoted) {
-        return Ok(ordered);
+    // A promotion begun by an earlier, interrupted action may complete right now. Then this request fails, and only
+    // the server's own answer counts.
+    let requested = processes::promote(cx.instance(), cx.deadline());
+    let promotion = unblock_until_promoted(cx, session, requested, stand_ins)?;
+    if let Promotion::RestartFirst(obstacle) = promotion {
+        return Ok(Promotion::RestartFirst(obstacle));
     }
+
+    // The server takes writes, so nothing below may fail the action.
     if let Some(reserved) = reserved {
-        reservation::reserve_what_was_taken(cx, session, &reserved);
-        reservation::announce_what_is_not_noted(cx, &reserved);
+        reservation::reserve_what_was_taken(cx, session, reserved);
+        reservation::announce_what_is_not_noted(cx, reserved);
         archiving::doubt_placeholders(cx);
     }
     cx.notes.change(|notes| {
-        (notes.origin.promotion, notes.server.relaunch, notes.history.promoted_at_ms) = (None, None, now_ms())
+        notes.origin.promotion = None;
+        notes.server.relaunch = None;
+        notes.history.promoted_at_ms = now_ms();
     });
     log::info!("promoted, the server accepts writes");
-    Ok(ordered)
+    Ok(Promotion::Done)
+}
+
+/// PostgreSQL 12 does not promote while its replay is paused. Later versions resume it by themselves.
+fn resume_replay_on_version_12(cx: &Context, session: &Session) {
+    if data_directory::major_version(cx.instance()) != Some(12) {
+        return;
+    }
+    if let Err(error) = replay::resume(session, cx.deadline().at_most(ONE_LOOK)) {
+        log::warn!("cannot resume replay: {error}");
+    }
 }
 
 /// Notes that the cluster promoted this server, and, for a demotion, that the promotion may still complete.
-fn note_order_to_promote(cx: &Context) {
+fn note_request_to_promote(cx: &Context) {
     let server = progress::postmaster_identity(cx.instance());
     cx.notes.change(|notes| {
         notes.origin.promotion = server.map(|postmaster| PromotionNote { postmaster, hangs: false });
-        (notes.origin.promoted_server, notes.history.promoted_at_ms, notes.origin.by_hand) = (server, now_ms(), false);
+        notes.origin.promoted_server = server;
+        notes.history.promoted_at_ms = now_ms();
+        notes.origin.by_hand = false;
     });
 }
 
@@ -170,25 +229,31 @@ pub(crate) fn yield_if_stuck(
     waits_for: &str,
 ) -> Result<(), Failure> {
     let idle = watch.idle_for();
+    // This runs every few milliseconds of every promotion, so the processes are examined only after a stall.
     let suspended = if idle < STALLED { None } else { progress::suspended_follower(cx.instance()) };
-    let prospect = prospect(idle, stand_ins, suspended.is_some());
-    if prospect == Prospect::Waits {
-        return Ok(());
-    }
+    let verdict = prospect(idle, stand_ins, suspended.is_some());
+    let stand_in = match verdict {
+        Prospect::Waits => return Ok(()),
+        Prospect::Yields(other) => Some(other),
+        Prospect::Restarts => None,
+    };
+    log::debug!("verdict on a stalled server: {verdict:?}, from {idle:?} idle, {stand_ins:?}, suspended {suspended:?}");
     note_that_it_hangs(cx);
-    let (s, who) = (idle.as_secs(), progress::startup_in_words(cx.instance()));
-    let Prospect::Yields(other) = prospect else {
+    let seconds = idle.as_secs();
+    let who = progress::startup_in_words(cx.instance());
+    let Some(other) = stand_in else {
         let (pid, title) = suspended.unwrap_or_default();
         return Err(Failure::generic(format!(
-            "{waits_for}, and has made no progress for {s} s: process {pid} ({title}) is suspended by a signal or \
-             a debugger; the server needs a restart, which loses no data"
+            "{waits_for}, and has made no progress for {seconds} s: process {pid} ({title}) is suspended by a signal \
+             or a debugger; the server needs a restart, which loses no data"
         )));
     };
+    // By the present scores, Pacemaker would pick this node again.
     if let Err(failure) = poll::yield_to(cx, other) {
         log::warn!("cannot change the promotion scores in favour of {other}: {failure}");
     }
     Err(Failure::generic(format!(
-        "{waits_for}; its startup process ({who}) has made no progress for {s} s, and {other} has as much WAL: \
+        "{waits_for}; its startup process ({who}) has made no progress for {seconds} s, and {other} has as much WAL: \
          {other} is to be promoted; check the server log and the disk on this node"
     )))
 }
@@ -200,7 +265,8 @@ fn await_free_space(cx: &Context) -> Result<(), Failure> {
     let patience = confirmation::before_promotion(cx);
     let mut reported = false;
     while let Some(lack) = volume::lack_of_space_to_promote(cx.instance(), cx.deadline()) {
-        if !pace.step(patience) {
+        let has_time = pace.step(patience);
+        if !has_time {
             return Err(Failure::generic(lack));
         }
         if !reported {
@@ -211,66 +277,81 @@ fn await_free_space(cx: &Context) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Polls until the server has left recovery, or needs a restart to do so. An open connection survives the
+/// Waits until the server has left recovery, or needs a restart to do so. An open connection survives the
 /// promotion. Terminates clients that block the replay.
 fn unblock_until_promoted(
     cx: &Context,
     session: Option<&Session>,
-    ordered: Result<(), Failure>,
+    requested: Result<(), Failure>,
     stand_ins: &[NodeName],
-) -> Result<Ordered, Failure> {
+) -> Result<Promotion, Failure> {
     const WAITS_FOR: &str = "the server was asked to promote but is still in recovery";
     let time = cx.deadline().remaining();
     let mut pace = Pace::up_to(Duration::from_millis(8));
-    let (mut watch, ordered_at, mut looked) = (progress::watch_startup(cx.instance()), Instant::now(), Instant::now());
+    let mut watch = progress::watch_startup(cx.instance());
+    let requested_at = Instant::now();
+    let mut looked_for_clients = Instant::now();
     loop {
-        match is_promoted(cx, session)? {
-            true => return Ok(Ordered::Promoted),
-            false => ordered.clone()?,
+        if is_promoted(cx, session)? {
+            return Ok(Promotion::Done);
         }
+        if let Err(failure) = &requested {
+            return Err(failure.clone());
+        }
+
+        // PostgreSQL replays all its WAL before it leaves recovery, and a change of settings may be part of that.
         if session.is_some() && watch.idle_for() >= HELD_UP {
             let lower = lower_settings(cx, session);
             if !lower.is_empty() {
-                return Ok(Ordered::Lower(lower));
+                return Ok(Promotion::RestartFirst(Obstacle::LowerSettings(lower)));
             }
         }
-        recovery::terminate_blocking_clients(cx, session, watch.idle_for(), &mut looked);
-        let fetches = || progress::fetches_for(cx.instance());
-        if holds_up_promotion(ordered_at.elapsed(), time, fetches) && overrides::gives_up_archive(cx) {
-            return Ok(Ordered::ArchiveHangs);
+        recovery::terminate_blocking_clients(cx, session, watch.idle_for(), &mut looked_for_clients);
+
+        // A `restore_command` that times out is run again for each file, so it can use up the time without hanging.
+        if holds_up_promotion(requested_at.elapsed(), time, || progress::fetches_for(cx.instance())) {
+            let gives_up_archive = overrides::gives_up_archive(cx);
+            if gives_up_archive {
+                return Ok(Promotion::RestartFirst(Obstacle::ArchiveHangs));
+            }
         }
         match overrides::archive_state(cx, watch.idle_for()) {
-            Archive::Quiet if is_held_by_receiver(cx, watch.idle_for()) => return Ok(Ordered::ReceiverHangs),
-            Archive::Quiet => yield_if_stuck(cx, &mut watch, stand_ins, WAITS_FOR)?,
+            Archive::Hangs => return Ok(Promotion::RestartFirst(Obstacle::ArchiveHangs)),
             Archive::Fetches => {}
-            Archive::Hangs => return Ok(Ordered::ArchiveHangs),
+            Archive::Quiet => {
+                // Without a name server every standby is held up alike, so yielding to another would not help.
+                if is_held_by_receiver(cx, watch.idle_for()) {
+                    log::warn!(
+                        "the server was asked to promote but waits for its WAL receiver, which does not exit: it may \
+                         be resolving the host in primary_conninfo while no name server answers; restarting the \
+                         server without an upstream"
+                    );
+                    return Ok(Promotion::RestartFirst(Obstacle::ReceiverHangs));
+                }
+                yield_if_stuck(cx, &mut watch, stand_ins, WAITS_FOR)?;
+            }
         }
-        if !pace.step(cx.deadline()) {
+
+        let has_time = pace.step(cx.deadline());
+        if !has_time {
             return Err(out_of_time(&cx.request, &format!("{WAITS_FOR}, probably replaying")));
         }
     }
 }
 
 fn is_held_by_receiver(cx: &Context, idle: Duration) -> bool {
-    let is_held = waits_for_receiver(idle, || Followers {
+    waits_for_receiver(idle, || Followers {
         streams: progress::streams_by_title(cx.instance()),
         is_suspended: progress::suspended_follower(cx.instance()).is_some(),
-    });
-    if is_held {
-        log::warn!(
-            "the server was asked to promote but waits for its WAL receiver, which does not exit: it may be \
-             resolving the host in primary_conninfo while no name server answers; restarting the server without an \
-             upstream"
-        );
-    }
-    is_held
+    })
 }
 
 fn is_promoted(cx: &Context, session: Option<&Session>) -> Result<bool, Failure> {
     let Some(session) = session else { return Ok(next(&cx.node.state()) == Step::Done) };
-    let in_recovery = session.is_in_recovery(cx.deadline());
-    let failed = |error| Failure::generic(format!("the server failed during its promotion: {error}"));
-    in_recovery.map(|in_recovery| !in_recovery).map_err(failed)
+    match session.is_in_recovery(cx.deadline()) {
+        Ok(in_recovery) => Ok(!in_recovery),
+        Err(error) => Err(Failure::generic(format!("the server failed during its promotion: {error}"))),
+    }
 }
 
 fn now_ms() -> Option<u64> {

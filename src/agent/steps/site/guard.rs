@@ -1,4 +1,6 @@
 //! The agent's own defence against two writers, for a ticket that was granted by mistake or binds nothing.
+//!
+//! It cannot see a site that does not answer. Only the ticket keeps that one from taking writes.
 
 use std::time::Duration;
 
@@ -17,17 +19,38 @@ const GLANCE: Duration = Duration::from_secs(1);
 /// How often a primary asks whether the other site takes writes too.
 const BETWEEN_QUESTIONS: Duration = Duration::from_secs(60);
 
-/// Fails unless this site may promote. For an activation, returns the highest timeline ID that is the other site's.
-pub(crate) fn allow_promotion(cx: &Context) -> Result<Option<Timeline>, Failure> {
+/// The kind of promotion that this site may make.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Allowed {
+    /// The record does not name the other site as the last primary, or there is no other site.
+    WithinSite,
+    /// This site takes over from the other.
+    Activation {
+        /// The highest timeline ID that is the other site's.
+        left_to_other_site: Timeline,
+    },
+}
+
+/// Fails unless this site may promote.
+pub(crate) fn allow_promotion(cx: &Context) -> Result<Allowed, Failure> {
     if !cx.has_other_site() {
-        return Ok(None);
+        return Ok(Allowed::WithinSite);
     }
     let reading = site::read(&cx.node).map_err(Failure::of)?;
-    let revoked = reading.site.lacks_ticket().then(|| "the site ticket was revoked during the election".to_owned());
-    match revoked.or_else(|| refuse_or_give_way(cx, &reading, GLANCE)) {
-        Some(why) => Err(Failure::generic(why)),
-        None => Ok(Known::of(&reading.durable).left_to_other_site()),
+    // Pacemaker does not call off an action that has begun, and the other site may have the ticket by now.
+    if reading.site.lacks_ticket() {
+        return Err(Failure::generic("the site ticket was revoked during the election"));
     }
+    if let Some(why) = refuse_or_give_way(cx, &reading, GLANCE) {
+        return Err(Failure::generic(why));
+    }
+    let known = Known::of(&reading.durable);
+    let allowed = match known.left_to_other_site() {
+        Some(left_to_other_site) => Allowed::Activation { left_to_other_site },
+        None => Allowed::WithinSite,
+    };
+    log::debug!("verdict of the site's guard: {allowed:?}, from {known:?}");
+    Ok(allowed)
 }
 
 /// Notes that the promotion was refused, for [`lasting_refusal`].
@@ -37,46 +60,88 @@ pub(crate) fn note_refusal(cx: &Context) {
 
 /// Why a node whose promotion was refused does not stand again. Each attempt would cost a failure and a restart.
 pub(crate) fn lasting_refusal(cx: &Context) -> Option<String> {
-    (cx.has_other_site() && cx.notes.load().site.promotion_refused).then_some(())?;
+    // Asking the other site takes time, which an election spends only after a refusal.
+    if !cx.has_other_site() || !cx.notes.load().site.promotion_refused {
+        return None;
+    }
     refusal(cx)
 }
 
 /// The same for a monitor that finds no primary and no score here, and so may never get as far as a promotion.
 pub(crate) fn refusal(cx: &Context) -> Option<String> {
-    cx.has_other_site().then_some(())?;
-    let reading = site::read(&cx.node).ok().filter(|reading| !reading.site.lacks_ticket());
-    let why = reading.and_then(|reading| refuse_or_give_way(cx, &reading, ONE_LOOK));
+    if !cx.has_other_site() {
+        return None;
+    }
+    let why = match site::read(&cx.node) {
+        // Without the ticket, Pacemaker promotes nobody anyway.
+        Ok(reading) if reading.site.lacks_ticket() => None,
+        Ok(reading) => refuse_or_give_way(cx, &reading, ONE_LOOK),
+        // Standing is safe: `promote` reads the site again, and fails if it cannot.
+        Err(_) => None,
+    };
     cx.notes.change(|notes| notes.site.promotion_refused = why.is_some());
     why
 }
 
 /// Why nobody may be promoted. A site that the other has superseded also revokes its ticket, and so follows.
-fn refuse_or_give_way(
-    cx: &Context,
-    Reading { site, definition, durable, .. }: &Reading,
-    patience: Duration,
-) -> Option<String> {
-    let Some(ticket) = &site.ticket else {
+fn refuse_or_give_way(cx: &Context, reading: &Reading, patience: Duration) -> Option<String> {
+    let Reading { definition, durable, .. } = reading;
+    // Without the constraint, Pacemaker would promote a node at each site.
+    let Some(ticket) = &reading.site.ticket else {
         return Some(format!("{UNBOUND}; add it: {}", constraint_command(&definition.resource, &definition.clone)));
     };
-    let writer = site::second_writer(&cx.node, durable, patience);
-    let writer = writer.map_err(|unknown| log_once(cx, Some(unknown.to_string()))).ok()??;
-    let gives_way = is_superseded(&Known::of(durable), &writer.server)
-        && cluster::site::set_ticket(&ticket.name, false, cx.deadline()).is_ok();
-    let next =
-        if gives_way { "this site has revoked its ticket" } else { "run pgbaton site release at one of the sites" };
-    Some(format!("the other site takes writes, at {}; {next}", writer.endpoint))
+    let writer = match site::second_writer(&cx.node, durable, patience) {
+        Ok(Some(writer)) => writer,
+        Ok(None) => return None,
+        // The loss of the other site is what an activation is for, so its silence refuses nothing.
+        Err(unknown) => {
+            log_once(cx, Some(unknown.to_string()));
+            return None;
+        }
+    };
+
+    let known = Known::of(durable);
+    let gives_way = is_superseded(&known, &writer.server);
+    log::debug!("verdict on a second writer: this site gives way: {gives_way}, from {known:?}, {writer:?}");
+    let cause = format!("the other site takes writes, at {}", writer.endpoint);
+    if gives_way {
+        // With the ticket, this site would promote its older data at the other site's next switchover.
+        let revoked = cluster::site::set_ticket(&ticket.name, false, cx.deadline());
+        if revoked.is_ok() {
+            return Some(format!("{cause}; this site has revoked its ticket"));
+        }
+    }
+    Some(format!("{cause}; run pgbaton site release at one of the sites"))
 }
 
 /// For a primary's monitor: the condition to report while both sites take writes. Only a person can choose one.
 pub(crate) fn two_writers(cx: &Context) -> Option<Condition> {
-    (cx.has_other_site() && cx.notes.take_turn(|notes| &mut notes.site.asked_ms, BETWEEN_QUESTIONS)).then_some(())?;
-    let writer = site::second_writer(&cx.node, &cx.records().durable().ok()?, ONE_LOOK);
-    let why = writer.map_err(|unknown| log_once(cx, Some(unknown.to_string()))).ok()?.map(|other| {
-        format!("the other site takes writes too: at {}; run pgbaton site release at one of the sites", other.endpoint)
-    });
-    log_once(cx, why.clone());
-    let condition = Condition::primary(BOTH_WRITE, why?);
+    if !cx.has_other_site() {
+        return None;
+    }
+    let is_due = cx.notes.take_turn(|notes| &mut notes.site.asked_ms, BETWEEN_QUESTIONS);
+    if !is_due {
+        return None;
+    }
+    let Ok(durable) = cx.records().durable() else { return None };
+    let writer = match site::second_writer(&cx.node, &durable, ONE_LOOK) {
+        Ok(Some(writer)) => writer,
+        Ok(None) => {
+            // The problem is over, so its next occurrence is logged again.
+            log_once(cx, None);
+            return None;
+        }
+        Err(unknown) => {
+            log_once(cx, Some(unknown.to_string()));
+            return None;
+        }
+    };
+    let why = format!(
+        "the other site takes writes too: at {}; run pgbaton site release at one of the sites",
+        writer.endpoint
+    );
+    log_once(cx, Some(why.clone()));
+    // The next monitor asks again, or it would report a healthy primary until the next question is due.
     cx.notes.change(|notes| notes.site.asked_ms = None);
-    Some(condition)
+    Some(Condition::primary(BOTH_WRITE, why))
 }
