@@ -16,7 +16,7 @@
 //! local JSON files, with a field `version` each.
 
 pub(super) use super::table::newer_version;
-use super::table::{Attribute, Codec, Decoded};
+use super::table::{Attribute, Codec, Decoded, Row};
 use super::{Cluster, ClusterError};
 use crate::types::{Newer, NodeName, Versioned};
 
@@ -27,11 +27,22 @@ pub(super) fn decode<T: Codec>(
     node: Option<&NodeName>,
     text: &str,
 ) -> Option<Versioned<T>> {
-    match attribute.decode(text) {
+    decode_with(cluster, attribute, node, text, T::parse)
+}
+
+/// The same for a text whose module takes it apart itself.
+pub(super) fn decode_with<T>(
+    cluster: &Cluster,
+    row: &Row,
+    node: Option<&NodeName>,
+    text: &str,
+    parse: impl FnOnce(&str) -> Option<T>,
+) -> Option<Versioned<T>> {
+    match row.decode_with(text, parse) {
         Decoded::Value(value) => Some(Ok(value)),
         Decoded::Newer(newer) => Some(Err(newer)),
         Decoded::Unreadable => {
-            warn_of(cluster, &attribute.name(&cluster.resource), node, text);
+            warn_of(cluster, &row.name(&cluster.resource), node, text);
             None
         }
         Decoded::Missing => None,

@@ -133,18 +133,16 @@ impl Row {
         let Name::Suffix(suffix) = self.name else { return None };
         name.strip_prefix("pgbaton-")?.strip_suffix(suffix)?.strip_suffix('-')
     }
-}
 
-impl<T: Codec> Attribute<T> {
-    /// Reads a text as the row says.
-    pub(crate) fn decode(&self, text: &str) -> Decoded<T> {
+    /// Reads a text with this parser of format 1, and treats any other as the row says.
+    pub(crate) fn decode_with<T>(&self, text: &str, parse: impl FnOnce(&str) -> Option<T>) -> Decoded<T> {
         // Elsewhere the mark is left to the codec: a text may begin with the name of a node, and that may be `v2`.
         if self.if_newer == IfNewer::Recognized {
             if let Some(newer) = newer_version(text) {
                 return Decoded::Newer(newer);
             }
         }
-        if let Some(value) = T::parse(text) {
+        if let Some(value) = parse(text) {
             return Decoded::Value(value);
         }
         match self.if_newer {
@@ -153,6 +151,13 @@ impl<T: Codec> Attribute<T> {
                 Decoded::Missing
             }
         }
+    }
+}
+
+impl<T: Codec> Attribute<T> {
+    /// Reads a text as the row says.
+    pub(crate) fn decode(&self, text: &str) -> Decoded<T> {
+        self.decode_with(text, T::parse)
     }
 
     /// The text to store.
