@@ -56,7 +56,8 @@ fn summary(reason: &str) -> String {
 /// `None` if the text does not fit. The pointer may be left out for lack of room, unless it has to name what `status` looks
 /// for.
 fn with_pointer(text: &str, reason: &str) -> Option<String> {
-    let lost: Vec<_> = LOOKED_FOR.into_iter().filter(|words| reason.contains(words) && !text.contains(words)).collect();
+    let lost: Vec<_> =
+        LOOKED_FOR.into_iter().filter(|words| reason.contains(words) && !text.trim_end().contains(words)).collect();
     let endings = if lost.is_empty() {
         POINTERS.into_iter().chain([""]).map(str::to_owned).collect()
     } else {
