@@ -34,6 +34,7 @@ pub(crate) fn prepare_start_without_primary(cx: &Context, is_elected: bool) -> O
     let fork = durable.as_ref().and_then(|durable| lineage::fork_of(cx, own, durable));
     let stopped = Stopped { is_fork: fork.is_some(), clean: control.was_stopped_cleanly(), leads_on, own };
     let overrides = without_primary(stopped, || restores_to_latest(cx, deadline));
+    log::debug!("verdict on a start without a primary: {overrides:?}, from {stopped:?}");
     if let Some(fork) = fork {
         log::warn!(
             "this instance left the cluster's timelines at {} for one that Pacemaker did not create; starting it \

@@ -40,6 +40,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
     loop {
         let found = observe::observe(cx.instance(), cx.deadline().at_most(ONE_LOOK));
         let step = start::next(&found.state);
+        log::debug!("verdict on the start: {step:?}, from {:?}", found.state);
         let is_down = matches!(step, Step::Launch | Step::RefuseAbsent(_));
         if is_down && launched.server.is_none() && !launched.handed_over {
             takeover::await_volumes(cx, check)?;
@@ -86,6 +87,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
             if is_left_to_itself(recovery, time, cx.deadline().remaining()) {
                 launched.server.iter().for_each(|_| configuration::note_started(cx));
                 recovery::note_recovery(cx);
+                log::debug!("verdict on the recovery: left to itself, from {recovery:?}");
                 log::info!(
                     "recovery continues in the background, tracked by monitor; the instance joins when it is done"
                 );
@@ -185,7 +187,9 @@ fn prepare_files(cx: &Context, was_primary: bool) -> Result<(), Failure> {
 /// Chooses other options for a server that exited, or fails if none would help.
 fn launch_otherwise(cx: &Context, launched: &mut Launching, status: ExitStatus, words: &str) -> Result<(), Failure> {
     let lower = loaded::configured_lower(cx.instance(), cx.deadline().at_most(ONE_LOOK));
-    let again = match after_exit(&lower, &launched.raised, launched.again) {
+    let verdict = after_exit(&lower, &launched.raised, launched.again);
+    log::debug!("verdict on a server that has exited: {verdict:?}, from {lower:?}, raised {:?}", launched.raised);
+    let again = match verdict {
         AfterExit::Raise => {
             launched.note_raised(lower);
             return Ok(());
