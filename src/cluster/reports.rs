@@ -30,6 +30,7 @@ use std::collections::BTreeMap;
 use super::cib::Cib;
 use super::formats::{self, free_text};
 use super::safety_records::write_permanent;
+use super::table::{ABOUT, KEPT, LAG, REASON};
 use super::{Cluster, ClusterError, attributes, complete};
 use crate::policy::condition::Reasons;
 use crate::policy::lag::Lag;
@@ -82,11 +83,11 @@ pub(crate) fn publish_reason(
 }
 
 fn reason_attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-reason", cluster.resource)
+    REASON.name(&cluster.resource)
 }
 
 fn about_attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-about", cluster.resource)
+    ABOUT.name(&cluster.resource)
 }
 
 /// The attribute's value.
@@ -216,7 +217,7 @@ pub fn read_lag(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, 
 }
 
 fn lag_attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-lag", cluster.resource)
+    LAG.name(&cluster.resource)
 }
 
 /// `keep_aside` usually allows far fewer, but the system user can make any number of such directories.
@@ -244,7 +245,7 @@ pub fn read_kept(cluster: &Cluster, cib: &Cib) -> Vec<(NodeName, Option<Vec<Kept
 }
 
 fn kept_attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-kept", cluster.resource)
+    KEPT.name(&cluster.resource)
 }
 
 fn kept_text(kept: &[KeptAside]) -> String {
