@@ -17,7 +17,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::slots::view::Volume;
-use crate::types::{Moment, SlotName};
+use crate::types::{Moment, NodeName, SlotName};
 
 /// How long before its end a certificate or password is warned of.
 const NOTICE: Duration = Duration::from_secs(14 * 86_400);
@@ -290,6 +290,18 @@ impl Report {
         let is_long = |warning: &Warning| matches!(warning, Warning::ArchiveBehind(backlog) if backlog.files > 2000);
         !self.warnings.is_empty() && !self.warnings.iter().any(is_long)
     }
+}
+
+/// What `status` knows of all nodes.
+#[derive(Debug, Default)]
+pub(crate) struct Forewarnings {
+    pub reports: BTreeMap<NodeName, Report>,
+    /// Why there are no reports, if they could not be read.
+    pub unread: Option<String>,
+    /// What the primary has answered just now.
+    pub slots_of_primary: Option<(NodeName, Vec<SlotUse>)>,
+    /// The bytes that each node has kept aside.
+    pub kept: BTreeMap<NodeName, u64>,
 }
 
 /// The report that follows `before`.

@@ -11,7 +11,7 @@ use std::net::{IpAddr, TcpStream};
 use std::time::Duration;
 
 use super::snapshot::Snapshot;
-use super::{configuration, doctor, overview, pgbouncer, site, unlogged};
+use super::{configuration, doctor, overview, pgbouncer, site, unlogged, warnings};
 use crate::cluster::cib::Cib;
 use crate::cluster::{self, Cluster, ClusterError, reports, schedule, zones};
 use crate::policy::findings::facts::{Facts, HeldClients};
@@ -68,6 +68,7 @@ pub(crate) fn for_status(
     add_reports(&mut facts, deadline);
     facts.binds_nonlocal = facts.overview.source != Source::File && binds_nonlocal(&facts.addresses);
     facts.closed = closed_addresses(&facts);
+    facts.forewarnings = warnings::gather(&snapshot.cib, &facts.overview, deadline);
     Ok(facts)
 }
 

@@ -26,6 +26,7 @@ pub mod snapshot;
 pub mod sync;
 pub mod timeline;
 pub(crate) mod unlogged;
+pub(crate) mod warnings;
 
 // The paths of earlier releases.
 #[doc(hidden)]

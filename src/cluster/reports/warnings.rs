@@ -1,4 +1,5 @@
-//! What a node warns of: its private attribute `pgbaton-<resource>-warnings`, which only that node writes.
+//! What a node warns of: its private attribute `pgbaton_warnings-<resource>`, which only that node writes. Under
+//! the usual name it would replace the ballots of a resource `<resource>-warnings`, which earlier releases accept.
 //!
 //! The text is JSON with `'` for `"`. In its strings, whatever Pacemaker's tools might change is percent-encoded. Unknown
 //! fields and warnings are ignored. A node with nothing to tell has no attribute.
@@ -41,7 +42,7 @@ pub(crate) fn publish(cluster: &Cluster, text: &str, deadline: Deadline) -> Resu
 }
 
 fn attribute(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-warnings", cluster.resource)
+    format!("pgbaton_warnings-{}", cluster.resource)
 }
 
 /// The attribute's value. What does not fit is left out: first locales but one, then the last warnings.

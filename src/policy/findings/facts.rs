@@ -16,6 +16,7 @@ use crate::policy::pgbouncer::Pause;
 use crate::policy::site::facts::View;
 use crate::policy::site::report::is_standby;
 use crate::policy::sync::zones::Zones;
+use crate::policy::warnings::Forewarnings;
 use crate::types::{HbaReport, NodeName};
 
 /// Everything that was gathered, the cheapest first.
@@ -39,6 +40,7 @@ pub(crate) struct Facts {
     pub(crate) published: Published,
     pub(crate) reasons: Reasons,
     pub(crate) hba: BTreeMap<NodeName, HbaReport>,
+    pub(crate) forewarnings: Forewarnings,
     /// `None` with one site.
     pub(crate) sites: Option<Sites>,
     /// Whether a server on this machine can listen on a virtual address that is elsewhere: `ip_nonlocal_bind`.
@@ -90,6 +92,7 @@ impl Facts {
             published: Published::default(),
             reasons: Reasons::new(),
             hba: BTreeMap::new(),
+            forewarnings: Forewarnings::default(),
             sites: None,
             binds_nonlocal: false,
             closed: Vec::new(),

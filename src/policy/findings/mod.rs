@@ -27,3 +27,4 @@ pub(crate) mod table;
 #[cfg(test)]
 mod tests;
 pub(crate) mod views;
+mod warnings;

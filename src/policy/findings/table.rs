@@ -5,7 +5,7 @@ use super::row::Applies::{WithPgBouncer, WithTwoSites};
 use super::row::Precedence::{FirstOfNode, HidesAdvice, HidesAll, Urgent};
 use super::row::Step::{Change, Clone, Demote, Promote, Reconfigure, Restart, Restore, Stop, TakeOver, Vote};
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
-use super::{changes, cluster, instances, leftovers, maintenance, sites, successors};
+use super::{changes, cluster, instances, leftovers, maintenance, sites, successors, warnings};
 use crate::policy::doctor::{
     corosync, fencing, hba, node, operations, pacemaker, pgbouncer, postgresql, replication, site, unlogged, zones,
 };
@@ -106,6 +106,18 @@ pub(crate) static TABLE: &[Row] = &[
     issue_under(HBA, "hba", changes::hba),
     issue("pending-restart", changes::pending_restart, "no setting that waits for a restart"),
     issue("scheduled", changes::scheduled, "no scheduled command that has failed or cannot run"),
+    // Warnings before an outage.
+    issue("archive-behind", warnings::archive, "no WAL that waits long for the archive"),
+    issue("slot-retains", warnings::slots, "no unused slot that retains WAL"),
+    issue("low-space", warnings::space, "free space and inodes for the data, the WAL and the tablespaces"),
+    issue("certificate-expires", warnings::expiring_certificates, "certificates that last another 14 days"),
+    issue(
+        "certificate-not-loaded",
+        warnings::unloaded_certificates,
+        "servers that use the certificates in their files",
+    ),
+    issue("password-expires", warnings::passwords, "a password for replication that lasts another 14 days"),
+    issue("collation-versions", warnings::collations, "the same version of each locale on all nodes"),
     // The setup of PostgreSQL.
     setup("versions", postgresql::versions, "one version of PostgreSQL"),
     setup("listen-addresses", postgresql::listen_addresses, "servers that clients could reach after a promotion")

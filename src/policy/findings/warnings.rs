@@ -1,0 +1,272 @@
+//! What will lead to an outage unless somebody acts. The nodes have applied the thresholds of
+//! [`crate::policy::warnings`] already. None of these findings forbids anything.
+
+use std::collections::BTreeMap;
+
+use super::cures::{identifier, psql};
+use super::facts::Facts;
+use super::sheet::{Checked, Finding, Grade, Sheet};
+use crate::policy::overview::moves::joining_ban_id;
+use crate::policy::setup::configuration::joining_slot;
+use crate::policy::warnings::{
+    ArchiveCause, Backlog, Holder, Lack, NotLoadedCause, Purpose, Report, Shortage, SlotUse, Warning, is_much,
+};
+use crate::types::{Moment, NodeName, for_shell, listed, quoted, size, span};
+
+const READ_MONITORING: &str = "man pgbaton-monitoring";
+
+/// The reports of the running instances. That of a stopped one stays until its node leaves the cluster.
+fn reports(facts: &Facts) -> impl Iterator<Item = (&NodeName, &Report)> {
+    let runs = |node: &NodeName| facts.overview.status.member(node.as_str()).is_some_and(|it| it.role.is_some());
+    facts.forewarnings.reports.iter().filter(move |(node, _)| runs(node))
+}
+
+fn warnings(facts: &Facts) -> impl Iterator<Item = (&NodeName, &Warning)> {
+    reports(facts).flat_map(|(node, report)| report.current(facts.overview.at).iter().map(move |it| (node, it)))
+}
+
+/// In a script the terminal of `psql` has no size, so it would wait in a pager after any row.
+fn query(facts: &Facts, statement: &str) -> String {
+    format!("{} -P pager=off", psql(facts, &[statement]))
+}
+
+/// Ends a rule that lacks the reports.
+fn require_reports(facts: &Facts) -> Checked {
+    facts.require_reports()?;
+    facts.forewarnings.unread.as_ref().map_or(Ok(()), |why| Err(why.into()))
+}
+
+pub(super) fn archive(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts) {
+        let Warning::ArchiveBehind(backlog) = warning else { continue };
+        let cause = match backlog.cause {
+            ArchiveCause::NoCommand => format!("archive_mode is on, but archive_command is not set on {node}"),
+            ArchiveCause::Fails => format!("archiving fails on {node}"),
+            ArchiveCause::Hangs => format!("archiving hangs on {node}"),
+            ArchiveCause::Slow => format!("archiving does not keep up on {node}"),
+            ArchiveCause::SetAside => format!("{node} cannot archive the WAL that it wrote as the primary"),
+        };
+        let waited = span(facts.overview.at.since(Moment(backlog.since)));
+        let Backlog { oldest, bytes, .. } = backlog;
+        let cause = format!("{cause}: {} of WAL waits, {oldest} for {waited}; the volume will fill up", size(*bytes));
+        sheet.warn(cause).on(node).see(about_archiver(facts, backlog));
+    }
+    Ok(())
+}
+
+/// Only the administrator can mend an archive. The command shows what is wrong with it.
+fn about_archiver(facts: &Facts, backlog: &Backlog) -> String {
+    let log = for_shell(&backlog.log);
+    match backlog.cause {
+        ArchiveCause::NoCommand => "man pgbaton-backups".to_owned(),
+        // What the command has printed precedes the server's line about it.
+        ArchiveCause::Fails => format!("grep -ai -B2 archiv -- {log} | tail -20"),
+        ArchiveCause::Hangs => {
+            format!(
+                "ps -ww --forest -o pid,etime,args -u {} | grep -A3 archiver",
+                for_shell(&facts.parameters.system_user)
+            )
+        }
+        ArchiveCause::Slow => {
+            query(facts, "SELECT archived_count, last_archived_wal, failed_count FROM pg_stat_archiver")
+        }
+        ArchiveCause::SetAside => format!("cat -- {log}"),
+    }
+}
+
+/// The primary has just been asked, so its answer replaces what its monitor has seen up to a minute ago.
+pub(super) fn slots(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let asked = facts.forewarnings.slots_of_primary.as_ref();
+    if let Some((primary, slots)) = asked {
+        for slot in slots.iter().filter(|slot| slot.is_forgotten()) {
+            forgotten_slot(facts, primary, slot, sheet);
+        }
+    }
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts) {
+        let Warning::SlotRetains(slot) = warning else { continue };
+        if asked.is_none_or(|(primary, _)| primary != node) {
+            forgotten_slot(facts, node, slot, sheet);
+        }
+    }
+    Ok(())
+}
+
+fn forgotten_slot(facts: &Facts, node: &NodeName, slot: &SlotUse, sheet: &mut Sheet) {
+    if is_for_joining_node(facts, slot) {
+        return;
+    }
+    let (name, retained) = (&slot.name, size(slot.retained));
+    let advice = if slot.is_of_a_copy() {
+        format!("add the machine that was prepared with it ({}), or else drop it", facts.own("node add"))
+    } else {
+        "start its consumer, or drop the slot if that will never need the WAL".to_owned()
+    };
+    let cause = format!("the slot {name} on {node} is not in use, and retains {retained} of WAL; {advice}");
+    advise_on_slot(facts, slot, sheet.warn(cause).on(node));
+}
+
+/// That node still needs the slot. Its ban is an issue already, and the command that lifts the ban drops the slot.
+fn is_for_joining_node(facts: &Facts, slot: &SlotUse) -> bool {
+    let definition = &facts.overview.definition;
+    let mut joining = definition.moves.iter().filter(|it| it.id == joining_ban_id(&definition.clone, &it.node));
+    joining.any(|ban| joining_slot(&ban.node) == slot.name)
+}
+
+/// A copy can be made again. The consumer of any other slot would miss changes, so that slot is only shown.
+fn advise_on_slot(facts: &Facts, slot: &SlotUse, finding: &mut Finding) {
+    let from = format!("FROM pg_replication_slots WHERE slot_name = {}", quoted(&slot.name));
+    if slot.is_of_a_copy() && !slot.is_active && !is_for_joining_node(facts, slot) {
+        finding.cure(query(facts, &format!("SELECT pg_drop_replication_slot(slot_name) {from}")));
+    } else {
+        finding.see(query(facts, &format!("SELECT slot_name, slot_type, database, active, restart_lsn {from}")));
+    }
+}
+
+pub(super) fn space(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts) {
+        let Warning::LowSpace(shortage) = warning else { continue };
+        match shortage.lack {
+            Lack::Bytes => lack_of_bytes(facts, node, shortage, sheet),
+            Lack::Inodes => {
+                let (path, inodes) = (&shortage.volume.path, shortage.volume.inodes);
+                let cause = format!(
+                    "{node} has {} of {} inodes free on the volume of {path}; remove small files, but never WAL",
+                    inodes.free, inodes.total
+                );
+                sheet.warn(cause).on(node).see(largest("--inodes -x", path));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn lack_of_bytes(facts: &Facts, node: &NodeName, shortage: &Shortage, sheet: &mut Sheet) {
+    let Shortage { volume, threshold, holder, .. } = shortage;
+    let (free, total) = (size(volume.bytes.free), size(volume.bytes.total));
+    let lack = format!("{node} has {free} of {total} free on the volume of {}", volume.path);
+    let kept = if volume.has_kept { facts.forewarnings.kept.get(node).copied().unwrap_or(0) } else { 0 };
+    match holder {
+        Holder::Unarchived(backlog) if backlog.bytes >= kept => {
+            let cause = format!("{lack}; unarchived WAL takes {}; mend the archiving", size(backlog.bytes));
+            sheet.warn(cause).on(node).see(about_archiver(facts, backlog));
+        }
+        Holder::Slot(slot) if slot.retained >= kept => {
+            let cause = format!("{lack}; the slot {} retains {} of WAL", slot.name, size(slot.retained));
+            advise_on_slot(facts, slot, sheet.warn(cause).on(node));
+        }
+        _ if is_much(kept, *threshold) => {
+            let cause = format!("{lack}; directories that were kept aside take {}", size(kept));
+            sheet.warn(cause).on(node).see(facts.own("kept list"));
+        }
+        _ => {
+            let cause = format!("{lack}; tables or other files take the space; enlarge it, and never remove WAL");
+            sheet.warn(cause).on(node).see(largest("-ahx", &volume.path));
+        }
+    }
+}
+
+/// Lists what takes most on a volume. The path may be a link to it.
+fn largest(options: &str, path: &str) -> String {
+    format!("du {options} \"$(stat -c %m -- {})\" | sort -h | tail -20", for_shell(&format!("{path}/.")))
+}
+
+/// The grade of something that ends at this time, and the words for when.
+fn end(facts: &Facts, seconds: u64) -> (Grade, String) {
+    let (ends, now) = (Moment(seconds), facts.overview.at);
+    if ends <= now {
+        (Grade::Error, format!("expired at {} UTC", ends.plain()))
+    } else {
+        (Grade::Warning, format!("expires in {}, at {} UTC", span(ends.since(now)), ends.plain()))
+    }
+}
+
+pub(super) fn expiring_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts) {
+        let Warning::CertificateExpires(certificate) = warning else { continue };
+        let (path, (grade, when)) = (&certificate.path, end(facts, certificate.ends));
+        match certificate.purpose {
+            Purpose::Server => {
+                let cause = format!("the server's certificate on {node} {when}; renew {path}, and then reload");
+                sheet.add(grade, cause).see(facts.own("reload"));
+            }
+            Purpose::Replication => {
+                let cause = format!("the certificate for replication on {node} {when}; renew {path}");
+                let show = format!("openssl x509 -noout -subject -issuer -dates -in {}", for_shell(path));
+                sheet.add(grade, cause).on(node).see(show);
+            }
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn unloaded_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    require_reports(facts)?;
+    for (node, warning) in warnings(facts) {
+        let Warning::CertificateNotLoaded(not_loaded) = warning else { continue };
+        let (path, key) = (&not_loaded.path, &not_loaded.key);
+        let in_use = not_loaded.ends.map(|ends| end(facts, ends));
+        let grade = in_use.as_ref().map_or(Grade::Warning, |(grade, _)| *grade);
+        let old = in_use.map(|(_, when)| format!("; the certificate in use {when}")).unwrap_or_default();
+        let unusable =
+            |why: String| format!("the server on {node} would not start again: {why}{old}; mend that, and then reload");
+        let reload = facts.own("reload");
+        match not_loaded.cause {
+            NotLoadedCause::NoReload => {
+                sheet.add(grade, format!("the server on {node} has not loaded the new {path}{old}")).cure(reload);
+            }
+            NotLoadedCause::NoCertificate => {
+                sheet.add(grade, unusable(format!("it can read no certificate in {path}"))).see(reload);
+            }
+            NotLoadedCause::BadKey => {
+                let why = format!("{key} is not the key of {path}, or has a wrong owner or mode");
+                sheet.add(grade, unusable(why)).see(reload);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// All nodes have the same roles, so a role gives one finding.
+pub(super) fn passwords(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    const YEAR: u64 = 365 * 86_400;
+    require_reports(facts)?;
+    for (_, warning) in warnings(facts) {
+        let Warning::PasswordExpires(password) = warning else { continue };
+        let (grade, when) = end(facts, password.ends);
+        let cause = format!(
+            "the password of the role {} {when}, after which no standby can connect with it; extend it on the primary",
+            password.role
+        );
+        let finding = sheet.add(grade, cause);
+        if let Some(primary) = facts.overview.leader() {
+            let until = Moment(facts.overview.at.0 + YEAR);
+            let extend = format!("ALTER ROLE {} VALID UNTIL '{until}'", identifier(&password.role));
+            finding.on(&primary.name).cure(query(facts, &extend));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn collations(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    require_reports(facts)?;
+    let mut locales: BTreeMap<&str, BTreeMap<&str, Vec<&NodeName>>> = BTreeMap::new();
+    for (node, report) in reports(facts) {
+        for (locale, version) in &report.collations {
+            locales.entry(locale).or_default().entry(version).or_default().push(node);
+        }
+    }
+    for (locale, versions) in locales.into_iter().filter(|(_, versions)| versions.len() > 1) {
+        let each: Vec<_> = versions.into_iter().map(|(it, nodes)| format!("{it} on {}", listed(nodes, ", "))).collect();
+        let cause = format!(
+            "the locale {locale} has the collation version {}; indexes on text may give wrong results on a node that \
+             sorts differently; install the same C library and ICU on all nodes",
+            each.join(" and ")
+        );
+        sheet.warn(cause).see(READ_MONITORING);
+    }
+    Ok(())
+}

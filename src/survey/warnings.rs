@@ -1,0 +1,38 @@
+//! What `status` needs for the warnings before an outage.
+
+use std::collections::BTreeMap;
+
+use super::overview;
+use crate::cluster::cib::Cib;
+use crate::cluster::{Cluster, reports};
+use crate::instance::server::forewarning::{SLOT_USE, slot};
+use crate::policy::overview::facts::{Overview, Source};
+use crate::policy::warnings::{Forewarnings, SlotUse};
+use crate::sys::{Deadline, concurrently};
+use crate::types::NodeName;
+
+pub(crate) fn gather(cib: &Cib, overview: &Overview, deadline: Deadline) -> Forewarnings {
+    if overview.source != Source::Live {
+        return Forewarnings::default();
+    }
+    let cluster = &Cluster::new(&overview.definition.resource);
+    let (reports, slots_of_primary) =
+        concurrently(|| reports::warnings::read(cluster, deadline), || slots_of_primary(overview, deadline));
+    let mut kept = BTreeMap::new();
+    for (node, directories) in reports::read_kept(cluster, cib) {
+        kept.insert(node, directories.iter().flatten().filter_map(|it| it.bytes).fold(0, u64::saturating_add));
+    }
+    let unread = reports.as_ref().err().map(ToString::to_string);
+    Forewarnings { reports: reports.unwrap_or_default(), unread, slots_of_primary, kept }
+}
+
+/// `node prepare`, `node add` and `create` make and drop slots there, and `status` must show that at once.
+fn slots_of_primary(overview: &Overview, deadline: Deadline) -> Option<(NodeName, Vec<SlotUse>)> {
+    let primary = overview.leader().filter(|primary| overview.server(&primary.name).is_some())?;
+    // The last row tells a server without slots from one that lets this node run no SQL.
+    let sql = format!("select slot_use from ({SLOT_USE}) as slots union all select 'end'");
+    let (node, answer) = overview::ask(overview, &[primary], &[sql], deadline).pop()?;
+    let answer = answer.ok()?;
+    let lines = answer.all("slot_use");
+    lines.contains(&"end").then(|| (node, lines.into_iter().filter_map(slot).collect()))
+}
