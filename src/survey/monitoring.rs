@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::forewarning;
 use crate::cluster::members;
 use crate::instance::listener::{Socket, instance_at};
 use crate::instance::peer::{Route, SQL};
@@ -11,6 +12,7 @@ use crate::instance::server::observe::{self, observe};
 use crate::instance::server::{loaded, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
 use crate::policy::health::{Facts, Replication, Wanted};
+use crate::policy::warnings::{self, CertificateMemory};
 use crate::sys::{Deadline, in_time};
 use crate::types::{NodeName, Role, SharedSettings, State};
 
@@ -155,4 +157,14 @@ fn read_metrics(instance: &Instance, deadline: Deadline) -> Readings {
         following: session.filter(|_| role == Role::Standby).and_then(|it| replication_status(it, deadline).ok()),
         pending_restart: settings.map(|all| all.iter().map(|setting| u64::from(setting.is_pending)).sum()),
     }
+}
+
+/// What the monitor samples for its warnings, as far as it can be read in time.
+pub(crate) fn forewarnings(instance: Instance, deadline: Deadline) -> warnings::Readings {
+    let steps = deadline.at_most(deadline.remaining() * 3 / 4);
+    let read = move || {
+        let session = observe(&instance, steps.at_most(steps.remaining() / 2)).session;
+        forewarning::read(&instance, session.as_ref(), &mut CertificateMemory::default(), steps).ok()
+    };
+    in_time(deadline, read).flatten().unwrap_or_default()
 }

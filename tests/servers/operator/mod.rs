@@ -7,3 +7,4 @@ mod packaging;
 mod privileges;
 mod reinit;
 mod saved_cib;
+mod warnings;

@@ -205,6 +205,7 @@ fn metrics_to(node: &Node, file: &Path) -> Command {
 }
 
 /// The samples in short, once promtool has accepted them and the manual is seen to name them. Bytes are `few` or `many`.
+/// The issues and volumes are left to the tests of the warnings.
 fn metrics(node: &Node) -> String {
     let file = node.data.with_file_name("pgbaton.prom");
     assert_eq!(run(&mut metrics_to(node, &file)), "");
@@ -222,6 +223,7 @@ fn metrics(node: &Node) -> String {
         .lines()
         .filter(|it| !it.starts_with('#'))
         .map(short)
+        .filter(|it| !it.starts_with("issue") && !it.starts_with("volume"))
         .collect::<Vec<_>>()
         .join("; ")
 }

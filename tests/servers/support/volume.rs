@@ -30,7 +30,7 @@ impl SmallVolume {
         volume
     }
 
-    fn mount(place: &Path, size: &str) -> SmallVolume {
+    pub(crate) fn mount(place: &Path, size: &str) -> SmallVolume {
         run(Command::new("mount").args(["-t", "tmpfs", "-o", &format!("size={size}"), "tmpfs"]).arg(place));
         let volume = SmallVolume(place.to_owned());
         own(place);

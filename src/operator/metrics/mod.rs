@@ -1,10 +1,14 @@
 //! `pgbaton metrics`: what this node knows, in Prometheus' text format. What is unknown is left out, and never zero.
 
-use std::fs::{self, Permissions};
-use std::io;
-use std::os::unix::fs::PermissionsExt;
+mod sample;
+mod warnings;
+
+use std::fs::{self, File, Permissions};
+use std::io::{self, Read};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use nix::fcntl::OFlag;
 use serde_json::{Value, json};
 
 use super::context::Context;
@@ -16,8 +20,9 @@ use crate::cluster::{reports, zones};
 use crate::instance::{Following, Instance, Receiver, Sending};
 use crate::survey::monitoring::{Readings, metrics};
 use crate::survey::snapshot::is_root;
-use crate::sys::{replace_atomically, write_new};
+use crate::sys::{now, replace_atomically, write_new};
 use crate::types::{Lsn, NodeName, Role};
+use sample::{Sample, exposition};
 
 /// Print this node's metrics for Prometheus
 #[derive(Debug, clap::Args)]
@@ -28,15 +33,6 @@ pub struct Arguments {
     write: Option<PathBuf>,
 }
 
-/// One value of a gauge. Those of one gauge follow each other.
-struct Sample {
-    name: &'static str,
-    help: &'static str,
-    /// Beside the resource. Names of nodes and resources have no character that would need escaping.
-    label: Option<(&'static str, String)>,
-    value: u64,
-}
-
 /// After a failure the file is empty: old values would show a primary that may be none.
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     if options.cib.is_some() {
@@ -45,7 +41,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     if !is_root() {
         return Err(Exit::Forbidden.because("only root can ask both the cluster and the server; use sudo"));
     }
-    let collected = collect(options);
+    let collected = collect(options, arguments.write.as_deref());
     let text = collected.as_ref().map(|(context, all)| exposition(&context.definition.resource, all));
     let text = text.unwrap_or_default();
     if let Some(file) = &arguments.write {
@@ -56,23 +52,28 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     if arguments.write.is_none() && !options.json {
         context.out.print(Tone::Plain, text.trim_end());
     }
-    context.json("metrics", json!({"metrics": samples.iter().map(json).collect::<Value>()}));
+    context.json("metrics", json!({"metrics": samples.iter().map(sample::json).collect::<Value>()}));
     Ok(Exit::Done)
 }
 
-fn collect(options: &Options) -> Result<(Context, Vec<Sample>), Error> {
+fn collect(options: &Options, file: Option<&Path>) -> Result<(Context, Vec<Sample>), Error> {
     let context = Context::to_look(options, options.deadline(3))?;
     let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
+    let before = file.and_then(|file| written_before(file).ok()).unwrap_or_default();
+    // These first, since they may take seconds, and the role must be fresh.
+    let of_warnings = warnings::still_valid(&before, &context.definition.resource, now().into())
+        .unwrap_or_else(|| warnings::compute(&context, instance.clone()));
     let readings = metrics(instance, options.deadline(3));
     let mut samples = of_this_node(&readings, kept_bytes(&context));
     let of_site = site::report::gauges(&context).into_iter();
-    samples.extend(of_site.map(|(name, help, value)| Sample { name, help, label: None, value }));
+    samples.extend(of_site.map(|(name, help, value)| Sample { name, help, labels: Vec::new(), value }));
     if let Some(sending) = &readings.sending {
         let nodes = context.snapshot.cib.node_attributes().into_iter().filter_map(|(name, _)| name.parse().ok());
         let nodes = nodes.chain(context.definition.parameters().has_other_site().then(NodeName::other_site));
         samples.append(&mut of_standbys(sending, &nodes.collect::<Vec<_>>()));
         samples.extend(of_zones(&context));
     }
+    samples.extend(of_warnings);
     Ok((context, samples))
 }
 
@@ -83,7 +84,7 @@ fn of_zones(context: &Context) -> Option<Sample> {
     Some(Sample {
         name: "zone_protected",
         help: "Whether another zone has every acknowledged commit.",
-        label: None,
+        labels: Vec::new(),
         value,
     })
 }
@@ -110,10 +111,11 @@ fn of_this_node(readings: &Readings, kept_bytes: Option<u64>) -> Vec<Sample> {
     let roles = [Role::Primary, Role::Standby].map(|role| Sample {
         name: "role",
         help: "Whether the server runs in this role.",
-        label: Some(("role", role.to_string())),
+        labels: vec![("role", role.to_string())],
         value: (readings.role == Some(role)).into(),
     });
-    let known = |(name, help, value): (_, _, Option<u64>)| Some(Sample { name, help, label: None, value: value? });
+    let known =
+        |(name, help, value): (_, _, Option<u64>)| Some(Sample { name, help, labels: Vec::new(), value: value? });
     plain.into_iter().filter_map(known).chain(roles.into_iter().filter(|_| readings.role.is_some())).collect()
 }
 
@@ -123,8 +125,8 @@ fn of_standbys(sending: &Sending, nodes: &[NodeName]) -> Vec<Sample> {
     let mut add = |name, help, position: fn(&Receiver) -> Option<Lsn>| {
         for node in nodes {
             let reached = sending.receivers.iter().filter(|it| it.is_streaming_to(node)).filter_map(position).min();
-            let label = Some(("standby", node.to_string()));
-            samples.extend(reached.map(|lsn| Sample { name, help, label, value: sending.end.bytes_beyond(lsn) }));
+            let labels = vec![("standby", node.to_string())];
+            samples.extend(reached.map(|lsn| Sample { name, help, labels, value: sending.end.bytes_beyond(lsn) }));
         }
     };
     add("standby_flush_behind_bytes", "WAL that a connected standby has not flushed.", |it| it.flushed);
@@ -132,21 +134,15 @@ fn of_standbys(sending: &Sending, nodes: &[NodeName]) -> Vec<Sample> {
     samples
 }
 
-fn exposition(resource: &str, samples: &[Sample]) -> String {
-    let (mut text, mut last) = (String::new(), "");
-    for Sample { name, help, label, value } in samples {
-        if std::mem::replace(&mut last, name) != *name {
-            text += &format!("# HELP pgbaton_{name} {help}\n# TYPE pgbaton_{name} gauge\n");
-        }
-        let label = label.as_ref().map(|(name, value)| format!(",{name}=\"{value}\"")).unwrap_or_default();
-        text += &format!("pgbaton_{name}{{resource=\"{resource}\"{label}}} {value}\n");
+/// What the last run has written. A link or a pipe in its place is not read.
+fn written_before(path: &Path) -> io::Result<String> {
+    let flags = OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK;
+    let file = File::options().read(true).custom_flags(flags.bits()).open(path)?;
+    let found = file.metadata()?;
+    if !found.is_file() || found.uid() != 0 {
+        return Err(io::ErrorKind::InvalidInput.into());
     }
-    text
-}
-
-fn json(Sample { name, label, value, .. }: &Sample) -> Value {
-    let labels: Value = label.iter().cloned().collect();
-    json!({"name": format!("pgbaton_{name}"), "labels": labels, "value": value})
+    io::read_to_string(file.take(1 << 20))
 }
 
 /// The directory is usually the exporter's, so no link in it is followed. The exporter reads only `*.prom`.
