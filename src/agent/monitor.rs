@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::context::{Context, Outcome};
 use super::notes::Notes;
-use super::steps::change::configuration;
+use super::steps::change::{configuration, next_start};
 use super::steps::election::{candidacy, final_position, unmonitored};
 use super::steps::primary::{origin, scoring};
 use super::steps::report::{self, healthy};
@@ -88,6 +88,7 @@ fn look_after(cx: &Context, role: Role, session: Option<&Session>) -> Result<Opt
         }
     };
     configuration::look_after(cx, session);
+    next_start::look_after(cx, session);
     warnings::look_after(cx, session);
     Ok(condition)
 }

@@ -23,10 +23,13 @@
 //!
 //! Entries are separated by `;`, newest first, each as `<name> <bytes or -> commits|no-commits`.
 
+mod field;
+pub(crate) mod next_start;
 pub(crate) mod warnings;
 
 use std::collections::BTreeMap;
 
+use self::field::plain;
 use super::cib::Cib;
 use super::formats::{self, free_text};
 use super::safety_records::write_permanent;
@@ -34,11 +37,9 @@ use super::table::{ABOUT, KEPT, LAG, REASON};
 use super::{Cluster, ClusterError, attributes, complete};
 use crate::policy::condition::Reasons;
 use crate::policy::lag::Lag;
+use crate::policy::next_start::NextStart;
 use crate::sys::Deadline;
 use crate::types::{About, HbaReport, KeptAside, NodeName, Pending, Reply, Timeline};
-
-/// The most characters of one field.
-const LONGEST_ABOUT: usize = 4000;
 
 /// What each node has published. The value of a stopped instance stays until its node leaves the cluster. All texts are
 /// printable ASCII.
@@ -150,6 +151,15 @@ pub(crate) fn read_hba(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap
     Ok(entries.filter_map(|entry| Some((entry.node, report(&entry.value)?))).collect())
 }
 
+/// What each node has told of its next start.
+pub(crate) fn read_next_starts(
+    cluster: &Cluster,
+    deadline: Deadline,
+) -> Result<BTreeMap<NodeName, NextStart>, ClusterError> {
+    let entries = attributes::read(&about_attribute(cluster), deadline)?.into_iter();
+    Ok(entries.map(|entry| (entry.node, next_start::parse(&entry.value))).collect())
+}
+
 fn parse_pending(word: &str) -> Pending {
     let (name, values) = word.split_once(':').unwrap_or((word, ""));
     let values = values.split_once(':').and_then(|(running, next)| running.parse().ok().zip(next.parse().ok()));
@@ -166,17 +176,6 @@ fn parse_reply(text: &str) -> Option<(u64, Reply)> {
         _ => return None,
     };
     Some((id.parse().ok()?, reply))
-}
-
-/// A field may quote the server, which must not be able to end the field, the value or the line.
-fn plain(text: &str) -> String {
-    let harmless = |c| match c {
-        '"' => '\'',
-        '|' => ';',
-        ' '..='~' => c,
-        _ => '?',
-    };
-    text.chars().take(LONGEST_ABOUT).map(harmless).collect()
 }
 
 /// The attribute's value.

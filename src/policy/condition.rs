@@ -100,7 +100,34 @@ pub struct Replay<'a> {
     pub behind: u64,
 }
 
+/// Why a standby does not stream.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Interruption {
+    NoConninfo,
+    MalformedConninfo,
+    /// In the words of its WAL receiver.
+    Logged(String),
+    /// With the host in `primary_conninfo`, if the agent may see that.
+    Unexplained {
+        host: Option<String>,
+    },
+}
+
 impl Condition {
+    /// A standby that does not stream.
+    pub(crate) fn interrupted(interruption: &Interruption) -> Self {
+        let reason = match interruption {
+            Interruption::NoConninfo => "its primary_conninfo is empty".to_owned(),
+            Interruption::MalformedConninfo => "its primary_conninfo cannot be parsed".to_owned(),
+            Interruption::Logged(words) => format!("its WAL receiver fails: {words}"),
+            Interruption::Unexplained { host } => format!(
+                "its WAL receiver has no connection to {}, and no error is known; see PostgreSQL's log",
+                host.as_deref().unwrap_or("the primary")
+            ),
+        };
+        Self::degraded_standby(Activity::NotStreaming, reason)
+    }
+
     /// An instance in the given state, with the reason if it is degraded.
     pub(crate) fn new(role: Role, state: impl Into<InstanceState>, degraded: Option<String>) -> Self {
         Condition { role, words: state.into().to_string(), degraded }
@@ -131,7 +158,10 @@ impl Condition {
     #[must_use]
     pub fn of_standby(streams: bool, paused: bool, behind: u64) -> Self {
         if paused {
-            Self::degraded_standby(Activity::Paused, "replay is paused; resume with SELECT pg_wal_replay_resume()")
+            Self::degraded_standby(
+                Activity::Paused,
+                "pg_wal_replay_pause() has paused its replay; resume with SELECT pg_wal_replay_resume()",
+            )
         } else if !streams {
             Self::degraded_standby(Activity::NotStreaming, "it does not stream from the primary; see PostgreSQL's log")
         } else if behind > FAR {

@@ -367,7 +367,8 @@ impl InstanceState {
             Group::Primary => {
                 matches!(self.activity, Activity::NotInSync | Activity::SyncFails | Activity::CommitsWait)
             }
-            Group::Streams | Group::Runs | Group::Unusable | Group::Rebuilds => false,
+            Group::Runs => matches!(self.activity, Activity::NotStreaming | Activity::Paused),
+            Group::Streams | Group::Unusable | Group::Rebuilds => false,
         }
     }
 }
@@ -409,8 +410,8 @@ mod tests {
             (Streaming, "streaming", "s"),
             (CatchingUp, "catching up", "s"),
             (CatchingUpFromArchive, "catching up from its archive", ""),
-            (Paused, "paused", ""),
-            (NotStreaming, "not streaming", ""),
+            (Paused, "paused", "r"),
+            (NotStreaming, "not streaming", "r"),
             (NoSpace, "no space for WAL", ""),
             (StreamingFromItself, "streaming from itself", "hr"),
             (RefusesOtherSite, "refuses the other site", ""),

@@ -14,6 +14,7 @@ pub mod lag;
 pub mod lifecycle;
 pub(crate) mod listening;
 pub mod login;
+pub(crate) mod next_start;
 pub mod overview;
 pub(crate) mod pgbouncer;
 pub(crate) mod reconnection;

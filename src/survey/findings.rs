@@ -4,21 +4,25 @@
 //! |---|---|---|
 //! | [`from_cib`] | all that the CIB has | nothing |
 //! | [`for_status`] | the servers' answers, the agents' reports, the other site | a connection to each server |
-//! | [`for_move`] | the servers' settings, and whether this node may stream from each | two more |
+//! | [`for_move`] | the servers' settings, whether this node may stream from each, and its own files | two more |
 //! | [`for_doctor`] | this node's instance, Corosync, systemd, the databases, PgBouncer | seconds |
 
 use std::net::{IpAddr, TcpStream};
 use std::time::Duration;
 
+use super::node::{Node, ONE_LOOK};
 use super::snapshot::Snapshot;
-use super::{configuration, doctor, overview, pgbouncer, site, unlogged, warnings};
+use super::{configuration, doctor, next_start, overview, pgbouncer, site, unlogged, warnings};
 use crate::cluster::cib::Cib;
 use crate::cluster::{self, Cluster, ClusterError, reports, schedule, zones};
+use crate::instance::server::connect;
 use crate::policy::findings::facts::{Facts, HeldClients};
 use crate::policy::listening::has_wildcard_for;
+use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Source};
-use crate::sys::{Deadline, concurrently, read_text};
+use crate::sys::{Background, Deadline, concurrently, read_text};
+use crate::types::NodeName;
 
 /// A closed port answers at once.
 const HANDSHAKE: Duration = Duration::from_millis(200);
@@ -80,6 +84,7 @@ pub(crate) fn for_move(
     deadline: Deadline,
 ) -> Result<Facts, ClusterError> {
     let mut facts = for_status(snapshot, definition, program, deadline)?;
+    let own_files = begin_examining_files(&facts.overview, deadline);
     // One after the other, to take no more than one of a server's WAL senders.
     facts.servers = doctor::server_settings(&facts.overview, deadline);
     facts.streaming = doctor::streaming_from_others(&facts.overview, deadline);
@@ -87,7 +92,23 @@ pub(crate) fn for_move(
     if deadline.has_passed() {
         facts.streaming.clear();
     }
+    facts.next_starts.extend(own_files.wait(deadline).flatten());
     Ok(facts)
+}
+
+/// The agent's report may be a monitor old, and the administrator may just have edited these files. The thread is left
+/// behind if the instance's disk hangs.
+fn begin_examining_files(overview: &Overview, deadline: Deadline) -> Background<Option<(NodeName, NextStart)>> {
+    let (definition, here) = (overview.definition.clone(), overview.here.clone());
+    let has_server = here.as_ref().is_some_and(|here| overview.server(here).is_some());
+    Background::begin(move || {
+        if !has_server {
+            return None;
+        }
+        let node = Node::new(&definition.resource, &definition.parameters(), here.clone(), deadline);
+        let session = connect::connect(&node.instance, deadline.at_most(ONE_LOOK)).ok();
+        here.zip(next_start::examine_all(&node, session.as_ref(), deadline))
+    })
 }
 
 /// Everything.
@@ -120,7 +141,10 @@ pub(crate) fn add_reports(facts: &mut Facts, deadline: Deadline) {
     let mut states = facts.overview.status.members.iter().filter_map(|member| member.instance_state());
     let has_reasons = states.any(|state| state.needs_reason());
     let reasons = || has_reasons.then(|| reports::read_reasons(cluster, deadline).ok()).flatten();
-    let (reasons, hba) = concurrently(reasons, || reports::read_hba(cluster, deadline));
+    let of_files =
+        || concurrently(|| reports::read_hba(cluster, deadline), || reports::read_next_starts(cluster, deadline));
+    let (reasons, (hba, next_starts)) = concurrently(reasons, of_files);
+    facts.next_starts = next_starts.unwrap_or_default();
     facts.reasons = reasons.unwrap_or_default();
     facts.hba = hba.unwrap_or_default();
 }

@@ -9,7 +9,7 @@ use crate::instance::files::shared_hba::HbaFiles;
 use crate::instance::files::{hba_check, settings};
 use crate::instance::peer::addresses_of;
 use crate::instance::server::{connect, loaded};
-use crate::policy::change::hba::{Login, objection};
+use crate::policy::change::hba::{Login, is_shut_out, objection};
 use crate::sys::Deadline;
 use crate::types::{Conninfo, NodeName, Rejoin, SharedHba};
 
@@ -29,6 +29,17 @@ pub(crate) fn check(
     objection(&files.rules(), rules, &logins).map_or(Ok(()), Err)
 }
 
+/// The other nodes whose replication the present file does not admit. Those whose names do not resolve are left out.
+pub(super) fn shut_out_nodes(node: &Node, deadline: Deadline) -> Option<Vec<NodeName>> {
+    let (path, _) = settings::hba_file(&node.instance, deadline)?;
+    let rules = HbaFiles::read(&node.instance, &path, deadline).ok()?.rules();
+    let own = node.name().ok()?;
+    let others: Vec<_> = members::nodes(deadline).ok()?.into_iter().filter(|other| *other != own).collect();
+    let logins = logins(node, &others, deadline).ok()?;
+    let refused = logins.into_iter().filter(|login| login.is_required && is_shut_out(login, &rules, &rules));
+    Some(refused.filter_map(|login| login.standby).collect())
+}
+
 fn logins(node: &Node, required: &[NodeName], deadline: Deadline) -> Result<Vec<Login>, String> {
     let settings =
         settings::read(&node.instance, &["primary_conninfo", "ssl"], deadline).map_err(|it| it.to_string())?;
@@ -44,7 +55,15 @@ fn logins(node: &Node, required: &[NodeName], deadline: Deadline) -> Result<Vec<
     let role = option("user").unwrap_or(&parameters.system_user);
     let streaming = |peer: &NodeName, client, is_required| {
         let who = format!("replication from {peer}");
-        Login { who, database: None, role: role.to_owned(), client, kinds: kinds.clone(), is_required }
+        Login {
+            who,
+            standby: Some(peer.clone()),
+            database: None,
+            role: role.to_owned(),
+            client,
+            kinds: kinds.clone(),
+            is_required,
+        }
     };
     let Addresses { promoted, of_nodes: given } =
         members::addresses(&node.cluster, deadline).map_err(|it| it.to_string())?;
@@ -77,6 +96,7 @@ fn agent(node: &Node, has_ssl: bool, deadline: Deadline) -> Login {
     let names = || [addresses_of(host, deadline), vec![host.clone(), "samehost".to_owned()]].concat();
     Login {
         who: "the agent".to_owned(),
+        standby: None,
         database: Some(parameters.pgdatabase.clone()),
         role: parameters.pguser.clone(),
         client: if is_local { Vec::new() } else { names() },

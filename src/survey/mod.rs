@@ -11,6 +11,7 @@ pub(crate) mod findings;
 pub(crate) mod forewarning;
 pub(crate) mod hba;
 pub mod monitoring;
+pub(crate) mod next_start;
 pub mod node;
 pub mod overview;
 pub mod peers;

@@ -135,14 +135,19 @@ pub(crate) fn complaints_of_settings(node: &Node, names: &[&'static str]) -> Vec
 
 /// The problems with these values.
 pub(crate) fn complaints_of(node: &Node, settings: &Settings) -> Vec<Failure> {
-    let conninfo = settings.get("primary_conninfo").and_then(|text| text.parse().ok());
-    let leads = node.parameters.has_other_site() && conninfo.as_ref().is_some_and(site::upstream::is_for_other_site);
-    match if leads { Ok(NodeName::other_site()) } else { node.name() } {
+    match streaming_name(node, settings) {
         Ok(node) => {
             complaints(settings, &node).into_iter().map(|text| Failure::new(ExitCode::NotInstalled, text)).collect()
         }
         Err(failure) => vec![failure],
     }
+}
+
+/// The `application_name` that `primary_conninfo` must have. A standby leader streams under that of its site.
+pub(super) fn streaming_name(node: &Node, settings: &Settings) -> Result<NodeName, Failure> {
+    let conninfo = settings.get("primary_conninfo").and_then(|text| text.parse().ok());
+    let leads = node.parameters.has_other_site() && conninfo.as_ref().is_some_and(site::upstream::is_for_other_site);
+    if leads { Ok(NodeName::other_site()) } else { node.name() }
 }
 
 fn complaint_of_follow(node: &Node, follow: Follow) -> Option<Failure> {

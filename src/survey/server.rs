@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use super::node::{Fact, Node, Unknown};
 use crate::instance::files::signal_file;
-use crate::instance::process::progress;
+use crate::instance::process::{launch, progress};
 use crate::instance::server::{loaded, observe, replay, upstream};
 use crate::instance::{Following, Instance, Session, Watch};
-use crate::policy::condition::{Condition, Replay};
+use crate::policy::condition::{Condition, Interruption, Replay};
 use crate::policy::lifecycle::monitor::{Answer, answer};
 use crate::sys::{Deadline, Pace};
-use crate::types::{Failure, Role, State};
+use crate::types::{Conninfo, Failure, Role, State};
 
 /// How long to wait for a transient state to pass. Notifications queue behind a monitor.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -81,4 +81,23 @@ pub(crate) fn replay_condition(
     let behind = end.zip(following.replayed).map_or(0, |(end, replayed)| end.bytes_beyond(replayed));
     let replay = Replay { streams, from_itself, paused, lower: &lower, target: target.as_deref(), behind };
     Condition::of_replay(&replay)
+}
+
+/// Why a standby does not stream. No connection is tried: an election may be waiting for this monitor to end.
+pub(crate) fn interruption_of_stream(instance: &Instance, session: &Session, deadline: Deadline) -> Interruption {
+    const NAME: &str = "primary_conninfo";
+    // A role without pg_read_all_settings does not see it.
+    let text = session.settings(&[NAME], deadline).ok().and_then(|mut found| found.remove(NAME));
+    let conninfo = match text.as_deref().map(str::trim) {
+        Some("") => return Interruption::NoConninfo,
+        Some(text) => match text.parse::<Conninfo>() {
+            Ok(conninfo) => Some(conninfo),
+            Err(_) => return Interruption::MalformedConninfo,
+        },
+        None => None,
+    };
+    match launch::receivers_last_words(instance, deadline) {
+        Some(words) => Interruption::Logged(words),
+        None => Interruption::Unexplained { host: conninfo.and_then(|it| it.get("host").map(str::to_owned)) },
+    }
 }

@@ -26,6 +26,17 @@ const HARMLESS: [&str; 7] = [
     "terminating connection",
 ];
 
+/// The errors of a WAL receiver. Its complaint about a malformed `primary_conninfo` is left out: that may quote a password.
+const OF_RECEIVER: [&str; 7] = [
+    "could not connect to the primary server",
+    "could not start WAL streaming",
+    "could not receive data from WAL stream",
+    "could not receive timeline history file",
+    "terminating walreceiver due to timeout",
+    "database system identifier differs between the primary and standby",
+    "of the primary is behind recovery timeline",
+];
+
 /// How many characters of a message are kept.
 const LONGEST: usize = 400;
 
@@ -78,6 +89,14 @@ pub(crate) fn last_sign(log: &str) -> Option<String> {
     let found = all.iter().rfind(is_end).map(Message::in_full).or_else(plain);
     let found = found.or_else(|| Some(all.last()?.in_full())).or_else(|| log.trim().lines().next().map(str::to_owned));
     found.as_deref().map(shortened)
+}
+
+/// Why the WAL receiver has ended last, unless one has begun to stream since.
+pub(crate) fn receivers_failure(log: &str) -> Option<String> {
+    let is_failure = |it: &Message| OF_RECEIVER.iter().any(|words| it.text.contains(words));
+    let is_success = |it: &Message| it.text.contains("started streaming WAL");
+    let last = messages(log).into_iter().rfind(|it| is_failure(it) || is_success(it))?;
+    is_failure(&last).then(|| shortened(&last.in_full()))
 }
 
 fn shortened(text: &str) -> String {
@@ -140,6 +159,19 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_receivers_failure_counts_until_one_streams() {
+        let refused =
+            "FATAL:  could not connect to the primary server: connection to server at \"a\" failed: no entry\n";
+        let (started, other) = ("LOG:  started streaming WAL from primary at 0/0\n", "FATAL:  role is unknown\n");
+        let gone = "FATAL:  could not receive data from WAL stream: ERROR:  requested WAL segment 1 has been removed\n";
+        let found = |lines: &[&str]| receivers_failure(&lines.concat());
+        assert_eq!(found(&[started, refused, other]).as_deref(), refused.trim().strip_prefix("FATAL:  "));
+        assert_eq!(found(&[refused, started, other]), None);
+        assert!(found(&[refused, started, gone]).unwrap().ends_with("segment 1 has been removed"));
+        assert_eq!(found(&["FATAL:  invalid connection string syntax: missing \"=\" after \"secret\"\n"]), None);
+    }
 
     #[test]
     fn errors_of_clients_and_of_the_wal_receiver_do_not_hide_the_cause() {

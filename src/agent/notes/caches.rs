@@ -293,6 +293,20 @@ pub(crate) struct HbaNotes {
     pub report: String,
 }
 
+/// What the configuration files would bring about; for `change::next_start`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct NextStartNotes {
+    /// When the server is next asked whether its files have changed.
+    pub ask_ms: u64,
+    /// When they are next examined although they have not.
+    pub examine_ms: u64,
+    /// What they were like at the last examination.
+    pub digest: Option<u64>,
+    /// The text for the attribute `-about`.
+    pub fields: String,
+}
+
 /// The parameters and settings that are applied; for `change::configuration`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

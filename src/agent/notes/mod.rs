@@ -80,6 +80,7 @@ pub(super) struct Notes {
     #[serde(flatten)]
     pub configuration: caches::ConfigurationNotes,
     pub hba: caches::HbaNotes,
+    pub next_start: caches::NextStartNotes,
     pub slots: caches::SlotNotes,
     pub site: site::SiteNotes,
     pub keep_size: caches::KeepSizeNotes,
@@ -102,6 +103,7 @@ impl Notes {
         self.wal.handed_to.clear();
         self.presence.established = false;
         self.keep_size.read_at = None;
+        self.next_start.digest = None;
         self.rejoin.cloned_behind = false;
         self.standby.followed_timeline = None;
         (self.standby.looks_without_stream, self.standby.upstream_trusted_until_ms) = (0, 0);

@@ -10,6 +10,7 @@ use crate::instance::files::volume;
 use crate::instance::process::progress;
 use crate::instance::{Following, Session};
 use crate::policy::condition::Condition;
+use crate::policy::instance_state::Activity;
 use crate::survey::server;
 use crate::sys::Deadline;
 use crate::types::Role;
@@ -66,10 +67,14 @@ fn forget_what_is_past(cx: &Context) {
 
 /// The condition to report.
 fn condition_of(cx: &Context, following: &Following, session: &Session, deadline: Deadline) -> Condition {
-    let condition = match !following.streams && volume::lack_of_space_to_promote(cx.instance(), deadline).is_some() {
-        true => Condition::no_space(),
-        false => server::replay_condition(cx.instance(), following, session, deadline),
+    let mut condition = if !following.streams && volume::lack_of_space_to_promote(cx.instance(), deadline).is_some() {
+        Condition::no_space()
+    } else {
+        server::replay_condition(cx.instance(), following, session, deadline)
     };
+    if *condition.state().activity() == Activity::NotStreaming {
+        condition = Condition::interrupted(&server::interruption_of_stream(cx.instance(), session, deadline));
+    }
     if overrides::runs_without_archive(cx) { condition.without_archive() } else { condition }
 }
 

@@ -172,6 +172,20 @@ pub fn last_words(instance: &Instance, server: &Launched) -> String {
     })
 }
 
+/// Why the running standby's WAL receiver has ended last, from whichever log the server writes.
+pub(crate) fn receivers_last_words(instance: &Instance, deadline: Deadline) -> Option<String> {
+    let data = instance.data_directory().to_owned();
+    let own = || {
+        let mut log = open_log_file(&instance.log_file)?;
+        log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(LAST_BYTES)))?;
+        let mut text = Vec::new();
+        log.take(LAST_BYTES).read_to_end(&mut text)?;
+        io::Result::Ok(String::from_utf8_lossy(&text).into_owned())
+    };
+    let log = as_owner::run(instance, move || collected(&data, None), deadline.at_most(READING));
+    server_log::receivers_failure(&log.ok().or_else(|| own().ok())?)
+}
+
 pub(in crate::instance) fn log_error(instance: &Instance, cause: io::Error) -> LaunchError {
     LaunchError::Log { file: instance.log_file.display().to_string(), cause }
 }

@@ -47,6 +47,18 @@ pub fn mistake_in_hba(session: &Session, deadline: Deadline) -> Option<String> {
     session.value(sql, deadline).ok()?
 }
 
+/// A digest of what the configuration files say now about these settings, and of their mistakes, if the role may see that.
+pub(crate) fn digest_of_files(session: &Session, names: &[&str], deadline: Deadline) -> Option<String> {
+    // The view parses the files anew, so it also shows what has not been reloaded.
+    let sql = format!(
+        "select coalesce(sum(hashtext(concat_ws(' ', name, setting, applied, error))), 0) from pg_file_settings \
+         where error is not null or lower(name) in ('{}')",
+        names.join("', '")
+    );
+    let may = session.is_true("select has_table_privilege('pg_file_settings', 'select')", deadline).ok()?;
+    if may { session.value(&sql, deadline).ok()? } else { None }
+}
+
 /// The rules of `pg_hba.conf` and of the files that it names, if the role may see them.
 pub(crate) fn hba_rules(session: &Session, deadline: Deadline) -> Option<Vec<Rule>> {
     let sql = "select line_number, type, array_to_string(database, chr(10)) as databases, \

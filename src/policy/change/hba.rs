@@ -11,14 +11,16 @@
 //!
 //! Whether the method will succeed can only be tried.
 
-use crate::types::SharedHba;
 use crate::types::hba::{Clients, Rule, lists, rules};
+use crate::types::{NodeName, SharedHba};
 
 /// A connection to the server.
 #[derive(Clone, Debug)]
 pub(crate) struct Login {
     /// Who makes it, for the message.
     pub(crate) who: String,
+    /// The node, unless it is this one.
+    pub(crate) standby: Option<NodeName>,
     /// `None` for physical replication.
     pub(crate) database: Option<String>,
     pub(crate) role: String,
@@ -40,7 +42,7 @@ pub(crate) fn objection(old: &SharedHba, new: &SharedHba, logins: &[Login]) -> O
     ))
 }
 
-fn is_shut_out(login: &Login, old: &SharedHba, new: &SharedHba) -> bool {
+pub(crate) fn is_shut_out(login: &Login, old: &SharedHba, new: &SharedHba) -> bool {
     let may_admit = |candidates: &[Candidate<'_>]| candidates.iter().any(|it| it.admits != Some(false));
     let passes = |kind: &&str| {
         let (before, after) = (candidates(old, login, kind), candidates(new, login, kind));
@@ -105,8 +107,15 @@ mod tests {
     fn each_row_of_the_table() {
         const IN: &str = "host replication rep 192.0.2.0/24 md5";
         let (client, kinds) = (vec!["srv2".to_owned(), "192.0.2.2".to_owned()], vec!["hostnossl"]);
-        let login =
-            Login { who: String::new(), database: None, role: "rep".to_owned(), client, kinds, is_required: false };
+        let login = Login {
+            standby: None,
+            who: String::new(),
+            database: None,
+            role: "rep".to_owned(),
+            client,
+            kinds,
+            is_required: false,
+        };
         let is_out = |login: &Login, old: &str, new: &str| {
             is_shut_out(login, &SharedHba::of_parameter(old).unwrap(), &SharedHba::of_parameter(new).unwrap())
         };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::facts::{get, major};
-use crate::policy::findings::cures::listen_everywhere;
+use crate::policy::findings::cures::listen_everywhere_now;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::lifecycle::raised::SIZES;
@@ -37,12 +37,11 @@ pub(crate) fn listen_addresses(facts: &Facts, sheet: &mut Sheet) -> Checked {
             continue;
         }
         let when = if is_primary { "after its next start" } else { "as the primary" };
-        let restart = if is_primary { format!("--in-place {node}") } else { node.to_string() };
         sheet
             .error(format!("{when} nobody could reach {node}{lack}: its listen_addresses is '{}'", excerpt(list)))
             .about(node)
             .on(node)
-            .cure(listen_everywhere(facts, &restart));
+            .cure(listen_everywhere_now(facts, node, overview.role(member)));
     }
     facts.note_silent_servers(sheet);
     Ok(())

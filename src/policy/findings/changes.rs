@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use super::cures;
 use super::facts::Facts;
-use super::sheet::{Checked, Grade, Sheet};
+use super::sheet::{Checked, Grade, Sheet, only_if};
+use crate::policy::next_start::{Harm, NextStart};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::schedule::LATE;
 use crate::policy::sync::target::Wish;
-use crate::types::listed;
+use crate::types::{NodeName, listed};
 
 const READ_PARAMETERS: &str = "man ocf_pgbaton_postgresql";
 
@@ -55,6 +57,50 @@ pub(super) fn hba(facts: &Facts, sheet: &mut Sheet) -> Checked {
         }
     }
     Ok(())
+}
+
+pub(super) fn next_start(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_reports()?;
+    for (node, next) in next_starts(facts) {
+        let running = facts.overview.server(node).and_then(|server| server.listens_on.as_deref());
+        let Some(harm) = next.harm(node, running, &facts.addresses, facts.binds_nonlocal) else { continue };
+        let finding = sheet.warn(harm.to_string()).about(node).on(node);
+        match harm {
+            Harm::Mistake { .. } => finding.see(facts.own("doctor")),
+            Harm::Unreachable { .. } => finding.cure(cures::listen_everywhere(facts)),
+        }
+    }
+    Ok(())
+}
+
+/// Unlike the check `replication`, this knows of all nodes, but only by the addresses of their names.
+pub(super) fn shut_out_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_reports()?;
+    let overview = &facts.overview;
+    let Some(primary) = overview.leader() else { return only_if(false) };
+    let member = |node: &NodeName| overview.status.member(node.as_str());
+    let of_primary = facts.next_starts.get(&primary.name).map_or(&[][..], |next| &next.shuts_out);
+    // A standby that streams although it seems shut out connects from another address, and so may the others.
+    only_if(!of_primary.iter().filter_map(member).any(|it| overview.streams(it)))?;
+    for (node, next) in next_starts(facts).filter(|(node, _)| **node != primary.name) {
+        let shut_out = next.shuts_out.iter().filter(|it| member(it).is_some_and(|it| overview.is_expected(it)));
+        let names = listed(shut_out, ", ");
+        if !names.is_empty() {
+            sheet
+                .warn(format!("pg_hba.conf on {node} admits no replication from {names}, which could not follow it"))
+                .in_doctor(Grade::Error)
+                .about(node)
+                .on(node)
+                .see(facts.own("hba edit"));
+        }
+    }
+    Ok(())
+}
+
+/// A report stays after its instance was stopped.
+fn next_starts(facts: &Facts) -> impl Iterator<Item = (&NodeName, &NextStart)> {
+    let runs = |node: &NodeName| facts.overview.status.member(node.as_str()).is_some_and(Member::holds_its_port);
+    facts.next_starts.iter().filter(move |(node, _)| runs(node))
 }
 
 pub(super) fn pending_restart(facts: &Facts, sheet: &mut Sheet) -> Checked {

@@ -3,7 +3,7 @@
 
 use super::facts::Facts;
 use crate::policy::overview::pacemaker::FailedAction;
-use crate::types::{for_shell, for_xml};
+use crate::types::{NodeName, Role, for_shell, for_xml};
 
 /// Where no command is safe without a decision.
 pub(crate) const READ_OPERATIONS: &str = "man pgbaton-operations";
@@ -50,9 +50,14 @@ pub(crate) fn modify(tag: &str, id: &str, name: &str, value: &str) -> String {
     format!("cibadmin --modify --xml-text {}", for_shell(&format!(r#"<{tag} id="{id}" {name}="{value}"/>"#)))
 }
 
-/// Makes the server of the node that it is typed on listen on all addresses. `restart` has the arguments of that
-/// command. The parameter `settings` cannot do it, since each node may have addresses of its own.
-pub(crate) fn listen_everywhere(facts: &Facts, restart: &str) -> String {
-    let change = psql(facts, &[r#"ALTER SYSTEM SET listen_addresses = "*""#, "SELECT pg_reload_conf()"]);
-    format!("{change} && {}", facts.own(&format!("restart {restart}")))
+/// Has the server of the node that it is typed on listen on all addresses after its next start. The parameter `settings`
+/// cannot do it, since each node may have addresses of its own.
+pub(crate) fn listen_everywhere(facts: &Facts) -> String {
+    psql(facts, &[r#"ALTER SYSTEM SET listen_addresses = "*""#, "SELECT pg_reload_conf()"])
+}
+
+/// The same, with that start. A switchover would be refused if the standbys cannot reach the primary.
+pub(crate) fn listen_everywhere_now(facts: &Facts, node: &NodeName, role: Option<Role>) -> String {
+    let how = if role == Some(Role::Primary) { " --in-place" } else { "" };
+    format!("{} && {}", listen_everywhere(facts), facts.own(&format!("restart{how} {node}")))
 }

@@ -9,6 +9,7 @@ use crate::parameters::Parameters;
 use crate::policy::condition::Reasons;
 use crate::policy::doctor::facts::{Answers, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd, Unlogged};
 use crate::policy::doctor::facts::{get, silent};
+use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::schedule::Scheduled;
@@ -41,6 +42,7 @@ pub(crate) struct Facts {
     pub(crate) reasons: Reasons,
     pub(crate) hba: BTreeMap<NodeName, HbaReport>,
     pub(crate) forewarnings: Forewarnings,
+    pub(crate) next_starts: BTreeMap<NodeName, NextStart>,
     /// `None` with one site.
     pub(crate) sites: Option<Sites>,
     /// Whether a server on this machine can listen on a virtual address that is elsewhere: `ip_nonlocal_bind`.
@@ -93,6 +95,7 @@ impl Facts {
             reasons: Reasons::new(),
             hba: BTreeMap::new(),
             forewarnings: Forewarnings::default(),
+            next_starts: BTreeMap::new(),
             sites: None,
             binds_nonlocal: false,
             closed: Vec::new(),

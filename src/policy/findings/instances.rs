@@ -24,7 +24,7 @@ pub(super) fn not_listening(facts: &Facts, sheet: &mut Sheet) -> Checked {
                 excerpt(list)
             ))
             .on(name)
-            .cure(cures::listen_everywhere(facts, &format!("--in-place {name}")));
+            .cure(cures::listen_everywhere_now(facts, name, Some(Role::Primary)));
     }
     Ok(())
 }
@@ -147,6 +147,11 @@ pub(super) fn stream(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for member in online(facts).filter(|it| overview.role(it) == Some(Role::Standby) && !streams(facts, it)) {
         let verb = if overview.is_obscure(member) { "is not known yet to" } else { "does not" };
         let finding = trouble(facts, sheet, member, format!("{} {verb} stream from {upstream}", member.name));
+        if reason(facts, member).is_none() && member.instance_state().is_none_or(|state| state.is_streaming()) {
+            finding.cause += "; its agent will tell why after two monitors";
+        }
+        // That tries the connection, and checks primary_conninfo and the slots.
+        finding.see(facts.own("doctor"));
         // The whole site gets its WAL through that node.
         if standby_leader == Some(&member.name) {
             finding.grade = Grade::Error;

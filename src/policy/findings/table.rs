@@ -104,6 +104,10 @@ pub(crate) static TABLE: &[Row] = &[
     issue("parameters", changes::parameters, "well-formed parameters"),
     issue("settings", changes::settings, "the parameter settings in effect on all nodes"),
     issue_under(HBA, "hba", changes::hba),
+    issue("next-start", changes::next_start, "files with which each server would return from a restart")
+        .forbids(&[Restart, Demote]),
+    issue("standby-shut-out", changes::shut_out_standbys, "a pg_hba.conf on each standby that admits the other nodes")
+        .forbids(&[TakeOver]),
     issue("pending-restart", changes::pending_restart, "no setting that waits for a restart"),
     issue("scheduled", changes::scheduled, "no scheduled command that has failed or cannot run"),
     // Warnings before an outage.

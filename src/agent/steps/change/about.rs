@@ -24,7 +24,8 @@ pub(crate) fn noted(cx: &Context) -> About {
 /// Notes what the next [`publish`] tells.
 pub(crate) fn note(cx: &Context, about: About) {
     let text = reports::about_text(&About { agent: AGENT.to_owned(), ..about });
-    let text = reports::with_hba(text, &cx.notes.load().hba.report);
+    let notes = cx.notes.load();
+    let text = reports::with_hba(text, &notes.hba.report) + &notes.next_start.fields;
     cx.notes.change(|notes| {
         notes.about.published &= notes.about.text == text;
         notes.about.text = text;

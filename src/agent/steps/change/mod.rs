@@ -3,6 +3,7 @@
 pub(crate) mod about;
 pub(crate) mod configuration;
 mod hba;
+pub(crate) mod next_start;
 mod reload;
 pub(crate) mod requests;
 pub(crate) mod restart;

@@ -1,0 +1,48 @@
+//! Tells the other nodes what this node's configuration files would bring about. Nothing here fails a monitor.
+
+use super::about;
+use crate::agent::context::Context;
+use crate::cluster::reports::next_start::fields;
+use crate::instance::Session;
+use crate::instance::server::loaded;
+use crate::policy::next_start::names;
+use crate::survey::next_start::examine_all;
+use crate::survey::node::ONE_LOOK;
+use crate::sys::ms_since_boot;
+use crate::types::stable_hash;
+
+/// How often the server is asked whether its files have changed, in milliseconds: by each monitor of a standby.
+const ASKED_MS: u64 = 9_000;
+
+/// How often the files are examined all the same: nodes come and go, and their names may get other addresses.
+const EXAMINED_MS: u64 = 600_000;
+
+/// The examination runs a dozen programs, so it is repeated only after a change.
+pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
+    let (all, now) = (cx.notes.load(), ms_since_boot());
+    let mut notes = all.next_start;
+    if now < notes.ask_ms {
+        return;
+    }
+    notes.ask_ms = now + ASKED_MS;
+    let deadline = cx.deadline().at_most(ONE_LOOK.min(cx.deadline().remaining() / 4));
+    // Where the agent may not see the files' settings, a reload is the sign of a change.
+    let of_settings =
+        session.map(|it| loaded::digest_of_files(it, &names(), deadline).unwrap_or(it.loaded_at().to_owned()));
+    let digest = stable_hash(&format!("{of_settings:?} {:?}", all.hba.changed_at));
+    // A node that tells of a mistake must not go on with that once it is mended in a way that the digest misses.
+    let is_due =
+        notes.digest != Some(digest) || now >= notes.examine_ms || (of_settings.is_none() && !notes.fields.is_empty());
+    let found = if is_due { examine_all(&cx.node, session, deadline) } else { None };
+    if let Some(found) = &found {
+        log::debug!("verdict on the next start: {found:?}");
+        notes.fields = fields(found);
+        notes.digest = Some(digest);
+        notes.examine_ms = now + EXAMINED_MS;
+    }
+    cx.notes.change(|all| all.next_start = notes);
+    if found.is_some() {
+        about::note(cx, about::noted(cx));
+        about::publish(cx);
+    }
+}

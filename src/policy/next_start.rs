@@ -1,0 +1,96 @@
+//! What a node's configuration files would bring about at its next start, or once it is the primary.
+//!
+//! A reload passes over a mistake, and so does a server that is never reloaded. Only the node can read its files, so its
+//! agent tells the others, and checks them once more before it restarts the server.
+
+use core::net::IpAddr;
+
+use super::listening::{self, Lack};
+use super::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, complaints};
+use crate::types::{NodeName, excerpt};
+
+const LISTEN_ADDRESSES: &str = "listen_addresses";
+pub(crate) const PORT: &str = "port";
+
+/// What is worth telling about one node's files. A node with the usual configuration tells nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct NextStart {
+    /// Why the server would not start, or could not take part in the cluster, with the cure.
+    pub(crate) mistake: Option<String>,
+    /// `listen_addresses`, unless it has `*`. Whether that will do depends on the virtual addresses.
+    pub(crate) listens_on: Option<String>,
+    /// The other nodes whose replication `pg_hba.conf` does not admit, going by the addresses of their names.
+    pub(crate) shuts_out: Vec<NodeName>,
+}
+
+/// Why a server is not restarted.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Harm {
+    #[error("{node} would not return from a restart: {why}")]
+    Mistake { node: NodeName, why: String },
+    #[error(
+        "after a restart nobody could reach {node} as the primary{lack}: its files have listen_addresses = '{list}'"
+    )]
+    Unreachable { node: NodeName, lack: Lack, list: String },
+}
+
+/// The settings that [`NextStart::of`] needs.
+pub(crate) fn names() -> Vec<&'static str> {
+    [&NEEDED_TO_START[..], &NEEDED_TO_SERVE, &[LISTEN_ADDRESSES, PORT]].concat()
+}
+
+impl NextStart {
+    /// Judges the configured settings. `name` is the one under which the node streams, and `ports` are the one that the
+    /// server has now and that of the parameter.
+    pub(crate) fn of(configured: &Settings, name: &NodeName, ports: &[String]) -> Self {
+        let other_port = configured.get(PORT).filter(|port| !ports.contains(port)).map(|port| {
+            format!("port is {port}, where neither clients nor standbys look for it; set it to {}", ports.join(" or "))
+        });
+        NextStart {
+            mistake: complaints(configured, name).into_iter().next().or(other_port),
+            listens_on: configured.get(LISTEN_ADDRESSES).filter(|list| !listening::is_everywhere(list)).cloned(),
+            shuts_out: Vec::new(),
+        }
+    }
+
+    /// What a restart would make worse. `running` is the server's present `listen_addresses`.
+    pub(crate) fn harm(
+        &self,
+        node: &NodeName,
+        running: Option<&str>,
+        virtual_addresses: &[IpAddr],
+        binds_nonlocal: bool,
+    ) -> Option<Harm> {
+        if let Some(why) = &self.mistake {
+            return Some(Harm::Mistake { node: node.clone(), why: why.clone() });
+        }
+        let list = self.listens_on.as_deref()?;
+        let lack_of = |list| listening::lack(list, virtual_addresses, binds_nonlocal);
+        let lack = lack_of(list)?;
+        let is_reachable_now = running.is_some_and(|running| lack_of(running).is_none());
+        is_reachable_now.then(|| Harm::Unreachable { node: node.clone(), lack, list: excerpt(list) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_restart_is_refused_only_for_what_it_would_bring_about() {
+        let (node, addresses) = ("srv2".parse().unwrap(), ["192.0.2.100".parse().unwrap()]);
+        for (name, value, running, expected) in [
+            ("port", "5432", "*", ""),
+            ("port", "5433", "*", "srv2 would not return from a restart: port is 5433"),
+            ("hot_standby", "off", "*", "srv2 would not return from a restart: hot_standby is 'off'"),
+            ("listen_addresses", "*", "localhost", ""),
+            ("listen_addresses", "0.0.0.0", "*", ""),
+            ("listen_addresses", "srv2,192.0.2.100", "*", "after a restart nobody could reach srv2"),
+            ("listen_addresses", "srv2,192.0.2.100", "srv2,192.0.2.100", ""),
+        ] {
+            let next = NextStart::of(&[(name.to_owned(), value.to_owned())].into(), &node, &["5432".to_owned()]);
+            let harm = next.harm(&node, Some(running), &addresses, false).map(|it| it.to_string()).unwrap_or_default();
+            assert!(harm.starts_with(expected) && harm.is_empty() == expected.is_empty(), "{name}={value}: {harm}");
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! What this node's configuration files would bring about at its next start, or once it is the primary.
+
+use super::node::Node;
+use super::{hba, requirements};
+use crate::instance::Session;
+use crate::instance::files::settings;
+use crate::instance::server::loaded;
+use crate::policy::next_start::{NextStart, PORT, names};
+use crate::sys::Deadline;
+
+/// Reads the files as they are now. `None` if that took too long.
+pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
+    let mut found = match settings::read(&node.instance, &names(), deadline) {
+        Ok(configured) => {
+            let running = session.and_then(|session| session.settings(&[PORT], deadline).ok()?.remove(PORT));
+            let mut ports = Vec::from_iter(node.parameters.pgport().ok().map(|port| port.to_string()));
+            ports.extend(running.filter(|port| !ports.contains(port)));
+            NextStart::of(&configured, &requirements::streaming_name(node, &configured).ok()?, &ports)
+        }
+        Err(error) => NextStart { mistake: Some(error.to_string()), ..NextStart::default() },
+    };
+    if found.mistake.is_none() {
+        let of_hba = session.and_then(|session| loaded::mistake_in_hba(session, deadline));
+        found.mistake = of_hba.map(|mistake| format!("pg_hba.conf, line {mistake}"));
+    }
+    (!deadline.has_passed()).then_some(found)
+}
+
+/// The same, with the nodes that `pg_hba.conf` shuts out.
+pub(crate) fn examine_all(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
+    let found = examine(node, session, deadline)?;
+    let shuts_out = hba::shut_out_nodes(node, deadline).unwrap_or_default();
+    (!deadline.has_passed()).then_some(NextStart { shuts_out, ..found })
+}
