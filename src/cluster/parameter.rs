@@ -100,6 +100,12 @@ pub(crate) fn withdrawn(cib: &Cib, resource: &str) -> Cib {
     cib.edited(&mut |element| element.children.retain(|child| child.get("id") != id))
 }
 
+/// The order that a command has given and not withdrawn.
+pub(crate) fn standing_order(cib: &Cib, resource: &str) -> Option<NodeOrder> {
+    let id = order_id(resource, "nvpair");
+    NodeOrder::parse(cib.root.all("nvpair").into_iter().find(|pair| pair.get("id") == id)?.get("value"))
+}
+
 fn order_id(resource: &str, tag: &str) -> String {
     format!("pgbaton-{resource}-request-{tag}")
 }

@@ -146,18 +146,18 @@ pub(crate) fn with_hba(about: String, report: &str) -> String {
 
 /// That field of each node that has it.
 pub(crate) fn read_hba(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, HbaReport>, ClusterError> {
-    let report = |text: &str| HbaReport::parse(&plain(text.split('|').find_map(|field| field.strip_prefix("hba="))?));
-    let entries = attributes::read(&about_attribute(cluster), deadline)?.into_iter();
-    Ok(entries.filter_map(|entry| Some((entry.node, report(&entry.value)?))).collect())
+    let all = read_about_files(cluster, deadline)?.into_iter();
+    Ok(all.filter_map(|(node, (hba, _))| Some((node, hba?))).collect())
 }
 
-/// What each node has told of its next start.
-pub(crate) fn read_next_starts(
+/// What each node tells about its files: that field, and those of [`next_start`].
+pub(crate) fn read_about_files(
     cluster: &Cluster,
     deadline: Deadline,
-) -> Result<BTreeMap<NodeName, NextStart>, ClusterError> {
+) -> Result<BTreeMap<NodeName, (Option<HbaReport>, NextStart)>, ClusterError> {
+    let hba = |text: &str| HbaReport::parse(&plain(text.split('|').find_map(|field| field.strip_prefix("hba="))?));
     let entries = attributes::read(&about_attribute(cluster), deadline)?.into_iter();
-    Ok(entries.map(|entry| (entry.node, next_start::parse(&entry.value))).collect())
+    Ok(entries.map(|entry| (entry.node, (hba(&entry.value), next_start::parse(&entry.value)))).collect())
 }
 
 fn parse_pending(word: &str) -> Pending {

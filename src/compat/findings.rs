@@ -87,7 +87,7 @@ pub fn gather(
     deadline: Deadline,
 ) -> Facts {
     let mut all = survey::findings::from_cib(cib, overview, program);
-    survey::findings::add_reports(&mut all, deadline);
+    all.hba = survey::findings::read_reports(all.overview.source, all.resource(), deadline).hba;
     survey::doctor::add_setup(&mut all, deadline);
     for (node, answer) in &mut all.servers {
         if let Ok(columns) = answer {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::context::Context;
-use super::error::{Error, Exit};
+use super::error::{Error, Exit, refused};
 use super::output::Tone;
 use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
@@ -14,6 +14,7 @@ use crate::cluster::parameter::{self, Change};
 use crate::cluster::{reports, scheduler};
 use crate::policy::change::cure::{self, Cure};
 use crate::policy::change::orders::VALID_FOR;
+use crate::policy::findings::gate::Operation;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::pacemaker::Planned;
 use crate::sys::{Deadline, Pace, now};
@@ -101,7 +102,8 @@ fn in_words(steps: &[Planned]) -> String {
 fn check(context: &Context, change: &Change, only: Option<&NodeName>) -> Result<(), Error> {
     let Context { definition, snapshot, .. } = context;
     let refuse = |why: String| Err(Exit::Refused.because(why));
-    let status = scheduler::status(&snapshot.cib, definition, context.options.deadline(5))?;
+    let overview = context.glance()?;
+    context.permit(&overview, Operation::Change(only)).map_err(refused)?;
     let abouts = abouts(context)?;
     let cib = probes::forgotten(&snapshot.cib, &definition.resource);
     let steps = side_effects(context, &cib, &change.tried_on(&cib))?;
@@ -113,14 +115,8 @@ fn check(context: &Context, change: &Change, only: Option<&NodeName>) -> Result<
             definition.clone
         ));
     }
-    for member in status.members.iter().filter(|it| only.map_or(it.role.is_some(), |node| it.name == *node)) {
+    for member in overview.status.members.iter().filter(|it| only.map_or(it.role.is_some(), |node| it.name == *node)) {
         let node = &member.name;
-        if status.is_unmanaged || member.in_maintenance {
-            return refuse(format!("{node} is in maintenance or unmanaged, so no change reaches it; end that first"));
-        }
-        if member.role.is_none() {
-            return refuse(format!("no instance runs on {node}; {} status says why", context.program()));
-        }
         // An instance that is being rewound or cloned has nothing to tell yet.
         if !abouts.contains_key(node)
             && (member.role == Some(Role::Primary) || member.instance_state().is_some_and(|it| it.is_streaming()))

@@ -74,9 +74,8 @@ impl From<Unavailable> for Error {
         match why {
             Unavailable::Forbidden => Exit::Forbidden
                 .because("no right to ask the cluster; use sudo, or (as good as root): usermod -aG haclient $USER"),
-            Unavailable::Down => {
-                Exit::NoCluster.because("the cluster does not run on this node; use another, or: pcs cluster start")
-            }
+            Unavailable::Down => Exit::NoCluster
+                .because("the cluster does not run on this node; use another, or: systemctl start pacemaker"),
             Unavailable::Silent(error) => Exit::CannotTell.because(format!("{error}; try another node")),
             Unavailable::File(why) => Exit::Usage.because(format!("{why}; --cib takes the output of cibadmin --query")),
         }

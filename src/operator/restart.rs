@@ -17,6 +17,8 @@ use super::schedule::{self, Request, When};
 use super::switchover::carry_out_pausing;
 use crate::policy::change::cure::Cure;
 use crate::policy::change::restarts::{self, Manner, Running, Wish};
+use crate::policy::findings::gate::{self, Operation};
+use crate::policy::findings::views::Findings;
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::follows_other_site;
 use crate::sys::Interrupts;
@@ -65,8 +67,14 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         return schedule::cancel(options, "restart", arguments.when.at, arguments.dry_run);
     }
     let context = change::settled(&Context::to_change(options)?)?;
-    let before = look(&context)?;
+    let facts = context.facts_for_move(options.deadline(6))?;
+    let (findings, before) = (Findings::of(&facts), facts.overview);
     let steps = plan(&context, &before, arguments)?;
+    for (node, manner) in &steps {
+        // The switchover's target is chosen later: the restarts before it may cure what speaks against one.
+        let operation = if *manner == Manner::Switchover { Operation::HandOver } else { Operation::Restart(node) };
+        gate::permit(&findings, &before, operation).map_err(refused)?;
+    }
     let stops_primary = steps.iter().any(|(_, manner)| matches!(manner, Manner::Switchover | Manner::InPlace));
     let pausing = Pausing::of(arguments.no_pause || !stops_primary, arguments.when.at.is_some(), arguments.dry_run);
     let (pause, mut held) = (PausePlan::make(&context, &before, pausing)?, None);

@@ -3,6 +3,7 @@
 
 pub mod change;
 pub mod condition;
+pub(crate) mod constraints;
 pub mod convert;
 pub mod doctor;
 pub mod election;

@@ -26,7 +26,7 @@ pub(crate) struct NextStart {
 /// Why a server is not restarted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Harm {
-    #[error("{node} would not return from a restart: {why}")]
+    #[error("{node} would not start again: {why}")]
     Mistake { node: NodeName, why: String },
     #[error(
         "after a restart nobody could reach {node} as the primary{lack}: its files have listen_addresses = '{list}'"
@@ -81,8 +81,8 @@ mod tests {
         let (node, addresses) = ("srv2".parse().unwrap(), ["192.0.2.100".parse().unwrap()]);
         for (name, value, running, expected) in [
             ("port", "5432", "*", ""),
-            ("port", "5433", "*", "srv2 would not return from a restart: port is 5433"),
-            ("hot_standby", "off", "*", "srv2 would not return from a restart: hot_standby is 'off'"),
+            ("port", "5433", "*", "srv2 would not start again: port is 5433"),
+            ("hot_standby", "off", "*", "srv2 would not start again: hot_standby is 'off'"),
             ("listen_addresses", "*", "localhost", ""),
             ("listen_addresses", "0.0.0.0", "*", ""),
             ("listen_addresses", "srv2,192.0.2.100", "*", "after a restart nobody could reach srv2"),

@@ -7,6 +7,7 @@
 //! | [`for_move`] | the servers' settings, whether this node may stream from each, and its own files | two more |
 //! | [`for_doctor`] | this node's instance, Corosync, systemd, the databases, PgBouncer | seconds |
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, TcpStream};
 use std::time::Duration;
 
@@ -14,15 +15,18 @@ use super::node::{Node, ONE_LOOK};
 use super::snapshot::Snapshot;
 use super::{configuration, doctor, next_start, overview, pgbouncer, site, unlogged, warnings};
 use crate::cluster::cib::Cib;
-use crate::cluster::{self, Cluster, ClusterError, reports, schedule, zones};
+use crate::cluster::parameter::probes::{self, Marks};
+use crate::cluster::{self, Cluster, ClusterError, parameter, reports, schedule, zones};
 use crate::instance::server::connect;
-use crate::policy::findings::facts::{Facts, HeldClients};
+use crate::policy::condition::Reasons;
+use crate::policy::findings::facts::{Facts, HeldClients, UnfinishedChange};
 use crate::policy::listening::has_wildcard_for;
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Source};
-use crate::sys::{Background, Deadline, concurrently, read_text};
-use crate::types::NodeName;
+use crate::policy::overview::pacemaker::Member;
+use crate::sys::{Background, Deadline, concurrently};
+use crate::types::{HbaReport, NodeName};
 
 /// A closed port answers at once.
 const HANDSHAKE: Duration = Duration::from_millis(200);
@@ -35,7 +39,13 @@ pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts 
         pause: pending.pause.map(|pause| (pause, cluster::pgbouncer::remove_command(cluster))),
         checkpoint: pending.checkpoint.map(|_| cluster::pgbouncer::remove_checkpoint_command(cluster)),
     };
+    let has_count = |member: &Member| probes::fail_count(cib, &definition.resource, &member.name) < 0;
+    let unfinished_change = UnfinishedChange {
+        order: parameter::standing_order(cib, &definition.resource),
+        has_marks: Marks::are_left(definition) || overview.status.members.iter().any(has_count),
+    };
     Facts {
+        unfinished_change,
         configuration: configuration::read(cib, definition),
         addresses: cluster::pgbouncer::addresses(cib, definition).into_iter().map(|(_, address)| address).collect(),
         zones: zones::in_use(cib, &definition.parameters()),
@@ -54,23 +64,22 @@ pub(crate) fn for_status(
 ) -> Result<Facts, ClusterError> {
     let share = |sixths: u32| deadline.at_most(deadline.remaining() * sixths / 6);
     let (of_agents, of_other_site) = (share(4), share(5));
-    let ((published, view), overview) = concurrently(
-        || {
-            concurrently(
-                || overview::gather_published(snapshot, &definition.resource, of_agents),
-                || site::view(snapshot, definition, of_other_site),
-            )
-        },
+    let of_attributes = || {
+        let published = || overview::gather_published(snapshot, &definition.resource, of_agents);
+        concurrently(published, || read_reports(snapshot.source, &definition.resource, of_agents))
+    };
+    let (((published, reports), view), overview) = concurrently(
+        || concurrently(of_attributes, || site::view(snapshot, definition, of_other_site)),
         || overview::gather(snapshot, definition, deadline),
     );
-    let mut facts = Facts { published, ..from_cib(&snapshot.cib, overview?, program) };
+    let Reports { reasons, hba, next_starts } = reports;
+    let mut facts = Facts { published, reasons, hba, next_starts, ..from_cib(&snapshot.cib, overview?, program) };
     if let Some(view) = view {
         // The site's address has rules of its own.
         facts.configuration.addresses.retain(|address| Some(&address.id) != view.site.address.as_ref());
         facts.sites = Some(site::with_placement(&snapshot.cib, definition, view));
     }
-    add_reports(&mut facts, deadline);
-    facts.binds_nonlocal = facts.overview.source != Source::File && binds_nonlocal(&facts.addresses);
+    facts.binds_nonlocal = facts.overview.source != Source::File && next_start::binds_nonlocal(&facts.addresses);
     facts.closed = closed_addresses(&facts);
     facts.forewarnings = warnings::gather(&snapshot.cib, &facts.overview, deadline);
     Ok(facts)
@@ -132,31 +141,28 @@ pub(crate) fn for_doctor(
     Ok(Facts { poolers, unlogged, ..facts })
 }
 
-/// Adds what the agents have published beside [`Facts::published`]. What cannot be read counts as not published.
-pub(crate) fn add_reports(facts: &mut Facts, deadline: Deadline) {
-    if facts.overview.source != Source::Live {
-        return;
-    }
-    let cluster = &Cluster::new(facts.resource());
-    let mut states = facts.overview.status.members.iter().filter_map(|member| member.instance_state());
-    let has_reasons = states.any(|state| state.needs_reason());
-    let reasons = || has_reasons.then(|| reports::read_reasons(cluster, deadline).ok()).flatten();
-    let of_files =
-        || concurrently(|| reports::read_hba(cluster, deadline), || reports::read_next_starts(cluster, deadline));
-    let (reasons, (hba, next_starts)) = concurrently(reasons, of_files);
-    facts.next_starts = next_starts.unwrap_or_default();
-    facts.reasons = reasons.unwrap_or_default();
-    facts.hba = hba.unwrap_or_default();
+/// What the agents have published beside [`Facts::published`].
+#[derive(Default)]
+pub(crate) struct Reports {
+    reasons: Reasons,
+    pub(crate) hba: BTreeMap<NodeName, HbaReport>,
+    next_starts: BTreeMap<NodeName, NextStart>,
 }
 
-/// Whether this machine lets a server listen on those addresses while they are elsewhere. The other nodes are taken to
-/// be alike.
-pub(crate) fn binds_nonlocal(addresses: &[IpAddr]) -> bool {
-    let is_on = |address: &IpAddr| {
-        let family = if address.is_ipv4() { "ipv4" } else { "ipv6" };
-        read_text(format!("/proc/sys/net/{family}/ip_nonlocal_bind")).is_ok_and(|value| value.trim() == "1")
-    };
-    addresses.iter().all(is_on)
+/// What cannot be read counts as not published.
+pub(crate) fn read_reports(source: Source, resource: &str, deadline: Deadline) -> Reports {
+    if source != Source::Live {
+        return Reports::default();
+    }
+    let cluster = &Cluster::new(resource);
+    let (reasons, of_files) =
+        concurrently(|| reports::read_reasons(cluster, deadline), || reports::read_about_files(cluster, deadline));
+    let mut all = Reports { reasons: reasons.unwrap_or_default(), ..Reports::default() };
+    for (node, (hba, next_start)) in of_files.unwrap_or_default() {
+        all.hba.extend(hba.map(|hba| (node.clone(), hba)));
+        all.next_starts.insert(node, next_start);
+    }
+    all
 }
 
 /// Only a try tells whether a primary with a list of addresses has bound the virtual ones: they may have been on its

@@ -1,12 +1,16 @@
 //! What this node's configuration files would bring about at its next start, or once it is the primary.
 
+use std::net::IpAddr;
+
 use super::node::Node;
 use super::{hba, requirements};
+use crate::cluster::cib::Cib;
+use crate::cluster::pgbouncer;
 use crate::instance::Session;
-use crate::instance::files::settings;
+use crate::instance::files::settings::{self, SettingsError};
 use crate::instance::server::loaded;
 use crate::policy::next_start::{NextStart, PORT, names};
-use crate::sys::Deadline;
+use crate::sys::{Deadline, read_text};
 
 /// Reads the files as they are now. `None` if that took too long.
 pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
@@ -16,6 +20,9 @@ pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline
             let mut ports = Vec::from_iter(node.parameters.pgport().ok().map(|port| port.to_string()));
             ports.extend(running.filter(|port| !ports.contains(port)));
             NextStart::of(&configured, &requirements::streaming_name(node, &configured).ok()?, &ports)
+        }
+        Err(SettingsError::Read { cause, .. }) => {
+            NextStart { mistake: Some(cause.to_string()), ..NextStart::default() }
         }
         Err(error) => NextStart { mistake: Some(error.to_string()), ..NextStart::default() },
     };
@@ -31,4 +38,21 @@ pub(crate) fn examine_all(node: &Node, session: Option<&Session>, deadline: Dead
     let found = examine(node, session, deadline)?;
     let shuts_out = hba::shut_out_nodes(node, deadline).unwrap_or_default();
     (!deadline.has_passed()).then_some(NextStart { shuts_out, ..found })
+}
+
+/// The virtual addresses that go with the primary; none if the CIB cannot be read.
+pub(crate) fn virtual_addresses(node: &Node, deadline: Deadline) -> Vec<IpAddr> {
+    let Ok(cib) = Cib::query(deadline) else { return Vec::new() };
+    let Some(definition) = cib.definition(node.cluster.resource()) else { return Vec::new() };
+    pgbouncer::addresses(&cib, &definition).into_iter().map(|(_, address)| address).collect()
+}
+
+/// Whether this machine lets a server listen on those addresses while they are elsewhere. The other nodes are taken to
+/// be alike.
+pub(crate) fn binds_nonlocal(addresses: &[IpAddr]) -> bool {
+    let is_on = |address: &IpAddr| {
+        let family = if address.is_ipv4() { "ipv4" } else { "ipv6" };
+        read_text(format!("/proc/sys/net/{family}/ip_nonlocal_bind")).is_ok_and(|value| value.trim() == "1")
+    };
+    addresses.iter().all(is_on)
 }

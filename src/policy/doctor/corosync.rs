@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::facts::get;
 use super::fencing::before_a_quorum_device;
+use crate::policy::findings::cures::{set_meta, set_property};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet, Skip, only_if};
 use crate::policy::overview::definition::Pairs;
@@ -52,7 +53,11 @@ pub(crate) fn two_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let resource = facts.resource();
         sheet
             .warn("two nodes have neither a quorum device nor a fencing delay: when cut apart, each fences the other")
-            .cure(format!("pcs resource meta {resource} priority=1 && pcs property set priority-fencing-delay=15s"));
+            .cure(format!(
+                "{} && {}",
+                set_meta(resource, "priority", "1"),
+                set_property("priority-fencing-delay", "15s")
+            ));
     }
     Ok(())
 }

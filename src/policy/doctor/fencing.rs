@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use super::facts::{Device, get};
-use crate::policy::findings::cures::clean_up;
+use crate::policy::findings::cures::{add_operation, clean_up, set_property};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
 use crate::policy::overview::pacemaker::FailedAction;
-use crate::types::{for_shell, is_true, pacemaker_timeout, span};
+use crate::types::{is_true, pacemaker_timeout, span};
 
 /// The default of `SBD_WATCHDOG_TIMEOUT`.
 const WATCHDOG: Duration = Duration::from_secs(5);
@@ -24,7 +24,7 @@ pub(crate) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
         false if !facts.passes(devices) || !facts.passes(monitors) => {
             sheet.error(format!("{found}; make sure that every node can be fenced, then set it to true"));
         }
-        false => sheet.error(found).cure(format!("pcs property set {name}=true")),
+        false => sheet.error(found).cure(set_property(name, "true")),
     }
     Ok(())
 }
@@ -67,9 +67,12 @@ pub(crate) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (devices, status) = (&facts.configuration.devices, &facts.overview.status);
     only_if(!devices.is_empty())?;
     for Device { id, .. } in devices.iter().filter(|device| !device.is_monitored) {
-        sheet
-            .warn(format!("{id} has no monitor: a defect shows only when the device is needed"))
-            .cure(format!("pcs stonith update {} op monitor interval=60s", for_shell(id)));
+        sheet.warn(format!("{id} has no monitor: a defect shows only when the device is needed")).cure(add_operation(
+            id,
+            "monitor",
+            "60s",
+            &[],
+        ));
     }
     facts.require_status()?;
     for Device { id, .. } in devices {
@@ -131,7 +134,7 @@ pub(crate) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let value = timeout.unwrap_or("0");
     sheet
         .add(grade, format!("{name} is {value} and SBD_WATCHDOG_TIMEOUT {}: {harm}", span(fires)))
-        .cure(format!("pcs property set {name}={}", fires.as_secs() * 2));
+        .cure(set_property(name, &(fires.as_secs() * 2).to_string()));
     Ok(())
 }
 

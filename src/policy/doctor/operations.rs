@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::facts::get;
-use crate::policy::findings::cures::modify;
+use crate::policy::findings::cures::{add_operation, modify};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip};
 use crate::policy::lifecycle::stop::{budget, for_shutdown};
 use crate::policy::overview::definition::Operation;
-use crate::types::{Role, for_shell, pacemaker_timeout, size, span};
+use crate::types::{Role, pacemaker_timeout, size, span};
 
 /// Bytes per second. Nothing measures this: checkpoints are slowed down on purpose, and doctor writes nothing.
 const ASSUMED_RATE: u64 = 50 << 20;
@@ -87,7 +87,7 @@ pub(crate) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
             let (resource, interval) = (facts.resource(), free(from));
             sheet
                 .error(format!("no monitor has role={title}: the failure of such an instance goes unnoticed"))
-                .cure(format!("pcs resource op add {resource} monitor interval={interval} timeout=10s role={title}"));
+                .cure(add_operation(resource, "monitor", &interval, &[("timeout", "10s"), ("role", title)]));
         }
     }
     for (index, op) in facts.overview.definition.monitors().enumerate() {
@@ -120,13 +120,10 @@ fn name(action: &str, interval: Duration) -> String {
     if interval.is_zero() { action.to_owned() } else { format!("{action} (every {})", span(interval)) }
 }
 
-/// `pcs resource update` drops the options that it is not given, such as `on-fail`, and takes the first monitor.
 fn raise(facts: &Facts, action: &str, interval: Duration, to: Duration) -> String {
     let timeout = format!("{}s", to.as_secs().max(1).next_multiple_of(10));
-    let is_plain =
-        |op: &Operation| op.options.keys().all(|it| ["id", "name", "interval", "timeout"].contains(&it.as_str()));
-    match find(facts, action, interval).filter(|op| !interval.is_zero() || !is_plain(op)) {
+    match find(facts, action, interval) {
         Some(op) => modify("op", get(&op.options, "id"), "timeout", &timeout),
-        None => format!("pcs resource update {} op {} timeout={timeout}", facts.resource(), for_shell(action)),
+        None => add_operation(facts.resource(), action, &format!("{}s", interval.as_secs()), &[("timeout", &timeout)]),
     }
 }

@@ -2,15 +2,15 @@
 
 use super::corosync::two_nodes;
 use super::facts::Address;
-use crate::policy::findings::cures::modify;
+use crate::policy::constraints;
+use crate::policy::findings::cures::{modify, set_meta, set_property};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet};
 use crate::policy::settings::{advice_on_order, complaints_of_clone};
-use crate::types::{excerpt, for_shell, is_false, is_true, pacemaker_interval, pacemaker_score};
+use crate::types::{excerpt, is_false, is_true, pacemaker_interval, pacemaker_score};
 
 pub(crate) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let (resource, clone) = (facts.resource(), for_shell(&facts.overview.definition.clone));
-    let meta = |pair: &str| format!("pcs resource meta {clone} {pair}");
+    let (resource, clone) = (facts.resource(), facts.overview.definition.clone.as_str());
     if resource == clone {
         sheet
             .error(format!("{resource} is not cloned, so it runs as one standby"))
@@ -19,12 +19,12 @@ pub(crate) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     }
     let is_promotable = is_true(facts.meta("promotable")) || facts.configuration.is_master;
     if !is_promotable {
-        sheet.error("the clone is not promotable, so there is no primary").cure(meta("promotable=true"));
+        sheet.error("the clone is not promotable, so there is no primary").cure(set_meta(clone, "promotable", "true"));
     }
     let promoted_max = ["promoted-max", "master-max"].iter().find_map(|name| facts.meta(name).parse().ok());
     for (complaints, cure) in [
-        (complaints_of_clone(true, Some(is_true(facts.meta("notify"))), None), "notify=true"),
-        (complaints_of_clone(true, None, promoted_max), "promoted-max=1"),
+        (complaints_of_clone(true, Some(is_true(facts.meta("notify"))), None), set_meta(clone, "notify", "true")),
+        (complaints_of_clone(true, None, promoted_max), set_meta(clone, "promoted-max", "1")),
     ] {
         for text in complaints {
             let finding = sheet.error(text);
@@ -32,13 +32,13 @@ pub(crate) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
             if is_promotable {
                 finding.about_all_nodes();
             }
-            finding.cure(meta(cure));
+            finding.cure(&cure);
         }
     }
     if let Some(other) = facts.configuration.earlier_clone.as_ref().filter(|_| !is_true(facts.meta("interleave"))) {
         sheet
             .warn(format!("the clone follows {other} without interleave: a node's return restarts the primary"))
-            .cure(meta("interleave=true"));
+            .cure(set_meta(clone, "interleave", "true"));
     }
     Ok(())
 }
@@ -47,13 +47,12 @@ pub(crate) fn start_failure(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if !is_false(facts.property("start-failure-is-fatal")) {
         sheet
             .warn("start-failure-is-fatal is true: one failed start keeps a node and its WAL out of the cluster")
-            .cure("pcs property set start-failure-is-fatal=false");
+            .cure(set_property("start-failure-is-fatal", "false"));
     }
     Ok(())
 }
 
 pub(crate) fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let meta = |pair: &str| format!("pcs resource meta {} {pair}", facts.resource());
     let harm = match pacemaker_score(facts.meta("migration-threshold")) {
         1 => Some("1: a crashed primary is not restarted, although it may have the most WAL"),
         2..1_000_000 => None,
@@ -62,7 +61,7 @@ pub(crate) fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let has_failed = facts.overview.status.failures.iter().any(|it| it.resource == facts.overview.definition.resource);
     match harm.map(|harm| format!("migration-threshold is {harm}")) {
         Some(text) if has_failed => _ = sheet.warn(text + "; clean up first, since old failures count against a limit"),
-        Some(text) => sheet.warn(text).cure(meta("migration-threshold=5")),
+        Some(text) => sheet.warn(text).cure(set_meta(facts.resource(), "migration-threshold", "5")),
         None => {}
     }
     let timeout = facts.meta("failure-timeout");
@@ -71,9 +70,11 @@ pub(crate) fn thresholds(facts: &Facts, sheet: &mut Sheet) -> Checked {
         time => time.is_none_or(|time| time.as_secs() == 0).then(|| "there is no failure-timeout".to_owned()),
     };
     if let Some(lack) = lack {
-        sheet
-            .warn(format!("{lack}: failures add up for ever, and a node does not return by itself"))
-            .cure(meta("failure-timeout=60s"));
+        sheet.warn(format!("{lack}: failures add up for ever, and a node does not return by itself")).cure(set_meta(
+            facts.resource(),
+            "failure-timeout",
+            "60s",
+        ));
     }
     Ok(())
 }
@@ -98,7 +99,7 @@ pub(crate) fn orders(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 fn missing_constraints(facts: &Facts, address: &Address, sheet: &mut Sheet) {
-    let (id, clone) = (for_shell(&address.id), for_shell(&facts.overview.definition.clone));
+    let (id, clone) = (address.id.as_str(), facts.overview.definition.clone.as_str());
     if !address.is_colocated {
         // A chain or a set of colocations may do the same.
         let grade = if facts.overview.definition.concerns(&address.id) { Grade::Warning } else { Grade::Error };
@@ -107,17 +108,17 @@ fn missing_constraints(facts: &Facts, address: &Address, sheet: &mut Sheet) {
             // The address would stay behind on the old primary's node.
             finding.about_all_nodes();
         }
-        finding.cure(format!("pcs constraint colocation add {id} with Promoted {clone}"));
+        finding.cure(constraints::with_primary(id, clone, "INFINITY"));
     }
     if !address.after_promotion {
         sheet
             .warn(format!("no order starts {id} after the promotion: clients reach a standby"))
-            .cure(format!("pcs constraint order promote {clone} then start {id} symmetrical=false"));
+            .cure(constraints::order(("promote", clone), ("start", id), "Mandatory"));
     }
     if !address.after_demotion {
         sheet
             .warn(format!("no order stops {id} after the demotion: standbys that stream through it miss the last WAL"))
-            .cure(format!("pcs constraint order demote {clone} then stop {id} symmetrical=false kind=Optional"));
+            .cure(constraints::order(("demote", clone), ("stop", id), "Optional"));
     }
 }
 
@@ -126,7 +127,7 @@ pub(crate) fn quorum_policy(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let grade = if policy == "ignore" { Grade::Error } else { Grade::Warning };
         let found = format!("no-quorum-policy is {policy}: a primary that is cut off goes on taking writes");
         match facts.overview.status.has_quorum && facts.passes(two_nodes) {
-            true => sheet.add(grade, found).cure("pcs property set no-quorum-policy=stop"),
+            true => sheet.add(grade, found).cure(set_property("no-quorum-policy", "stop")),
             false => _ = sheet.add(grade, found + "; secure quorum first, or setting it to stop may stop the primary"),
         }
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::facts::{get, major};
-use crate::policy::findings::cures::listen_everywhere_now;
+use crate::policy::findings::cures::{listen_everywhere_now, set_parameter};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::lifecycle::raised::SIZES;
@@ -168,9 +168,7 @@ pub(crate) fn sync_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let found = format!("sync_standbys is {wanted}, and only {possible} may confirm: commits {harm}");
         match possible {
             0 => _ = sheet.add(grade, found + "; add a node"),
-            _ => sheet
-                .add(grade, found)
-                .cure(format!("pcs resource update {} sync_standbys={possible}", facts.resource())),
+            _ => sheet.add(grade, found).cure(set_parameter(facts, "sync_standbys", &possible.to_string())),
         }
     }
     Ok(())

@@ -1,6 +1,7 @@
 //! Two sites: the ticket, the site's address, and the logins at the other site.
 
 use super::facts::Sites;
+use crate::policy::constraints;
 use crate::policy::findings::cures::modify;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet, Skip};
@@ -8,7 +9,7 @@ use crate::policy::overview::facts::Silence;
 use crate::policy::site::adoption::Refusal;
 use crate::policy::site::facts::{UNBOUND, complaint, constraint_command};
 use crate::policy::site::report::is_standby;
-use crate::types::{Rejoin, for_shell};
+use crate::types::Rejoin;
 
 pub(crate) fn ticket(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let sites = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
@@ -34,23 +35,22 @@ pub(crate) fn ticket(facts: &Facts, sheet: &mut Sheet) -> Checked {
 }
 
 pub(crate) fn address(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let Sites { view, placement, .. } = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
     const DOWN: &str = "the address does not start at a standby site, which then has no standby leader";
+    let Sites { view, placement, .. } = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
     if let Some(text) = complaint(&facts.parameters, &facts.overview.durable.nodes) {
         sheet.error(text);
     }
-    let Some(id) = view.site.address.as_deref().map(for_shell) else {
+    let Some(id) = view.site.address.as_deref() else {
         sheet
             .error(format!("no resource has ip={}; create it, or correct site_address", facts.parameters.site_address));
         return Ok(());
     };
-    let (clone, score) = (for_shell(&facts.overview.definition.clone), format!("master-{}", facts.resource()));
-    let order =
-        |first, then| format!("pcs constraint order {first} {clone} then {then} {id} symmetrical=false kind=Optional");
+    let (clone, score) = (facts.overview.definition.clone.as_str(), format!("master-{}", facts.resource()));
+    let order = |first, then| constraints::order((first, clone), (then, id), "Optional");
     match &placement.with_primary {
         None => sheet
             .error(format!("no colocation keeps {id} with the primary"))
-            .cure(format!("pcs constraint colocation add {id} with Promoted {clone} 100000")),
+            .cure(constraints::with_primary(id, clone, "100000")),
         Some((it, true)) => sheet.error(format!("{it} has the score INFINITY: {DOWN}")).cure(modify(
             "rsc_colocation",
             it,
@@ -62,18 +62,18 @@ pub(crate) fn address(facts: &Facts, sheet: &mut Sheet) -> Checked {
     if !placement.with_instance {
         sheet
             .error(format!("no colocation keeps {id} with a running instance"))
-            .cure(format!("pcs constraint colocation add {id} with {clone} INFINITY"));
+            .cure(constraints::with_instance(id, clone));
     }
     if !placement.by_score {
         sheet
             .warn(format!("no rule places {id} by the promotion scores: a node that is being cloned may lead the site"))
-            .cure(format!("pcs constraint location {id} rule score-attribute={score} defined {score}"));
+            .cure(constraints::by_attribute(id, &score));
     }
     match &placement.after_promotion {
         None => sheet.warn(format!("no order starts {id} after the promotion")).cure(order("promote", "start")),
         Some((it, true)) => sheet.error(format!("{it} is mandatory: {DOWN}")).cure(format!(
-            "pcs constraint delete {} && {}",
-            for_shell(it),
+            "{} && {}",
+            constraints::delete("rsc_order", it),
             order("promote", "start")
         )),
         Some((_, false)) => {}

@@ -188,7 +188,9 @@ fn command_against(found: &Objection, node: &NodeName, commands: &dyn Commands) 
     match found {
         Objection::Disqualified(_) => commands.reinstate(node),
         Objection::LacksTimeline { .. } | Objection::MadeByHand { .. } => commands.remove(&Stored::Record),
-        Objection::InMaintenance { primary } => format!("pcs node unmaintenance {primary}"),
+        Objection::InMaintenance { primary } => {
+            format!("crm_attribute --type nodes --node {primary} --name maintenance --delete")
+        }
         Objection::Unreadable { entry, .. } => commands.remove(entry),
         Objection::Uncovered { .. } | Objection::UnreadableClaim { .. } => commands.remove(&Stored::Claim),
     }
@@ -312,8 +314,8 @@ mod tests {
             (barred(Objection::MadeByHand { until: ours }), Some("remove"), "last primary with: remove"),
             (
                 barred(Objection::InMaintenance { primary: name("b") }),
-                Some("pcs node unmaintenance b"),
-                "end maintenance with: pcs node unmaintenance b",
+                Some("crm_attribute --type nodes --node b --name maintenance --delete"),
+                "end maintenance with: crm_attribute --type nodes --node b --name maintenance --delete",
             ),
             (Verdict::Hidden { node: name("b"), theirs, why: "it ended with: rm".to_owned(), ours }, None, "data up"),
         ] {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::cures;
 use super::facts::Facts;
 use super::sheet::{Checked, Grade, Sheet, only_if};
+use crate::policy::change::cure::{self, Cure};
 use crate::policy::next_start::{Harm, NextStart};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::schedule::LATE;
@@ -64,7 +65,7 @@ pub(super) fn next_start(facts: &Facts, sheet: &mut Sheet) -> Checked {
     for (node, next) in next_starts(facts) {
         let running = facts.overview.server(node).and_then(|server| server.listens_on.as_deref());
         let Some(harm) = next.harm(node, running, &facts.addresses, facts.binds_nonlocal) else { continue };
-        let finding = sheet.warn(harm.to_string()).about(node).on(node);
+        let finding = sheet.warn(harm.to_string()).in_doctor(Grade::Error).about(node).on(node);
         match harm {
             Harm::Mistake { .. } => finding.see(facts.own("doctor")),
             Harm::Unreachable { .. } => finding.cure(cures::listen_everywhere(facts)),
@@ -82,16 +83,21 @@ pub(super) fn shut_out_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let of_primary = facts.next_starts.get(&primary.name).map_or(&[][..], |next| &next.shuts_out);
     // A standby that streams although it seems shut out connects from another address, and so may the others.
     only_if(!of_primary.iter().filter_map(member).any(|it| overview.streams(it)))?;
-    for (node, next) in next_starts(facts).filter(|(node, _)| **node != primary.name) {
+    // Each node takes the others to have its own role, which is known to be right only while it streams.
+    for (node, next) in next_starts(facts).filter(|(node, _)| member(node).is_some_and(|it| overview.streams(it))) {
         let shut_out = next.shuts_out.iter().filter(|it| member(it).is_some_and(|it| overview.is_expected(it)));
         let names = listed(shut_out, ", ");
         if !names.is_empty() {
             sheet
-                .warn(format!("pg_hba.conf on {node} admits no replication from {names}, which could not follow it"))
+                .warn(format!(
+                    "pg_hba.conf on {node} admits no replication from {names}, which could not follow it; \
+                 correct that file, or give all nodes the same with {} on the primary",
+                    facts.own("hba edit")
+                ))
                 .in_doctor(Grade::Error)
                 .about(node)
                 .on(node)
-                .see(facts.own("hba edit"));
+                .see(facts.own("hba"));
         }
     }
     Ok(())
@@ -105,16 +111,20 @@ fn next_starts(facts: &Facts) -> impl Iterator<Item = (&NodeName, &NextStart)> {
 
 pub(super) fn pending_restart(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_reports()?;
+    let members = &facts.overview.status.members;
+    let shared = facts.parameters.settings.parse().unwrap_or_default();
+    let Some(cure) = cure::of_pending(members, &facts.published.about, &shared) else { return Ok(()) };
     let pending = |member| facts.published.pending(member);
-    let waiting: Vec<_> = facts.overview.status.members.iter().filter(|member| !pending(member).is_empty()).collect();
-    if waiting.is_empty() {
-        return Ok(());
-    }
+    let waiting: Vec<_> = members.iter().filter(|member| !pending(member).is_empty()).collect();
     let settings: BTreeSet<_> = waiting.iter().copied().flat_map(pending).collect();
     let nodes = listed(waiting.iter().map(|member| &member.name), ", ");
-    sheet
-        .warn(format!("a restart is pending on {nodes} for {}", Vec::from_iter(settings).join(", ")))
-        .cure(facts.own("restart --pending"));
+    let obstacle = cure.obstacle().map(|obstacle| format!("; {obstacle}")).unwrap_or_default();
+    let finding =
+        sheet.warn(format!("a restart is pending on {nodes} for {}{obstacle}", Vec::from_iter(settings).join(", ")));
+    match cure {
+        Cure::RemoveOverride(_) => finding.see(cure.command(&facts.program)),
+        Cure::Restart | Cure::RestartInPlace | Cure::Share { .. } => finding.cure(cure.command(&facts.program)),
+    }
     Ok(())
 }
 

@@ -2,14 +2,16 @@
 //! pcs and crmsh have.
 
 use super::facts::Facts;
+use crate::policy::constraints::element;
 use crate::policy::overview::pacemaker::FailedAction;
-use crate::types::{NodeName, Role, for_shell, for_xml};
+use crate::types::{NodeName, Role, for_shell};
 
 /// Where no command is safe without a decision.
 pub(crate) const READ_OPERATIONS: &str = "man pgbaton-operations";
 
 /// Runs statements on the server of the node that it is typed on, as the system user, whose role `initdb` has made a
-/// superuser. With root's own terminal, that user could type into it.
+/// superuser. With root's own terminal, that user could type into it. In a script the new terminal has no size, so a
+/// pager would wait after any row.
 pub(crate) fn psql(facts: &Facts, statements: &[impl AsRef<str>]) -> String {
     let parameters = &facts.parameters;
     let user = for_shell(&parameters.system_user);
@@ -17,7 +19,7 @@ pub(crate) fn psql(facts: &Facts, statements: &[impl AsRef<str>]) -> String {
     let host = for_shell(&parameters.pghost);
     let port = parameters.pgport().unwrap_or(5432);
     let database = for_shell(&parameters.pgdatabase);
-    let mut command = format!("runuser --pty -u {user} -- {program} -X -h {host} -p {port} -d {database}");
+    let mut command = format!("runuser --pty -u {user} -- {program} -X -P pager=off -h {host} -p {port} -d {database}");
     for statement in statements {
         command += &format!(" -c {}", for_shell(statement.as_ref()));
     }
@@ -44,10 +46,30 @@ pub(crate) fn unset_meta(facts: &Facts, name: &str) -> String {
     format!("crm_resource -r {} --meta --delete-parameter {name}", facts.resource())
 }
 
-/// Changes one attribute in the CIB, where pcs would reset the element's others or cannot do it.
+/// Sets a meta attribute of the resource or its clone.
+pub(crate) fn set_meta(id: &str, name: &str, value: &str) -> String {
+    format!("crm_resource -r {} --meta --set-parameter {name} --parameter-value {value}", for_shell(id))
+}
+
+pub(crate) fn set_parameter(facts: &Facts, name: &str, value: &str) -> String {
+    format!("crm_resource -r {} --set-parameter {name} --parameter-value {value}", facts.resource())
+}
+
+pub(crate) fn set_property(name: &str, value: &str) -> String {
+    format!("crm_attribute --name {name} --update {value}")
+}
+
+/// Changes one attribute of an element in the CIB, and leaves its others alone.
 pub(crate) fn modify(tag: &str, id: &str, name: &str, value: &str) -> String {
-    let id = for_xml(id);
-    format!("cibadmin --modify --xml-text {}", for_shell(&format!(r#"<{tag} id="{id}" {name}="{value}"/>"#)))
+    format!("cibadmin --modify --xml-text {}", for_shell(&element(tag, &[("id", id), (name, value)], "")))
+}
+
+/// Adds an operation to a primitive.
+pub(crate) fn add_operation(primitive: &str, name: &str, interval: &str, options: &[(&str, &str)]) -> String {
+    let id = format!("{primitive}-{name}-interval-{interval}");
+    let op = element("op", &[&[("id", id.as_str()), ("name", name), ("interval", interval)], options].concat(), "");
+    let xml = element("primitive", &[("id", primitive)], &element("operations", &[], &op));
+    format!("cibadmin --modify --scope resources --xml-text {}", for_shell(&xml))
 }
 
 /// Has the server of the node that it is typed on listen on all addresses after its next start. The parameter `settings`

@@ -18,7 +18,7 @@ use crate::policy::site::facts::View;
 use crate::policy::site::report::is_standby;
 use crate::policy::sync::zones::Zones;
 use crate::policy::warnings::Forewarnings;
-use crate::types::{HbaReport, NodeName};
+use crate::types::{HbaReport, NodeName, NodeOrder};
 
 /// Everything that was gathered, the cheapest first.
 #[derive(Debug)]
@@ -36,6 +36,7 @@ pub(crate) struct Facts {
     pub(crate) zones: Option<Zones>,
     pub(crate) scheduled: Vec<Scheduled>,
     pub(crate) held_clients: HeldClients,
+    pub(crate) unfinished_change: UnfinishedChange,
 
     // For `status`: from the agents, the other site and this machine.
     pub(crate) published: Published,
@@ -78,6 +79,14 @@ pub(crate) struct HeldClients {
     pub(crate) checkpoint: Option<String>,
 }
 
+/// What a command that makes nodes act has put into the CIB, and removes at its end.
+#[derive(Debug, Default)]
+pub(crate) struct UnfinishedChange {
+    pub(crate) order: Option<NodeOrder>,
+    /// The marks on the monitors, or the fail count, by which Pacemaker is made to forget a probe.
+    pub(crate) has_marks: bool,
+}
+
 impl Facts {
     /// Nothing but an overview.
     pub(crate) fn of(overview: Overview, program: String) -> Self {
@@ -91,6 +100,7 @@ impl Facts {
             zones: None,
             scheduled: Vec::new(),
             held_clients: HeldClients::default(),
+            unfinished_change: UnfinishedChange::default(),
             published: Published::default(),
             reasons: Reasons::new(),
             hba: BTreeMap::new(),

@@ -3,10 +3,11 @@
 use super::cures;
 use super::facts::Facts;
 use super::sheet::{Checked, Finding, Grade, Sheet};
+use crate::policy::change::orders::VALID_FOR;
 use crate::policy::overview::definition::{ACCEPTED_ON, Move, RESTORED_ON};
 use crate::policy::overview::moves::{clear_command, is_spent, joining_ban_id};
 use crate::policy::overview::pacemaker::Presence;
-use crate::types::{for_shell, joined, span};
+use crate::types::{Role, for_shell, joined, span};
 
 pub(super) fn restore_or_target_role(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let role = facts.meta("target-role");
@@ -112,6 +113,30 @@ fn offer_removal(facts: &Facts, id: &str, finding: &mut Finding) {
         Some(constraint) => finding.cure(removal(facts, constraint)),
         None => finding.cause += "; choose another node, or remove that constraint",
     }
+}
+
+/// Removing an order by hand is a change of the parameters, for which Pacemaker may restart an instance. Any further
+/// request removes all of it safely, and a reload is the mildest.
+pub(super) fn request(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let (overview, left) = (&facts.overview, &facts.unfinished_change);
+    let cause = match &left.order {
+        Some(order) if overview.at.0.abs_diff(order.time) > VALID_FOR => {
+            format!("the request '{order}' is still being carried out, or its command was killed")
+        }
+        _ if left.has_marks => "a change is being prepared after a probe, or its command was killed".to_owned(),
+        _ => return Ok(()),
+    };
+    let finding = sheet.warn(cause);
+    // A fail count goes only with a request to its own node.
+    if left.has_marks {
+        finding.cure(facts.own("reload"));
+        return Ok(());
+    }
+    let running = overview.status.members.iter().filter(|member| member.holds_its_port());
+    if let Some(member) = running.min_by_key(|member| member.role == Some(Role::Primary)) {
+        finding.cure(facts.own(&format!("reload {}", member.name)));
+    }
+    Ok(())
 }
 
 /// The nodes end a pause by themselves, but only while the parameter names the PgBouncers.

@@ -50,9 +50,10 @@ pub(super) fn of_resource(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let is_against = |(name, managed): &(&str, bool)| {
         !matches!(facts.meta(name), "" | "default") && is_true(facts.meta(name)) != *managed
     };
-    let attributes = [("maintenance", false), ("is-managed", true)].into_iter().filter(is_against);
-    let cures: Vec<_> = attributes.map(|(name, _)| cures::unset_meta(facts, name)).collect();
     let is_paused = definition.pause.as_ref().is_some_and(|pause| pause.holds(facts.overview.at));
+    // A pause works by the first of these.
+    let attributes = [("maintenance", false), ("is-managed", true)].into_iter().skip(usize::from(is_paused));
+    let cures: Vec<_> = attributes.filter(is_against).map(|(name, _)| cures::unset_meta(facts, name)).collect();
     if !cures.is_empty() {
         no_failover(facts, sheet, &cause, cures.join(" && "));
     } else if status.in_maintenance || is_paused || status.members.iter().any(|member| member.in_maintenance) {

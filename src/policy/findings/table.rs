@@ -66,6 +66,7 @@ pub(crate) static TABLE: &[Row] = &[
     obstacle("banned", leftovers::bans).with(FirstOfNode).forbids(&[TakeOver, Restart, Clone, Change, Restore]),
     obstacle("unpromotable", leftovers::bans_of_the_primary).forbids(&[TakeOver, Restore]),
     issue("pgbouncer-paused", leftovers::pgbouncer, "no pause or checkpoint for PgBouncer under way"),
+    issue("unfinished-change", leftovers::request, "nothing left of a request to a node"),
     issue_under(MAINTENANCE, "maintenance", maintenance::of_cluster).forbids(ANY_STEP),
     issue_under(MAINTENANCE, "paused", maintenance::pause).with(Urgent).forbids(ANY_STEP),
     issue_under(MAINTENANCE, "unmanaged", maintenance::of_resource).forbids(ANY_STEP),

@@ -25,11 +25,6 @@ fn warnings(facts: &Facts) -> impl Iterator<Item = (&NodeName, &Warning)> {
     reports(facts).flat_map(|(node, report)| report.current(facts.overview.at).iter().map(move |it| (node, it)))
 }
 
-/// In a script the terminal of `psql` has no size, so it would wait in a pager after any row.
-fn query(facts: &Facts, statement: &str) -> String {
-    format!("{} -P pager=off", psql(facts, &[statement]))
-}
-
 /// Ends a rule that lacks the reports.
 fn require_reports(facts: &Facts) -> Checked {
     facts.require_reports()?;
@@ -69,7 +64,7 @@ fn about_archiver(facts: &Facts, backlog: &Backlog) -> String {
             )
         }
         ArchiveCause::Slow => {
-            query(facts, "SELECT archived_count, last_archived_wal, failed_count FROM pg_stat_archiver")
+            psql(facts, &["SELECT archived_count, last_archived_wal, failed_count FROM pg_stat_archiver"])
         }
         ArchiveCause::SetAside => format!("cat -- {log}"),
     }
@@ -118,9 +113,9 @@ fn is_for_joining_node(facts: &Facts, slot: &SlotUse) -> bool {
 fn advise_on_slot(facts: &Facts, slot: &SlotUse, finding: &mut Finding) {
     let from = format!("FROM pg_replication_slots WHERE slot_name = {}", quoted(&slot.name));
     if slot.is_of_a_copy() && !slot.is_active && !is_for_joining_node(facts, slot) {
-        finding.cure(query(facts, &format!("SELECT pg_drop_replication_slot(slot_name) {from}")));
+        finding.cure(psql(facts, &[format!("SELECT pg_drop_replication_slot(slot_name) {from}")]));
     } else {
-        finding.see(query(facts, &format!("SELECT slot_name, slot_type, database, active, restart_lsn {from}")));
+        finding.see(psql(facts, &[format!("SELECT slot_name, slot_type, database, active, restart_lsn {from}")]));
     }
 }
 
@@ -245,7 +240,7 @@ pub(super) fn passwords(facts: &Facts, sheet: &mut Sheet) -> Checked {
         if let Some(primary) = facts.overview.leader() {
             let until = Moment(facts.overview.at.0 + YEAR);
             let extend = format!("ALTER ROLE {} VALID UNTIL '{until}'", identifier(&password.role));
-            finding.on(&primary.name).cure(query(facts, &extend));
+            finding.on(&primary.name).cure(psql(facts, &[extend]));
         }
     }
     Ok(())

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use super::adoption::{Identity, Known, Refusal, Step};
 use crate::parameters::{Endpoint, Parameters};
+use crate::policy::constraints;
 use crate::policy::election::durable::Durable;
 use crate::policy::overview::facts::{Overview, Silence};
 use crate::policy::overview::pacemaker::Status;
-use crate::types::{Follow, Moment, NodeName, Position, Record, Role, for_shell, listed};
+use crate::types::{Follow, Moment, NodeName, Position, Record, Role, listed};
 
 /// The most bytes by which a node counts as level with the other site: one WAL segment of the usual size.
 pub(crate) const NEAR: u64 = 16 << 20;
@@ -192,5 +193,5 @@ pub(crate) const UNBOUND: &str = "no ticket constraint binds the promoted role, 
 
 /// The command that adds the constraint.
 pub(crate) fn constraint_command(resource: &str, clone: &str) -> String {
-    format!("pcs constraint ticket add {resource}-write Promoted {} loss-policy=demote", for_shell(clone))
+    constraints::ticket(&format!("{resource}-write"), clone)
 }

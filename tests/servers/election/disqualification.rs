@@ -560,7 +560,7 @@ fn nobody_is_promoted_beside_a_primary_whose_node_is_in_maintenance() {
     let promotion = promotion.election_timeout("1");
     promotion.announce(&[&standbys[0], &standbys[1]]);
     // Pacemaker may just have been stopped there.
-    promotion.promote().expect_code(1).expect_reason("pcs node unmaintenance srv1");
+    promotion.promote().expect_code(1).expect_reason("--node srv1 --name maintenance --delete");
     cluster.attributes.set_in_maintenance("srv1", false);
     promotion.announce(&[&standbys[0], &standbys[1]]);
     promotion.promote().expect_code(0);

@@ -8,12 +8,13 @@ use crate::agent::steps::primary::origin;
 use crate::agent::steps::server::takeover::Check;
 use crate::agent::steps::server::{startup, stopping};
 use crate::instance::Session;
-use crate::instance::files::{settings, signal_file};
+use crate::instance::files::signal_file;
 use crate::instance::process::{launch, progress};
 use crate::instance::server::error::SqlError;
-use crate::instance::server::{connect, loaded, observe};
+use crate::instance::server::{connect, observe};
 use crate::policy::change::orders::objection_to_restart;
 use crate::policy::election::origin::Origin;
+use crate::survey::next_start;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
 use crate::types::{Failure, Reply, Role, State};
@@ -44,12 +45,8 @@ pub(super) fn run(cx: &Context, role: Role) -> Reply {
 fn prepare(cx: &Context, role: Role, state: &State, session: Option<&Session>) -> Result<(), String> {
     let time = if cx.request.meta.interval_ms > 0 { Duration::ZERO } else { cx.request.meta.timeout };
     objection_to_restart(role, state, time).map_or(Ok(()), Err)?;
-    let readable = settings::read(cx.instance(), &["port"], cx.deadline().at_most(ONE_LOOK));
-    readable.map_err(|error| format!("the server would not start again: {error}"))?;
+    check_files(cx, session)?;
     let Some(session) = session else { return Ok(()) };
-    if let Some(mistake) = loaded::mistake_in_hba(session, cx.deadline().at_most(ONE_LOOK)) {
-        return Err(format!("the server would not start again: pg_hba.conf, line {mistake}"));
-    }
     if role == Role::Primary {
         check_primary(cx, session)?;
     }
@@ -58,6 +55,24 @@ fn prepare(cx: &Context, role: Role, state: &State, session: Option<&Session>) -
     match connect::connect(cx.instance(), cx.deadline()).and_then(|session| session.checkpoint(patience)) {
         Ok(()) | Err(SqlError::Refused(_)) => Ok(()),
         Err(error) => Err(format!("its checkpoint has not ended yet: {error}; try again")),
+    }
+}
+
+/// The command has gone by this node's last report, and the files may have been edited since.
+fn check_files(cx: &Context, session: Option<&Session>) -> Result<(), String> {
+    const NAME: &str = "listen_addresses";
+    let deadline = cx.deadline().at_most(2 * ONE_LOOK);
+    let next =
+        next_start::examine(&cx.node, session, deadline).ok_or("its files could not be read in time; try again")?;
+    let running = session.and_then(|session| session.settings(&[NAME], deadline).ok()?.remove(NAME));
+    let addresses = match next.listens_on {
+        Some(_) => next_start::virtual_addresses(&cx.node, deadline),
+        None => Vec::new(),
+    };
+    let own = cx.node.name().map_err(|failure| failure.to_string())?;
+    match next.harm(&own, running.as_deref(), &addresses, next_start::binds_nonlocal(&addresses)) {
+        Some(harm) => Err(harm.to_string()),
+        None => Ok(()),
     }
 }
 

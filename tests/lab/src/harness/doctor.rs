@@ -1,11 +1,13 @@
-//! An administrator who reads `pgbaton doctor`, and types its cures.
+//! An administrator who reads `pgbaton doctor` and `pgbaton status`, and types their cures.
 
 use std::time::Duration;
+
+use serde_json::Value;
 
 use super::lab::Lab;
 use super::operator::assert_says;
 use crate::error::{Result, unexpected};
-use crate::wait;
+use crate::wait::{self, Seen};
 
 /// On a busy machine the usual bound would leave checks undone.
 pub(crate) const DOCTOR: &str = "doctor --timeout 60";
@@ -29,6 +31,27 @@ impl Lab {
             assert_says(&text, phrases).map(|()| true)
         })?;
         Ok(text)
+    }
+
+    /// Waits until `status` has this issue with all these phrases, and returns its object.
+    pub(crate) fn wait_for_issue(&self, node: &str, id: &str, phrases: &[&str]) -> Result<Value> {
+        wait::until(&format!("the issue {id}"), LIMIT, || {
+            let status = self.json(node, "status")?;
+            let Some(issue) = issue(&status, id) else { return unexpected(status["issues"].to_string()) };
+            assert_says(issue["message"].as_str().unwrap_or_default(), phrases).map(|()| Seen::Yes(issue.clone()))
+        })
+    }
+
+    /// Waits for such an issue, types its command on the node that it names, and sees it go.
+    pub(crate) fn cure_issue(&self, node: &str, id: &str, phrases: &[&str]) -> Result<()> {
+        let found = self.wait_for_issue(node, id, phrases)?;
+        let command = found["command"].as_str().unwrap_or_default();
+        self.remark(format!("typed `{command}`"));
+        self.expect(found["run_on"].as_str().unwrap_or(node), &format!("{SHELL}\nexec >&2\n{command}"), &[0])?;
+        wait::until_true(&format!("the end of the issue {id}"), LIMIT, || {
+            let status = self.json(node, "status")?;
+            Ok(status["issues"].is_array() && issue(&status, id).is_none())
+        })
     }
 
     /// Waits until these checks have that grade.
@@ -65,4 +88,8 @@ impl Lab {
         }
         Ok(())
     }
+}
+
+fn issue<'a>(status: &'a Value, id: &str) -> Option<&'a Value> {
+    status["issues"].as_array()?.iter().find(|issue| issue["id"] == id)
 }

@@ -348,6 +348,9 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("broken_slot_lost", operator::broken::slot_lost),
     scenario("broken_disk_full", operator::broken::disk_full),
     scenario("broken_pending_restart", operator::broken::pending_restart),
+    scenario("findings_of_listen_addresses", operator::findings::listen_addresses),
+    scenario("findings_name_causes", operator::findings::causes_on_another_node),
+    scenario("findings_of_killed_commands", operator::findings::leftovers),
     scenario("broken_leftover_ban", operator::broken::leftover_ban),
     scenario("broken_maintenance_left_on", operator::broken::maintenance_left_on),
     scenario("switchover_left_behind_is_harmless", operator::switchover::left_behind_is_harmless),
@@ -393,6 +396,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
     // Two sites.
     at_two_sites("sites_are_described", sites::commands::describe_both),
+    at_two_sites("sites_without_a_writer", sites::commands::without_a_writer),
     at_two_sites("sites_swap", sites::swap::by_one_command),
     at_two_sites("sites_disaster", sites::lost::and_the_way_back),
     at_two_sites("sites_swap_by_token", sites::swap::by_token),

@@ -6,6 +6,7 @@ pub(super) mod broken;
 pub(super) mod causes;
 pub(super) mod convert;
 pub(super) mod doctor;
+pub(super) mod findings;
 pub(super) mod history;
 pub(super) mod monitoring;
 pub(super) mod pgbouncer;

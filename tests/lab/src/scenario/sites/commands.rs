@@ -47,6 +47,16 @@ pub(crate) fn describe_both(lab: &Lab) -> Verdict {
     lab.expect(leader, "pgbaton metrics | promtool check metrics", &[0]).map(drop)
 }
 
+/// As after a swap that was killed between its halves.
+pub(crate) fn without_a_writer(lab: &Lab) -> Verdict {
+    let (active, standby) = Site::by_role(lab)?;
+    active.release()?;
+    let issue = standby.wait_for_issue(standby.console(), "no-writer", &["the last primary was at the other site"])?;
+    demand(issue["run_on"] == "other_site", issue.to_string())?;
+    active.cure_issue(active.console(), "no-writer", &["the last primary was here"])?;
+    standby.wait_until_it_follows()
+}
+
 fn assert_metric(lab: &Lab, node: &str, name: &str, value: &str) -> Verdict {
     let metrics = lab.run(node, &["pgbaton", "metrics"])?;
     let found = metrics.lines().find(|line| line.starts_with(name)).and_then(|line| line.rsplit(' ').next());
