@@ -2,8 +2,6 @@
 //!
 //! Only the spellings `-n -U -D -Q -A -N -p -R` are used: others were removed in Pacemaker 3.0.2.
 
-use std::collections::BTreeMap;
-
 use super::table::{Attribute, Codec, Place, Row};
 use super::{Cluster, ClusterError, bounded, complete, formats};
 use crate::sys::{Deadline, Program, Running};
@@ -71,7 +69,7 @@ pub(super) fn set_on_each<T: Codec>(
 }
 
 /// Reads an attribute on all nodes. The list is empty if no node has it.
-pub(super) fn read(name: &str, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
+fn read(name: &str, deadline: Deadline) -> Result<Vec<Entry>, ClusterError> {
     let output = Program::new("attrd_updater").args(["-n", name, "-Q", "-A"]).output(bounded(deadline))?;
     if output.status.success() {
         return Ok(entries(&output.stdout));
@@ -84,11 +82,6 @@ pub(super) fn read(name: &str, deadline: Deadline) -> Result<Vec<Entry>, Cluster
     Err(ClusterError::Output("attrd_updater -Q"))
 }
 
-/// The same, as each node's value.
-pub(super) fn by_node(name: &str, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
-    Ok(read(name, deadline)?.into_iter().map(|entry| (entry.node, entry.value)).collect())
-}
-
 /// Makes the attribute daemon write all its attributes to the cluster configuration again. When a controller dies, its
 /// node's attributes are removed there without the daemon noticing (seen with 2.1.5).
 ///
@@ -99,7 +92,7 @@ pub fn resend(deadline: Deadline) -> Result<(), ClusterError> {
 }
 
 /// Starts writing an attribute of `node`, by default of this node. `None` removes it.
-pub(super) fn begin_writing(
+fn begin_writing(
     cluster: &Cluster,
     name: &str,
     value: Option<&str>,
@@ -118,18 +111,6 @@ pub(super) fn begin_writing(
         program = program.arg("-p");
     }
     Ok(program.spawn()?)
-}
-
-/// Writes a private attribute of these nodes in parallel, and waits for each write. `None` removes it.
-pub(super) fn write_private(
-    cluster: &Cluster,
-    name: &str,
-    value: Option<&str>,
-    nodes: &[NodeName],
-    deadline: Deadline,
-) -> Vec<Result<(), ClusterError>> {
-    let started: Vec<_> = nodes.iter().map(|node| begin_writing(cluster, name, value, Some(node), true)).collect();
-    started.into_iter().map(|running| complete(running, deadline)).collect()
 }
 
 /// Reads lines of the form `name="x" host="srv1" value="1"`. Other lines are ignored: a later Pacemaker may print them,

@@ -25,6 +25,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::table::BALLOT;
 use super::{Cluster, ClusterError, attributes, complete, formats};
 use crate::sys::{Deadline, Running};
 use crate::types::{Ballot, NodeName, Position, Reach, Vote};
@@ -137,9 +138,9 @@ fn nodes(list: &str) -> Result<Vec<NodeName>, ()> {
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Ballot)>, ClusterError> {
-    let (name, mut ballots) = (name(cluster), Vec::new());
-    for entry in attributes::read(&name, deadline)? {
-        if let Some(ballot) = formats::read(cluster, &name, Some(&entry.node), &entry.value, |text| text.parse().ok()) {
+    let mut ballots = Vec::new();
+    for entry in attributes::texts(cluster, &BALLOT, deadline)? {
+        if let Some(ballot) = formats::decode(cluster, &BALLOT, Some(&entry.node), &entry.value) {
             ballots.push((entry.node, ballot.unwrap_or_else(Ballot::Unreadable)));
         }
     }
@@ -159,8 +160,7 @@ pub fn publish(cluster: &Cluster, ballot: &Ballot, deadline: Deadline) -> Result
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_publishing(cluster: &Cluster, ballot: Option<&Ballot>) -> Result<Running, ClusterError> {
-    let value = ballot.map(ToString::to_string);
-    attributes::begin_writing(cluster, &name(cluster), value.as_deref(), None, true)
+    attributes::begin_setting(cluster, &BALLOT, ballot, None)
 }
 
 /// Discards the ballots of these nodes in parallel, before a promotion makes them stale.
@@ -168,11 +168,11 @@ pub fn begin_publishing(cluster: &Cluster, ballot: Option<&Ballot>) -> Result<Ru
 /// # Errors
 /// When one of them cannot be discarded.
 pub fn discard(cluster: &Cluster, nodes: &[NodeName], deadline: Deadline) -> Result<(), ClusterError> {
-    attributes::write_private(cluster, &name(cluster), None, nodes, deadline).into_iter().collect()
+    attributes::set_on_each(cluster, &BALLOT, None, nodes, deadline).into_iter().collect()
 }
 
 pub(super) fn name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}", cluster.resource)
+    BALLOT.name(&cluster.resource)
 }
 
 #[cfg(test)]

@@ -9,22 +9,20 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::record::{configuration_xml, modify, property_tool, property_words, property_xml};
+use super::table::{CLAIM, CLAIM_COPY, CLAIM_EPOCH, RING};
 use super::xml::ON_DISK;
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::sync::rollback::Found;
 use crate::sys::{Deadline, Pace, Program, ms_since_boot, now, read_text};
 use crate::types::{Claim, NodeName, Rank, Recorded, SystemId, excerpt, is_false, listed};
 
-const EPOCH: &str = "-sync-epoch";
-const COPY: &str = "-sync-copy";
-
 /// Selects the epochs and copies of all resources.
 pub(super) const EPOCHS_AND_COPIES: &str =
     "/cib/configuration/crm_config//nvpair[contains(@name,'-sync-epoch')]|/cib/status/pgbaton";
 
-/// The name of the property, and of the node attribute.
+/// The name of the property.
 pub(super) fn name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-sync", cluster.resource)
+    CLAIM.name(&cluster.resource)
 }
 
 /// A damaged text is not ignored, as others are: it may be all that keeps a node without some commits from promotion.
@@ -40,15 +38,14 @@ pub(super) fn parse(text: &str) -> Recorded {
 
 /// Enters a pair if it is the epoch or the copy of any resource's record. One that cannot be read counts as missing.
 pub(super) fn enter_epoch_or_copy(cluster: &Cluster, name: &str, value: &str, found: &mut Found) {
-    let resource = |suffix| name.strip_prefix("pgbaton-")?.strip_suffix(suffix);
     let (epoch, record) = value.split_once(' ').unwrap_or((value, ""));
     let Ok(epoch) = epoch.parse() else { return };
-    if let Some(resource) = resource(EPOCH) {
+    if let Some(resource) = CLAIM_EPOCH.resource_in(name) {
         found.epochs.push(epoch);
         if resource == cluster.resource {
             found.epoch = Some(epoch);
         }
-    } else if let (Some(resource), Recorded::Claim(system, claim)) = (resource(COPY), parse(record)) {
+    } else if let (Some(resource), Recorded::Claim(system, claim)) = (CLAIM_COPY.resource_in(name), parse(record)) {
         found.copied_epochs.push(epoch);
         if resource == cluster.resource {
             found.copy = Some((epoch, system, claim));
@@ -57,7 +54,7 @@ pub(super) fn enter_epoch_or_copy(cluster: &Cluster, name: &str, value: &str, fo
 }
 
 fn epoch_and_copy_names(cluster: &Cluster) -> [String; 2] {
-    [EPOCH, COPY].map(|suffix| format!("pgbaton-{}{suffix}", cluster.resource))
+    [CLAIM_EPOCH, CLAIM_COPY].map(|row| row.name(&cluster.resource))
 }
 
 pub(super) fn parse_rank(text: &str) -> Option<Rank> {
@@ -154,10 +151,10 @@ fn on_disk(cluster: &Cluster) -> Option<Recorded> {
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn ring_answers(cluster: &Cluster, own: &NodeName, deadline: Deadline) -> Result<bool, ClusterError> {
-    let (name, token) = (format!("pgbaton-{}-ring", cluster.resource), ms_since_boot().to_string());
-    complete(attributes::begin_writing(cluster, &name, Some(&token), None, true), deadline)?;
+    let token = ms_since_boot().to_string();
+    complete(attributes::begin_setting(cluster, &RING, Some(&token), None), deadline)?;
     let (mut pace, patience) = (Pace::up_to(Duration::from_millis(50)), deadline.at_most(Duration::from_secs(1)));
-    while !attributes::read(&name, deadline)?.iter().any(|entry| entry.node == *own && entry.value == token) {
+    while !attributes::texts(cluster, &RING, deadline)?.iter().any(|entry| entry.node == *own && entry.value == token) {
         if !pace.step(patience) {
             return Ok(false);
         }

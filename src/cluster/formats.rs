@@ -63,35 +63,6 @@ pub(super) fn decode_current<T: Codec>(
     value.ok()
 }
 
-/// Reads the text of the entry `name`, which may belong to a node. `None` if it is empty or malformed.
-pub(super) fn read<T>(
-    cluster: &Cluster,
-    name: &str,
-    node: Option<&NodeName>,
-    text: &str,
-    parse: impl FnOnce(&str) -> Option<T>,
-) -> Option<Versioned<T>> {
-    match newer_version(text) {
-        Some(newer) => Some(Err(newer)),
-        None => read_current(cluster, name, node, text, parse).map(Ok),
-    }
-}
-
-/// Like [`read`], but a newer text is ignored like a malformed one: no parser of format 1 accepts the mark.
-pub(super) fn read_current<T>(
-    cluster: &Cluster,
-    name: &str,
-    node: Option<&NodeName>,
-    text: &str,
-    parse: impl FnOnce(&str) -> Option<T>,
-) -> Option<T> {
-    let value = parse(text);
-    if value.is_none() && !text.is_empty() {
-        warn_of(cluster, name, node, text);
-    }
-    value
-}
-
 /// Adds the warning that this text is ignored to the cluster's remarks.
 pub(super) fn warn_of(cluster: &Cluster, name: &str, node: Option<&NodeName>, text: &str) {
     cluster.remarks.add(match node {

@@ -47,9 +47,8 @@ use crate::types::{About, HbaReport, KeptAside, NodeName, Pending, Reply, Timeli
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read_about(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, About>, ClusterError> {
-    let name = about_attribute(cluster);
-    let entries = attributes::read(&name, deadline)?.into_iter().filter_map(|entry| {
-        let about = formats::read_current(cluster, &name, Some(&entry.node), &entry.value, parse_about)?;
+    let entries = attributes::texts(cluster, &ABOUT, deadline)?.into_iter().filter_map(|entry| {
+        let about = formats::decode_with(cluster, &ABOUT, Some(&entry.node), &entry.value, parse_about)?.ok()?;
         Some((entry.node, about))
     });
     Ok(entries.collect())
@@ -60,12 +59,12 @@ pub fn read_about(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<Node
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn publish_about(cluster: &Cluster, text: &str, deadline: Deadline) -> Result<(), ClusterError> {
-    complete(attributes::begin_writing(cluster, &about_attribute(cluster), Some(text), None, true), deadline)
+    complete(attributes::begin_setting_text(cluster, &ABOUT, Some(text), None), deadline)
 }
 
 /// The states that the nodes have explained, each with its reason.
 pub(crate) fn read_reasons(cluster: &Cluster, deadline: Deadline) -> Result<Reasons, ClusterError> {
-    let entries = attributes::read(&reason_attribute(cluster), deadline)?.into_iter().filter_map(|entry| {
+    let entries = attributes::texts(cluster, &REASON, deadline)?.into_iter().filter_map(|entry| {
         let (state, reason) = entry.value.split_once('|')?;
         Some((entry.node, (state.to_owned(), plain(reason))))
     });
@@ -80,15 +79,7 @@ pub(crate) fn publish_reason(
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
     let text = format!("{state}|{}", plain(reason));
-    complete(attributes::begin_writing(cluster, &reason_attribute(cluster), Some(&text), None, true), deadline)
-}
-
-fn reason_attribute(cluster: &Cluster) -> String {
-    REASON.name(&cluster.resource)
-}
-
-fn about_attribute(cluster: &Cluster) -> String {
-    ABOUT.name(&cluster.resource)
+    complete(attributes::begin_setting_text(cluster, &REASON, Some(&text), None), deadline)
 }
 
 /// The attribute's value.
@@ -156,7 +147,7 @@ pub(crate) fn read_about_files(
     deadline: Deadline,
 ) -> Result<BTreeMap<NodeName, (Option<HbaReport>, NextStart)>, ClusterError> {
     let hba = |text: &str| HbaReport::parse(&plain(text.split('|').find_map(|field| field.strip_prefix("hba="))?));
-    let entries = attributes::read(&about_attribute(cluster), deadline)?.into_iter();
+    let entries = attributes::texts(cluster, &ABOUT, deadline)?.into_iter();
     Ok(entries.map(|entry| (entry.node, (hba(&entry.value), next_start::parse(&entry.value)))).collect())
 }
 
@@ -201,7 +192,7 @@ pub fn parse_lag(text: &str) -> Vec<Lag> {
 /// When the write fails.
 pub fn publish_lag(cluster: &Cluster, text: &str, deadline: Deadline) -> Result<(), ClusterError> {
     let value = Some(text).filter(|text| !text.is_empty());
-    complete(attributes::begin_writing(cluster, &lag_attribute(cluster), value, None, true), deadline)
+    complete(attributes::begin_setting_text(cluster, &LAG, value, None), deadline)
 }
 
 /// What each node has published. A demotion leaves the attribute, so only the primary's means anything.
@@ -209,14 +200,10 @@ pub fn publish_lag(cluster: &Cluster, text: &str, deadline: Deadline) -> Result<
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read_lag(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Vec<Lag>)>, ClusterError> {
-    Ok(attributes::read(&lag_attribute(cluster), deadline)?
+    Ok(attributes::texts(cluster, &LAG, deadline)?
         .into_iter()
         .map(|entry| (entry.node, parse_lag(&entry.value)))
         .collect())
-}
-
-fn lag_attribute(cluster: &Cluster) -> String {
-    LAG.name(&cluster.resource)
 }
 
 /// `keep_aside` usually allows far fewer, but the system user can make any number of such directories.

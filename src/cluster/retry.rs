@@ -4,6 +4,7 @@
 //! `request`. Then Pacemaker is made to try another start, which reads the attribute if it is about to fail.
 
 use super::cib::Cib;
+use super::table::REQUEST;
 use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, complete};
 use crate::sys::{Deadline, Program};
@@ -19,8 +20,7 @@ pub fn set_order(
     order: Option<&Order>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let text = order.map(ToString::to_string);
-    complete(attributes::begin_writing(cluster, &name(cluster), text.as_deref(), Some(node), true), deadline)
+    complete(attributes::begin_setting(cluster, &REQUEST, order, Some(node)), deadline)
 }
 
 /// The order that was left for a node.
@@ -28,7 +28,8 @@ pub fn set_order(
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn order(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<Option<Order>, ClusterError> {
-    Ok(attributes::by_node(&name(cluster), deadline)?.get(node).and_then(|text| Order::parse(text)))
+    let orders = attributes::values(cluster, &REQUEST, deadline)?;
+    Ok(orders.into_iter().find(|(holder, _)| holder == node).map(|(_, order)| order))
 }
 
 /// Makes Pacemaker forget the resource's failures on a node.
@@ -51,8 +52,4 @@ pub fn cleaned_up(cluster: &Cluster, node: &NodeName, mut cib: Cib) -> Cib {
         }
     });
     cib
-}
-
-fn name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-request", cluster.resource)
 }

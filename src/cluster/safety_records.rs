@@ -22,13 +22,14 @@
 
 use roxmltree::Document;
 
+use super::table::{ANNOUNCED, Announced, Codec, DISQUALIFICATION, FINAL_POSITION, RANK, RECORD, Row};
 use super::{Cluster, ClusterError, ballots, bounded, claim, formats, record};
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::words::Commands;
 use crate::policy::sync::rollback::Found;
 use crate::sys::{Deadline, Program, Running, now};
-use crate::types::{Moment, NodeName, Position, Recorded, Stored, SystemId, Timeline, is_true};
+use crate::types::{Moment, NodeName, Position, Recorded, Stored, SystemId, is_true};
 
 /// Stands in place of the time in a final position that was given up.
 const GIVEN_UP: &str = "given-up";
@@ -80,10 +81,11 @@ fn parse(cluster: &Cluster, xml: &str, found: &mut Found) -> Result<Durable, Clu
     for pair in document.descendants().filter(|element| element.has_tag_name("nvpair")) {
         let (name, value) = (pair.attribute("name").unwrap_or_default(), pair.attribute("value").unwrap_or_default());
         if name == record::record_name(cluster) {
-            durable.record =
-                read_entry(cluster, &mut durable, Stored::Record, (name, None), value, |text| text.parse().ok());
+            durable.record = read_entry(cluster, &mut durable, Stored::Record, (&RECORD, None), value, Codec::parse);
         } else if name == record::announced_name(cluster) {
-            durable.announced = read_entry(cluster, &mut durable, Stored::Announced, (name, None), value, announced);
+            let announced =
+                read_entry(cluster, &mut durable, Stored::Announced, (&ANNOUNCED, None), value, Codec::parse);
+            durable.announced = announced.map(|Announced(timeline)| timeline);
         }
         claim::enter_epoch_or_copy(cluster, name, value, found);
         let holder = pair.ancestors().find(|element| element.has_tag_name("node"));
@@ -96,7 +98,7 @@ fn parse(cluster: &Cluster, xml: &str, found: &mut Found) -> Result<Durable, Clu
                 cluster,
                 &mut durable,
                 Stored::FinalPosition(node.clone()),
-                (name, Some(&node)),
+                (&FINAL_POSITION, Some(&node)),
                 value,
                 position,
             ) {
@@ -112,9 +114,9 @@ fn parse(cluster: &Cluster, xml: &str, found: &mut Found) -> Result<Durable, Clu
             }
         } else if name == lacks_name(cluster) && !value.trim().is_empty() {
             durable.lacks.insert(node, lacks(value));
-        } else if name == claim::name(cluster) {
-            let rank = formats::read_current(cluster, name, Some(&node), value.trim(), claim::parse_rank);
-            durable.ranks.extend(rank.map(|rank| (node, rank)));
+        } else if name == RANK.name(&cluster.resource) {
+            let rank = formats::decode_with(cluster, &RANK, Some(&node), value.trim(), claim::parse_rank);
+            durable.ranks.extend(rank.and_then(Result::ok).map(|rank| (node, rank)));
         } else if name == "maintenance" && is_true(value) {
             durable.in_maintenance.push(node);
         }
@@ -220,11 +222,11 @@ pub(super) fn write_permanent(name: &str, node: &NodeName, value: Option<&str>) 
 }
 
 pub(super) fn lacks_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-lacks", cluster.resource)
+    DISQUALIFICATION.name(&cluster.resource)
 }
 
 pub(super) fn left_name(cluster: &Cluster) -> String {
-    format!("pgbaton-{}-left", cluster.resource)
+    FINAL_POSITION.name(&cluster.resource)
 }
 
 /// A newer value is entered in `durable`.
@@ -232,11 +234,13 @@ fn read_entry<T>(
     cluster: &Cluster,
     durable: &mut Durable,
     entry: Stored,
-    (name, node): (&str, Option<&NodeName>),
+    (row, node): (&Row, Option<&NodeName>),
     value: &str,
     parse: fn(&str) -> Option<T>,
 ) -> Option<T> {
-    formats::read(cluster, name, node, value.trim(), parse)?.map_err(|why| durable.unreadable.push((entry, why))).ok()
+    formats::decode_with(cluster, row, node, value.trim(), parse)?
+        .map_err(|why| durable.unreadable.push((entry, why)))
+        .ok()
 }
 
 /// `<revision> <timeline> <lsn>`; the rest is ignored.
@@ -244,13 +248,6 @@ fn position(text: &str) -> Option<Position> {
     let mut words = text.split_whitespace();
     words.next()?.parse::<u32>().ok()?;
     Some(Position { timeline: words.next()?.parse().ok()?, end: words.next()?.parse().ok()? })
-}
-
-/// `<revision> <timeline>`; the rest is ignored.
-fn announced(text: &str) -> Option<Timeline> {
-    let mut words = text.split_whitespace();
-    words.next()?.parse::<u32>().ok()?;
-    words.next()?.parse().ok()
 }
 
 /// `<revision> <timeline> <lsn> <time> <why>`. Any other text disqualifies, too, and is quoted as the reason.
@@ -284,7 +281,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::types::{Lsn, Newer};
+    use crate::types::{Lsn, Newer, Timeline};
 
     /// From Pacemaker 2.1.5, in the order of its answer.
     const ANSWER: &str = r#"<xpath-query>

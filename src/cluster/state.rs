@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::table::STATE;
 use super::{Cluster, ClusterError, attributes, bounded, cib, complete};
 use crate::policy::instance_state::InstanceState;
 use crate::sys::{Deadline, Program, Running};
@@ -21,7 +22,7 @@ pub fn show(cluster: &Cluster, words: Option<&str>, deadline: Deadline) -> Resul
 /// # Errors
 /// When the attribute daemon does not answer.
 pub fn read_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
-    attributes::by_node(&state_name(cluster), deadline)
+    Ok(attributes::values(cluster, &STATE, deadline)?.into_iter().collect())
 }
 
 /// [`read_all`], for decisions.
@@ -34,11 +35,11 @@ pub(crate) fn of_all(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<N
 /// # Errors
 /// When the tool cannot be started.
 pub fn begin_showing(cluster: &Cluster, words: Option<&str>) -> Result<Running, ClusterError> {
-    attributes::begin_writing(cluster, &state_name(cluster), words, None, false)
+    attributes::begin_setting_text(cluster, &STATE, words, None)
 }
 
 pub(super) fn state_name(cluster: &Cluster) -> String {
-    format!("{}-state", cluster.resource)
+    STATE.name(&cluster.resource)
 }
 
 /// Makes Pacemaker forget what it knows about that node's instance, and probe it.

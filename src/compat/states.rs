@@ -7,6 +7,18 @@ use crate::types::NodeName;
 /// The state of a standby whose WAL volume is full.
 pub const NO_SPACE: &str = "no space for WAL";
 
+/// Whether a standby that shows this state was receiving WAL from another server.
+#[must_use]
+pub fn shows_streaming(words: &str) -> bool {
+    InstanceState::parse(words).is_streaming()
+}
+
+/// Whether an instance that shows this state may have no server.
+#[must_use]
+pub fn shows_no_server(words: &str) -> bool {
+    InstanceState::parse(words).may_have_no_server()
+}
+
 /// Whether an instance that shows this state is being rewound or cloned, or waits for that.
 #[must_use]
 pub fn shows_rejoin(words: &str) -> bool {

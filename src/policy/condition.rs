@@ -52,22 +52,12 @@ use super::lifecycle::raised::{Lower, in_words};
 use crate::types::{NodeName, Role};
 
 #[doc(hidden)]
-pub use crate::compat::states::{NO_SPACE, shows_hidden_trouble, shows_need_of_clone, shows_rejoin};
+pub use crate::compat::states::{
+    NO_SPACE, shows_hidden_trouble, shows_need_of_clone, shows_no_server, shows_rejoin, shows_streaming,
+};
 
 /// A standby that is further behind than this is catching up: four WAL segments of the usual size.
 const FAR: u64 = 64 << 20;
-
-/// Whether a standby that shows this state was receiving WAL from another server.
-#[must_use]
-pub fn shows_streaming(words: &str) -> bool {
-    InstanceState::parse(words).is_streaming()
-}
-
-/// Whether an instance that shows this state may have no server.
-#[must_use]
-pub fn shows_no_server(words: &str) -> bool {
-    InstanceState::parse(words).may_have_no_server()
-}
 
 /// For each node, a state that it has shown and the reason for it.
 pub(crate) type Reasons = BTreeMap<NodeName, (String, String)>;

@@ -11,6 +11,7 @@
 //! and the monitors get an attribute that the agent does not read. Pacemaker then restarts only the monitors.
 
 use crate::cluster::cib::{Cib, delete};
+use crate::cluster::table::FAIL_COUNT;
 use crate::cluster::xml::Element;
 use crate::cluster::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::overview::definition::Definition;
@@ -48,16 +49,12 @@ pub(crate) fn fail_count(cib: &Cib, resource: &str, node: &NodeName) -> i64 {
 
 /// Gives a node a fail count of -1, under a name that no real failure has. Pacemaker removes it with the entry.
 pub(crate) fn add_fail_count(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
-    complete(attributes::begin_writing(cluster, &count_name(cluster), Some("-1"), Some(node), false), deadline)
+    complete(attributes::begin_setting_text(cluster, &FAIL_COUNT, Some("-1"), Some(node)), deadline)
 }
 
 /// Takes back what [`add_fail_count`] has added.
 pub(crate) fn remove_fail_count(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
-    complete(attributes::begin_writing(cluster, &count_name(cluster), None, Some(node), false), deadline)
-}
-
-fn count_name(cluster: &Cluster) -> String {
-    format!("fail-count-{}#pgbaton_0", cluster.resource)
+    complete(attributes::begin_setting_text(cluster, &FAIL_COUNT, None, Some(node)), deadline)
 }
 
 /// A change of the definition of each recurring monitor.

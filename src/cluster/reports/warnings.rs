@@ -1,5 +1,4 @@
-//! What a node warns of: its private attribute `pgbaton_warnings-<resource>`, which only that node writes. Under
-//! the usual name it would replace the ballots of a resource `<resource>-warnings`, which earlier releases accept.
+//! What a node warns of: its private attribute `pgbaton_warnings-<resource>`, which only that node writes.
 //!
 //! The text is JSON with `'` for `"`. In its strings, whatever Pacemaker's tools might change is percent-encoded. Unknown
 //! fields and warnings are ignored. A node with nothing to tell has no attribute.
@@ -9,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::cluster::table::WARNINGS;
 use crate::cluster::{Cluster, ClusterError, attributes, complete, formats};
 use crate::policy::warnings::{Collations, Report};
 use crate::sys::Deadline;
@@ -27,9 +27,8 @@ struct Stored {
 
 /// The report of each node that has one.
 pub(crate) fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, Report>, ClusterError> {
-    let name = attribute(cluster);
-    let entries = attributes::read(&name, deadline)?.into_iter().filter_map(|entry| {
-        let report = formats::read_current(cluster, &name, Some(&entry.node), &entry.value, parse)?;
+    let entries = attributes::texts(cluster, &WARNINGS, deadline)?.into_iter().filter_map(|entry| {
+        let report = formats::decode_with(cluster, &WARNINGS, Some(&entry.node), &entry.value, parse)?.ok()?;
         Some((entry.node, report))
     });
     Ok(entries.collect())
@@ -38,11 +37,7 @@ pub(crate) fn read(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<Nod
 /// Publishes this node's [`text`].
 pub(crate) fn publish(cluster: &Cluster, text: &str, deadline: Deadline) -> Result<(), ClusterError> {
     let value = if text.is_empty() { None } else { Some(text) };
-    complete(attributes::begin_writing(cluster, &attribute(cluster), value, None, true), deadline)
-}
-
-fn attribute(cluster: &Cluster) -> String {
-    format!("pgbaton_warnings-{}", cluster.resource)
+    complete(attributes::begin_setting_text(cluster, &WARNINGS, value, None), deadline)
 }
 
 /// The attribute's value. What does not fit is left out: first locales but one, then the last warnings.

@@ -123,6 +123,15 @@ attributes! {
         effect: "Commands lack those facts.",
     }
 
+    /// What may lead to an outage on a node. With the usual name it would replace the ballots of a resource
+    /// `<resource>-warnings`, which earlier releases accept.
+    WARNINGS: InModule {
+        name: Around("pgbaton_warnings-", ""),
+        place: Private,
+        if_newer: IgnoredWithWarning,
+        effect: "Commands lack those facts.",
+    }
+
     /// The administrator's exclusion of a synchronous standby, or its priority.
     RANK: InModule {
         name: Suffix("sync"),
@@ -156,7 +165,7 @@ attributes! {
     }
 
     /// The `admin_epoch` of the last write of [`CLAIM`].
-    CLAIM_EPOCH: u32 {
+    CLAIM_EPOCH: InModule {
         name: Suffix("sync-epoch"),
         place: Property,
         if_newer: Ignored,
@@ -167,6 +176,14 @@ attributes! {
     CLAIM_COPY: InModule {
         name: Suffix("sync-copy"),
         place: Status,
+        if_newer: Ignored,
+        effect: "It counts as missing.",
+    }
+
+    /// A fail count under a name that no real failure has, by which Pacemaker is made to forget a probe.
+    FAIL_COUNT: InModule {
+        name: Around("fail-count-", "#pgbaton_0"),
+        place: Transient,
         if_newer: Ignored,
         effect: "It counts as missing.",
     }

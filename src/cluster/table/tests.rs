@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 
 use super::row::Name;
 use super::*;
-use crate::types::Newer;
+use crate::cluster::cib::Cib;
+use crate::cluster::{Cluster, claim, reports};
+use crate::policy::sync::rollback::Found;
+use crate::types::{Newer, NodeName, Position, Rank, Recorded, Stored, SystemId};
 
 const MANUAL: &str = include_str!("../../../docs/stored-state.md");
 
@@ -47,7 +50,7 @@ impl Released {
         let paused = ["7;12;192.0.2.100 2001:db8::1;pool1 [2001:db8::2]:6433/app/shop", "7;;192.0.2.100;pool1"];
         self.texts(&RECORD, "pgbaton-pgsql-record", Property, &[A_RECORD, "741 srv1 1@0/0"]);
         self.name(&CLAIM, "pgbaton-pgsql-sync", Property);
-        self.texts(&CLAIM_EPOCH, "pgbaton-pgsql-sync-epoch", Property, &["9"]);
+        self.name(&CLAIM_EPOCH, "pgbaton-pgsql-sync-epoch", Property);
         self.name(&CLAIM_COPY, "pgbaton-pgsql-sync-copy", Status);
         self.texts(&ANNOUNCED, "pgbaton-pgsql-announced", Property, &["1 4"]);
         self.texts(&LEDGER, "pgbaton-pgsql-ledger", Property, &[ledger]);
@@ -103,6 +106,8 @@ impl Released {
         self.name(&REASON, "pgbaton-pgsql-reason", Private);
         self.name(&LAG, "pgbaton-pgsql-lag", Private);
         self.name(&ABOUT, "pgbaton-pgsql-about", Private);
+        self.name(&WARNINGS, "pgbaton_warnings-pgsql", Private);
+        self.name(&FAIL_COUNT, "fail-count-pgsql#pgbaton_0", Transient);
     }
 }
 
@@ -120,6 +125,62 @@ fn names_places_and_texts_are_those_that_were_released() {
     }
     let sets = [Place::property_set, Place::pause_set, Place::restore_set].map(|id| id("pgsql"));
     assert_eq!(sets, ["pgbaton-pgsql", "pgbaton-pgsql-pause", "pgbaton-pgsql-restore"]);
+}
+
+/// A CIB with the released texts that have no codec, each after this mark.
+fn cib_with(mark: &str) -> Cib {
+    let pair = |row: &Row, text: &str| format!("<nvpair name='{}' value='{mark}{text}'/>", row.name("pgsql"));
+    let property = pair(&CLAIM, "741 2 srv1,srv2");
+    let attributes = [
+        pair(&FINAL_POSITION, "3 3 0/9 20261124T080000Z 741 0/5 2"),
+        pair(&DISQUALIFICATION, "1 3 0/4 20261124T070000Z it was away"),
+        pair(&RANK, "no"),
+        pair(&KEPT, "20261121T224002Z-7-4F-3000148 16777216 commits"),
+    ];
+    let xml = format!(
+        "<cib><configuration><crm_config><cluster_property_set>{property}</cluster_property_set></crm_config><nodes>\
+         <node uname='srv2'><instance_attributes>{}</instance_attributes></node></nodes></configuration></cib>",
+        attributes.concat()
+    );
+    Cib::parse(&xml).unwrap()
+}
+
+#[test]
+fn modules_with_their_own_parser_read_the_released_texts() {
+    let (cluster, cib) = (Cluster::new("pgsql"), cib_with(""));
+    let node: NodeName = "srv2".parse().unwrap();
+    let at = |timeline, end| Position { timeline: Timeline(timeline), end: Lsn(end) };
+    let durable = cib.durable(&cluster).unwrap();
+    assert_eq!(durable.claim.claim().unwrap().to_string(), "2 of srv1, srv2");
+    assert_eq!(durable.final_positions, [(node.clone(), at(3, 9), Some(SystemId(741)))]);
+    assert_eq!(durable.confirmed[&node], at(2, 5));
+    assert_eq!(durable.lacks[&node].from, Some(at(3, 4)));
+    assert_eq!(durable.ranks[&node], Rank::Excluded);
+    assert_eq!(reports::read_kept(&cluster, &cib)[0].1.as_ref().unwrap()[0].bytes, Some(16_777_216));
+
+    let mut found = Found::default();
+    claim::enter_epoch_or_copy(&cluster, &CLAIM_EPOCH.name("pgsql"), "9", &mut found);
+    claim::enter_epoch_or_copy(&cluster, &CLAIM_COPY.name("pgsql"), "8 741 2 srv1,srv2", &mut found);
+    assert_eq!(found.epoch, Some(9));
+    assert_eq!(found.copy, Some((8, SystemId(741), durable.claim.claim().unwrap().clone())));
+
+    let about = "agent=0.1.0|version=15.8|timeline=3|pending=max_connections:100:200|reply=5 done";
+    assert_eq!(reports::about_text(&reports::parse_about(about).unwrap()), about);
+    let lag = "srv2 0 0,srv3 1048576 16777216";
+    assert_eq!(reports::lag_text(&reports::parse_lag(lag)), lag);
+}
+
+#[test]
+fn modules_with_their_own_parser_treat_newer_texts_as_the_rows_say() {
+    let (cluster, cib) = (Cluster::new("pgsql"), cib_with("v2 "));
+    let node: NodeName = "srv2".parse().unwrap();
+    let durable = cib.durable(&cluster).unwrap();
+    assert_eq!(durable.unreadable, [(Stored::FinalPosition(node.clone()), Newer(2))]);
+    assert!(matches!(durable.claim, Recorded::Unreadable(_)));
+    assert!(durable.lacks.contains_key(&node));
+    assert!(durable.ranks.is_empty());
+    assert_eq!(reports::read_kept(&cluster, &cib), [(node, None)]);
+    assert_eq!(cluster.remarks().all(), ["ignoring the attribute pgbaton-pgsql-sync of srv2: 'v2 no'"]);
 }
 
 #[test]

@@ -20,7 +20,7 @@ macro_rules! as_displayed {
     )*};
 }
 
-as_displayed!(Ballot, Hold, Lsn, Record, Score, String, Timeline, u32);
+as_displayed!(Ballot, Hold, Lsn, Record, Score, String, Timeline);
 
 impl Codec for Order {
     fn parse(text: &str) -> Option<Self> {

@@ -7,7 +7,6 @@ use super::runner::{Runner, soon};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit};
 use crate::operator::options::Options;
-use crate::policy::condition::shows_streaming;
 use crate::policy::overview::facts::Overview;
 use crate::policy::setup::configuration::joining_slot;
 use crate::survey::overview::{Way, ask_by};
@@ -58,7 +57,7 @@ fn lack(overview: &Overview, node: &NodeName) -> Option<String> {
     match overview.behind(node).filter(|_| overview.leader().is_some() && overview.streams(member)) {
         _ if member.role == Some(Role::Primary) => None,
         Some(bytes) if bytes > CLOSE => Some(format!("{node}: {} behind", size(bytes))),
-        Some(_) if shows_streaming(state) => None,
+        Some(_) if member.instance_state().is_some_and(|it| it.is_streaming()) => None,
         _ => Some(format!("{node}: {state}")),
     }
 }

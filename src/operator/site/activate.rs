@@ -16,6 +16,7 @@ use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::options::{Options, duration};
 use crate::operator::output::{Tone, confirm};
 use crate::policy::election::candidacy::Disqualification;
+use crate::policy::election::cause::Cause;
 use crate::policy::site::activation::{Plan, Refusal, Token};
 use crate::policy::site::adoption::{self, Known, end_of_gap, is_second_writer};
 use crate::policy::site::readiness::Occasion;
@@ -187,8 +188,7 @@ fn put_on_record(Activation { sites, plan, accepted, .. }: &Activation) -> Resul
     };
     announce.map_or(Ok(()), |timeline| record::announce(cluster, timeline, options.deadline(5)))?;
     site::adopt(cluster, record, &overview.durable, options.deadline(5))?;
-    let why = format!("this site was activated with WAL up to {accepted}");
-    let lacks = Disqualification { from: None, since: Moment::from(now()).compact(), why };
+    let lacks = Disqualification::because(Cause::SiteActivated(*accepted), Moment::from(now()));
     for member in &overview.status.members {
         let has_it = standbys(overview).any(|(it, server)| it == member && server.position >= *accepted);
         if has_it == overview.durable.lacks.contains_key(&member.name) {

@@ -185,9 +185,6 @@ pub(crate) fn complaint(parameters: &Parameters, nodes: &[NodeName]) -> Option<S
     })
 }
 
-/// The state of a primary that has seen the other site take writes.
-pub(crate) const BOTH_WRITE: &str = "primary, both sites write";
-
 /// What is wrong without a ticket constraint.
 pub(crate) const UNBOUND: &str = "no ticket constraint binds the promoted role, so both sites could take writes";
 

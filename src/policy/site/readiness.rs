@@ -43,7 +43,12 @@ impl Occasion {
         }
     }
 
-    /// How the reason in its intent begins.
+    /// Reads the reason in an intent; `None` for that of a switchover.
+    fn of_reason(why: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|occasion| why.starts_with(occasion.reason()))
+    }
+
+    /// How the reason in its intent begins. Other nodes read that, so it never changes.
     pub(crate) fn reason(self) -> &'static str {
         match self {
             Self::Planned => "planned swap",
@@ -64,9 +69,8 @@ pub(crate) fn judge(
     if !overview.status.has_quorum || overview.status.is_unmanaged {
         return Err("this site is paused, unmanaged or without quorum, so it would promote nobody".to_owned());
     }
-    let is_activation = |why: &String| Occasion::ALL.iter().any(|occasion| why.starts_with(occasion.reason()));
     let mut current = intents.iter().filter(|it| Some(it.leaving) == known.timeline() && overview.at <= it.until);
-    if let Some(intent) = current.find(|intent| intent.why.as_ref().is_some_and(is_activation)) {
+    if let Some(intent) = current.find(|intent| intent.why.as_deref().and_then(Occasion::of_reason).is_some()) {
         return Ok(format!("{} is activating this site", intent.who));
     }
     let runs = |node: &NodeName| overview.status.member(node.as_str()).is_some_and(|it| it.holds_its_port());

@@ -8,11 +8,12 @@ use super::adoption::log_once;
 use crate::agent::context::Context;
 use crate::cluster;
 use crate::policy::condition::Condition;
+use crate::policy::instance_state::Activity;
 use crate::policy::site::adoption::{Known, is_superseded};
-use crate::policy::site::facts::{BOTH_WRITE, UNBOUND, constraint_command};
+use crate::policy::site::facts::{UNBOUND, constraint_command};
 use crate::survey::node::ONE_LOOK;
 use crate::survey::site::{self, Reading};
-use crate::types::{Failure, Timeline};
+use crate::types::{Failure, Role, Timeline};
 
 /// How long a promotion waits for the other site. One that is cut off adds this to every failover.
 const GLANCE: Duration = Duration::from_secs(1);
@@ -143,5 +144,5 @@ pub(crate) fn two_writers(cx: &Context) -> Option<Condition> {
     log_once(cx, Some(why.clone()));
     // The next monitor asks again, or it would report a healthy primary until the next question is due.
     cx.notes.change(|notes| notes.site.asked_ms = None);
-    Some(Condition::primary(BOTH_WRITE, why))
+    Some(Condition::new(Role::Primary, Activity::BothSitesWrite, Some(why)))
 }
