@@ -19,10 +19,10 @@ const NAMES: [&str; 7] = ["password", "passwd", "passphrase", "secret", "token",
 /// A URI may have a password before its host, and the CIB may have a value before its name.
 const SIGNS: [&str; 2] = ["://", "<nvpair"];
 
-/// What follows a name that has no value: in the messages of a failed login, in a list of settings in SQL, and in a
+/// What follows a name that has no value: in the messages of a failed login, in queries of `pg_settings`, and in a
 /// field or variant that holds no text.
-const HARMLESS: [&str; 11] =
-    [" authentication", " supplied", " file", "', '", "')", ": true", ": false", ": None", ", ", ")", " }"];
+const HARMLESS: [&str; 12] =
+    [" authentication", " supplied", " file", " line'", "', '", "')", ": true", ": false", ": None", ", ", ")", " }"];
 
 /// What stands between a field's name and its text.
 const BEFORE_TEXT: [&str; 2] = [": ", ": Some("];

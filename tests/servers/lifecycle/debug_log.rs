@@ -43,7 +43,8 @@ fn a_file_turns_it_on_for_a_running_server() {
     let standby = &standbys[0];
     cluster.attributes.set_promoted(&["srv1"]);
     cluster.attributes.set_address("srv1", primary.sockets.to_str().unwrap());
-    standby.sql(&format!("alter system set primary_conninfo = 'host=/nowhere password=''a \"{SECRET}'''"));
+    let login = format!("port={} user=postgres application_name=srv2", primary.sql("show port"));
+    standby.sql(&format!("alter system set primary_conninfo = 'host=/nowhere {login} password=''a \"{SECRET}'''"));
     standby.sql(&format!("alter system set archive_command = 'false -p {SECRET}'"));
     standby.sql("select pg_reload_conf()");
     let postmaster = standby.postmaster();
@@ -57,7 +58,7 @@ fn a_file_turns_it_on_for_a_running_server() {
             &[" ms, connected: login of \"postgres\""],
             &[" ms, 1 row: query \"select pg_backend_pid()"],
             &[" ms, 0 rows: query \"alter system set primary_conninfo", "password ********"],
-            &[" ms, exit status: 0: program \"cibadmin\""],
+            &[" ms, exit status: 0: program \"crm_mon\""],
             &["verdict on the upstream: ", "srv1"],
         ],
     );
