@@ -24,6 +24,9 @@ const POINTERS: [&str; 2] = [" [full text: journalctl _UID=0 | grep pgbaton]", "
 const LOOKED_FOR: [&str; 6] =
     ["No space left", "bytes free", "another cluster", "this instance cannot follow", "it is half ", "reinit"];
 
+/// Ends a cause that has to be cut after all.
+const ELLIPSIS: &str = " ...";
+
 /// A path of more bytes is cut down to its file name, if the cause is too long.
 const LONG_PATH: usize = 40;
 
@@ -48,7 +51,7 @@ fn summary(reason: &str) -> String {
     let condensed = condensed(cause);
     let beginnings = condensed.char_indices().rev().filter(|(at, _)| *at <= SHOWN);
     let (words, characters): (Vec<_>, Vec<_>) = beginnings.partition(|(at, c)| *c == ' ' && *at > SHOWN / 4);
-    let cut = words.into_iter().chain(characters).map(|(at, _)| format!("{} ...", &condensed[..at]));
+    let cut = words.into_iter().chain(characters).map(|(at, _)| format!("{}{ELLIPSIS}", &condensed[..at]));
     let mut texts = clauses.chain([condensed.clone()]).chain(cut);
     texts.find_map(|text| with_pointer(&text, reason)).unwrap_or_default()
 }
@@ -73,10 +76,11 @@ fn condensed(cause: &str) -> String {
         _ => part.to_owned(),
     };
     let cause: String = cause.split_inclusive(['"', ' ']).map(short).collect();
-    let error = CURABLE.map(Errno::desc).into_iter().find(|words| cause.contains(words));
-    match error {
-        Some(words) if cause.len() > SHOWN => format!("{words}: {cause}"),
-        _ => cause,
+    let room = if cause.len() <= SHOWN { SHOWN } else { SHOWN - ELLIPSIS.len() };
+    let is_cut_off = |words: &&str| cause.find(words).is_some_and(|at| at + words.len() > room);
+    match CURABLE.map(Errno::desc).into_iter().find(is_cut_off) {
+        Some(words) => format!("{words}: {cause}"),
+        None => cause,
     }
 }
 
@@ -113,6 +117,7 @@ mod tests {
             (wordy.clone(), wordy.as_str()),
             (format!("key \"{path}/server.key\" has world access"), "key \".../server.key\" has world access ["),
             (format!("cannot create {path}: Permission denied"), "cannot create .../volume: Permission denied ["),
+            (format!("cannot bind: Address already in use ({wordy})"), "cannot bind: Address already in use (word"),
             (format!("{wordy}: No space left on device"), "No space left on device: word word"),
         ] {
             let line = shown(&format!("{cause}; and here is the cure"));
