@@ -10,7 +10,6 @@ use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(60);
 const ENTRY: &str = "/usr/lib/ocf/resource.d/pgbaton/postgresql";
-const SCENARIO_CONF: &str = "/etc/postgresql/scenario.conf";
 const CLUSTER: &str = "crm_attribute --name maintenance-mode";
 
 /// Tells the story, after which exactly these nodes have a new postmaster.
@@ -281,10 +280,9 @@ pub(crate) fn by_command(lab: &Lab) -> Verdict {
         types("pgbaton reload nowhere", 68, &[])?;
         assert_says(&loaded_at(&primary)?, &[&before])?;
 
-        lab.run(&standby, &["cp", "-p", SCENARIO_CONF, "/root/scenario.conf"])?;
-        lab.expect(&standby, &format!("echo 'work_mem = much' >>{SCENARIO_CONF}"), &[0])?;
+        lab.configure(&standby, "work_mem = much")?;
         let told = types("pgbaton reload", 1, &[&format!("{standby} refuses"), &format!("{primary}: reloaded")]);
-        lab.run(&standby, &["cp", "-p", "/root/scenario.conf", SCENARIO_CONF])?;
+        lab.configure(&standby, "")?;
         told?;
         if loaded_at(&primary)? == before {
             return unexpected(format!("{primary} has not reloaded"));
