@@ -5,6 +5,8 @@ pub(crate) mod probes;
 use super::cib::{Cib, Index, delete};
 use super::xml::Element;
 use super::{ClusterError, bounded};
+#[doc(hidden)]
+pub use crate::compat::orders::withdraw;
 use crate::sys::{Deadline, Program};
 use crate::types::{NodeName, NodeOrder, Order};
 
@@ -79,22 +81,14 @@ impl Change {
     }
 }
 
-/// Removes what [`Change::of_order`] has added, unless another order has replaced it.
-///
-/// # Errors
-/// When the cluster does not answer.
-pub fn withdraw(resource: &str, order: &Order, deadline: Deadline) -> Result<(), ClusterError> {
-    remove_order(resource, &order.into(), deadline)
-}
-
-/// [`withdraw`] for an order with any task.
+/// Removes what [`Change::ordering`] has added, unless another order has replaced it.
 pub(crate) fn remove_order(resource: &str, order: &NodeOrder, deadline: Deadline) -> Result<(), ClusterError> {
     let id = order_id(resource, "instance_attributes");
     let path = format!("//instance_attributes[@id='{id}'][nvpair/@value='{order}']");
     delete(&path, deadline)
 }
 
-/// The CIB as it would be after [`withdraw`].
+/// The CIB as it would be after [`remove_order`].
 pub(crate) fn withdrawn(cib: &Cib, resource: &str) -> Cib {
     let id = order_id(resource, "instance_attributes");
     cib.edited(&mut |element| element.children.retain(|child| child.get("id") != id))

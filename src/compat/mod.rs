@@ -2,5 +2,6 @@
 //! replaced it, and is re-exported under its old path. Nothing else in the crate may call into this module.
 
 pub(crate) mod findings;
+pub(crate) mod orders;
 pub(crate) mod rejoin;
 pub(crate) mod states;

@@ -10,7 +10,9 @@
 
 use std::time::Duration;
 
-use crate::types::{NodeOrder, Order, Reply, Role, State};
+#[doc(hidden)]
+pub use crate::compat::orders::verdict;
+use crate::types::{NodeOrder, Reply, Role, State};
 
 /// For how many seconds an order is valid.
 pub const VALID_FOR: u64 = 60;
@@ -30,12 +32,6 @@ pub enum Verdict {
 }
 
 /// Applies the rules. `noted` has the ids of earlier orders; `is_steady` is false for the actions of rule 2.
-#[must_use]
-pub fn verdict(order: &Order, noted: Option<&[u64]>, is_steady: bool, now: u64) -> Verdict {
-    verdict_on(&order.into(), noted, is_steady, now)
-}
-
-/// [`verdict`] for an order with any task.
 pub(crate) fn verdict_on(order: &NodeOrder, noted: Option<&[u64]>, is_steady: bool, now: u64) -> Verdict {
     match noted {
         Some(noted) if noted.contains(&order.id()) => Verdict::Ignore,
@@ -73,16 +69,16 @@ mod tests {
 
     #[test]
     fn an_order_is_obeyed_once_and_never_late() {
-        let order = Order::parse("1000 restart srv1").unwrap();
+        let order = NodeOrder::parse("1000 restart srv1").unwrap();
         for now in [940, 1000, 1060] {
-            assert_eq!(verdict(&order, Some(&[1]), true, now), Verdict::Obey);
+            assert_eq!(verdict_on(&order, Some(&[1]), true, now), Verdict::Obey);
         }
         for now in [939, 1061] {
-            assert_eq!(verdict(&order, Some(&[]), true, now), Verdict::Decline(Reply::Untimely(now)));
+            assert_eq!(verdict_on(&order, Some(&[]), true, now), Verdict::Decline(Reply::Untimely(now)));
         }
-        assert_eq!(verdict(&order, Some(&[1, order.id()]), true, 1000), Verdict::Ignore);
+        assert_eq!(verdict_on(&order, Some(&[1, order.id()]), true, 1000), Verdict::Ignore);
         for (noted, is_steady) in [(None, true), (Some(&[][..]), false)] {
-            assert!(matches!(verdict(&order, noted, is_steady, 1000), Verdict::Decline(Reply::Refused(_))));
+            assert!(matches!(verdict_on(&order, noted, is_steady, 1000), Verdict::Decline(Reply::Refused(_))));
         }
     }
 }
