@@ -64,7 +64,8 @@ fn a_standby_is_cloned_once_whatever_rejoin_says_and_lists_its_old_directory() {
     let (primary, standby) = in_service();
     let order = order("srv2");
     let failing = bindir_with(&standby, "pg_basebackup", "exit 1");
-    asked(&standby, &order).parameter("bindir", failing.to_str().unwrap()).run().expect_code(0);
+    let begun = asked(&standby, &order).parameter("bindir", failing.to_str().unwrap()).run().expect_code(0);
+    assert_eq!((begun.logged("cloning from srv1 on request"), begun.logged("instead of")), (1, 0), "{begun:#?}");
     expect_reply(&standby, " done");
     wait_until("the directory is aside", || !standby.kept_aside().is_empty());
     call(&standby, "stop").run().expect_code(0);
