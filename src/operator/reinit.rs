@@ -190,7 +190,9 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
             Err(error) => return Err(error),
             Ok(Some(state)) if state.is_streaming() => return Ok(()),
             Ok(Some(state)) => {
-                (state.to_string(), matches!(state.activity(), Activity::CloningFails | Activity::TooFarBehind))
+                // With a remark, the agent still expects the archive to help.
+                let is_over = [Activity::CloningFails, Activity::TooFarBehind].into_iter().any(|it| state == it.into());
+                (state.to_string(), is_over)
             }
             Ok(None) => ("stopped".to_owned(), true),
         };

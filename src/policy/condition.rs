@@ -104,6 +104,17 @@ pub(crate) enum Interruption {
 }
 
 impl Condition {
+    /// Why it is degraded, for a result that is reported only while two monitors in a row give the same reason. A WAL
+    /// receiver's words may differ at each attempt.
+    pub(crate) fn lasting_reason(&self) -> Option<String> {
+        let plain = Self::of_standby(false, false, 0);
+        if self.state() == plain.state() {
+            return plain.degraded;
+        }
+        let without_archive = plain.without_archive();
+        if self.state() == without_archive.state() { without_archive.degraded } else { self.degraded.clone() }
+    }
+
     /// A standby that does not stream.
     pub(crate) fn interrupted(interruption: &Interruption) -> Self {
         let reason = match interruption {

@@ -76,8 +76,9 @@ pub(crate) fn publish(cx: &Context, condition: &Condition) -> ExitCode {
     let mut notes = before.clone();
     show(cx, &condition.state(), &mut notes);
     let reported = report_if_degraded(cx, condition, &mut notes);
-    // The state was published, or checked as it is once a minute, or its reason has changed.
-    if notes.report != before.report && notes.report.state_shown.as_ref() == Some(&condition.words) {
+    // The state was published, or checked as it is once a minute, or its reason has changed or may have.
+    let is_due = notes.report != before.report || condition.lasting_reason() != condition.degraded;
+    if is_due && notes.report.state_shown.as_ref() == Some(&condition.words) {
         publish_reason(cx, condition);
     }
     cx.notes.save(&notes, &before);
@@ -157,7 +158,7 @@ fn republish_if_lost(cx: &Context, notes: &mut Notes) -> bool {
 /// The exit code of a deep monitor for a degraded instance, once two monitors in a row have seen the same reason.
 /// Every monitor withdraws a report that no longer applies.
 fn report_if_degraded(cx: &Context, condition: &Condition, notes: &mut Notes) -> Option<ExitCode> {
-    let reason = condition.degraded.clone().filter(|_| reports_degraded(cx));
+    let reason = if reports_degraded(cx) { condition.lasting_reason() } else { None };
     let (seen, reported) = (notes.report.degraded_seen.take(), notes.report.degraded_reported.take());
     let before = DegradedMemory { seen, reported, withdrawn: notes.report.degraded_withdrawn };
     let DegradedStep { withdraws, reports, memory } = degraded_step(&before, reason, cx.request.meta.deep);

@@ -164,7 +164,7 @@ attributes! {
         effect: "It counts as missing.",
     }
 
-    /// The `admin_epoch` of the last write of [`CLAIM`].
+    /// The `admin_epoch` of the last write of [`CLAIM`]. The time may follow, which no release reads.
     CLAIM_EPOCH: InModule {
         name: Suffix("sync-epoch"),
         place: Property,
@@ -353,6 +353,8 @@ attributes! {
 pub(super) fn namesake(resource: &str) -> Option<String> {
     let ballot = BALLOT.name(resource);
     // Earlier releases accept a resource such as `pgsql-paused`, so an upgrade must not refuse to start it.
-    let mut rows = TABLE.iter().filter(|row| !matches!(row.place, Place::PropertyInOwnSet | Place::Status));
+    let is_accepted =
+        |row: &&Row| matches!(row.place, Place::PropertyInOwnSet | Place::Status) || row.name == CLAIM_EPOCH.name;
+    let mut rows = TABLE.iter().filter(|row| !is_accepted(row));
     rows.find_map(|row| row.resource_in(&ballot)).map(str::to_owned)
 }

@@ -190,8 +190,17 @@ fn a_resource_is_a_namesake_if_its_ballots_have_the_name_of_another_attribute() 
     for suffix in suffixes.split(' ') {
         assert_eq!(namesake(&format!("my-db-{suffix}")).as_deref(), Some("my-db"), "{suffix}");
     }
-    for resource in ["pgsql", "left", "pgsqlleft", "db-left-2", "db-state", "db-paused", "db-checkpoint", "db-restore"]
-    {
+    for resource in [
+        "pgsql",
+        "left",
+        "pgsqlleft",
+        "db-left-2",
+        "db-state",
+        "db-paused",
+        "db-checkpoint",
+        "db-restore",
+        "db-sync-epoch",
+    ] {
         assert_eq!(namesake(resource), None, "{resource}");
     }
 }

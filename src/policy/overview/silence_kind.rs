@@ -1,4 +1,5 @@
 //! Why a server gave no answer. `psql` tells that only in words, libpq's or the server's, and only this file reads them.
+//! The public type that carries them has no room for a kind, so [`UNPROVEN`] travels the same way, and must stay whole.
 
 /// Why a listener was not asked: it wants a password, and may be any user's.
 pub const UNPROVEN: &str = "something listens that Pacemaker does not know; a login there takes TLS and SCRAM";
