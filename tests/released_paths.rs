@@ -1,4 +1,4 @@
-//! Every public item of the last release is still found under its path. This file fails to compile otherwise.
+//! Every public item of the releases is still found under its path. This file fails to compile otherwise.
 //!
 //! A release adds its new items. No line is ever changed: an item that moves leaves a re-export behind.
 
@@ -325,7 +325,94 @@ released! {
         listed parse_size parse_span quoted size sort_by_key span stable_hash }
 }
 
-// From the release before it. Only the paths hold: some of these items have had other fields or signatures since.
+// What the next release has added, and the paths under which it defines the items above.
+released! {
+    agent { reconnect }
+    cluster::heartbeats { begin_publishing_as_primary of_primaries of_standbys publish_as_standby publish_started
+        started_nodes }
+    cluster::promotion_history { Found Promotions announce_handover announced_handover intents name parse read
+        remove_command set_intent write_with_record }
+    cluster::reports { about_text lag_text parse_about parse_lag publish_about publish_kept publish_lag read_about
+        read_kept read_lag }
+    cluster::safety_records { begin_writing_disqualification begin_writing_final_position give_up_command read
+        reinstate_command remove_command }
+    cluster::wal_retention { begin_publishing_hold begin_publishing_oldest read_hold read_oldest }
+    cluster::xml { ON_DISK }
+    instance::files {  }
+    instance::files::auto_conf { write_standby_names }
+    instance::position { end_of_wal vote vote_by_files vote_by_replication vote_with_fallback waits_for_wal }
+    instance::process {  }
+    instance::process::launch { remove_stale_pid_file }
+    instance::process::processes { keeps_to overrides promote }
+    instance::server {  }
+    instance::server::loaded { configured_lower pausing }
+    instance::server::replay { replay_waits_for_clients terminate_blocking_clients }
+    instance::server::upstream { Following following recovery_from_archive }
+    instance::wal {  }
+    instance::wal::archive { leave_partial_to_archive ready_partials }
+    instance::wal::history_files { archive_history leave_history_to_archive list remove_archived_mark
+        remove_misleading_histories set_history_aside target_before_recovery write_placeholders younger_timelines }
+    operator { pgbouncer_worker }
+    operator::hba { Arguments }
+    operator::restore { Arguments }
+    operator::schedule { Arguments }
+    operator::site { Arguments }
+    policy {  }
+    policy::change {  }
+    policy::change::pending { Effect }
+    policy::condition { DegradedMemory DegradedStep degraded_step }
+    policy::doctor {  }
+    policy::election::ballots { VoteSource may_leave_refusal objection_before_votes objection_to_all
+        unreadable_objection vote_source }
+    policy::election::candidacy { CUT_OFF DoubtFacts EligibilityFacts came_back doubts_in_minority doubts_on_return
+        is_eligible was_cut_off }
+    policy::election::catch_up { refuse_stale_votes }
+    policy::election::count { unless_futile }
+    policy::election::coverage { is_unacknowledged lapsed_at lapses_at }
+    policy::election::disqualification { Heartbeats StandbyStep UNMONITORED may_have_gone_on standby_step
+        went_unmonitored }
+    policy::election::origin { Descent Evidence TimelineFacts descent }
+    policy::election::rules { Ground Grounds }
+    policy::election::scores { Scores are_corrected correct pacemaker_insists }
+    policy::lifecycle {  }
+    policy::lifecycle::demote { AFTER_CHECKPOINT Checkpoint CheckpointFacts Demoted checkpoint defends_score
+        repeats_checkpoint }
+    policy::lifecycle::monitor { FLUSH_HANGS FlushSeen unflushed_since }
+    policy::lifecycle::overrides { abandoned_timeline hides_checkpoint timeline_ahead }
+    policy::lifecycle::progress { ALL CLOSE close_standbys successor }
+    policy::lifecycle::promote { space_needed }
+    policy::lifecycle::start { SettingsVerdict settings_verdict }
+    policy::login { Attempt Diagnosis ErrorMeaning PassfileKey Place diagnose error_meaning lets_itself_in
+        other_database password places }
+    policy::overview {  }
+    policy::rejoin::archive { UnarchivedStep archive_command_for unarchived_step }
+    policy::rejoin::aside { KeptDirectory surplus }
+    policy::rejoin::attempt { Attempted FirstRewind RewindError error_of_pg_rewind error_of_query may_be_behind source
+        }
+    policy::rejoin::marker { AtMonitor AtStart Change Control Label Marked Origin Stage Traces Untouched Version
+        at_monitor at_start has_instance holds_nothing is_due origin started_by_hand }
+    policy::rejoin::standing { after_attempt diagnose too_far_behind was_cloned_in_vain }
+    policy::site {  }
+    policy::site::activation { Facts Plan Refusal Token plan }
+    policy::site::adoption { GAP Identity Known Refusal Step end_of_gap is_second_writer judge }
+    policy::slots::plan { rejoin_position rejoin_slots_to_give_up }
+    policy::slots::view { BETWEEN_QUERIES KnownMembers asks_for_members }
+    policy::sync {  }
+    policy::sync::guards { Membership Obstacle obstacle }
+    policy::sync::rollback { Found }
+    policy::sync::sending { Cancelled Waits has_lasted }
+    policy::sync::standbys { Identity IdentityAnswer }
+    policy::sync::target { Gate Known attaches gate }
+    policy::sync::zones { Zones falls_back }
+    survey {  }
+    survey::doctor { facts }
+    survey::monitoring { Readings health_facts metrics }
+    survey::node { Fact Unknown }
+    survey::overview { gather_published }
+    survey::records { Records }
+}
+
+// From an earlier release. Only the paths hold: some of these items have had other fields or signatures since.
 released! {
     action { Outcome rejoin run }
     cluster { Paper Record }
