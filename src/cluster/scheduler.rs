@@ -254,7 +254,7 @@ fn unescaped(reason: &str) -> String {
 
 fn failure(failure: &Element) -> FailedAction {
     let words = format!("{} ({})", failure.get("exitstatus"), failure.get("status"));
-    let reason = Some(failure.get("exitreason")).filter(|reason| !matches!(*reason, "" | "none"));
+    let reason = Some(failure.get("exitreason").trim_end()).filter(|reason| !matches!(*reason, "" | "none"));
     FailedAction {
         // The key is `<resource>_<action>_<interval>`.
         resource: primitive(failure.get("op_key").rsplitn(3, '_').last().unwrap_or("")).to_owned(),

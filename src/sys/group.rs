@@ -22,6 +22,8 @@ pub(crate) struct Group {
     leader: Child,
     interrupts: Interrupts,
     timing: Timing,
+    /// What the group gets in place of this process's signal.
+    instead: Option<Signal>,
 }
 
 /// What has become of a program.
@@ -47,7 +49,12 @@ impl Group {
         // Held before the start, so that no signal can end this process and leave the program behind.
         let interrupts = Interrupts::hold()?;
         let leader = Interrupts::release_in(&mut command).spawn()?;
-        Ok(Group { leader, interrupts, timing: program.timing() })
+        Ok(Group { leader, interrupts, timing: program.timing(), instead: None })
+    }
+
+    /// Has any interrupt end the group by `SIGTERM`. `pg_ctl start` would pass a `SIGINT` on to its server.
+    pub(crate) fn terminated_on_interrupt(self) -> Self {
+        Group { instead: Some(Signal::SIGTERM), ..self }
     }
 
     pub(crate) fn take_stderr(&mut self) -> Option<ChildStderr> {
@@ -59,7 +66,7 @@ impl Group {
         let mut pace = Pace::up_to(Duration::from_millis(50));
         loop {
             if let Some(signal) = self.interrupts.next() {
-                self.end(signal);
+                self.end(self.instead.unwrap_or(signal));
                 return Ok(Progress::Interrupted);
             }
             if let Some(status) = self.leader.try_wait()? {

@@ -118,7 +118,7 @@ impl Call {
     fn follow(&self, out: Output) -> io::Result<(ExitStatus, String)> {
         let output = MemoryFile::with("")?;
         let (mut reader, mut said) = (File::open(output.path())?, Vec::new());
-        let mut group = self.start(&output)?;
+        let mut group = self.start(&output)?.terminated_on_interrupt();
         loop {
             let pause = self.deadline.map_or(Deadline::after(BETWEEN_REPORTS), |end| end.at_most(BETWEEN_REPORTS));
             let status = match group.wait(pause)? {
