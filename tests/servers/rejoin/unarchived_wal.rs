@@ -131,9 +131,9 @@ fn a_primary_that_is_rewound_has_its_common_wal_archived() {
     // Ended when the WAL is the source's already.
     let script = "case \"$*\" in *--dry-run*) exec $real \"$@\" ;; esac\n$real \"$@\"; echo 'error: ended' >&2; exit 1";
     let bin = bindir_with(&old, "pg_rewind", script);
-    old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(60_000).run().expect_code(0);
+    old.call("start").parameter("bindir", bin.to_str().unwrap()).timeout(60_000).run_to_the_end().expect_code(0);
     old.call("stop").run().expect_code(0);
-    old.call("start").timeout(60_000).run().expect_code(0);
+    old.call("start").timeout(60_000).run_to_the_end().expect_code(0);
     let_standby_clean_up(&new, &old);
     archive.open();
     await_archived(&archive, &common, &old, 0);

@@ -77,7 +77,7 @@ fn unblock_and_await_vote(cx: &Context) -> Vote {
     // The other half of the time is for publishing the vote.
     let deadline = cx.deadline().at_most(ONE_ATTEMPT.min(cx.deadline().remaining() / 2));
     // There is no primary now that a worker could rewind or clone from.
-    rejoin::plan::end_untouched_work(cx);
+    rejoin::worker::end_untouched_work(cx);
     let mut pace = Pace::up_to(Duration::from_millis(100));
     let mut session = None;
     loop {

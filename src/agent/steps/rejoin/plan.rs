@@ -1,7 +1,6 @@
 //! Planning a rewind or a clone: the first attempt, a further one, and the repetition of a rewind that was in vain.
 
 use super::marker;
-pub(crate) use super::worker::end_untouched_work;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::cluster::members;
