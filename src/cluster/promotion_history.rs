@@ -171,7 +171,7 @@ fn moved_by(root: Node, from: &NodeName, to: &NodeName) -> Option<String> {
 fn failure(root: Node, resource: &str, node: &NodeName) -> Option<String> {
     let result = find(root, "id", &format!("{resource}_last_failure_0"))?;
     let action = result.attribute("operation")?;
-    match (result.attribute("rc-code")?, result.attribute("exit-reason").unwrap_or_default()) {
+    match (result.attribute("rc-code")?, result.attribute("exit-reason").unwrap_or_default().trim_end()) {
         // A probe that found the instance running, or a degraded monitor.
         ("0" | "8" | "190" | "191", _) => None,
         ("7", _) => Some(format!("server down on {node}")),

@@ -107,10 +107,18 @@ fn check(context: &Context, change: &Change, only: Option<&NodeName>) -> Result<
     let abouts = abouts(context)?;
     let cib = probes::forgotten(&snapshot.cib, &definition.resource);
     let steps = side_effects(context, &cib, &change.tried_on(&cib))?;
+    if let Some(Planned { node, .. }) = steps.iter().find(|it| it.verb == "start" && it.resource == definition.resource)
+    {
+        let resource = &definition.resource;
+        return refuse(format!(
+            "Pacemaker would start {resource} on {node}, whose failures any change clears; remove their cause, and first \
+             try that start alone: crm_resource --cleanup -r {resource} --node {node}"
+        ));
+    }
     if !steps.is_empty() {
         return refuse(format!(
             "Pacemaker would {}, since it cannot reload an instance that an older pgbaton has started; restart each \
-             such instance once, as a standby: pcs resource restart {} NODE",
+             such instance once, as a standby: crm_resource --restart -r {} --node NODE",
             in_words(&steps),
             definition.clone
         ));
@@ -141,6 +149,11 @@ fn make_reloadable(context: Context, change: &Change) -> Result<Context, Error> 
         let steps = restarts(&context)?;
         nodes.retain(|node| steps.iter().any(|step| step.node == node.as_str()));
     }
+    for node in probes::with_added_count(&context.snapshot.cib, &context.definition.resource) {
+        if !nodes.contains(&node) {
+            probes::remove_fail_count(&context.cluster, &node, context.options.deadline(5))?;
+        }
+    }
     if nodes.is_empty() && !Marks::are_left(&context.definition) {
         return Ok(context);
     }
@@ -152,7 +165,7 @@ fn make_reloadable(context: Context, change: &Change) -> Result<Context, Error> 
     }
     Err(Exit::Refused.because(format!(
         "Pacemaker would {}, since it has not forgotten that a probe found the instance running; try again, or \
-         restart each such instance once, as a standby: pcs resource restart {} NODE",
+         restart each such instance once, as a standby: crm_resource --restart -r {} --node NODE",
         in_words(&steps),
         fresh.definition.clone
     )))
@@ -163,9 +176,12 @@ fn make_reloadable(context: Context, change: &Change) -> Result<Context, Error> 
 fn forget_probes(context: &Context, nodes: &[NodeName]) -> Result<(), Error> {
     let Context { cluster, definition, options, snapshot, .. } = context;
     let (resource, marks) = (&definition.resource, Marks::of(definition, now().as_secs()));
-    let steps = side_effects(context, &snapshot.cib, &marks.tried_on(&snapshot.cib))?;
+    let mut steps = side_effects(context, &snapshot.cib, &marks.tried_on(&snapshot.cib))?;
+    // An instance that has failed too often gets another try, as it would after failure-timeout.
+    steps.retain(|step| step.verb != "start" || step.resource != *resource);
     if !steps.is_empty() {
-        let why = format!("Pacemaker would {} if the monitors were changed; see pgbaton doctor", in_words(&steps));
+        let program = context.program();
+        let why = format!("Pacemaker would {} if the monitors were changed; see {program} status", in_words(&steps));
         return Err(Exit::Refused.because(why));
     }
     let on_all_nodes = |is_so: &dyn Fn(&Cib, &NodeName) -> bool| {
@@ -183,6 +199,8 @@ fn forget_probes(context: &Context, nodes: &[NodeName]) -> Result<(), Error> {
         }
     }
     on_all_nodes(&|cib, node| probes::fail_count(cib, resource, node) != 0);
+    // The marks clear real failures too, so an instance that has failed meanwhile is recovered first.
+    settled(context)?;
     marks.write(options.deadline(10))?;
     on_all_nodes(&is_forgotten);
     // This is a second change, for a monitor that had not begun before the first.
@@ -213,7 +231,7 @@ fn plan(context: &Context, name: &str, old: &str, new: &str) -> Result<Change, E
     let (cib, resource) = (&context.snapshot.cib, &context.definition.resource);
     require_unchanged(context, name, old)?;
     let change = Change::of_parameter(cib, resource, name, new);
-    if !change.tried_on(cib).definition(resource).is_some_and(|definition| value(&definition, name) == new) {
+    if change.tried_on(cib).definition(resource).is_none_or(|definition| value(&definition, name) != new) {
         return Err(
             Exit::Refused.because(format!("parameter {name} comes from a template or by an id-ref; change it there"))
         );

@@ -9,7 +9,8 @@ use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, members, scheduler};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::gate::{self, Forbidden, Operation};
-use crate::policy::findings::views::Findings;
+use crate::policy::findings::sheet::Grade;
+use crate::policy::findings::views::{Findings, Found};
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::pacemaker::{Member, Planned};
@@ -123,7 +124,7 @@ impl Context {
 
     /// What follows from an overview and the CIB, without asking anybody.
     pub(super) fn findings(&self, overview: &Overview) -> Findings {
-        Findings::of(&findings::from_cib(&self.snapshot.cib, overview.clone(), self.program()))
+        judge_all(&findings::from_cib(&self.snapshot.cib, overview.clone(), self.program()))
     }
 
     /// Refuses an operation that one of those forbids.
@@ -167,6 +168,15 @@ impl Context {
     pub fn shown(&self, exit: Exit) -> Exit {
         if self.snapshot.source == Source::Disk { Exit::NoCluster } else { exit }
     }
+}
+
+/// Applies every rule of the table of findings.
+pub(super) fn judge_all(facts: &Facts) -> Findings {
+    let findings = Findings::of(facts);
+    for Found { row, finding, .. } in findings.all().filter(|found| found.finding.grade != Grade::Unchecked) {
+        log::debug!("verdict of the rule {}, which forbids {:?}: {finding:?}", row.id, row.forbids);
+    }
+    findings
 }
 
 /// The error of a command that needs quorum.

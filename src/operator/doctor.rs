@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::context::Context;
+use super::context::{Context, judge_all};
 use super::error::{Exit, Outcome};
 use super::options::Options;
 use super::output::{Output, Tone};
 use crate::ocf::ADVISED;
 use crate::policy::findings::row::Check;
 use crate::policy::findings::sheet::{Finding, Grade};
-use crate::policy::findings::views::{Findings, Report, is_check};
+use crate::policy::findings::views::{Report, is_check};
 use crate::survey::findings::for_doctor;
 use crate::types::{NodeName, excerpt, listed};
 
@@ -39,7 +39,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let context = Context::to_look(options, deadline)?;
     let mut facts = for_doctor(&context.snapshot, &context.definition, context.program(), deadline)?;
     facts.advised = ADVISED.iter().map(|it| (it.action, Duration::from_secs(it.timeout.into()))).collect();
-    let (reports, here) = (Findings::of(&facts).checks(&arguments.ignore), facts.overview.here.as_ref());
+    let (reports, here) = (judge_all(&facts).checks(&arguments.ignore), facts.overview.here.as_ref());
     if options.json {
         context.json("doctor", json(&reports, here));
     } else {
@@ -62,7 +62,7 @@ fn findings(reports: &[Report], grade: Grade) -> Vec<(&Check, &Finding)> {
 fn print(out: Output, reports: &[Report], here: Option<&NodeName>) {
     for (grade, word, tone) in SHOWN {
         for (check, finding) in findings(reports, grade) {
-            out.labelled(tone, &format!("{word:7}{:18}", check.id), &finding.cause);
+            out.labelled(tone, &format!("{word:7}{:17} ", check.id), &finding.cause);
             let Some(command) = finding.command() else { continue };
             let label = match &finding.on {
                 Some(node) if Some(node) != here => format!("on {node}"),

@@ -32,6 +32,8 @@ enum Step {
     Planned,
     /// No server runs there, and the node was not named.
     Stopped,
+    /// The reload of an earlier node has failed.
+    Skipped,
     NotReloaded(Error),
 }
 
@@ -44,7 +46,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let is_named = |member: &Member| arguments.nodes.iter().any(|name| name == member.name.as_str());
     let mut members: Vec<_> = overview.status.members.iter().collect();
     members.retain(|member| arguments.nodes.is_empty() || is_named(member));
-    // The primary comes last, so that Ctrl-C after a standby's refusal can still spare it.
+    // The primary comes last, so that a standby's failure spares it.
     members.sort_by_key(|member| member.role == Some(Role::Primary));
     if members.iter().all(|member| member.role.is_none()) && arguments.nodes.is_empty() {
         return Err(refused(format!("no instance runs; {} status says why", context.program())));
@@ -56,7 +58,10 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 
     let (mut steps, mut objects) = (Vec::new(), Vec::new());
     for member in members {
-        let step = reload(&context, member, is_named(member), arguments.dry_run);
+        // What has harmed one server, such as a rule that shuts the agent out, would harm the next.
+        let has_failed = steps.iter().any(|step| matches!(step, Step::NotReloaded(it) if it.exit != Exit::Refused));
+        let step =
+            if has_failed { Step::Skipped } else { reload(&context, member, is_named(member), arguments.dry_run) };
         objects.push(show(&context, member, &step));
         steps.push(step);
     }
@@ -87,6 +92,7 @@ fn show(context: &Context, member: &Member, step: &Step) -> Value {
         Step::Reloaded => ("reloaded", "reloaded"),
         Step::Planned => ("planned", "would check its files, and reload"),
         Step::Stopped => ("stopped", "no server runs; its next start reads the files"),
+        Step::Skipped => ("skipped", "not asked after that failure"),
         Step::NotReloaded(error) if error.exit == Exit::Refused => ("refused", error.message.as_str()),
         Step::NotReloaded(error) if error.exit == Exit::Attention => ("failed", error.message.as_str()),
         Step::NotReloaded(error) => ("unconfirmed", error.message.as_str()),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::change;
-use super::context::{Context, named};
+use super::context::{Context, judge_all, named};
 use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
 use super::output::{Tone, confirm};
@@ -18,7 +18,6 @@ use super::switchover::carry_out_pausing;
 use crate::policy::change::cure::Cure;
 use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::findings::gate::{self, Operation};
-use crate::policy::findings::views::Findings;
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::follows_other_site;
 use crate::sys::Interrupts;
@@ -68,7 +67,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     }
     let context = change::settled(&Context::to_change(options)?)?;
     let facts = context.facts_for_move(options.deadline(6))?;
-    let (findings, before) = (Findings::of(&facts), facts.overview);
+    let (findings, before) = (judge_all(&facts), facts.overview);
     let steps = plan(&context, &before, arguments)?;
     for (node, manner) in &steps {
         // The switchover's target is chosen later: the restarts before it may cure what speaks against one.

@@ -48,6 +48,11 @@ pub(crate) fn has_wildcard_for(list: &str, address: IpAddr) -> bool {
     is_everywhere(list) || entries(list).any(|entry| entry.parse().is_ok_and(is_of_family))
 }
 
+/// Whether the list shows that its server is meant to be reached at this address.
+pub(crate) fn is_meant_for(list: &str, address: IpAddr) -> bool {
+    has_wildcard_for(list, address) || entries(list).any(|entry| entry.parse() == Ok(address))
+}
+
 /// Applies the rules.
 pub(crate) fn lack(list: &str, virtual_addresses: &[IpAddr], binds_nonlocal: bool) -> Option<Lack> {
     if entries(list).all(is_loopback) {

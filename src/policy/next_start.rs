@@ -7,18 +7,20 @@ use core::net::IpAddr;
 
 use super::listening::{self, Lack};
 use super::settings::{NEEDED_TO_SERVE, NEEDED_TO_START, Settings, complaints};
-use crate::types::{NodeName, excerpt};
+use crate::types::{Conninfo, NodeName, excerpt};
 
 const LISTEN_ADDRESSES: &str = "listen_addresses";
 pub(crate) const PORT: &str = "port";
 
-/// What is worth telling about one node's files. A node with the usual configuration tells nothing.
+/// What is worth telling about one node's files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NextStart {
     /// Why the server would not start, or could not take part in the cluster, with the cure.
     pub(crate) mistake: Option<String>,
     /// `listen_addresses`, unless it has `*`. Whether that will do depends on the virtual addresses.
     pub(crate) listens_on: Option<String>,
+    /// The host in `primary_conninfo`, which may be empty. `None` unless the files could be examined.
+    pub(crate) upstream: Option<String>,
     /// The other nodes whose replication `pg_hba.conf` does not admit, going by the addresses of their names.
     pub(crate) shuts_out: Vec<NodeName>,
 }
@@ -46,7 +48,10 @@ impl NextStart {
         let other_port = configured.get(PORT).filter(|port| !ports.contains(port)).map(|port| {
             format!("port is {port}, where neither clients nor standbys look for it; set it to {}", ports.join(" or "))
         });
+        let conninfo = configured.get("primary_conninfo").and_then(|text| text.parse::<Conninfo>().ok());
+        let host = conninfo.as_ref().and_then(|it| it.get("hostaddr").or(it.get("host")));
         NextStart {
+            upstream: Some(host.unwrap_or_default().to_owned()),
             mistake: complaints(configured, name).into_iter().next().or(other_port),
             listens_on: configured.get(LISTEN_ADDRESSES).filter(|list| !listening::is_everywhere(list)).cloned(),
             shuts_out: Vec::new(),
@@ -65,10 +70,11 @@ impl NextStart {
             return Some(Harm::Mistake { node: node.clone(), why: why.clone() });
         }
         let list = self.listens_on.as_deref()?;
-        let lack_of = |list| listening::lack(list, virtual_addresses, binds_nonlocal);
-        let lack = lack_of(list)?;
-        let is_reachable_now = running.is_some_and(|running| lack_of(running).is_none());
-        is_reachable_now.then(|| Harm::Unreachable { node: node.clone(), lack, list: excerpt(list) })
+        let running = running?;
+        let is_reached = |list, addresses: &[IpAddr]| listening::lack(list, addresses, binds_nonlocal).is_none();
+        let reached: Vec<_> = virtual_addresses.iter().copied().filter(|it| is_reached(running, &[*it])).collect();
+        let lack = listening::lack(list, &reached, binds_nonlocal)?;
+        is_reached(running, &[]).then(|| Harm::Unreachable { node: node.clone(), lack, list: excerpt(list) })
     }
 }
 

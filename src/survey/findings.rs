@@ -24,7 +24,6 @@ use crate::policy::listening::has_wildcard_for;
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Definition;
 use crate::policy::overview::facts::{Overview, Source};
-use crate::policy::overview::pacemaker::Member;
 use crate::sys::{Background, Deadline, concurrently};
 use crate::types::{HbaReport, NodeName};
 
@@ -39,10 +38,9 @@ pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts 
         pause: pending.pause.map(|pause| (pause, cluster::pgbouncer::remove_command(cluster))),
         checkpoint: pending.checkpoint.map(|_| cluster::pgbouncer::remove_checkpoint_command(cluster)),
     };
-    let has_count = |member: &Member| probes::fail_count(cib, &definition.resource, &member.name) < 0;
     let unfinished_change = UnfinishedChange {
         order: parameter::standing_order(cib, &definition.resource),
-        has_marks: Marks::are_left(definition) || overview.status.members.iter().any(has_count),
+        has_marks: Marks::are_left(definition) || !probes::with_added_count(cib, &definition.resource).is_empty(),
     };
     Facts {
         unfinished_change,
@@ -181,5 +179,10 @@ fn closed_addresses(facts: &Facts) -> Vec<IpAddr> {
         let connection = TcpStream::connect_timeout(&(*address, port).into(), HANDSHAKE);
         connection.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
     };
-    facts.addresses.iter().copied().filter(|address| !has_wildcard_for(list, *address)).filter(is_closed).collect()
+    facts
+        .addresses_of_database()
+        .into_iter()
+        .filter(|address| !has_wildcard_for(list, *address))
+        .filter(is_closed)
+        .collect()
 }

@@ -22,7 +22,7 @@ pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline
             NextStart::of(&configured, &requirements::streaming_name(node, &configured).ok()?, &ports)
         }
         Err(SettingsError::Read { cause, .. }) => {
-            NextStart { mistake: Some(cause.to_string()), ..NextStart::default() }
+            NextStart { mistake: Some(without_token(&cause.to_string())), ..NextStart::default() }
         }
         Err(error) => NextStart { mistake: Some(error.to_string()), ..NextStart::default() },
     };
@@ -31,6 +31,11 @@ pub(crate) fn examine(node: &Node, session: Option<&Session>, deadline: Deadline
         found.mistake = of_hba.map(|mistake| format!("pg_hba.conf, line {mistake}"));
     }
     (!deadline.has_passed()).then_some(found)
+}
+
+/// After a slip with the quotes of `primary_conninfo`, the token that PostgreSQL stumbles over is the password.
+fn without_token(complaint: &str) -> String {
+    complaint.split(", near token").next().unwrap_or(complaint).to_owned()
 }
 
 /// The same, with the nodes that `pg_hba.conf` shuts out.

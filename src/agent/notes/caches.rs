@@ -303,6 +303,8 @@ pub(crate) struct NextStartNotes {
     pub examine_ms: u64,
     /// What they were like at the last examination.
     pub digest: Option<u64>,
+    /// Whether that has found a mistake.
+    pub has_mistake: bool,
     /// The text for the attribute `-about`.
     pub fields: String,
 }

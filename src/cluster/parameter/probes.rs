@@ -47,6 +47,14 @@ pub(crate) fn fail_count(cib: &Cib, resource: &str, node: &NodeName) -> i64 {
     counts.map(|pair| i64::from(pacemaker_score(pair.get("value")))).sum()
 }
 
+/// The nodes that have what [`add_fail_count`] adds. A real failure may have brought their sum back to 0.
+pub(crate) fn with_added_count(cib: &Cib, resource: &str) -> Vec<NodeName> {
+    let name = FAIL_COUNT.name(resource);
+    let has_count = |state: &&Element| state.all("nvpair").iter().any(|pair| pair.get("name") == name);
+    let states = cib.root.at("status/node_state").into_iter().filter(has_count);
+    states.filter_map(|state| state.get("uname").parse().ok()).collect()
+}
+
 /// Gives a node a fail count of -1, under a name that no real failure has. Pacemaker removes it with the entry.
 pub(crate) fn add_fail_count(cluster: &Cluster, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
     complete(attributes::begin_setting_text(cluster, &FAIL_COUNT, Some("-1"), Some(node)), deadline)
@@ -143,5 +151,6 @@ mod tests {
     #[test]
     fn the_fail_counts_of_one_resource_and_node_are_added_up() {
         assert_eq!(["a", "d"].map(|node| fail_count(&cib(), "pg", &node.parse().unwrap())), [0, 1]);
+        assert_eq!(with_added_count(&cib(), "pg"), ["d".parse::<NodeName>().unwrap()]);
     }
 }

@@ -1,14 +1,15 @@
 //! The fields of the attribute `-about` that tell what a node's files would bring about: `mistake=<why>`,
-//! `listen=<listen_addresses>` and `shuts-out=<node> ...`. Releases that do not know them ignore them.
+//! `listen=<listen_addresses>`, `upstream=<host>` and `shuts-out=<node> ...`. Releases that lack them ignore them.
 
 use super::field::plain;
 use crate::policy::next_start::NextStart;
 use crate::types::joined;
 
-/// The text to append to the attribute; empty for a node with the usual configuration.
+/// The text to append to the attribute.
 pub(crate) fn fields(next: &NextStart) -> String {
     let nodes = (!next.shuts_out.is_empty()).then(|| joined(&next.shuts_out, " "));
-    let all = [("mistake", &next.mistake), ("listen", &next.listens_on), ("shuts-out", &nodes)];
+    let all =
+        [("mistake", &next.mistake), ("listen", &next.listens_on), ("upstream", &next.upstream), ("shuts-out", &nodes)];
     let present = all.into_iter().filter_map(|(name, value)| Some(format!("|{name}={}", plain(value.as_ref()?))));
     present.collect()
 }
@@ -20,6 +21,7 @@ pub(super) fn parse(about: &str) -> NextStart {
     NextStart {
         mistake: field("mistake"),
         listens_on: field("listen"),
+        upstream: field("upstream"),
         shuts_out: nodes.split(' ').filter_map(|node| node.parse().ok()).collect(),
     }
 }
@@ -32,9 +34,14 @@ mod tests {
     #[test]
     fn the_fields_are_read_back_and_leave_the_released_ones_alone() {
         let shuts_out = ["srv1", "srv3"].map(|node| node.parse().unwrap()).into();
-        let next = NextStart { mistake: Some("port is 1".to_owned()), listens_on: Some(String::new()), shuts_out };
+        let next = NextStart {
+            mistake: Some("port is 1".to_owned()),
+            listens_on: Some(String::new()),
+            upstream: Some("vip".to_owned()),
+            shuts_out,
+        };
         let about = format!("agent=0.1.0|version=15.8{}", fields(&next));
-        assert_eq!(about, "agent=0.1.0|version=15.8|mistake=port is 1|listen=|shuts-out=srv1 srv3");
+        assert_eq!(about, "agent=0.1.0|version=15.8|mistake=port is 1|listen=|upstream=vip|shuts-out=srv1 srv3");
         assert_eq!(parse(&about), next);
         assert_eq!(parse_about(&about), parse_about("agent=0.1.0|version=15.8"));
         assert_eq!((fields(&NextStart::default()).as_str(), parse("agent=0.1.0")), ("", NextStart::default()));

@@ -107,7 +107,7 @@ impl Released {
         self.name(&LAG, "pgbaton-pgsql-lag", Private);
         self.name(&ABOUT, "pgbaton-pgsql-about", Private);
         self.name(&WARNINGS, "pgbaton_warnings-pgsql", Private);
-        self.name(&FAIL_COUNT, "fail-count-pgsql#pgbaton_0", Transient);
+        self.name(&FAIL_COUNT, "fail-count-pgsql#pgbaton_0", Place::Transient);
     }
 }
 

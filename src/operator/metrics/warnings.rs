@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 
 use super::sample::Sample;
 use crate::instance::Instance;
-use crate::operator::context::Context;
-use crate::policy::findings::views::Findings;
+use crate::operator::context::{Context, judge_all};
 use crate::policy::warnings::{Purpose, Readings};
 use crate::survey::monitoring::forewarnings;
 use crate::sys::now;
@@ -70,7 +69,7 @@ pub(super) fn still_valid(text: &str, resource: &str, now: Moment) -> Option<Vec
 /// Neither part fails the other, nor the command.
 pub(super) fn compute(context: &Context, instance: Instance) -> Vec<Sample> {
     let began = Moment::from(now());
-    let issues = context.facts(context.options.deadline(3)).map(|facts| Findings::of(&facts).issues(&facts));
+    let issues = context.facts(context.options.deadline(3)).map(|facts| judge_all(&facts).issues(&facts));
     let mut counts = BTreeMap::new();
     for issue in issues.iter().flatten() {
         *counts.entry([issue.row.id, if issue.is_error() { "error" } else { "warning" }]).or_insert(0) += 1;

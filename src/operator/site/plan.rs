@@ -3,10 +3,10 @@
 use super::ticket::Sites;
 use crate::cluster::{safety_records, site};
 use crate::instance::other_site::history_by;
+use crate::operator::context::judge_all;
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
 use crate::policy::findings::gate::{self, Operation};
-use crate::policy::findings::views::Findings;
 use crate::policy::instance_state::Activity;
 use crate::policy::overview::facts::{Overview, Server};
 use crate::policy::overview::pacemaker::Member;
@@ -58,17 +58,24 @@ pub(super) enum Situation {
     Lost,
 }
 
-/// Refuses if a finding forbids the promotion of the best node, and prints the others about it. After a disaster
-/// nothing is refused: a primary that needs mending is better than none.
+/// Refuses if a finding forbids the promotion of the best node, and prints the others about it. Nothing is refused after
+/// a disaster, or where the last primary only resumes: one that needs mending is better than none.
 pub(super) fn check(sites: &Sites, situation: Situation) -> Result<(), Error> {
     let (context, node) = (&sites.context, &best(sites)?.0.name);
-    let facts = context.facts_for_move(context.options.deadline(if situation == Situation::Lost { 2 } else { 6 }))?;
-    let findings = Findings::of(&facts);
-    let permit = |operation| gate::permit(&findings, &facts.overview, operation).map_err(refused_unchanged);
-    match situation {
-        Situation::Writes => permit(Operation::TakeOver(node))?,
-        Situation::Released => permit(Operation::Activate(node))?,
-        Situation::Lost => {}
+    let resumes = Known::of(&sites.overview.durable).own().is_some();
+    let operation = match situation {
+        Situation::Writes => Some(Operation::TakeOver(node)),
+        Situation::Released if !resumes => Some(Operation::Activate(node)),
+        Situation::Released | Situation::Lost => None,
+    };
+    let facts = match context.facts_for_move(context.options.deadline(if operation.is_some() { 6 } else { 2 })) {
+        Ok(facts) => facts,
+        Err(_) if operation.is_none() => return Ok(()),
+        Err(error) => return Err(error),
+    };
+    let findings = judge_all(&facts);
+    if let Some(operation) = operation {
+        gate::permit(&findings, &facts.overview, operation).map_err(refused_unchanged)?;
     }
     for caution in gate::cautions(&findings, node) {
         context.out.labelled(Tone::Warning, "warn  ", &caution);

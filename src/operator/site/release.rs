@@ -8,10 +8,12 @@ use super::ticket::{Sites, with_client};
 use crate::cluster::booth::Change;
 use crate::cluster::{ballots, site};
 use crate::operator::change::wait_for;
+use crate::operator::context::judge_all;
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::options::{Options, duration};
 use crate::operator::output::{Tone, confirm};
 use crate::policy::election::ballots::ballot_of;
+use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::site::activation::Token;
 use crate::policy::site::adoption::{Known, Refusal, Step, judge};
@@ -132,6 +134,9 @@ fn plan(sites: &Sites, arguments: &Arguments) -> Result<Plan, Error> {
 
 /// Spares the clients an outage that would not end soon.
 fn check_stream(sites: &Sites, primary: &Member) -> Result<(), Error> {
+    // The demotion restarts the server, and the other site gets the last WAL from it.
+    let facts = sites.context.facts_for_move(sites.context.options.deadline(6))?;
+    gate::permit(&judge_all(&facts), &facts.overview, Operation::Restart(&primary.name)).map_err(refused_unchanged)?;
     let silent = |why| {
         refused_unchanged(format!("the other site does not answer, so it could not take over: {why}; or add --force"))
     };

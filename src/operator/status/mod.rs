@@ -7,13 +7,13 @@ mod text;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use super::context::Context;
+use super::context::{Context, judge_all};
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
 use super::output::{Output, Tone};
 use crate::cluster::{pause, preference};
 use crate::policy::findings::facts::Facts;
-use crate::policy::findings::views::{Findings, Found};
+use crate::policy::findings::views::Found;
 use crate::policy::overview::facts::Source;
 use crate::survey::snapshot::is_root;
 use crate::sys::now;
@@ -96,7 +96,7 @@ fn look(options: &Options) -> Result<(Context, Report), Error> {
     if may_tidy {
         let _ = pause::sweep(&overview.definition, overview.at, deadline);
     }
-    let issues = Findings::of(&facts).issues(&facts);
+    let issues = judge_all(&facts).issues(&facts);
     let Facts { overview, published, scheduled, sites, zones, .. } = facts;
     Ok((context, Report { overview, published, issues, scheduled, sites: sites.map(|sites| sites.view), zones }))
 }

@@ -6,13 +6,12 @@ use std::time::Duration;
 use crate::cluster::preference::Preference;
 use crate::cluster::{scheduler, site};
 use crate::instance::portrait;
-use crate::operator::context::{Context, named, no_quorum};
+use crate::operator::context::{Context, judge_all, named, no_quorum};
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
 use crate::policy::doctor::unlogged::warnings as unlogged_warnings;
 use crate::policy::findings::gate;
-use crate::policy::findings::views::Findings;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Planned, in_words};
 use crate::policy::overview::switchover::{check_target, choose_target, movable_primary, surprise};
@@ -44,7 +43,7 @@ impl Plan {
         pausing: Pausing,
     ) -> Result<Self, Error> {
         let facts = context.facts_for_move(context.options.deadline(6))?;
-        let (findings, before) = (Findings::of(&facts), facts.overview);
+        let (findings, before) = (judge_all(&facts), facts.overview);
         let wished = to.map(|name| named(&before, name)).transpose()?;
         if !before.status.has_quorum {
             return Err(no_quorum());

@@ -92,8 +92,7 @@ pub(crate) fn orders(facts: &Facts, sheet: &mut Sheet) -> Checked {
             ))
             .cure(modify("rsc_order", id, name, value));
     }
-    let host = facts.local.as_ref().ok().and_then(|local| local.host.as_ref());
-    let is_the_primarys = |it: &&Address| it.is_colocated || it.after_promotion || Some(&it.ip) == host;
+    let is_the_primarys = |it: &&Address| it.is_colocated || it.after_promotion || facts.is_upstream(&it.ip);
     facts.configuration.addresses.iter().filter(is_the_primarys).for_each(|it| missing_constraints(facts, it, sheet));
     Ok(())
 }
@@ -104,8 +103,8 @@ fn missing_constraints(facts: &Facts, address: &Address, sheet: &mut Sheet) {
         // A chain or a set of colocations may do the same.
         let grade = if facts.overview.definition.concerns(&address.id) { Grade::Warning } else { Grade::Error };
         let finding = sheet.add(grade, format!("no colocation keeps {id} directly with the primary"));
-        if grade == Grade::Error {
-            // The address would stay behind on the old primary's node.
+        if grade == Grade::Error && facts.is_upstream(&address.ip) {
+            // The standbys' address would stay behind on the old primary's node.
             finding.about_all_nodes();
         }
         finding.cure(constraints::with_primary(id, clone, "INFINITY"));

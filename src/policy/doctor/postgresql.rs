@@ -26,11 +26,11 @@ pub(crate) fn versions(facts: &Facts, sheet: &mut Sheet) -> Checked {
 
 /// The running values count. A server keeps its addresses when it is promoted.
 pub(crate) fn listen_addresses(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let overview = &facts.overview;
+    let (overview, addresses) = (&facts.overview, facts.addresses_of_database());
     for member in overview.status.members.iter().filter(|member| overview.is_expected(member)) {
         let node = &member.name;
         let Some(list) = overview.server(node).and_then(|server| server.listens_on.as_deref()) else { continue };
-        let Some(lack) = listening::lack(list, &facts.addresses, facts.binds_nonlocal) else { continue };
+        let Some(lack) = listening::lack(list, &addresses, facts.binds_nonlocal) else { continue };
         let is_primary = overview.role(member) == Some(Role::Primary);
         // The issue not-listening tells of that.
         if is_primary && !facts.closed.is_empty() {

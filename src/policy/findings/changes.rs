@@ -80,7 +80,8 @@ pub(super) fn shut_out_standbys(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let overview = &facts.overview;
     let Some(primary) = overview.leader() else { return only_if(false) };
     let member = |node: &NodeName| overview.status.member(node.as_str());
-    let of_primary = facts.next_starts.get(&primary.name).map_or(&[][..], |next| &next.shuts_out);
+    let of_primary = facts.next_starts.get(&primary.name).filter(|next| next.upstream.is_some());
+    let Some(NextStart { shuts_out: of_primary, .. }) = of_primary else { return only_if(false) };
     // A standby that streams although it seems shut out connects from another address, and so may the others.
     only_if(!of_primary.iter().filter_map(member).any(|it| overview.streams(it)))?;
     // Each node takes the others to have its own role, which is known to be right only while it streams.

@@ -9,6 +9,7 @@ use crate::parameters::Parameters;
 use crate::policy::condition::Reasons;
 use crate::policy::doctor::facts::{Answers, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd, Unlogged};
 use crate::policy::doctor::facts::{get, silent};
+use crate::policy::listening::is_meant_for;
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Published, Source};
@@ -125,6 +126,24 @@ impl Facts {
     /// One of pgbaton's commands, for this resource.
     pub(crate) fn own(&self, command: &str) -> String {
         format!("{} {command}", self.program)
+    }
+
+    /// Whether a `primary_conninfo` names this host.
+    pub(crate) fn is_upstream(&self, host: &str) -> bool {
+        let own = self.local.as_ref().ok().and_then(|local| local.host.as_deref());
+        own == Some(host) || self.next_starts.values().any(|next| next.upstream.as_deref() == Some(host))
+    }
+
+    /// The virtual addresses that are known to be PostgreSQL's. Another may serve only PgBouncer or an application.
+    pub(crate) fn addresses_of_database(&self) -> Vec<IpAddr> {
+        let lists = || self.overview.servers.iter().filter_map(|(_, it)| it.as_ref().ok()?.listens_on.as_deref());
+        let is_used = |address: &IpAddr| {
+            let text = address.to_string();
+            self.is_upstream(&text)
+                || self.parameters.site_address == text
+                || lists().any(|it| is_meant_for(it, *address))
+        };
+        self.addresses.iter().copied().filter(is_used).collect()
     }
 
     /// Both sites, if there are two.

@@ -67,7 +67,7 @@ fn steps<'a>(operation: Operation<'a>, overview: &'a Overview) -> Steps<'a> {
 /// Refuses the operation for the first finding that forbids it.
 pub(crate) fn permit(findings: &Findings, overview: &Overview, operation: Operation<'_>) -> Result<(), Forbidden> {
     let steps = steps(operation, overview);
-    for found in &findings.all {
+    for found in findings.all() {
         let is_about = |node: &Option<&NodeName>| match &found.finding.scope {
             Scope::Nowhere => false,
             Scope::Nodes(nodes) => node.is_some_and(|node| nodes.contains(node)),

@@ -127,11 +127,6 @@ pub(super) fn request(facts: &Facts, sheet: &mut Sheet) -> Checked {
         _ => return Ok(()),
     };
     let finding = sheet.warn(cause);
-    // A fail count goes only with a request to its own node.
-    if left.has_marks {
-        finding.cure(facts.own("reload"));
-        return Ok(());
-    }
     let running = overview.status.members.iter().filter(|member| member.holds_its_port());
     if let Some(member) = running.min_by_key(|member| member.role == Some(Role::Primary)) {
         finding.cure(facts.own(&format!("reload {}", member.name)));

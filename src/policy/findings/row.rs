@@ -23,6 +23,7 @@ pub(crate) struct Row {
 
 /// One question of `doctor`'s.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct Check {
     /// Its name. Scripts depend on it, so it never changes.
     pub id: &'static str,
@@ -30,7 +31,6 @@ pub struct Check {
     pub wanted: &'static str,
     /// Whether it speaks only for the node that it runs on.
     pub is_local: bool,
-    _private: (),
 }
 
 /// What an operation does to one node.
@@ -79,7 +79,7 @@ pub(crate) enum Applies {
 }
 
 pub(super) const fn check(id: &'static str, wanted: &'static str) -> Check {
-    Check { id, wanted, is_local: false, _private: () }
+    Check { id, wanted, is_local: false }
 }
 
 /// A row that is shown only when it forbids something.

@@ -59,6 +59,22 @@ pub(super) fn refused_login(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+/// A stream outlasts a changed password, or the loss of its line in `pg_hba.conf`. A restart at either end would end it
+/// for good.
+pub(super) fn could_not_reconnect(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let overview = &facts.overview;
+    let here = overview.here.as_ref().and_then(|here| overview.status.member(here.as_str()));
+    let (Some(here), Some(primary)) = (here, overview.leader()) else { return only_if(false) };
+    let answer = facts.streaming.iter().find(|(node, _)| *node == primary.name).map(|(_, answer)| answer);
+    let Some(Err(silence)) = answer else { return Ok(()) };
+    if here != primary && overview.streams(here) && silence.kind().is_login_refused() {
+        let cause =
+            format!("{} streams, but could not connect to {} again: {}", here.name, primary.name, silence.why());
+        sheet.normal(cause).about(&here.name).about(&primary.name).see(facts.own("doctor"));
+    }
+    Ok(())
+}
+
 /// The administrator's own setting may need this very node, as after a base backup of the primary.
 pub(super) fn waits_for_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.parameters.sync() == Ok(SyncMode::Off))?;

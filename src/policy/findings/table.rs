@@ -97,6 +97,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue_under(SUCCESSOR, "no-failover", successors::no_failover),
     issue("sync", cluster::commits, "synchronous commits that neither wait nor lack their standbys"),
     brief_issue("sync-zone", cluster::zones),
+    obstacle("could-not-reconnect", successors::could_not_reconnect).forbids(&[Restart]),
     obstacle("waits-for-itself", successors::waits_for_itself).forbids(&[TakeOver]),
     obstacle("waits-for-zone", successors::waits_for_zone).forbids(&[TakeOver]),
     obstacle("lacks-failover-slot", successors::lacks_failover_slot).forbids(&[TakeOver]),
@@ -121,7 +122,8 @@ pub(crate) static TABLE: &[Row] = &[
         warnings::unloaded_certificates,
         "servers that use the certificates in their files",
     ),
-    issue("password-expires", warnings::passwords, "a password for replication that lasts another 14 days"),
+    issue("password-expires", warnings::passwords, "a password for replication that lasts another 14 days")
+        .forbids(&[Restart, Demote]),
     issue("collation-versions", warnings::collations, "the same version of each locale on all nodes"),
     // The setup of PostgreSQL.
     setup("versions", postgresql::versions, "one version of PostgreSQL"),

@@ -281,6 +281,24 @@ fn no_switchover_brings_about_an_error_of_doctors() {
 }
 
 #[test]
+fn no_stream_is_interrupted_that_could_not_be_resumed() {
+    let mut facts = healthy();
+    facts.streaming[0].1 = Err(Silence::NoAnswer("password authentication failed".to_owned()));
+    let refusals = ["srv1", "srv2", "srv3"].map(|name| refusal(&facts, Operation::Restart(&node(name))));
+    assert_eq!(refusals, ["could-not-reconnect", "", "could-not-reconnect"]);
+}
+
+#[test]
+fn an_address_that_no_server_is_meant_for_is_somebody_elses() {
+    let mut facts = healthy();
+    facts.addresses = vec!["192.0.2.200".parse().unwrap()];
+    (0..3).for_each(|index| server(&mut facts.overview, index).listens_on = Some("localhost,192.0.2.1".to_owned()));
+    assert_eq!(refusal(&facts, Operation::TakeOver(&node("srv2"))), "");
+    server(&mut facts.overview, 0).listens_on = Some("*".to_owned());
+    assert_eq!(refusal(&facts, Operation::TakeOver(&node("srv2"))), "listen-addresses");
+}
+
+#[test]
 fn a_warning_about_the_target_is_told_and_forbids_nothing() {
     let mut facts = healthy();
     apply(&mut facts, "srv2 archive_mode=off");

@@ -10,7 +10,7 @@ use super::table::TABLE;
 /// What the rules have found, in the order of the table.
 #[derive(Debug)]
 pub(crate) struct Findings {
-    pub(super) all: Vec<Found>,
+    all: Vec<Found>,
     /// The rows that this cluster has, and whether each rule has applied.
     rows: Vec<(&'static Row, bool)>,
 }
@@ -115,6 +115,10 @@ impl Findings {
             }
         }
         report
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Found> {
+        self.all.iter()
     }
 
     /// The findings that no earlier one explains.

@@ -1,5 +1,5 @@
 //! What will lead to an outage unless somebody acts. The nodes have applied the thresholds of
-//! [`crate::policy::warnings`] already. None of these findings forbids anything.
+//! [`crate::policy::warnings`] already. Only an expired password forbids anything.
 
 use std::collections::BTreeMap;
 
@@ -237,6 +237,10 @@ pub(super) fn passwords(facts: &Facts, sheet: &mut Sheet) -> Checked {
             password.role
         );
         let finding = sheet.add(grade, cause);
+        if grade == Grade::Error {
+            // The streams last only until they are interrupted.
+            finding.about_all_nodes();
+        }
         if let Some(primary) = facts.overview.leader() {
             let until = Moment(facts.overview.at.0 + YEAR);
             let extend = format!("ALTER ROLE {} VALID UNTIL '{until}'", identifier(&password.role));

@@ -14,6 +14,9 @@ use crate::types::stable_hash;
 /// How often the server is asked whether its files have changed, in milliseconds: by each monitor of a standby.
 const ASKED_MS: u64 = 9_000;
 
+/// How long to wait after an examination that has run out of time.
+const RETRIED_MS: u64 = 60_000;
+
 /// How often the files are examined all the same: nodes come and go, and their names may get other addresses.
 const EXAMINED_MS: u64 = 600_000;
 
@@ -30,15 +33,18 @@ pub(crate) fn look_after(cx: &Context, session: Option<&Session>) {
     let of_settings =
         session.map(|it| loaded::digest_of_files(it, &names(), deadline).unwrap_or(it.loaded_at().to_owned()));
     let digest = stable_hash(&format!("{of_settings:?} {:?}", all.hba.changed_at));
-    // A node that tells of a mistake must not go on with that once it is mended in a way that the digest misses.
-    let is_due =
-        notes.digest != Some(digest) || now >= notes.examine_ms || (of_settings.is_none() && !notes.fields.is_empty());
+    // A mistake may be mended in a way that the digest misses, and it forbids restarts for as long as it is told.
+    let is_due = notes.digest != Some(digest) || now >= notes.examine_ms || notes.has_mistake;
     let found = if is_due { examine_all(&cx.node, session, deadline) } else { None };
     if let Some(found) = &found {
         log::debug!("verdict on the next start: {found:?}");
         notes.fields = fields(found);
+        notes.has_mistake = found.mistake.is_some();
         notes.digest = Some(digest);
         notes.examine_ms = now + EXAMINED_MS;
+    } else if is_due {
+        // What was too slow once, as with a dead name server, must not slow every monitor down.
+        notes.ask_ms = now + RETRIED_MS;
     }
     cx.notes.change(|all| all.next_start = notes);
     if found.is_some() {
