@@ -58,6 +58,9 @@ _pgbaton() {
             pgbaton,reinit)
                 cmd="pgbaton__subcmd__reinit"
                 ;;
+            pgbaton,reload)
+                cmd="pgbaton__subcmd__reload"
+                ;;
             pgbaton,restart)
                 cmd="pgbaton__subcmd__restart"
                 ;;
@@ -113,7 +116,7 @@ _pgbaton() {
 
     case "${cmd}" in
         pgbaton)
-            opts="-r -h -V --resource --json --color --timeout --cib --help --version status explain doctor switchover site pause resume history reinit restore kept settings hba restart abandon health metrics convert create node ocf"
+            opts="-r -h -V --resource --json --color --timeout --cib --debug --help --version status explain doctor switchover site pause resume history reinit restore kept settings hba restart abandon health metrics convert create node reload ocf"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -147,7 +150,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__abandon)
-            opts="-r -h --resource --json --color --timeout --cib --help"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -181,7 +184,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__convert)
-            opts="-r -h --resource --json --color --timeout --cib --help"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -215,7 +218,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__create)
-            opts="-y -r -h --fence --sync --empty-unlogged --cluster --tool --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --fence --sync --empty-unlogged --cluster --tool --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -277,7 +280,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__doctor)
-            opts="-r -h --strict --ignore --resource --json --color --timeout --cib --help"
+            opts="-r -h --strict --ignore --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -315,7 +318,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__explain)
-            opts="-r -h --if-lost --resource --json --color --timeout --cib --help"
+            opts="-r -h --if-lost --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -353,7 +356,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__hba)
-            opts="-y -r -h --first --dry-run --yes --resource --json --color --timeout --cib --help show add remove edit set unset"
+            opts="-y -r -h --first --dry-run --yes --resource --json --color --timeout --cib --debug --help show add remove edit set unset"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -387,7 +390,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__health)
-            opts="-r -h --max-lag --quorum --unmanaged --http --agent --pghost --pgport --pguser --pgdatabase --resource --json --color --timeout --cib --help primary standby any"
+            opts="-r -h --max-lag --quorum --unmanaged --http --agent --pghost --pgport --pguser --pgdatabase --resource --json --color --timeout --cib --debug --help primary standby any"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -441,7 +444,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__history)
-            opts="-r -h --last --resource --json --color --timeout --cib --help"
+            opts="-r -h --last --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -479,7 +482,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__kept)
-            opts="-r -h --resource --json --color --timeout --cib --help list show remove"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help list show remove"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -513,7 +516,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__kept__subcmd__list)
-            opts="-r -h --resource --json --color --timeout --cib --help"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -547,7 +550,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__kept__subcmd__remove)
-            opts="-y -r -h --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -581,7 +584,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__kept__subcmd__show)
-            opts="-r -h --resource --json --color --timeout --cib --help"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -615,7 +618,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__metrics)
-            opts="-r -h --write --resource --json --color --timeout --cib --help"
+            opts="-r -h --write --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -653,7 +656,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node)
-            opts="-r -h --resource --json --color --timeout --cib --help prepare add remove"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help prepare add remove"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -687,7 +690,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node__subcmd__add)
-            opts="-y -r -h --fence --tool --zone --wait --dry-run --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --fence --tool --zone --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -737,7 +740,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node__subcmd__prepare)
-            opts="-y -r -h --address --from --port --waldir --network --role --name --pgdata --bindir --dry-run --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --address --from --port --waldir --network --role --name --pgdata --bindir --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -807,7 +810,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node__subcmd__remove)
-            opts="-y -r -h --tool --wait --dry-run --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --tool --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -849,7 +852,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__ocf)
-            opts="-r -h --resource --json --color --timeout --cib --help"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -883,7 +886,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__pause)
-            opts="-y -r -h --for --reason --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --for --reason --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -925,7 +928,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__reinit)
-            opts="-y -r -h --from --wait --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --from --wait --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -966,8 +969,42 @@ _pgbaton() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        pgbaton__subcmd__reload)
+            opts="-y -r -h --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --resource)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -r)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cib)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         pgbaton__subcmd__restart)
-            opts="-y -r -h --pending --in-place --dry-run --wait --no-pause --at --cancel --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --pending --in-place --dry-run --wait --no-pause --at --cancel --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1009,7 +1046,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__restore)
-            opts="-y -r -h --time --lsn --name --accept --cancel --command --timeline --wait --dry-run --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --time --lsn --name --accept --cancel --command --timeline --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1067,7 +1104,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__resume)
-            opts="-y -r -h --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1101,7 +1138,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__settings)
-            opts="-y -r -h --dry-run --yes --resource --json --color --timeout --cib --help show diff set unset edit"
+            opts="-y -r -h --dry-run --yes --resource --json --color --timeout --cib --debug --help show diff set unset edit"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1135,7 +1172,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__site)
-            opts="-r -h --resource --json --color --timeout --cib --help activate release ready"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help activate release ready"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1169,7 +1206,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__site__subcmd__activate)
-            opts="-y -r -h --via --token --other-site-is-lost --above --reason --dry-run --wait --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --via --token --other-site-is-lost --above --reason --dry-run --wait --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1223,7 +1260,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__site__subcmd__ready)
-            opts="-r -h --resource --json --color --timeout --cib --help"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1257,7 +1294,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__site__subcmd__release)
-            opts="-y -r -h --discard --force --system --dry-run --wait --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --discard --force --system --dry-run --wait --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1299,7 +1336,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__status)
-            opts="-v -w -r -h --verbose --primary --nagios --watch --resource --json --color --timeout --cib --help"
+            opts="-v -w -r -h --verbose --primary --nagios --watch --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1341,7 +1378,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__switchover)
-            opts="-y -r -h --to --dry-run --reason --wait --lifetime --no-pause --at --cancel --yes --resource --json --color --timeout --cib --help"
+            opts="-y -r -h --to --dry-run --reason --wait --lifetime --no-pause --at --cancel --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

@@ -1,6 +1,6 @@
 # Print an optspec for argparse to handle cmd's options that are independent of any subcommand.
 function __fish_pgbaton_global_optspecs
-    string join \n r/resource= json color= timeout= cib= h/help V/version
+    string join \n r/resource= json color= timeout= cib= debug h/help V/version
 end
 
 function __fish_pgbaton_needs_command
@@ -31,6 +31,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -s V -l version -d 'Print version'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "status" -d 'Show all instances, and what needs attention'
@@ -53,6 +54,7 @@ complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "metrics" -d 'Print 
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "convert" -d 'Print a script that moves a resource from PAF or ocf:heartbeat:pgsql to pgbaton'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "create" -d 'Make a cluster of prepared nodes; run it on the first, which becomes the primary'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "node" -d 'Prepare, add or remove a node'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "reload" -d 'Have servers read their configuration files and certificates again'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "ocf" -d 'Run an action of the resource agent, as Pacemaker does'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s w -l watch -d 'Show it again and again, until Ctrl-C [default: every 2s]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -65,6 +67,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s v -l verbose 
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l primary -d 'Print only the primary\'s name; exit 1 unless there is exactly one'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l nagios -d 'Print one line, and exit as a Nagios plugin does'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l if-lost -d 'Suppose that this node is lost; may be repeated [default: the primary]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -74,6 +77,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand explain" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l ignore -d 'Leave out this check; pgbaton-doctor(7) lists them' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -84,6 +88,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l timeout -d 'H
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l strict -d 'Exit with 1 on a warning, too'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand doctor" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l to -d 'The new primary [default: the best standby]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l reason -d 'Why; history shows it' -r
@@ -101,6 +106,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l no-pause 
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l cancel -d 'Cancel all that were scheduled, or the one --at that time'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -s y -l yes -d 'Do not ask for confirmation'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand switchover" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and not __fish_seen_subcommand_from activate release ready" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and not __fish_seen_subcommand_from activate release ready" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -109,6 +115,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and not __fish_seen_subcommand_from activate release ready" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and not __fish_seen_subcommand_from activate release ready" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and not __fish_seen_subcommand_from activate release ready" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and not __fish_seen_subcommand_from activate release ready" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and not __fish_seen_subcommand_from activate release ready" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and not __fish_seen_subcommand_from activate release ready" -f -a "activate" -d 'Make this the site that takes writes'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and not __fish_seen_subcommand_from activate release ready" -f -a "release" -d 'Stop taking writes at this site, and print the token for the other'
@@ -128,6 +135,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -l dry-run -d 'Check, but change nothing'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -s y -l yes -d 'Do not ask for confirmation'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from activate" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -l system -d 'Refuse unless the database has this system identifier' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -l wait -d 'How long to wait for the demotion' -r
@@ -142,6 +150,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -l dry-run -d 'Check, but change nothing'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -s y -l yes -d 'Do not ask for confirmation'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from release" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from ready" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from ready" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -150,6 +159,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from ready" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from ready" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from ready" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from ready" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand site; and __fish_seen_subcommand_from ready" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l for -d 'End the pause by itself after this time [default: only by resume]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l reason -d 'Why; status shows it' -r
@@ -161,6 +171,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l timeout -d 'Ho
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -s y -l yes -d 'Do not ask for confirmation'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand pause" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -170,6 +181,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l timeout -d 'H
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -s y -l yes -d 'Resume even if Pacemaker will then recover or move something'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand resume" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l last -d 'Show only so many' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -179,6 +191,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand history" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l from -d 'Copy this standby instead of the primary' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l wait -d 'How long to follow the clone; it goes on after that' -r
@@ -190,6 +203,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l timeout -d 'H
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reinit" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l time -d 'Stop the cluster, and recover to this time for inspection' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l lsn -d 'The same, to this WAL position' -r
@@ -208,6 +222,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l cancel -d 'S
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l dry-run -d 'Check, and outline the steps as ordinary commands'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -216,6 +231,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -f -a "list" -d 'List the directories of all nodes (the default)'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and not __fish_seen_subcommand_from list show remove" -f -a "show" -d 'Show what a directory on this node holds, and how to read it'
@@ -227,6 +243,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -235,6 +252,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -244,6 +262,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand kept; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -254,6 +273,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l cib -d 'Rea
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l dry-run -d 'Check a change and show it, but do not make it'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand settings" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -265,6 +285,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -l first -d 'Add be
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -l dry-run -d 'Check a change and show it, but do not make it'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand hba" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l wait -d 'How long each node may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l at -d 'Do it later: \'2027-01-10 02:00\', \'tomorrow 02:00\' or 30min' -r
@@ -281,6 +302,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l no-pause -d 
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l cancel -d 'Cancel all that were scheduled, or the one --at that time'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restart" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -289,6 +311,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand abandon" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l max-lag -d 'Fail a standby that is further behind in replay, or does not stream' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l pghost -d 'The directory of the server\'s socket' -r -F
@@ -306,6 +329,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l unmanaged -d 
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l http -d 'Answer one HTTP request from stdin; its path says what is wanted'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l agent -d 'Answer in the words of HAProxy\'s agent-check'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand health" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l write -d 'Replace this file atomically, for node_exporter\'s textfile collector' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -315,6 +339,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand metrics" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -323,6 +348,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l fence -d 'A fence agent and its NAME=VALUE options; %n is the node\'s name' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits' -r -f -a "off\t''
@@ -344,6 +370,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l empty-unlogge
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l dry-run -d 'Check, and print the commands instead of running them'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l color -d 'Use colours' -r -f -a "auto\t''
@@ -352,6 +379,7 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -f -a "prepare" -d 'Set up PostgreSQL and systemd on this machine, for pgbaton create or pgbaton node add'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -f -a "add" -d 'Add a prepared machine as a standby; run it on a node of the cluster'
@@ -374,6 +402,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l dry-run -d 'Check, and print the commands instead of running them'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l fence -d 'A fence agent and its NAME=VALUE options; %n is the node\'s name' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l tool -d 'By default pcs, if it is installed' -r -f -a "pcs\t''
@@ -389,6 +418,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l dry-run -d 'Check, and print the commands instead of running them'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l tool -d 'By default pcs, if it is installed' -r -f -a "pcs\t''
 crmsh\t''"
@@ -402,7 +432,19 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l dry-run -d 'Check, and print the commands instead of running them'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l dry-run -d 'Show which nodes would be asked, and change nothing'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -s y -l yes -d 'Do not ask, even if Pacemaker may restart other resources'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -410,4 +452,5 @@ never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -s h -l help -d 'Print help'
