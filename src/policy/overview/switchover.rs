@@ -1,6 +1,6 @@
 //! May the primary be moved to this node, and when is that over?
 //!
-//! What speaks against a node is in [`crate::policy::findings`].
+//! What speaks against a node is in `policy::findings`.
 
 use std::cmp::Reverse;
 
