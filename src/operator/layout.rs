@@ -9,7 +9,8 @@ pub fn paragraph(label: &str, text: &str) -> String {
     fill(label, text.split(' '), "")
 }
 
-/// The same for a command, so that a shell still takes it: lines end with a backslash, and never within quotes.
+/// The same for a command, so that a shell still takes it: lines end with a backslash, and not within quotes.
+/// Only XML is broken there, between its attributes, where a line break means no more than a blank.
 #[must_use]
 pub fn command(label: &str, text: &str) -> String {
     let mut open = None;
@@ -20,7 +21,30 @@ pub fn command(label: &str, text: &str) -> String {
         };
         c == ' ' && open.is_none()
     });
-    fill(label, words, " \\")
+    let indent = " ".repeat(label.len() + 2);
+    let lines: Vec<_> = fill(label, words, " \\").split('\n').map(|line| break_xml(line, &indent)).collect();
+    lines.join("\n")
+}
+
+/// Breaks a line that is too wide, if it has nothing but XML in single quotes.
+fn break_xml(line: &str, indent: &str) -> String {
+    let quoted = line.trim_start();
+    let is_xml =
+        quoted.starts_with("'<") && quoted.trim_end_matches(" \\").ends_with(">'") && quoted.matches('\'').count() == 2;
+    if line.len() <= WIDTH || !is_xml {
+        return line.to_owned();
+    }
+    let mut is_in_value = false;
+    let mut parts: Vec<String> = Vec::new();
+    for part in quoted.split(' ') {
+        match parts.last_mut() {
+            Some(last) if is_in_value || part == "\\" => *last += &format!(" {part}"),
+            _ => parts.push(part.to_owned()),
+        }
+        is_in_value ^= part.matches('"').count() % 2 == 1;
+    }
+    let filled = fill(indent, parts.iter().map(String::as_str), "");
+    format!("{}{}", &line[..line.len() - quoted.len()], filled.trim_start())
 }
 
 fn fill<'a>(label: &str, mut words: impl Iterator<Item = &'a str>, ending: &str) -> String {
@@ -73,6 +97,16 @@ fn take<'a>(rest: &mut &'a str, width: usize) -> &'a str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn long_xml_is_broken_only_between_its_attributes() {
+        let xml = format!("'<order{}/>'", " first=\"a b\"".repeat(20));
+        let text = command("cure: ", &format!("cibadmin --create --xml-text {xml} && true"));
+        assert!(text.lines().all(|line| line.len() <= WIDTH && line.matches('"').count() % 2 == 0), "{text}");
+        let as_read_by_a_shell = text.replace("\\\n", "").split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(as_read_by_a_shell, format!("cure: cibadmin --create --xml-text {xml} && true"));
+        assert_eq!(text.matches('\\').count(), 2, "{text}");
+    }
 
     #[test]
     fn a_command_is_never_broken_within_quotes() {

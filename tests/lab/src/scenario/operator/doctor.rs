@@ -23,7 +23,10 @@ pub(crate) fn doctor_accepts_the_example(lab: &Lab) -> Verdict {
     let saved = format!("cibadmin --query >/tmp/saved.xml && pgbaton {DOCTOR} --cib /tmp/saved.xml");
     assert_says(
         &lab.expect(node, &saved, &[0])?,
-        &["not checked the CIB is from a file (settings, hba, pending-restart, versions,"],
+        &[
+            "not checked the CIB is from a file (settings, hba, next-start, standby-shut-out, pending-restart,",
+            " versions,",
+        ],
     )
 }
 
