@@ -15,7 +15,7 @@ use super::pgbouncer::hold::Hold;
 use super::pgbouncer::plan::{PausePlan, Pausing};
 use super::schedule::{self, Request, When};
 use super::switchover::carry_out_pausing;
-use crate::policy::change::cure::Cure;
+use crate::policy::change::cure::{Cure, has_successor};
 use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::facts::Overview;
@@ -153,7 +153,7 @@ fn plan(context: &Context, overview: &Overview, arguments: &Arguments) -> Result
         Ok(Some(cure @ Cure::Share { .. })) => refused(format!("{why}: {}", cure.command(&context.program()))),
         _ => refused(why),
     })?;
-    if standbys.is_empty() && steps.iter().any(|(_, manner)| *manner == Manner::Switchover) {
+    if !has_successor(&overview.status.members) && steps.iter().any(|(_, manner)| *manner == Manner::Switchover) {
         return Err(Exit::Refused.because("no standby runs that could take over; start one, or add --in-place"));
     }
     Ok(steps)

@@ -45,7 +45,15 @@ pub(crate) fn of_pending(
         members.filter_map(|member| Some((&member.name, abouts.get(&member.name)?)))
     };
     let primary = with_role(Role::Primary).next().map(|(_, about)| about);
-    cure(primary, &with_role(Role::Standby).collect::<Vec<_>>(), shared)
+    match cure(primary, &with_role(Role::Standby).collect::<Vec<_>>(), shared) {
+        Some(Cure::Restart) if primary.is_some() && !has_successor(members) => Some(Cure::RestartInPlace),
+        other => other,
+    }
+}
+
+/// Whether a standby runs that no constraint keeps from being promoted.
+pub(crate) fn has_successor(members: &[Member]) -> bool {
+    members.iter().any(|member| member.role == Some(Role::Standby) && member.unpromotable_by.is_none())
 }
 
 fn cure(primary: Option<&About>, standbys: &[(&NodeName, &About)], shared: &SharedSettings) -> Option<Cure> {
