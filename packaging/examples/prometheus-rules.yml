@@ -18,11 +18,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot tell the issues of {{ $labels.resource }}; run pgbaton status there"
 
-      # A server that is down has no role.
+      # A server that is down has no role. A site without the ticket has no primary; if neither writes, that is an issue.
       - alert: PgbatonNoPrimary
         expr: >
           count by (cluster, resource) (pgbaton_up)
           unless sum by (cluster, resource) (pgbaton_role{role="primary"}) > 0
+          unless max by (cluster, resource) (pgbaton_site_ticket) == 0
         for: 1m
         labels: {severity: error}
         annotations:

@@ -36,7 +36,9 @@ fn of_server(
 ) -> Option<ServerReadings> {
     let configured = forewarning::configured(session, deadline).ok()?;
     let cause = archive_cause(instance, session, &configured, deadline).ok()?;
-    let backlog = backlog::read(instance, cause, configured.segment, deadline).ok()?;
+    // Nothing waits for an archive that has been given up, not even what was set aside for it.
+    let backlog =
+        if configured.has_archive { backlog::read(instance, cause, configured.segment, deadline).ok()? } else { None };
     let mut readings = ServerReadings {
         segment: configured.segment,
         slot_bound: configured.slot_bound,

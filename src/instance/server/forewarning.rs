@@ -21,7 +21,8 @@ const SETTINGS: &str = "select current_setting('server_version_num') as version,
      pg_size_bytes(current_setting('wal_segment_size')) as segment, \
      pg_size_bytes(nullif(current_setting('max_slot_wal_keep_size', true), '-1')) as slot_bound, \
      current_setting('archive_mode') = 'always' or current_setting('archive_mode') = 'on' and not pg_is_in_recovery() \
-     as archives, concat(current_setting('archive_command'), current_setting('archive_library', true)) <> '' \
+     as archives, current_setting('archive_mode') <> 'off' as has_archive, \
+     concat(current_setting('archive_command'), current_setting('archive_library', true)) <> '' \
      as has_command, current_setting('ssl') = 'on' as has_tls, current_setting('ssl_cert_file') as certificate, \
      current_setting('ssl_key_file') as key, (extract(epoch from pg_conf_load_time()) * 1000)::bigint as reloaded_ms";
 
@@ -48,6 +49,8 @@ pub(crate) struct Configured {
     pub slot_bound: Option<u64>,
     /// Whether the archiver runs.
     pub archives: bool,
+    /// Whether `archive_mode` is anything but `off`.
+    pub has_archive: bool,
     pub has_command: bool,
     /// `ssl_cert_file` and `ssl_key_file`, if TLS is on.
     pub tls: Option<(String, String)>,
@@ -61,6 +64,7 @@ pub(crate) fn configured(session: &Session, deadline: Deadline) -> Result<Config
             segment: row.get("segment")?,
             slot_bound: row.get("slot_bound"),
             archives: row.is_true("archives"),
+            has_archive: row.is_true("has_archive"),
             has_command: row.is_true("has_command"),
             tls: if row.is_true("has_tls") { row.get("certificate").zip(row.get("key")) } else { None },
             reloaded_ms: row.get("reloaded_ms")?,

@@ -32,7 +32,9 @@ pub(crate) fn read(
         // The files that are set aside are older than any other. Their status files are written at each failure, but
         // their directory only when one is archived.
         if let (Some(oldest), Ok(since)) = (set_aside.iter().min(), modified(&aside.join("archive_status"))) {
-            return Ok(Some(backlog(oldest, since, ArchiveCause::SetAside, aside.join("failure.txt"))));
+            // There is none before the first attempt, for which the standby must stream.
+            let failure = Some(aside.join("failure.txt")).filter(|file| file.exists());
+            return Ok(Some(backlog(oldest, since, ArchiveCause::SetAside, failure.unwrap_or_default())));
         }
         let (Some(oldest), Some(cause)) = (waiting.iter().min(), cause) else { return Ok(None) };
         // If it is gone, the archiver has just finished it.

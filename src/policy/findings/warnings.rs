@@ -44,7 +44,9 @@ pub(super) fn archive(facts: &Facts, sheet: &mut Sheet) -> Checked {
         };
         let waited = span(facts.overview.at.since(Moment(backlog.since)));
         let Backlog { oldest, bytes, .. } = backlog;
-        let cause = format!("{cause}: {} of WAL waits, {oldest} for {waited}; the volume will fill up", size(*bytes));
+        let effect =
+            if backlog.cause == ArchiveCause::SetAside { "the archive has a gap" } else { "the volume will fill up" };
+        let cause = format!("{cause}: {} of WAL waits, {oldest} for {waited}; {effect}", size(*bytes));
         sheet.warn(cause).on(node).see(about_archiver(facts, backlog));
     }
     Ok(())
@@ -66,6 +68,7 @@ fn about_archiver(facts: &Facts, backlog: &Backlog) -> String {
         ArchiveCause::Slow => {
             psql(facts, &["SELECT archived_count, last_archived_wal, failed_count FROM pg_stat_archiver"])
         }
+        ArchiveCause::SetAside if backlog.log.is_empty() => "man pgbaton-rejoin".to_owned(),
         ArchiveCause::SetAside => format!("cat -- {log}"),
     }
 }
