@@ -172,6 +172,8 @@ fn a_request_is_obeyed_once_never_late_and_never_after_a_start() {
 #[test]
 fn a_reload_is_refused_for_files_that_the_server_could_not_use() {
     let node = started();
+    // The first monitor sets wal_keep_size, with a reload of its own.
+    monitor(&node).run().expect_code(0);
     // Each order needs a time of its own.
     let mut time = now().as_secs();
     let mut ask = || {
