@@ -21,6 +21,8 @@ pub(crate) struct NextStart {
     pub(crate) listens_on: Option<String>,
     /// The host in `primary_conninfo`, which may be empty. `None` unless the files could be examined.
     pub(crate) upstream: Option<String>,
+    /// The running server's port, if it is not that of the parameter `pgport`.
+    pub(crate) port: Option<u16>,
     /// The other nodes whose replication `pg_hba.conf` does not admit, going by the addresses of their names.
     pub(crate) shuts_out: Vec<NodeName>,
 }
@@ -42,8 +44,8 @@ pub(crate) fn names() -> Vec<&'static str> {
 }
 
 impl NextStart {
-    /// Judges the configured settings. `name` is the one under which the node streams, and `ports` are the one that the
-    /// server has now and that of the parameter.
+    /// Judges the configured settings. `name` is the one under which the node streams, and `ports` are that of the
+    /// parameter and, if it has another, the running server's.
     pub(crate) fn of(configured: &Settings, name: &NodeName, ports: &[String]) -> Self {
         let other_port = configured.get(PORT).filter(|port| !ports.contains(port)).map(|port| {
             format!("port is {port}, where neither clients nor standbys look for it; set it to {}", ports.join(" or "))
@@ -54,6 +56,7 @@ impl NextStart {
             upstream: Some(host.unwrap_or_default().to_owned()),
             mistake: complaints(configured, name).into_iter().next().or(other_port),
             listens_on: configured.get(LISTEN_ADDRESSES).filter(|list| !listening::is_everywhere(list)).cloned(),
+            port: ports.get(1).and_then(|port| port.parse().ok()),
             shuts_out: Vec::new(),
         }
     }

@@ -169,14 +169,14 @@ fn closed_addresses(facts: &Facts) -> Vec<IpAddr> {
     let overview = &facts.overview;
     let primary = overview.leader().map(|primary| &primary.name);
     let list = primary.and_then(|node| overview.server(node)?.listens_on.as_deref());
-    let (Some(list), Ok(port)) = (list, facts.parameters.pgport()) else { return Vec::new() };
+    let Some(list) = list else { return Vec::new() };
     // While an address moves, its old node answers.
     let is_in_place = |id: &String| overview.status.others.contains(&(id.clone(), primary.cloned()));
     if !overview.definition.followers.iter().all(is_in_place) {
         return Vec::new();
     }
     let is_closed = |address: &IpAddr| {
-        let connection = TcpStream::connect_timeout(&(*address, port).into(), HANDSHAKE);
+        let connection = TcpStream::connect_timeout(&(*address, facts.port()).into(), HANDSHAKE);
         connection.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
     };
     facts

@@ -1,5 +1,6 @@
 //! The fields of the attribute `-about` that tell what a node's files would bring about: `mistake=<why>`,
-//! `listen=<listen_addresses>`, `upstream=<host>` and `shuts-out=<node> ...`. Releases that lack them ignore them.
+//! `listen=<listen_addresses>`, `upstream=<host>`, `port=<port>` and `shuts-out=<node> ...`. Releases that lack them
+//! ignore them.
 
 use super::field::plain;
 use crate::policy::next_start::NextStart;
@@ -8,8 +9,14 @@ use crate::types::joined;
 /// The text to append to the attribute.
 pub(crate) fn fields(next: &NextStart) -> String {
     let nodes = (!next.shuts_out.is_empty()).then(|| joined(&next.shuts_out, " "));
-    let all =
-        [("mistake", &next.mistake), ("listen", &next.listens_on), ("upstream", &next.upstream), ("shuts-out", &nodes)];
+    let port = next.port.map(|port| port.to_string());
+    let all = [
+        ("mistake", &next.mistake),
+        ("listen", &next.listens_on),
+        ("upstream", &next.upstream),
+        ("port", &port),
+        ("shuts-out", &nodes),
+    ];
     let present = all.into_iter().filter_map(|(name, value)| Some(format!("|{name}={}", plain(value.as_ref()?))));
     present.collect()
 }
@@ -22,6 +29,7 @@ pub(super) fn parse(about: &str) -> NextStart {
         mistake: field("mistake"),
         listens_on: field("listen"),
         upstream: field("upstream"),
+        port: field("port").and_then(|port| port.parse().ok()),
         shuts_out: nodes.split(' ').filter_map(|node| node.parse().ok()).collect(),
     }
 }
@@ -38,10 +46,14 @@ mod tests {
             mistake: Some("port is 1".to_owned()),
             listens_on: Some(String::new()),
             upstream: Some("vip".to_owned()),
+            port: Some(5433),
             shuts_out,
         };
         let about = format!("agent=0.1.0|version=15.8{}", fields(&next));
-        assert_eq!(about, "agent=0.1.0|version=15.8|mistake=port is 1|listen=|upstream=vip|shuts-out=srv1 srv3");
+        assert_eq!(
+            about,
+            "agent=0.1.0|version=15.8|mistake=port is 1|listen=|upstream=vip|port=5433|shuts-out=srv1 srv3"
+        );
         assert_eq!(parse(&about), next);
         assert_eq!(parse_about(&about), parse_about("agent=0.1.0|version=15.8"));
         assert_eq!((fields(&NextStart::default()).as_str(), parse("agent=0.1.0")), ("", NextStart::default()));

@@ -17,7 +17,7 @@ pub(crate) fn psql(facts: &Facts, statements: &[impl AsRef<str>]) -> String {
     let user = for_shell(&parameters.system_user);
     let program = for_shell(&parameters.bindir.join("psql").to_string_lossy());
     let host = for_shell(&parameters.pghost);
-    let port = parameters.pgport().unwrap_or(5432);
+    let port = facts.port();
     let database = for_shell(&parameters.pgdatabase);
     let mut command = format!("runuser --pty -u {user} -- {program} -X -P pager=off -h {host} -p {port} -d {database}");
     for statement in statements {

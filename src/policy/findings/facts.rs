@@ -19,7 +19,7 @@ use crate::policy::site::facts::View;
 use crate::policy::site::report::is_standby;
 use crate::policy::sync::zones::Zones;
 use crate::policy::warnings::Forewarnings;
-use crate::types::{HbaReport, NodeName, NodeOrder};
+use crate::types::{Follow, HbaReport, NodeName, NodeOrder};
 
 /// Everything that was gathered, the cheapest first.
 #[derive(Debug)]
@@ -134,8 +134,37 @@ impl Facts {
         own == Some(host) || self.next_starts.values().any(|next| next.upstream.as_deref() == Some(host))
     }
 
+    /// The servers' port. The agent goes by the running server, so the parameter `pgport` may have been left unset.
+    pub(crate) fn port(&self) -> u16 {
+        let reported = self.next_starts.values().find_map(|next| next.port);
+        reported.or(self.parameters.pgport().ok()).unwrap_or(5432)
+    }
+
+    /// Whether a standby finds the primary by a name that is no node's, and so stands for a virtual address.
+    fn follows_a_virtual_name(&self) -> bool {
+        if self.parameters.follow() != Ok(Follow::Conninfo) || self.sites.is_some() {
+            return false;
+        }
+        let is_node = |host: &str| {
+            let short = host.split('.').next().unwrap_or(host);
+            self.overview
+                .status
+                .members
+                .iter()
+                .any(|it| it.address == host || it.name.is_named(host) || it.name.is_named(short))
+        };
+        let is_name = |host: &str| !host.is_empty() && !host.contains([',', '/']) && host.parse::<IpAddr>().is_err();
+        self.next_starts
+            .values()
+            .filter_map(|next| next.upstream.as_deref())
+            .any(|host| is_name(host) && !is_node(host))
+    }
+
     /// The virtual addresses that are known to be PostgreSQL's. Another may serve only PgBouncer or an application.
     pub(crate) fn addresses_of_database(&self) -> Vec<IpAddr> {
+        if self.addresses.len() == 1 && self.follows_a_virtual_name() {
+            return self.addresses.clone();
+        }
         let lists = || self.overview.servers.iter().filter_map(|(_, it)| it.as_ref().ok()?.listens_on.as_deref());
         let is_used = |address: &IpAddr| {
             let text = address.to_string();

@@ -6,6 +6,7 @@ use super::facts::Facts;
 use super::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::overview::outlook::keeps_quorum;
 use crate::policy::overview::pacemaker::{Member, Presence};
+use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::sync::guards::covers;
 use crate::policy::sync::target::Wish;
 use crate::types::{NodeName, Rank, Role, Score, SyncMode};
@@ -73,6 +74,15 @@ pub(super) fn could_not_reconnect(facts: &Facts, sheet: &mut Sheet) -> Checked {
         sheet.normal(cause).about(&here.name).about(&primary.name).see(facts.own("doctor"));
     }
     Ok(())
+}
+
+/// The role's password is the same on every server, so the next primary would refuse it too. A missing line in
+/// `pg_hba.conf` is no such reason: the next primary may have it.
+pub(super) fn outdated_password(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let Some(primary) = facts.overview.leader() else { return only_if(false) };
+    let answer = facts.streaming.iter().find(|(node, _)| *node == primary.name).map(|(_, answer)| answer);
+    only_if(matches!(answer, Some(Err(silence)) if silence.kind() == SilenceKind::WrongPassword))?;
+    could_not_reconnect(facts, sheet)
 }
 
 /// The administrator's own setting may need this very node, as after a base backup of the primary.

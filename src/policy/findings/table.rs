@@ -98,6 +98,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue("sync", cluster::commits, "synchronous commits that neither wait nor lack their standbys"),
     brief_issue("sync-zone", cluster::zones),
     obstacle("could-not-reconnect", successors::could_not_reconnect).forbids(&[Restart]),
+    obstacle("could-not-reconnect", successors::outdated_password).forbids(&[Demote]),
     obstacle("waits-for-itself", successors::waits_for_itself).forbids(&[TakeOver]),
     obstacle("waits-for-zone", successors::waits_for_zone).forbids(&[TakeOver]),
     obstacle("lacks-failover-slot", successors::lacks_failover_slot).forbids(&[TakeOver]),

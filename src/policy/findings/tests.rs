@@ -286,6 +286,28 @@ fn no_stream_is_interrupted_that_could_not_be_resumed() {
     facts.streaming[0].1 = Err(Silence::NoAnswer("password authentication failed".to_owned()));
     let refusals = ["srv1", "srv2", "srv3"].map(|name| refusal(&facts, Operation::Restart(&node(name))));
     assert_eq!(refusals, ["could-not-reconnect", "", "could-not-reconnect"]);
+    assert_eq!(refusal(&facts, Operation::HandOver), "could-not-reconnect");
+    facts.streaming[0].1 = Err(Silence::NoAnswer("no pg_hba.conf entry".to_owned()));
+    assert_eq!(refusal(&facts, Operation::HandOver), "");
+}
+
+#[test]
+fn a_virtual_address_may_go_by_a_name() {
+    let mut facts = healthy();
+    facts.addresses = vec!["192.0.2.200".parse().unwrap()];
+    (0..3)
+        .for_each(|index| server(&mut facts.overview, index).listens_on = Some("localhost,db.example.org".to_owned()));
+    for (host, expected) in [("db.example.org", "listen-addresses"), ("srv1.example.org", ""), ("srv1,srv2", "")] {
+        facts.next_starts.entry(node("srv2")).or_default().upstream = Some(host.to_owned());
+        assert_eq!(refusal(&facts, Operation::TakeOver(&node("srv2"))), expected, "{host}");
+    }
+}
+
+#[test]
+fn advice_names_the_port_of_the_running_servers() {
+    let mut facts = healthy();
+    facts.next_starts.entry(node("srv2")).or_default().port = Some(5433);
+    assert!(super::cures::psql(&facts, &["SELECT 1"]).contains(" -p 5433 "));
 }
 
 #[test]
