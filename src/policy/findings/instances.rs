@@ -149,6 +149,10 @@ pub(super) fn stream(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let finding = trouble(facts, sheet, member, format!("{} {verb} stream from {upstream}", member.name));
         if reason(facts, member).is_none() && member.instance_state().is_none_or(|state| state.is_streaming()) {
             finding.cause += "; its agent will tell why after two monitors";
+            // Without the servers' answers, every standby looks like this for some seconds after a promotion.
+            if overview.is_obscure(member) {
+                finding.in_doctor(Grade::Unchecked);
+            }
         }
         // That tries the connection, and checks primary_conninfo and the slots.
         finding.see(facts.own("doctor"));
