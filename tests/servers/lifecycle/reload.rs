@@ -194,10 +194,13 @@ fn a_reload_is_refused_for_files_that_the_server_could_not_use() {
     }
     let key = node.data.join("server.key");
     let set_mode = |mode| fs::set_permissions(&key, fs::Permissions::from_mode(mode)).unwrap();
+    // Not postgresql.auto.conf: the agent would put its wal_keep_size back there, and reload.
+    let original = fs::read_to_string(node.data.join("postgresql.conf")).unwrap();
+    let configure = |more: &str| node.write("postgresql.conf", &format!("{original}\n{more}\n"));
 
-    node.configure("ssl = on\nwork_mem = much");
+    configure("ssl = on\nwork_mem = much");
     refuses(ask(), "much");
-    node.configure("ssl = on\nssl_cert_file = 'other.crt'");
+    configure("ssl = on\nssl_cert_file = 'other.crt'");
     refuses(ask(), "server.key is missing, or postgres cannot read it");
     own(&key);
     set_mode(0o644);
@@ -205,7 +208,7 @@ fn a_reload_is_refused_for_files_that_the_server_could_not_use() {
     set_mode(0o600);
     refuses(ask(), "server.key is not the key of");
 
-    node.configure("ssl = on");
+    configure("ssl = on");
     let rules = fs::read_to_string(node.data.join("pg_hba.conf")).unwrap();
     node.write("pg_hba.conf", "local all all turst\n");
     refuses(ask(), "pg_hba.conf, line 1");
