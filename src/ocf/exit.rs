@@ -8,13 +8,16 @@ use crate::types::Failure;
 
 /// Writes the reason in the form that Pacemaker reads: the last `ocf-exit-reason:` line on stderr.
 pub fn report(failure: &Failure) {
-    let reason: String = failure.to_string().chars().map(|c| if c.is_control() { ' ' } else { c }).take(1000).collect();
+    let reason: String = failure.to_string().chars().map(|c| if c.is_control() { ' ' } else { c }).take(KEPT).collect();
     let line = format!("ocf-exit-reason:{}\n", fitted(&reason));
     let _ = std::io::stderr().write_all(line.as_bytes());
 }
 
 /// Before version 3.0.2 Pacemaker shows only this many bytes of a reason (`EXIT_REASON_MAX_LEN` in services_linux.c).
 const SHOWN: usize = 128;
+
+/// The characters that are kept of a reason. With the summary before them, they make a thousand.
+const KEPT: usize = 1000 - SHOWN;
 
 /// Points to the full text of a long reason, whose cure an administrator must not miss. The first that fits is used.
 const POINTERS: [&str; 2] = [" [full text: journalctl _UID=0 | grep pgbaton]", " [more in the log]"];
