@@ -173,6 +173,8 @@ fn a_notification_that_never_came_is_made_up_for_by_the_next_monitor() {
 #[ignore = "long"]
 fn while_nobody_is_promoted_the_cluster_is_not_asked_at_every_monitor() {
     let (cluster, old, _second, standby) = without_virtual_address();
+    // The first monitor asks for the other nodes' addresses, to examine pg_hba.conf.
+    call(&standby, "monitor").run().expect_code(0);
     cluster.attributes.set_promoted(&[]);
     old.crash();
     wait_until("the receiver's end", || standby.sql("select count(*) from pg_stat_wal_receiver") == "0");
