@@ -8,7 +8,7 @@
 #   make dist             the sources with all libraries, in target/portable/dist; make test-dist builds deb and rpm of them
 #   make cross            binaries for arm64, ppc64le and s390x, tried under an emulator
 #   make test-matrix      that deb on other versions of Debian, Pacemaker and PostgreSQL (needs micromamba); ROWS picks some
-#   make test             real servers for every subject, a real cluster for every promise of the README (root, Debian): 25 minutes
+#   make test             real servers for every subject, a real cluster for every promise of the README (root, Debian): 30 minutes
 #   make test-long        all tests and scenarios, upgrades from each release, random faults (needs micromamba): some hours
 #   make test-agent       only the tests that need no cluster; tests/agent.mk has the options
 #   make lint             formatting, lints, rustdoc; licences and advisories where cargo-deny is installed; a build with the oldest
@@ -127,9 +127,10 @@ deb: build
 	$(PACK) $(TARGET)/release $(DEB_DIR) >/dev/null
 
 .PHONY: test test-long lint
+# The scenarios wait much of their time, so the other tests are compiled beside them.
 test: lab-ready
+	@$(MAKE) --no-print-directory --jobs=2 lab-scenarios test-build SHORT=1
 	@$(MAKE) --no-print-directory test-agent SHORT=1
-	@$(MAKE) --no-print-directory lab-scenarios SHORT=1
 
 test-long: lab-ready
 	@command -v micromamba >/dev/null || echo "make: micromamba is missing: the scenarios with other versions of PostgreSQL will fail" >&2
@@ -150,8 +151,10 @@ lint: has-cargo
 	$(CARGO) clippy --workspace --test servers --locked -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --package pgbaton --lib --no-deps --document-private-items
 	@if $(CARGO) +$(MSRV) --version >/dev/null 2>&1; then $(CARGO) +$(MSRV) check --workspace --all-targets --locked && \
-		$(CARGO) +$(MSRV) check --workspace --test servers --locked; fi
-	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check licenses bans sources; fi
+		$(CARGO) +$(MSRV) check --workspace --test servers --locked; \
+		else echo "make lint: SKIPPED the build with Rust $(MSRV); it needs: rustup toolchain install $(MSRV)" >&2; fi
+	@if $(CARGO) deny --version >/dev/null 2>&1; then $(CARGO) deny --locked check licenses bans sources; \
+		else echo "make lint: SKIPPED the check of licences and sources; it needs: cargo install cargo-deny" >&2; fi
 
 .PHONY: docs man
 docs: has-cargo

@@ -16,6 +16,12 @@ LONG_TESTS = $(if $(SHORT),,--include-ignored)
 # Without the colons, "sync" would match every test that has the word in its name.
 SUBJECT_FILTERS = $(foreach subject,$(SUBJECT),$(subject)$(if $(findstring ::,$(subject)),,::))
 
+.PHONY: test-build
+test-build:
+	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --no-run --package pgbaton-lab
+	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --no-run
+	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --no-run --test servers
+
 .PHONY: test-agent
 test-agent: lab-deps lab-build
 ifeq ($(SUBJECT),)

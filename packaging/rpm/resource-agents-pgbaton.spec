@@ -9,7 +9,8 @@ Name:           resource-agents-pgbaton
 Version:        0.1.0
 Release:        1%{?dist}
 Summary:        Pacemaker resource agent for PostgreSQL streaming replication
-License:        PostgreSQL
+# The binary has its libraries linked in; THIRD-PARTY names them.
+License:        PostgreSQL AND MIT AND Apache-2.0 AND Unicode-3.0
 Source0:        pgbaton-%{version}.tar.gz
 %if %{without prebuilt}
 BuildRequires:  cargo >= 1.85
@@ -38,8 +39,17 @@ make install-packaged DESTDIR=%{buildroot} PREFIX=%{_prefix} ZSH_DIR=%{_datadir}
 
 %preun
 if [ "$1" = 0 ] && [ -x %{_prefix}/libexec/pgbaton/check-removal ]; then
-    %{_prefix}/libexec/pgbaton/check-removal
+    %{_prefix}/libexec/pgbaton/check-removal || exit
 fi
+# What the macro systemd_preun does, which the rpm of other distributions lacks.
+if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
+    for unit in /etc/systemd/system/*.wants/pgbaton-*; do
+        [ ! -L "$unit" ] || systemctl --no-reload disable --now "${unit##*/}" || :
+    done
+fi
+
+%postun
+[ ! -d /run/systemd/system ] || systemctl daemon-reload || :
 
 %files
 %license LICENSE

@@ -6,6 +6,7 @@ use super::steps::election::{final_position, lineage, poll};
 use super::steps::primary::{handover, promotion_history, second_promotion};
 use super::steps::{follow, site, sync};
 use crate::instance::files::signal_file;
+use crate::instance::process::progress;
 use crate::instance::reconnection;
 use crate::ocf::{Moment, Operation};
 use crate::policy::election::patience::is_decided;
@@ -77,6 +78,9 @@ fn after_promotion(cx: &Context) {
             sync::upkeep::after_promotion(cx);
         }
         return;
+    }
+    if progress::streams_by_title(cx.instance()) != Some(true) {
+        sync::queries::end_if_commits_need_standby(cx, None);
     }
     let (reserved, ()) = concurrently(|| lineage::promise_what_is_reserved(cx).ok(), || follow::after_promotion(cx));
     // The second promotion of a reloaded primary reserves no timeline, and succeeds even if votes are left.

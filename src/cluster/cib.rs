@@ -157,7 +157,7 @@ fn pause(resource: &str, set: &Element) -> Pause {
     let name = PAUSED_BY.name(resource);
     let by = set.children.iter().find(|pair| pair.get("name") == name).map_or("", |pair| pair.get("value"));
     let until = set.at("rule/date_expression").first().and_then(|date| date.get("end").parse().ok());
-    Pause { until, by: by.to_owned() }
+    Pause { until, by: super::formats::from_stored_words(by) }
 }
 
 /// A rule that holds until then, by the DC's clock. From 2.0.3 on, the scheduler runs again at that time.

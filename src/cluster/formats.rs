@@ -97,11 +97,77 @@ pub(super) fn remove_command(name: &str, node: &NodeName) -> String {
     format!("attrd_updater -n {name} -N {node} -p -D")
 }
 
+/// Like [`free_text`], but [`from_stored_words`] gives the words back. What may not be stored is percent-encoded, which
+/// an earlier release shows as it is.
+pub(super) fn stored_words(text: &str) -> String {
+    let mut stored = String::new();
+    for character in printable(text).trim().chars().take(100) {
+        if is_encoded(character) {
+            stored.extend(character.to_string().bytes().map(|byte| format!("%{byte:02X}")));
+        } else {
+            stored.push(character);
+        }
+    }
+    stored
+}
+
+/// Reads [`stored_words`], and what releases have stored. The result is safe to print.
+pub(super) fn from_stored_words(stored: &str) -> String {
+    let (mut text, mut rest) = (String::new(), stored.trim());
+    while let Some(first) = rest.chars().next() {
+        let (character, length) = encoded_character(rest).unwrap_or((first, first.len_utf8()));
+        text.push(character);
+        rest = &rest[length..];
+    }
+    printable(&text).chars().take(100).collect()
+}
+
+fn printable(text: &str) -> String {
+    let harmless = |c: char| {
+        if c.is_whitespace() {
+            ' '
+        } else if c.is_control() {
+            '?'
+        } else {
+            c
+        }
+    };
+    text.chars().map(harmless).collect()
+}
+
+fn is_encoded(character: char) -> bool {
+    !character.is_ascii() || ";\"`\\$".contains(character)
+}
+
+/// The encoded character at the beginning, and the length of its code. `100%41` is just that.
+fn encoded_character(text: &str) -> Option<(char, usize)> {
+    let mut bytes = Vec::new();
+    while bytes.len() < 4 {
+        let digits = text.get(3 * bytes.len()..3 * bytes.len() + 3)?.strip_prefix('%')?;
+        bytes.push(u8::from_str_radix(digits, 16).ok()?);
+        if let Ok(decoded) = std::str::from_utf8(&bytes) {
+            return decoded.chars().next().filter(|it| is_encoded(*it)).map(|it| (it, 3 * bytes.len()));
+        }
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::cluster::table::RESERVED;
     use crate::types::{Ballot, Hold, Lsn, Record, Timeline};
+
+    #[test]
+    fn words_are_stored_in_ascii_and_come_back_as_they_were() {
+        for text in ["mise à jour; \"noyau\" `uname` $x \\", "обновление ядра 🙂", "100% of %41, %C3 and %zz"]
+        {
+            let stored = stored_words(text);
+            assert!(stored.is_ascii() && !stored.contains([';', '"', '`', '$', '\\']), "{stored}");
+            assert_eq!(from_stored_words(&stored), text);
+        }
+        assert_eq!(from_stored_words("a%C2%9B\x1b b"), "a?? b");
+    }
 
     #[test]
     fn a_text_is_current_newer_or_malformed() {

@@ -60,6 +60,11 @@ impl Change {
         }
     }
 
+    /// What is merged into the primitive.
+    pub(crate) fn into_set(self) -> Element {
+        self.set
+    }
+
     /// The CIB as it would be afterwards.
     #[must_use]
     pub fn tried_on(&self, cib: &Cib) -> Cib {

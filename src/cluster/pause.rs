@@ -1,7 +1,7 @@
 //! A pause: a set of meta attributes of its own on the clone, with `maintenance=true` and a rule that ends it.
 
 use super::cib::{Cib, delete, rule_until};
-use super::formats::free_text;
+use super::formats::stored_words;
 use super::table::{PAUSE_MAINTENANCE, PAUSED_BY, Place, Row};
 use super::xml::Element;
 use super::{ClusterError, bounded};
@@ -85,5 +85,5 @@ fn set(definition: &Definition, pause: &Pause) -> Element {
     };
     let mut set = Element::new("meta_attributes", &[("id", &id), ("score", "INFINITY")]);
     set.children.extend(pause.until.map(|until| rule_until(&format!("{id}-rule"), until)));
-    set.with(pair(&PAUSE_MAINTENANCE, "true")).with(pair(&PAUSED_BY, &free_text(&pause.by)))
+    set.with(pair(&PAUSE_MAINTENANCE, "true")).with(pair(&PAUSED_BY, &stored_words(&pause.by)))
 }

@@ -79,7 +79,7 @@ pub(crate) fn remove_left(constraint: Option<&Move>, deadline: Deadline) -> Resu
 }
 
 /// Schemas before 3.7 know the role only by its former name.
-fn promoted(cib: &Cib) -> &'static str {
+pub(crate) fn promoted(cib: &Cib) -> &'static str {
     let version = cib.root.get("validate-with").trim_start_matches("pacemaker-").split_once('.');
     let version = version.and_then(|(major, minor)| major.parse::<u32>().ok().zip(minor.parse::<u32>().ok()));
     if version.is_some_and(|version| version < (3, 7)) { "Master" } else { "Promoted" }

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use roxmltree::{Document, Node};
 
-use super::formats::free_text;
+use super::formats::{from_stored_words, stored_words};
 use super::record::{property_words, property_xml, record_name, set_name, write_properties};
 pub use super::table::Promotions;
 use super::table::{Codec, Decoded, HANDOVER, Handover, INTENT, LEDGER};
@@ -85,7 +85,7 @@ impl Codec for Promotions {
 fn parse_entry(text: &str) -> Option<Promotion> {
     let words: Vec<_> = text.splitn(9, ' ').collect();
     let [timeline, node, at, how, fork, previous, without, who, why] = words[..] else { return None };
-    let known = |text: &str| (text != "-").then(|| free_text(text));
+    let known = |text: &str| (text != "-").then(|| from_stored_words(text));
     Some(Promotion {
         timeline: timeline.parse().ok()?,
         node: node.parse().ok()?,
@@ -105,8 +105,8 @@ fn entry_text(entry: &Promotion) -> String {
     let optional = [
         entry.previous.as_ref().map(ToString::to_string),
         entry.without.map(|span| span.as_millis().to_string()),
-        entry.who.as_deref().map(|who| free_text(who).replace(' ', "_")),
-        entry.why.as_deref().map(free_text),
+        entry.who.as_deref().map(|who| stored_words(who).replace(' ', "_")),
+        entry.why.as_deref().map(stored_words),
     ];
     let optional = optional.map(|text| text.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned()));
     format!("{timeline} {node} {at} {how} {fork} {}", optional.join(" "))
@@ -248,7 +248,7 @@ pub fn intents(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Intent>, Clu
 impl Codec for Intent {
     fn print(&self) -> String {
         let Intent { leaving, until, who, why } = self;
-        let (who, why) = (free_text(who).replace(' ', "_"), free_text(why.as_deref().unwrap_or_default()));
+        let (who, why) = (stored_words(who).replace(' ', "_"), stored_words(why.as_deref().unwrap_or_default()));
         format!("{leaving} {until} {who} {why}").trim_end().to_owned()
     }
 
@@ -257,8 +257,8 @@ impl Codec for Intent {
         Some(Intent {
             leaving: words.next()?.parse().ok()?,
             until: words.next()?.parse().ok()?,
-            who: words.next()?.to_owned(),
-            why: words.next().map(str::to_owned),
+            who: from_stored_words(words.next()?),
+            why: words.next().map(from_stored_words),
         })
     }
 }

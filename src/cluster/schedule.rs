@@ -2,7 +2,7 @@
 //! `<node>;<user>;<primary>;<command>;<reason>;<outcome>`. Further fields are ignored.
 
 use super::cib::{Cib, Index, delete};
-use super::formats::{self, free_text};
+use super::formats::{self, free_text, from_stored_words, stored_words};
 use super::record::{property_words, property_xml, write_properties};
 use super::table::{Codec, Decoded, SCHEDULED};
 use super::{Cluster, ClusterError};
@@ -55,7 +55,7 @@ fn name(cluster: &Cluster, entry: &Scheduled) -> String {
 impl Codec for Scheduled {
     fn print(&self) -> String {
         let Scheduled { node, user, primary, command, reason, outcome, .. } = self;
-        let [reason, outcome] = [reason, outcome].map(|text| free_text(text.as_deref().unwrap_or_default()));
+        let [reason, outcome] = [reason, outcome].map(|text| stored_words(text.as_deref().unwrap_or_default()));
         let primary = primary.as_ref().map(ToString::to_string).unwrap_or_default();
         format!("{node};{};{primary};{command};{reason};{outcome}", free_text(user))
     }
@@ -64,7 +64,7 @@ impl Codec for Scheduled {
         let [node, user, primary, command, reason, outcome, ..] = text.split(';').collect::<Vec<_>>()[..] else {
             return None;
         };
-        let [reason, outcome] = [reason, outcome].map(|text| (!text.is_empty()).then(|| text.to_owned()));
+        let [reason, outcome] = [reason, outcome].map(|text| (!text.is_empty()).then(|| from_stored_words(text)));
         let (node, user, primary, command) =
             (node.parse().ok()?, user.to_owned(), primary.parse().ok(), command.to_owned());
         Some(Scheduled { at: Moment(0), node, user, primary, command, reason, outcome })

@@ -41,8 +41,17 @@ fn forget_former_role(history: &mut Element) {
 /// # Errors
 /// As [`monitor`].
 pub fn status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<Status, ClusterError> {
-    let root = monitor(cib, deadline)?;
-    let status = Reader { root: &root, cib, definition }.status();
+    read_status(&monitor(cib, deadline)?, cib, definition)
+}
+
+/// The same, but the tool asks Pacemaker itself. Its answer may be newer than this CIB.
+pub(crate) fn live_status(cib: &Cib, definition: &Definition, deadline: Deadline) -> Result<Status, ClusterError> {
+    let tool = Program::new("crm_mon").args(["-1", "-r", "--output-as=xml"]);
+    read_status(&result("crm_mon", &tool, deadline)?, cib, definition)
+}
+
+fn read_status(root: &Element, cib: &Cib, definition: &Definition) -> Result<Status, ClusterError> {
+    let status = Reader { root, cib, definition }.status();
     // For a schema that it does not know, the tool succeeds and prints nothing (seen with 2.1.5).
     let is_read = !root.at("summary").is_empty();
     if is_read { Ok(status) } else { Err(ClusterError::Rejected("crm_mon")) }

@@ -27,7 +27,7 @@ pub(crate) fn read(cib: &Cib, definition: &Definition) -> Site {
 }
 
 /// The primitive whose parameter `ip` is this address.
-pub(super) fn resource_with_ip(cib: &Cib, address: &str) -> Option<String> {
+pub(crate) fn resource_with_ip(cib: &Cib, address: &str) -> Option<String> {
     let is_meant = |pair: &&Element| pair.get("name") == "ip" && pair.get("value").trim().eq_ignore_ascii_case(address);
     let has_it = |primitive: &&Element| primitive.at("instance_attributes/nvpair").iter().any(is_meant);
     cib.root.all("primitive").into_iter().find(has_it).map(|primitive| primitive.get("id").to_owned())

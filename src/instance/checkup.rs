@@ -34,6 +34,11 @@ const SLOTS: &str = "select string_agg(name, ', ' order by name) filter (where l
      to_jsonb(slot) ->> 'invalidation_reason' is null as is_valid, \
      slot_type = 'logical' as is_logical from pg_replication_slots slot where not temporary) as slots";
 
+/// The standbys whose connection is not encrypted. Only a role with `pg_monitor` sees other roles' connections.
+const PLAIN_STANDBYS: &str = "select string_agg(distinct application_name, ', ') as plain_standbys \
+     from pg_stat_replication join pg_stat_ssl using (pid) join pg_stat_gssapi using (pid) \
+     where not ssl and not encrypted and client_addr is not null and state in ('catchup', 'streaming')";
+
 /// The functions that `pg_rewind` needs and this role may not call, and `TEMP` if it lacks that before version 14.
 #[must_use]
 pub fn rewind_rights() -> String {
@@ -52,7 +57,7 @@ pub fn statements(version: u32) -> Vec<String> {
     let names = SETTINGS.iter().filter(|(_, since)| *since <= version).map(|(name, _)| name).chain(&SIZES);
     names
         .map(|name| format!("SHOW {name}"))
-        .chain([ARCHIVER.to_owned(), SLOTS.to_owned(), checkpoint(version)])
+        .chain([ARCHIVER.to_owned(), SLOTS.to_owned(), PLAIN_STANDBYS.to_owned(), checkpoint(version)])
         .collect()
 }
 

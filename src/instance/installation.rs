@@ -5,16 +5,18 @@
 //! | Debian | `/usr/lib/postgresql/15/bin` | `/var/lib/postgresql/15/main` | `/etc/postgresql/15/main` |
 //! | PGDG rpm | `/usr/pgsql-15/bin` | `/var/lib/pgsql/15/data` | with the data |
 //! | Red Hat, SUSE | `/usr/bin` | `/var/lib/pgsql/data` | with the data |
+//!
+//! The units of the rpm packages name the data directory, which administrators often change there.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
-use super::Instance;
 use super::files::io::{beside, read_small, sync_parent};
 use super::files::layout::entries;
 use super::files::{as_owner, settings};
+use super::{Instance, unit};
 use crate::parameters::Parameters;
 use crate::sys::{Deadline, Owner, Program, replace_atomically, write_new};
 use crate::types::for_shell;
@@ -66,13 +68,26 @@ fn defaults(bindir: PathBuf) -> Result<Paths, String> {
     let major = version.split(|c: char| !c.is_ascii_digit()).find_map(|digits| digits.parse::<u32>().ok());
     let major = major.ok_or_else(|| format!("{postgres} names no version"))?;
     let is_debian = bindir.starts_with("/usr/lib/postgresql");
-    let data = PathBuf::from(match () {
-        () if is_debian => format!("/var/lib/postgresql/{major}/main"),
-        () if bindir == Path::new("/usr/bin") => "/var/lib/pgsql/data".to_owned(),
-        () => format!("/var/lib/pgsql/{major}/data"),
-    });
+    let data = if is_debian {
+        format!("/var/lib/postgresql/{major}/main").into()
+    } else {
+        let [of_system, of_pgdg] = rpm_units(major);
+        data_of(if bindir == Path::new("/usr/bin") { &of_system } else { &of_pgdg })
+    };
     let config = if is_debian { format!("{DEBIAN}/{major}/main/{CONFIG}").into() } else { data.join(CONFIG) };
     Ok(Paths { major, bindir, data, config })
+}
+
+/// The units of Red Hat's and of PGDG's packages, each with the data directory that it has by default.
+fn rpm_units(major: u32) -> [(String, PathBuf); 2] {
+    [
+        ("postgresql.service".to_owned(), "/var/lib/pgsql/data".into()),
+        (format!("postgresql-{major}.service"), format!("/var/lib/pgsql/{major}/data").into()),
+    ]
+}
+
+fn data_of((name, default): &(String, PathBuf)) -> PathBuf {
+    unit::data_directory(name).unwrap_or_else(|| default.clone())
 }
 
 /// The instances that the packages of these versions know.
@@ -150,14 +165,9 @@ impl Paths {
 
     /// The package's unit that would start it.
     pub(crate) fn unit(&self) -> Option<String> {
-        let major = self.major;
         match self.debian_name() {
-            Some(name) => Some(format!("postgresql@{major}-{name}.service")),
-            None if self.data == Path::new("/var/lib/pgsql/data") => Some("postgresql.service".to_owned()),
-            None if self.data == Path::new(&format!("/var/lib/pgsql/{major}/data")) => {
-                Some(format!("postgresql-{major}.service"))
-            }
-            None => None,
+            Some(name) => Some(format!("postgresql@{}-{name}.service", self.major)),
+            None => rpm_units(self.major).into_iter().find(|it| data_of(it) == self.data).map(|(name, _)| name),
         }
     }
 
@@ -185,13 +195,14 @@ pub(crate) fn read(instance: &Instance, path: &Path) -> Result<Vec<u8>, String> 
     read.map_err(|error| format!("the user postgres cannot read {}: {error}", path.display()))
 }
 
-/// Replaces or creates a file as that user. It keeps its mode, and a link to it stays a link.
-pub(crate) fn write(instance: &Instance, path: &Path, mode: u32, bytes: Vec<u8>) -> Result<(), String> {
+/// Replaces or creates a file as that user. It gets no permission beyond `most`, nor one that it has lacked.
+/// A link to it stays a link.
+pub(crate) fn write(instance: &Instance, path: &Path, most: u32, bytes: Vec<u8>) -> Result<(), String> {
     let file = path.to_owned();
     let work = move || {
         let file = fs::canonicalize(&file).unwrap_or(file);
         file.parent().map_or(Ok(()), fs::create_dir_all)?;
-        let mode = fs::metadata(&file).map_or(mode, |found| found.permissions().mode() & 0o777);
+        let mode = fs::metadata(&file).map_or(most, |found| found.permissions().mode() & most);
         replace_atomically(&file, &beside(&file, ".pgbaton-new"), |new| write_new(new, mode, &bytes)?.sync_all())?;
         sync_parent(&file)
     };

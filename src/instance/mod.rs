@@ -13,10 +13,12 @@ pub mod peer;
 pub(crate) mod pgbouncer;
 pub mod portrait;
 pub mod position;
+pub(crate) mod prepared;
 pub mod process;
 pub(crate) mod reconnection;
 pub mod rejoin;
 pub mod server;
+pub(crate) mod unit;
 pub mod wal;
 
 pub use files::as_owner::AsOwnerError;

@@ -1,10 +1,10 @@
 //! Asking the other site. This takes only PostgreSQL's protocol, so that site need not run pgbaton.
 
-use super::Instance;
 use super::files::data_directory;
 use super::peer::{Answer, PHYSICAL, Route, SQL};
 use super::server::upstream::{self, Upstream};
 use super::wal::segments::parse_segment_name;
+use super::{Instance, prepared};
 use crate::parameters::Endpoint;
 use crate::policy::site::adoption::Identity;
 use crate::policy::site::facts::Other;
@@ -16,7 +16,8 @@ use crate::types::{Conninfo, History, Lsn, Position, Role, Timeline};
 #[derive(Debug)]
 pub(crate) struct Client<'a> {
     instance: &'a Instance,
-    conninfo: Conninfo,
+    /// Tried in turn.
+    logins: Vec<Conninfo>,
 }
 
 impl<'a> Client<'a> {
@@ -27,12 +28,9 @@ impl<'a> Client<'a> {
             Err(_) if data_directory::missing(instance).is_some() => "".parse(),
             Err(error) => return Err(error.to_string()),
         };
-        let mut conninfo = read.map_err(|e| format!("primary_conninfo cannot be used: {e}"))?;
-        if conninfo.expose().is_empty() {
-            let port = instance.parameters.pgport().map_err(|e| e.to_string())?;
-            conninfo = conninfo.with("user", &instance.parameters.system_user).with("port", &port.to_string());
-        }
-        Ok(Client { instance, conninfo })
+        let conninfo = read.map_err(|e| format!("primary_conninfo cannot be used: {e}"))?;
+        let logins = if conninfo.expose().is_empty() { prepared::logins(instance, &conninfo) } else { vec![conninfo] };
+        Ok(Client { instance, logins })
     }
 
     /// The hosts of `other_site` that answer, or why none does.
@@ -70,10 +68,21 @@ impl<'a> Client<'a> {
 
     /// Runs statements over this kind of connection.
     pub(crate) fn ask(&self, to: &Endpoint, kind: &str, sql: &[&str], deadline: Deadline) -> Result<Answer, String> {
-        let conninfo = Ok(to_other_site(&self.conninfo, to, &self.instance.parameters));
-        let route = Route::by(self.instance, Upstream { conninfo, fixed: false })?;
         let sql: Vec<_> = sql.iter().map(|&statement| statement.to_owned()).collect();
-        route.ask(self.instance, &[kind], &sql, deadline).map_err(|why| format!("{to}: {why}"))
+        let mut complaints = Vec::new();
+        for login in &self.logins {
+            let conninfo = Ok(to_other_site(login, to, &self.instance.parameters));
+            let route = Route::by(self.instance, Upstream { conninfo, fixed: false })?;
+            match route.ask(self.instance, &[kind], &sql, deadline) {
+                Ok(answer) => return Ok(answer),
+                Err(why) => complaints.push(why.to_string()),
+            }
+            if deadline.has_passed() {
+                break;
+            }
+        }
+        complaints.dedup();
+        Err(format!("{to}: {}", complaints.join("; ")))
     }
 }
 

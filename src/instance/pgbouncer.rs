@@ -10,7 +10,7 @@ use super::peer;
 use super::process::environment;
 use crate::parameters::Endpoint;
 use crate::policy::overview::silence_kind::SilenceKind;
-use crate::policy::pgbouncer::{Access, Client, Database, Pooler, Repair, Target};
+use crate::policy::pgbouncer::{Access, Client, Database, Pooler, QUICK_RETRY, Repair, Target};
 use crate::sys::{Deadline, Output, Program, ProgramError};
 use crate::types::Moment;
 
@@ -38,10 +38,37 @@ pub(crate) fn pause(instance: &Instance, target: &Target, deadline: Deadline) ->
     order(instance, &target.endpoint, &commands("PAUSE", &target.databases), &[], deadline)
 }
 
-/// It is no error if the pause is over already.
-pub(crate) fn resume(instance: &Instance, target: &Target, deadline: Deadline) -> Result<(), ConsoleError> {
-    let harmless = ["is not paused", "no such database"];
-    order(instance, &target.endpoint, &commands("RESUME", &target.databases), &harmless, deadline)
+/// It is no error if the pause is over already. The logins for the waiting clients begin at once, even if one has failed
+/// within the `usual` `server_login_retry`: PgBouncer starts them before it reads the next command.
+pub(crate) fn resume(
+    instance: &Instance,
+    target: &Target,
+    usual: Option<Duration>,
+    deadline: Deadline,
+) -> Result<(), ConsoleError> {
+    let mut commands = commands("RESUME", &target.databases);
+    if let Some(usual) = usual.filter(|usual| *usual > QUICK_RETRY) {
+        commands.insert(0, login_retry_command(QUICK_RETRY));
+        commands.push(login_retry_command(usual));
+    }
+    order(instance, &target.endpoint, &commands, &["is not paused", "no such database"], deadline)
+}
+
+/// Its `server_login_retry`, if it answers.
+pub(crate) fn login_retry(instance: &Instance, endpoint: &Endpoint, deadline: Deadline) -> Option<Duration> {
+    let config = psql(instance, endpoint, ["SHOW CONFIG"].into_iter(), deadline).ok()?.stdout;
+    let row = rows(&config).into_iter().find(|row| row.get("key") == "server_login_retry")?;
+    Duration::try_from_secs_f64(row.get("value").parse().ok()?).ok()
+}
+
+/// Lasts until PgBouncer reads its configuration again.
+pub(crate) fn set_min_pool_size(
+    instance: &Instance,
+    endpoint: &Endpoint,
+    size: u32,
+    deadline: Deadline,
+) -> Result<(), ConsoleError> {
+    order(instance, endpoint, &[format!("SET min_pool_size = '{size}'")], &[], deadline)
 }
 
 pub(crate) fn repair(
@@ -65,7 +92,11 @@ pub(crate) fn set_login_retry(
     time: Duration,
     deadline: Deadline,
 ) -> Result<(), ConsoleError> {
-    order(instance, endpoint, &[format!("SET server_login_retry = '{}'", time.as_secs_f64())], &[], deadline)
+    order(instance, endpoint, &[login_retry_command(time)], &[], deadline)
+}
+
+fn login_retry_command(time: Duration) -> String {
+    format!("SET server_login_retry = '{}'", time.as_secs_f64())
 }
 
 fn commands(verb: &str, databases: &[String]) -> Vec<String> {
@@ -150,8 +181,8 @@ const SHOWS: [&str; 5] = ["SHOW CONFIG", "SHOW DATABASES", "SHOW POOLS", "SHOW S
 /// paused, and the words of that refusal tell both (`admin_cmd_pause` in admin.c).
 ///
 /// A database that `*` has created counts as unused while its only clients are logging in (`do_full_maint` in
-/// janitor.c). `SHOW DATABASES` then omits it until a login or a command names it. `RECONNECT` harms no client,
-/// except in session pooling with `server_fast_close`.
+/// janitor.c). `SHOW DATABASES` then omits it until a login or a command names it. `WAIT_CLOSE` changes nothing,
+/// whereas `RECONNECT` would close a login in progress.
 fn show(instance: &Instance, endpoint: &Endpoint, deadline: Deadline) -> Result<Output, ConsoleError> {
     let after = |first: &[String]| {
         let shows = SHOWS.into_iter().flat_map(|show| [show, "\\echo '\\035'"]);
@@ -159,12 +190,11 @@ fn show(instance: &Instance, endpoint: &Endpoint, deadline: Deadline) -> Result<
         psql(instance, endpoint, first.iter().map(String::as_str).chain(shows), deadline)
     };
     let output = after(&[])?;
-    let [config, databases, _, servers, clients] = tables(&output.stdout);
-    let drops = config.iter().any(|it| it.get("key") == "server_fast_close" && it.get("value") == "1");
+    let [_, databases, _, servers, clients] = tables(&output.stdout);
     let used: BTreeSet<_> = servers.iter().chain(&clients).map(|row| row.get("database")).collect();
     let omitted = used.into_iter().filter(|name| databases.iter().all(|row| row.get("name") != *name));
-    let naming: Vec<_> = omitted.map(|name| command("RECONNECT", name)).collect();
-    if naming.is_empty() || drops { Ok(output) } else { after(&naming) }
+    let naming: Vec<_> = omitted.map(|name| command("WAIT_CLOSE", name)).collect();
+    if naming.is_empty() { Ok(output) } else { after(&naming) }
 }
 
 fn tables(printed: &str) -> [Vec<Row<'_>>; SHOWS.len()] {
@@ -225,6 +255,7 @@ impl Tables<'_> {
             to: client.get("local_addr").parse().ok(),
             backend: backends.get(client.get("link")).copied(),
             has_session: modes.get(client.get("user")).map_or(pools_sessions, |mode| *mode == "session"),
+            is_replication: ["logical", "physical"].contains(&client.get("replication")),
             since_request: now.zip(client.request_time()).map(|(now, then)| now.since(then)).unwrap_or_default(),
         };
         Database {
@@ -234,6 +265,8 @@ impl Tables<'_> {
             pools_sessions,
             clients: self.clients.iter().filter(is_its).map(client).collect(),
             backends: backends.into_values().collect(),
+            is_logging_in: self.servers.iter().filter(is_its).any(|server| server.get("state") == "new"),
+            min_pool_size: row.get("min_pool_size").parse().unwrap_or(0),
         }
     }
 }

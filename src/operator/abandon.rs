@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use super::course::{self, Repeated};
 use super::error::{Exit, Outcome};
 use super::options::Options;
 use super::output::{Output, Tone};
@@ -25,10 +26,13 @@ pub struct Arguments {
 
 /// It is run as root or as the instance's system user.
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    let (out, outcome) = (Output::new(options), abandon(&arguments.data)?);
-    out.print(Tone::Plain, &outcome);
-    out.json("abandon", json!({"outcome": outcome}));
-    Ok(Exit::Done)
+    course::take(options, Repeated::IsDone, || {
+        course::begin_unasked()?;
+        let (out, outcome) = (Output::new(options), abandon(&arguments.data)?);
+        out.print(Tone::Plain, &outcome);
+        out.json("abandon", json!({"outcome": outcome}));
+        Ok(Exit::Done)
+    })
 }
 
 /// Abandons the rejoin of a half rewound or cloned instance and describes the resulting state. Nothing is destroyed.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::context::Context;
+use super::course::{self, wait_for};
 use super::error::{Error, Exit, refused};
 use super::output::Tone;
 use crate::cluster::cib::Cib;
@@ -30,17 +31,6 @@ const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
 
 /// A node that gets no `reload-agent` answers with its next monitor.
 pub(super) const ANSWERS: Duration = Duration::from_secs(45);
-
-/// Asks until there is an answer, or the time is up. A look that fails is tried again.
-pub(super) fn wait_for(time: Duration, mut is_so: impl FnMut() -> Result<bool, Error>) -> bool {
-    let (deadline, mut pace) = (Deadline::after(time), Pace::up_to(BETWEEN_LOOKS));
-    while is_so() != Ok(true) {
-        if !pace.step(deadline) {
-            return false;
-        }
-    }
-    true
-}
 
 /// What the nodes tell about their instances.
 pub(super) fn abouts(context: &Context) -> Result<BTreeMap<NodeName, About>, Error> {
@@ -79,7 +69,7 @@ pub(super) fn settled(context: &Context) -> Result<Context, Error> {
         if !is_busy {
             return Ok(fresh);
         }
-        if !pace.step(deadline) {
+        if course::is_given_up() || !pace.step(deadline) {
             let why = format!("Pacemaker is busy with {resource}; try again after crm_resource --wait");
             return Err(Exit::Refused.because(why));
         }

@@ -1,13 +1,44 @@
 //! Letting the administrator edit a text.
 
 use std::fs::{self, DirBuilder};
-use std::io;
+use std::io::{self, IsTerminal};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 
+use super::error::{Error, Exit};
+
+/// How the lines begin that tell the user what is wrong.
+const COMPLAINT: &str = "# pgbaton: ";
+
+/// Opens the editor until `accept` takes the text. Whoever leaves a refused text unchanged gives up, and gets that error.
+/// `failure` is the exit code for an editor that fails.
+pub(super) fn edit_until_accepted<T>(
+    name: &str,
+    text: &str,
+    failure: Exit,
+    accept: impl Fn(&str) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let (mut text, mut refusal) = (text.to_owned(), None::<Error>);
+    loop {
+        let head = refusal.as_ref().map(|error| {
+            let why = error.message.replace('\n', " ");
+            format!("{COMPLAINT}{why}\n{COMPLAINT}correct that, or leave the text as it is to give up\n")
+        });
+        let edited = edit(name, &(head.unwrap_or_default() + &text)).map_err(|why| failure.because(why))?;
+        let edited: String = edited.split_inclusive('\n').filter(|line| !line.starts_with(COMPLAINT)).collect();
+        match (accept(&edited), refusal) {
+            (Ok(accepted), _) => return Ok(accepted),
+            // An editor that is a script would make the same mistake for ever.
+            (Err(error), _) if !io::stdin().is_terminal() => return Err(error),
+            (Err(error), Some(_)) if edited == text => return Err(error),
+            (Err(error), _) => (text, refusal) = (edited, Some(error)),
+        }
+    }
+}
+
 /// The text as the user leaves it, in a file of this name.
-pub(super) fn edit(name: &str, text: &str) -> Result<String, String> {
+fn edit(name: &str, text: &str) -> Result<String, String> {
     let editor =
         ["VISUAL", "EDITOR"].iter().find_map(|name| std::env::var(name).ok().filter(|it| !it.trim().is_empty()));
     let editor = editor.as_deref().unwrap_or("vi");

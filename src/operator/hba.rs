@@ -6,19 +6,20 @@ use std::io::{self, Read};
 use serde_json::{Value, json};
 
 use super::context::Context;
+use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
 use super::options::Options;
-use super::output::{Tone, confirm};
+use super::output::Tone;
 use super::{change, editor};
 use crate::cluster::reports;
 use crate::instance::files::settings;
 use crate::instance::files::shared_hba::{HbaFiles, rules_in};
 use crate::instance::peer::{PHYSICAL, SQL};
+use crate::policy::change::hba::{for_clients_only_in, unreachable};
 use crate::policy::login::lets_itself_in;
 use crate::policy::overview::facts::Source;
 use crate::survey::node::Node;
 use crate::survey::{self, overview};
-use crate::sys::Interrupts;
 use crate::types::{Follow, HbaReport, NodeName, Rejoin, SharedHba, excerpt, for_shell, stable_hash};
 
 /// Show or change pg_hba.conf on all nodes
@@ -71,6 +72,10 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         shared.0.iter().for_each(|line| context.out.print(Tone::Plain, line));
         return Ok(context.shown(show_nodes(&context, &shared, &states(&context)?)));
     }
+    course::take(options, Repeated::RunsAgain, || replace(options, arguments))
+}
+
+fn replace(options: &Options, arguments: &Arguments) -> Outcome {
     let context = Context::to_change(options)?;
     let files = local_files(&context)?;
     let present = match stored(&context) {
@@ -78,20 +83,62 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         _ if !matches!(arguments.action, Action::Set | Action::Unset) => same_as_primary(&context, files.rules())?,
         _ => files.rules(),
     };
-    let wanted = changed(present.clone(), arguments).map_err(|why| Exit::Usage.because(why))?;
+    let wanted = if arguments.action == Action::Edit {
+        edit(&context, &files, &present)?
+    } else {
+        changed(present.clone(), arguments).map_err(|why| Exit::Usage.because(why))?
+    };
     if stored(&context).as_ref() == Ok(&wanted) {
         context.out.say("That is stored already.");
         // The command that stored it may have been killed before it tried them.
+        await_answers(&context);
         let failure =
             connections(&context)?.into_iter().find_map(|(what, why)| Some(format!("{what} fails: {}", why?)));
         failure.iter().for_each(|text| context.out.labelled(Tone::Warning, "warn  ", text));
-        let exit = show_nodes(&context, &wanted, &states(&context)?);
+        let exit = show_nodes(&context, &wanted, &states(&context.again()?)?);
         return Ok(if failure.is_some() { Exit::Attention } else { exit });
     }
     let next = files.due(&wanted).map_or_else(|| files.rules(), |content| rules_in(&content));
     print_difference(&context, &present.without_secrets(), &next.without_secrets());
-    check(&context, &files, &next, wanted.0.is_empty())?;
+    check_rules(&context, &files, &next, wanted.0.is_empty())?;
+    check_nodes(&context, &files, &next)?;
+    warn_of_unreachable(&context, &present, &next);
+    warn_of_other_site(&context, &next);
     store(&context, &wanted, arguments)
+}
+
+/// The editor opens again after a mistake, so that no work is lost.
+fn edit(context: &Context, files: &HbaFiles, present: &SharedHba) -> Result<SharedHba, Error> {
+    editor::edit_until_accepted("pg_hba.conf", &format!("{HEAD}\n{}", present.text()), Exit::Usage, |text| {
+        let rules = storable(SharedHba::of_file(text)).map_err(|why| Exit::Usage.because(why))?;
+        if rules != *present {
+            check_rules(context, files, &rules, false)?;
+        }
+        Ok(rules)
+    })
+}
+
+fn warn_of_unreachable(context: &Context, present: &SharedHba, next: &SharedHba) {
+    for (line, earlier) in unreachable(next).into_iter().filter(|pair| !unreachable(present).contains(pair)) {
+        let text = format!("'{line}' can never match, because '{earlier}' comes before it; add it with --first");
+        context.out.labelled(Tone::Warning, "warn  ", &text);
+    }
+}
+
+/// Each site has its own parameter.
+fn warn_of_other_site(context: &Context, next: &SharedHba) {
+    if !context.definition.parameters().has_other_site() {
+        return;
+    }
+    let warn = |text: &str| context.out.labelled(Tone::Warning, "warn  ", text);
+    match survey::site::other_sites_hba(&context.snapshot, &context.definition, context.options.deadline(5)) {
+        Err(why) => warn(&format!("this reaches only this site, and the other's rules cannot be read: {why}")),
+        Ok(theirs) => {
+            let (lacks, has) = (for_clients_only_in(next, &theirs), for_clients_only_in(&theirs, next));
+            lacks.iter().for_each(|line| warn(&format!("the other site lacks '{line}'; add it there too")));
+            has.iter().for_each(|line| warn(&format!("only the other site has '{line}'")));
+        }
+    }
 }
 
 fn stored(context: &Context) -> Result<SharedHba, Error> {
@@ -134,7 +181,7 @@ const HEAD: &str = "# pg_hba.conf for all nodes. The first rule that matches dec
 fn changed(mut rules: SharedHba, arguments: &Arguments) -> Result<SharedHba, String> {
     let given = SharedHba::of_file(&arguments.words.join("\n")).0;
     match arguments.action {
-        Action::Show | Action::Unset => return Ok(SharedHba::default()),
+        Action::Show | Action::Edit | Action::Unset => return Ok(SharedHba::default()),
         Action::Add if arguments.first => {
             rules.0.retain(|line| !given.contains(line));
             rules.0.splice(..0, given);
@@ -144,12 +191,15 @@ fn changed(mut rules: SharedHba, arguments: &Arguments) -> Result<SharedHba, Str
             Some(line) => return Err(format!("there is no rule '{}'; pgbaton hba lists them", excerpt(line))),
             None => rules.0.retain(|line| !given.contains(line)),
         },
-        Action::Edit => rules = SharedHba::of_file(&editor::edit("pg_hba.conf", &format!("{HEAD}\n{}", rules.text()))?),
         Action::Set => {
             let name = arguments.words.concat();
             rules = rules_in(&read(&name).map_err(|error| format!("cannot read {name}: {error}"))?);
         }
     }
+    storable(rules)
+}
+
+fn storable(rules: SharedHba) -> Result<SharedHba, String> {
     match SharedHba::of_parameter(&rules.stored())? {
         _ if rules.0.is_empty() => {
             Err("no rule is left; pgbaton hba unset gives each node its own file back".to_owned())
@@ -168,13 +218,22 @@ fn read(name: &str) -> io::Result<Vec<u8>> {
 }
 
 /// Most mistakes are found here, before any server sees them. A node's own file need not admit that node.
-fn check(context: &Context, files: &HbaFiles, next: &SharedHba, is_own: bool) -> Result<(), Error> {
+fn check_rules(context: &Context, files: &HbaFiles, next: &SharedHba, is_own: bool) -> Result<(), Error> {
     let (view, parameters, deadline) =
         (context.glance()?, context.definition.parameters(), context.options.deadline(10));
     let node = Node::new(&context.definition.resource, &parameters, view.here.clone(), deadline);
     let required = view.status.members.iter().filter(|it| !is_own && view.is_expected(it)).map(|it| it.name.clone());
-    let refused = |why| Exit::Refused.because(format!("{why}; nothing was changed"));
-    survey::hba::check(&node, files, next, &required.collect::<Vec<_>>(), deadline).map_err(refused)?;
+    survey::hba::check(&node, files, next, &required.collect::<Vec<_>>(), deadline).map_err(refused)
+}
+
+fn refused(why: String) -> Error {
+    Exit::Refused.because(format!("{why}; nothing was changed"))
+}
+
+/// Refuses while an agent would not take the rules, and warns of what they do to the nodes.
+fn check_nodes(context: &Context, files: &HbaFiles, next: &SharedHba) -> Result<(), Error> {
+    let (view, parameters, deadline) =
+        (context.glance()?, context.definition.parameters(), context.options.deadline(10));
     let warn = |text: String| context.out.labelled(Tone::Warning, "warn  ", &text);
     if let Some(line) = lets_itself_in(&next.text()).filter(|_| parameters.follow() == Ok(Follow::Conninfo)) {
         warn(format!(
@@ -206,11 +265,9 @@ fn store(context: &Context, wanted: &SharedHba, arguments: &Arguments) -> Outcom
         );
         return Ok(show_nodes(context, wanted, &[]));
     }
-    confirm(arguments.yes, "pg_hba.conf will be replaced on all nodes.", "yes")?;
+    course::begin(arguments.yes, "pg_hba.conf will be replaced on all nodes.", "yes")?;
     let before = connections(context)?;
     let change = change::prepare(context, "hba", &old, &new)?;
-    // Ctrl-C takes effect once the rules have been tried.
-    let _held = Interrupts::hold();
     change.write(context.options.deadline(5))?;
     let states = try_out(context, &before).map_err(|why| {
         let written =
@@ -246,10 +303,14 @@ fn try_out(context: &Context, before: &[(String, Option<String>)]) -> Result<Vec
     failure.map_or(Ok(states), |why| Err(Exit::Refused.because(why)))
 }
 
-fn await_acceptance(context: &Context) -> Result<Vec<(NodeName, State)>, Error> {
-    change::wait_for(change::ANSWERS, || Ok(have_all_answered(&states(&context.again()?)?)));
+fn await_answers(context: &Context) {
+    course::wait_for(change::ANSWERS, || Ok(have_all_answered(&states(&context.again()?)?)));
     // The next command must find the primary promoted again.
     let _ = change::settled(context);
+}
+
+fn await_acceptance(context: &Context) -> Result<Vec<(NodeName, State)>, Error> {
+    await_answers(context);
     let states = states(&context.again()?)?;
     let refusal = states.iter().find_map(|(node, state)| Some(format!("{node} refuses: {}", state.refusal()?)));
     refusal.map_or(Ok(states), |why| Err(Exit::Refused.because(why)))

@@ -6,10 +6,11 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::context::Context;
+use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
 use super::layout::paragraph;
 use super::options::Options;
-use super::output::{Tone, confirm};
+use super::output::Tone;
 use crate::cluster::reports;
 use crate::instance::Instance;
 use crate::instance::rejoin::inventory::{self, Item};
@@ -57,7 +58,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     match &arguments.action {
         None | Some(Action::List) => Ok(context.shown(list(&context))),
         Some(Action::Show { path }) => show(&context, path.as_deref()),
-        Some(Action::Remove { path, yes }) => remove(&context, path, *yes),
+        Some(Action::Remove { path, yes }) => course::take(options, Repeated::IsDone, || remove(&context, path, *yes)),
     }
 }
 
@@ -161,7 +162,7 @@ fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
     refuse_if_needed()?;
     let risk = if item.summary.has_commits { " It may hold the only copy of some commits." } else { "" };
     let all = item.outside.iter().fold(path.clone(), |all, place| format!("{all} and {}", place.display()));
-    confirm(yes, &format!("Remove {all} ({size}) for good?{risk}"), "yes")?;
+    course::begin(yes, &format!("Remove {all} ({size}) for good?{risk}"), "yes")?;
     refuse_if_needed()?;
     inventory::remove(&instance, &item, Deadline::after(REMOVAL))
         .map_err(|error| Exit::Attention.because(format!("cannot remove all of {path}: {error}; see what is left")))?;

@@ -4,6 +4,7 @@ pub mod abandon;
 mod change;
 pub mod context;
 pub mod convert;
+mod course;
 pub mod doctor;
 mod editor;
 pub mod error;
@@ -28,6 +29,7 @@ mod setup;
 pub mod site;
 pub mod status;
 pub mod switchover;
+mod time;
 mod usage;
 
 use clap::error::ErrorKind;

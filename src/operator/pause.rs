@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::change::{settled, wait_for};
+use super::change::settled;
 use super::context::Context;
+use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
-use super::output::{Tone, confirm};
+use super::output::Tone;
 use crate::cluster::{pause, scheduler, site};
 use crate::policy::overview::definition::Pause;
 use crate::policy::overview::facts::Silence;
@@ -44,12 +45,16 @@ pub struct ResumeArguments {
 }
 
 pub(super) fn pause(options: &Options, arguments: &PauseArguments) -> Outcome {
+    course::take(options, Repeated::IsDone, || begin_pause(options, arguments))
+}
+
+fn begin_pause(options: &Options, arguments: &PauseArguments) -> Outcome {
     let out = Context::to_change(options)?.out;
     let risk = "While paused, a server that dies is not recovered, and synchronous commits wait for a standby that you \
                 stop. If the primary's node leaves, no standby is promoted and the address stops. Do not stop \
                 Pacemaker on a node, or refresh or clean up the resource; see pgbaton-operations(7).";
     out.labelled(Tone::Warning, "", risk);
-    confirm(arguments.yes, "Pause?", "yes")?;
+    course::begin(arguments.yes, "Pause?", "yes")?;
     let context = settled(&Context::to_change(options)?)?;
     let reason = arguments.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     let wish = Pause { until: arguments.time.map(|it| (now() + it).into()), by: context.who() + &reason };
@@ -63,6 +68,10 @@ pub(super) fn pause(options: &Options, arguments: &PauseArguments) -> Outcome {
 }
 
 pub(super) fn resume(options: &Options, arguments: &ResumeArguments) -> Outcome {
+    course::take(options, Repeated::IsDone, || end_pause(options, arguments))
+}
+
+fn end_pause(options: &Options, arguments: &ResumeArguments) -> Outcome {
     let context = Context::to_change(options)?;
     let was_paused = context.definition.pause.is_some();
     if was_paused {
@@ -110,13 +119,13 @@ fn confirm_consequences(context: &Context, yes: bool) -> Result<(), Error> {
     let plan = context.plan_of(&pause::in_copy(&context.snapshot.cib, &context.definition, None))?;
     news.extend((!plan.is_empty()).then(|| format!("Pacemaker will {}", in_words(&plan))));
     news.iter().for_each(|line| context.out.labelled(Tone::Warning, "warn  ", line));
-    confirm(yes || news.is_empty(), "Resume?", "yes")
+    course::begin(yes || news.is_empty(), "Resume?", "yes")
 }
 
 /// Waits until the monitors are cancelled, or run again, and there is a primary.
 fn await_monitors(context: &Context, wanted: bool) -> Result<(), Error> {
     let mut awaited = Some("the cluster does not answer".to_owned());
-    wait_for(WAIT, || {
+    course::follow(WAIT, || {
         awaited = outstanding(&context.again()?, wanted)?;
         Ok(awaited.is_none())
     });

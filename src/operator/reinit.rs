@@ -9,9 +9,10 @@ use serde_json::json;
 
 use super::change::{self, accept, last_reply};
 use super::context::{Context, named};
+use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
-use super::output::{Tone, confirm};
+use super::output::Tone;
 use crate::cluster::{retry, state};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::instance_state::{Activity, InstanceState};
@@ -50,6 +51,18 @@ struct Plan {
 
 /// Plans, asks, plans again, gives the order, and follows the clone.
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    course::take(options, Repeated::IsDone, || reinit(options, arguments))
+}
+
+fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
+    let context = Context::to_change(options)?;
+    let seen = context.glance()?;
+    let target = named(&seen, &arguments.node)?;
+    if target.instance_state().is_some_and(|state| matches!(state.activity(), Activity::Cloning(_))) {
+        context.out.step(&format!("{} is being cloned already; following that", target.name));
+        let source = arguments.from.as_deref().or(seen.leader().map(|primary| primary.name.as_str()));
+        return follow_to_end(&context, &target.name, source, arguments.wait);
+    }
     let first = plan(options, arguments)?;
     let (out, node) = (first.context.out, &first.target.name);
     first.permit.warnings.iter().for_each(|warning| out.labelled(Tone::Warning, "warn  ", warning));
@@ -57,7 +70,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         change::warn_of_dependents(&first.context);
     }
     let question = format!("Move the data directory of {node} aside, and copy that of {}?", first.source());
-    confirm(arguments.yes, &question, node.as_str())?;
+    course::begin(arguments.yes, &question, node.as_str())?;
 
     if is_steady(&first.target) {
         change::settled(&first.context)?;
@@ -71,9 +84,13 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     }
     out.step(&format!("asking {node} to clone {}", plan.source()));
     plan.give_order().map_err(|error| plan.after_release(error))?;
-    follow(&plan.context, node, Deadline::after(arguments.wait))?;
-    out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", plan.context.program()));
-    plan.context.json("reinit", json!({"node": node.as_str(), "from": plan.source().as_str()}));
+    follow_to_end(&plan.context, node, Some(plan.source().as_str()), arguments.wait)
+}
+
+fn follow_to_end(context: &Context, node: &NodeName, source: Option<&str>, wait: Duration) -> Outcome {
+    follow(context, node, Deadline::after(wait))?;
+    context.out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", context.program()));
+    context.json("reinit", json!({"node": node.as_str(), "from": source}));
     Ok(Exit::Done)
 }
 
@@ -102,7 +119,7 @@ impl Plan {
         others.remove(node);
         context.out.step(&format!("asking {primary} to take {node} out of its synchronous commits"));
         change::order(context, primary, NodeTask::Release(node.clone()), REPLY)?;
-        let is_released = change::wait_for(REPLY / 2, || {
+        let is_released = course::wait_for(REPLY / 2, || {
             let now = context.again()?.glance()?;
             Ok(now.leader().is_some_and(|it| it.name == *primary)
                 && !now.holds_commits(node)
@@ -206,7 +223,7 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
                 Exit::Attention.because(format!("the clone on {node} has not succeeded so far: {shown}; {cure}"))
             );
         }
-        if !pace.step(patience) {
+        if course::is_interrupted() || !pace.step(patience) {
             return Err(
                 Exit::UnderWay.because(format!("still under way on {node}: {shown}; follow it with pgbaton status"))
             );

@@ -4,9 +4,10 @@ use serde_json::{Value, json};
 
 use super::change;
 use super::context::{Context, named};
+use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::options::Options;
-use super::output::{Tone, confirm};
+use super::output::Tone;
 use crate::policy::overview::pacemaker::Member;
 use crate::types::{NodeTask, Role};
 
@@ -38,6 +39,10 @@ enum Step {
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    course::take(options, Repeated::RunsAgain, || reload_all(options, arguments))
+}
+
+fn reload_all(options: &Options, arguments: &Arguments) -> Outcome {
     let context = change::settled(&Context::to_change(options)?)?;
     let overview = context.glance()?;
     for name in &arguments.nodes {
@@ -52,8 +57,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         return Err(refused(format!("no instance runs; {} status says why", context.program())));
     }
     let has_primary = members.iter().any(|member| member.role == Some(Role::Primary));
-    if has_primary && change::warn_of_dependents(&context) && !arguments.dry_run {
-        confirm(arguments.yes, "The primary will be promoted again.", "yes")?;
+    let may_restart_others = has_primary && change::warn_of_dependents(&context);
+    if !arguments.dry_run {
+        course::begin(arguments.yes || !may_restart_others, "The primary will be promoted again.", "yes")?;
     }
 
     let (mut steps, mut objects) = (Vec::new(), Vec::new());

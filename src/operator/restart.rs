@@ -1,18 +1,19 @@
 //! `pgbaton restart`: restarts servers one by one, in the order of [`crate::policy::change::restarts`].
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
 use super::change;
 use super::context::{Context, judge_all, named};
+use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
-use super::output::{Tone, confirm};
+use super::output::Tone;
 use super::pgbouncer::checkpoint;
 use super::pgbouncer::hold::Hold;
-use super::pgbouncer::plan::{PausePlan, Pausing};
+use super::pgbouncer::plan::{PausePlan, Pausing, await_end_of_pause};
 use super::schedule::{self, Request, When};
 use super::switchover::carry_out_pausing;
 use crate::policy::change::cure::{Cure, has_successor};
@@ -20,7 +21,6 @@ use crate::policy::change::restarts::{self, Manner, Running, Wish};
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::facts::Overview;
 use crate::policy::site::facts::follows_other_site;
-use crate::sys::Interrupts;
 use crate::types::{About, NodeName, NodeTask, Role, Score, listed, span};
 
 /// A standby's monitor, which tells what is still pending, has run within this time.
@@ -60,12 +60,20 @@ pub struct Arguments {
 type Step = (NodeName, Manner);
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    course::take(options, Repeated::IsDone, || restart(options, arguments))
+}
+
+fn restart(options: &Options, arguments: &Arguments) -> Outcome {
     if arguments.when.cancel && !arguments.nodes.is_empty() {
         return Err(Exit::Usage.because("--cancel takes no node; choose among the scheduled restarts with --at"));
     } else if arguments.when.cancel {
         return schedule::cancel(options, "restart", arguments.when.at, arguments.dry_run);
     }
-    let context = change::settled(&Context::to_change(options)?)?;
+    let context = Context::to_change(options)?;
+    if !arguments.dry_run {
+        await_end_of_pause(&context);
+    }
+    let context = change::settled(&context)?;
     let facts = context.facts_for_move(options.deadline(6))?;
     let (findings, before) = (judge_all(&facts), facts.overview);
     let steps = plan(&context, &before, arguments)?;
@@ -85,7 +93,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     }
     if !arguments.dry_run && !steps.is_empty() {
         let direct = if pause.is_empty() { "" } else { "direct " };
-        confirm(arguments.yes, &format!("Each restart ends the {direct}connections to that server."), "yes")?;
+        course::begin(arguments.yes, &format!("Each restart ends the {direct}connections to that server."), "yes")?;
         for (done, step) in steps.iter().enumerate() {
             let taken = take(&context, &before, step, arguments.wait, pausing);
             held = held.or(taken.map_err(|error| stopped(&context, arguments, error, &steps, done))?);
@@ -197,6 +205,9 @@ fn take(
     wait: Duration,
     pausing: Pausing,
 ) -> Result<Option<Duration>, Error> {
+    if course::is_interrupted() {
+        return Err(refused("the command was interrupted"));
+    }
     look_as(context, before)?;
     if *manner == Manner::StandbyAfterPrimary {
         await_return(context, before, node, wait)?;
@@ -228,8 +239,7 @@ fn in_place(
         // Now, so that the clients are not held meanwhile.
         let context = change::prepare_order(context, node, &NodeTask::RestartInPlace)?;
         let pause = PausePlan::make(&context, before, pausing)?;
-        let interrupts = Interrupts::hold().map_err(|error| refused(format!("cannot catch signals: {error}")))?;
-        hold = Hold::begin(&context, &pause, &interrupts)?;
+        hold = Hold::begin(&context, &pause)?;
     }
     if let Err(error) = change::order(context, node, NodeTask::RestartInPlace, wait) {
         return Err(Hold::give_up(hold, error));
@@ -249,19 +259,21 @@ fn look_as(context: &Context, before: &Overview) -> Result<Overview, Error> {
 fn await_return(context: &Context, before: &Overview, node: &NodeName, wait: Duration) -> Result<(), Error> {
     let other_site = follows_other_site(before).then(NodeName::other_site);
     let Some(primary) = before.leader().map(|primary| &primary.name).or(other_site.as_ref()) else { return Ok(()) };
+    let began = Instant::now();
     let first = look_as(context, before).map_err(|error| Exit::Attention.because(error.message))?;
     let end = first.server(primary).map(|server| server.position.end);
     let is_eligible = |view: &Overview| {
         view.status.member(node.as_str()).and_then(|it| it.score).is_some_and(Score::allows_promotion)
     };
-    let has_returned = change::wait_for(wait, || {
+    let has_returned = course::follow(wait, || {
         let now = look(context)?;
         let reached = now.server(node).map(|it| it.replayed.filter(|_| it.delay.is_none()).unwrap_or(it.position.end));
         let counts =
             (now.holds_commits(node) || !before.holds_commits(node)) && (is_eligible(&now) || !is_eligible(before));
         Ok(counts && now.streams(named(&now, node.as_str())?) && (reached.is_none() || reached >= end))
     });
-    let late = || Exit::UnderWay.because(format!("{node} has not caught up with {primary} within {}", span(wait)));
+    let late =
+        || Exit::UnderWay.because(format!("{node} has not caught up with {primary} within {}", span(began.elapsed())));
     has_returned.then_some(()).ok_or_else(late)
 }
 
@@ -282,7 +294,7 @@ fn stopped(context: &Context, arguments: &Arguments, error: Error, steps: &[Step
 /// What `--pending` could not put into effect.
 fn still_pending(context: &Context, arguments: &Arguments, has_restarted: bool) -> Vec<String> {
     let mut lines = Vec::new();
-    change::wait_for(if has_restarted { REPORTED } else { Duration::ZERO }, || {
+    course::wait_for(if has_restarted { REPORTED } else { Duration::ZERO }, || {
         let (status, abouts) = (context.again()?.glance()?.status, change::abouts(context)?);
         lines.clear();
         for member in

@@ -13,35 +13,23 @@ use super::change::settled;
 use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::Options;
-use super::output::{Tone, confirm};
+use super::output::Tone;
+use super::{course, time};
 use crate::cluster::{Cluster, schedule};
 use crate::policy::overview::schedule::{BEGUN, Scheduled};
 use crate::survey::snapshot::Snapshot;
 use crate::sys::{Deadline, Program, now};
-use crate::types::{Moment, NodeName, parse_span, span};
+use crate::types::{Moment, NodeName, span};
 
 // clap would show a doc comment as the command's description.
 #[derive(Debug, clap::Args)]
 pub(super) struct When {
     /// Do it later: '2027-01-10 02:00', 'tomorrow 02:00' or 30min
-    #[arg(long, value_name = "TIME", value_parser = moment)]
+    #[arg(long, value_name = "TIME", value_parser = time::later)]
     pub(super) at: Option<Moment>,
     /// Cancel all that were scheduled, or the one --at that time
     #[arg(long)]
     pub(super) cancel: bool,
-}
-
-/// date(1) knows this node's time zone. It would take `2h` for two o'clock in the military zone H.
-fn moment(text: &str) -> Result<Moment, &'static str> {
-    let by_span = || parse_span(text.trim_start_matches('+')).map(|time| Moment::from(now() + time));
-    let by_date = || {
-        let told = Program::new("date").args(["--date", text, "+%s"]).run(Deadline::after(Duration::from_secs(5)));
-        told.ok()?.trim().parse().ok().map(Moment)
-    };
-    let is_ambiguous =
-        text.contains('/') || text.trim().parse::<i64>().is_ok() || !text.contains([':', '@']) && by_span().is_none();
-    let found = text.parse().ok().or_else(|| if is_ambiguous { None } else { by_span().or_else(by_date) });
-    found.ok_or("give a time like '2027-01-10 02:00', 'tomorrow 02:00' or 30min")
 }
 
 /// What is to be scheduled.
@@ -74,7 +62,7 @@ pub(super) fn add(context: &Context, request: Request, is_dry_run: bool, yes: bo
         context.out.command("would: ", &format!("systemctl enable --now {}", timer(at)));
         context.out.command("would: ", &schedule::write_command(&context.cluster, &entry));
     } else {
-        confirm(yes, &format!("Schedule {text}?"), "yes")?;
+        course::begin(yes, &format!("Schedule {text}?"), "yes")?;
         switch_timer("enable", at)?;
         let stored =
             time_until(at).and_then(|_| Ok(schedule::write(&context.cluster, &entry, context.options.deadline(5))?));
@@ -106,6 +94,7 @@ pub(super) fn cancel(options: &Options, verb: &str, at: Option<Moment>, is_dry_r
             context.out.command("would: ", &schedule::remove_command(&context.cluster, entry));
             continue;
         }
+        course::begin_unasked()?;
         schedule::remove(&context.cluster, entry, options.deadline(5))?;
         if context.snapshot.here.as_ref() == Some(&entry.node) && cib.resources().len() == 1 {
             let _ = switch_timer("disable", entry.at);
@@ -188,22 +177,4 @@ fn execute(context: &Context, entry: &Scheduled) -> Result<(), Error> {
     let told: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     let why = told["message"].as_str().or(told["warnings"][0].as_str()).unwrap_or("it was interrupted");
     if output.status.success() { Ok(()) } else { Err(Exit::Attention.because(why)) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_time_that_could_mean_two_things_is_refused() {
-        for text in ["2026-11-20T19:00:00Z", "2026-11-20T20:00+01:00", "20 Nov 2026 19:00 UTC", "@1795201200"] {
-            assert_eq!(moment(text), Ok(Moment(1_795_201_200)), "{text}");
-        }
-        assert!(
-            ["2h", "+120min"].iter().all(|it| moment(it).unwrap().since(now().into()).as_secs().abs_diff(7200) < 60)
-        );
-        for text in ["", "5", "01/02/2027 03:00", "tomorrow", "2027-01-10", "25:00"] {
-            assert!(moment(text).is_err(), "{text}");
-        }
-    }
 }

@@ -3,9 +3,10 @@
 use serde_json::{Value, json};
 
 use super::context::Context;
+use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
 use super::options::Options;
-use super::output::{Tone, confirm};
+use super::output::Tone;
 use super::{change, editor};
 use crate::cluster::scheduler;
 use crate::instance::files::shared_settings;
@@ -52,14 +53,19 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         let show = if arguments.action == Action::Show { show_all } else { show_differences };
         return show(&context, &stored(&context)?).map(|exit| context.shown(exit));
     }
-    let context = Context::to_change(options)?;
-    let text = match arguments.action {
-        Action::Edit => edit(&context.definition.parameters().settings)?,
-        _ => changed(stored(&context)?, arguments).map_err(|why| Exit::Usage.because(why))?.to_string(),
-    };
-    // The nodes get the canonical form, so that has to keep within the bound too.
-    let wanted = SharedSettings::typed(&text).and_then(|wanted| wanted.stored("").parse());
-    store(&context, &wanted.map_err(|why| Exit::Usage.because(why))?, arguments.dry_run, arguments.yes)
+    course::take(options, Repeated::RunsAgain, || {
+        let context = Context::to_change(options)?;
+        let wanted = match arguments.action {
+            Action::Edit => edit(&context)?,
+            _ => storable(&changed(stored(&context)?, arguments).map_err(|why| Exit::Usage.because(why))?.to_string())?,
+        };
+        store(&context, &wanted, arguments.dry_run, arguments.yes)
+    })
+}
+
+/// The nodes get the canonical form, so that has to keep within the bound too.
+fn storable(text: &str) -> Result<SharedSettings, Error> {
+    SharedSettings::typed(text).and_then(|wanted| wanted.stored("").parse()).map_err(|why| Exit::Usage.because(why))
 }
 
 fn stored(context: &Context) -> Result<SharedSettings, Error> {
@@ -189,7 +195,8 @@ fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool, yes: bool
     let before = old.parse::<SharedSettings>();
     if SharedSettings::typed(&old).as_ref() == Ok(wanted) {
         context.out.say("These settings are stored already.");
-        return Ok(show_nodes(context, wanted, &effects(context, wanted)?));
+        // The command that stored them may have been killed before the nodes answered.
+        return Ok(show_nodes(context, wanted, &await_effects(context, wanted)?));
     }
     if wanted.weaken_commits() && context.definition.parameters().sync() != Ok(SyncMode::Off) {
         return Err(Exit::Refused.because(
@@ -205,7 +212,7 @@ fn store(context: &Context, wanted: &SharedSettings, is_dry_run: bool, yes: bool
         context.out.say("Pacemaker would restart no server. Nothing was changed.");
         return Ok(show_nodes(context, wanted, &Vec::new()));
     }
-    confirm(yes, "All running servers will read these settings.", "yes")?;
+    course::begin(yes, "All running servers will read these settings.", "yes")?;
     let effects = replace(context, &old, wanted)?;
     let refusal = effects.iter().find_map(|(node, effect)| match effect {
         Effect::Refused(why) => Some(format!("{node} refuses: {why}")),
@@ -238,8 +245,12 @@ fn check_here(context: &Context, wanted: &SharedSettings) -> Result<(), Error> {
 
 fn replace(context: &Context, old: &str, new: &SharedSettings) -> Result<Effects, Error> {
     change::prepare(context, "settings", old, &new.stored(old))?.write(context.options.deadline(5))?;
+    await_effects(context, new)
+}
+
+fn await_effects(context: &Context, new: &SharedSettings) -> Result<Effects, Error> {
     let effects = || effects(&context.again()?, new);
-    change::wait_for(change::ANSWERS, || Ok(have_all_answered(&effects()?)));
+    course::wait_for(change::ANSWERS, || Ok(have_all_answered(&effects()?)));
     // The next command must find the primary promoted again.
     let _ = change::settled(context);
     effects()
@@ -251,10 +262,13 @@ fn have_all_answered(effects: &Effects) -> bool {
 
 const HEAD: &str = "# One name = value on each line. Comments are not kept.";
 
-/// The text as the user leaves it. One that is malformed is offered as it is.
-fn edit(stored: &str) -> Result<String, Error> {
-    let lines = stored.parse().map_or(stored.to_owned(), |it: SharedSettings| it.assignments().join("\n"));
-    let edited =
-        editor::edit("settings.conf", &format!("{HEAD}\n{lines}\n")).map_err(|why| Exit::Attention.because(why))?;
-    Ok(edited.lines().filter(|line| !line.trim_start().starts_with('#')).collect::<Vec<_>>().join("\n"))
+/// The settings as the user leaves them. A stored text that is malformed is offered as it is.
+fn edit(context: &Context) -> Result<SharedSettings, Error> {
+    let stored = context.definition.parameters().settings;
+    let lines = stored.parse().map_or(stored.clone(), |it: SharedSettings| it.assignments().join("\n"));
+    editor::edit_until_accepted("settings.conf", &format!("{HEAD}\n{lines}\n"), Exit::Attention, |text| {
+        let lines: Vec<_> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
+        let wanted = storable(&lines.join("\n"))?;
+        check_here(context, &wanted).map(|()| wanted)
+    })
 }

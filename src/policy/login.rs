@@ -134,6 +134,13 @@ pub fn password(text: &str, wanted: &PassfileKey<'_>) -> Option<String> {
     text.lines().filter(|line| !line.starts_with('#')).find_map(|line| password_in(line, wanted))
 }
 
+/// The roles that have a password for every host and database at this port, as `node prepare` stores one.
+pub(crate) fn roles_for_all_hosts(text: &str, port: u16) -> Vec<String> {
+    let beginning = format!("*:{port}:*:");
+    let users = text.lines().filter_map(|line| field(line.strip_prefix(&beginning)?));
+    users.filter(|(user, _)| !user.is_any).map(|(user, _)| user.text).collect()
+}
+
 fn password_in(line: &str, wanted: &PassfileKey<'_>) -> Option<String> {
     let (host, rest) = field(line.trim_end_matches('\r'))?;
     let (port, rest) = field(rest)?;

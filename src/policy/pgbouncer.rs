@@ -2,10 +2,14 @@
 //!
 //! 1. A database is this cluster's if it leads to a virtual address of the primary, and to `pgport`.
 //! 2. A PgBouncer without other databases is paused as a whole, which also covers those that `*` has yet to create.
-//!    Otherwise this cluster's databases are paused by name, except those that somebody else has paused.
+//!    Otherwise this cluster's databases are paused by name, except those that somebody else has paused. One that has a
+//!    `min_pool_size` of its own cannot be, by rule 5.
 //! 3. Nothing is paused if a client would be cut off all the same, or if the pause could not be ended from every node.
 //! 4. After a promotion, a server connection whose process the new primary lacks is dead. Idle ones are replaced. Only
 //!    `KILL` ends one that a client waits on, and it drops the other clients of that database too.
+//! 5. No login to the server may be in progress during a pause. PgBouncer closes it, counts that as a failure, and after
+//!    `RESUME` drops arriving clients until a login has succeeded (`check_fast_fail` in objects.c). In a pause by name,
+//!    `min_pool_size` would keep starting logins.
 
 use core::net::IpAddr;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +21,9 @@ use crate::types::{excerpt, joined, span};
 
 /// How long transactions get to end. The other clients are waiting meanwhile.
 pub(crate) const DRAIN: Duration = Duration::from_secs(5);
+
+/// No command ends the wait after a failed login without dropping clients, so `server_login_retry` is lowered to this.
+pub(crate) const QUICK_RETRY: Duration = Duration::from_millis(125);
 
 pub(crate) const NO_ADDRESS: &str = "the parameter pgbouncer needs a virtual address that runs with the primary, and \
     there is none; add one, or remove the parameter";
@@ -51,6 +58,10 @@ pub(crate) struct Database {
     pub(crate) clients: Vec<Client>,
     /// The server process of each connection that has logged in.
     pub(crate) backends: BTreeSet<u32>,
+    /// Whether a connection to the server is being made.
+    pub(crate) is_logging_in: bool,
+    /// Its own, or else PgBouncer's.
+    pub(crate) min_pool_size: u32,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -63,6 +74,8 @@ pub(crate) struct Client {
     /// The server process that it occupies.
     pub(crate) backend: Option<u32>,
     pub(crate) has_session: bool,
+    /// It keeps its server connection whatever the pool's mode.
+    pub(crate) is_replication: bool,
     pub(crate) since_request: Duration,
 }
 
@@ -117,7 +130,24 @@ impl Pooler {
     /// The record of a pause takes only plain names.
     fn is_paused_whole(&self) -> bool {
         let is_plain = |it: &Database| it.name.chars().all(|c| c.is_alphanumeric() || "_-.".contains(c));
-        self.ours().count() == self.databases.len() || !self.ours().all(is_plain)
+        let has_own_minimum = |it: &Database| ![0, self.min_pool_size()].contains(&it.min_pool_size);
+        self.ours().count() == self.databases.len() || !self.ours().all(is_plain) || self.ours().any(has_own_minimum)
+    }
+
+    /// The one that can be changed at the console.
+    pub(crate) fn min_pool_size(&self) -> u32 {
+        self.setting("min_pool_size").parse().unwrap_or(0)
+    }
+
+    /// Rule 5, once PgBouncer's own `min_pool_size` is 0.
+    pub(crate) fn readiness(&self, target: &Target) -> Readiness {
+        let is_whole = target.databases.is_empty();
+        let mut paused = self.databases.iter().filter(|it| is_whole || target.databases.contains(&it.name));
+        match paused.clone().find(|it| !is_whole && it.min_pool_size > 0) {
+            Some(database) => Readiness::OwnMinimum(database.name.clone()),
+            None if paused.any(|it| it.is_logging_in) => Readiness::LoggingIn,
+            None => Readiness::Ready,
+        }
     }
 
     /// Rule 2. `None` if somebody else has paused all that matters.
@@ -149,6 +179,8 @@ impl Pooler {
             )
         } else if let Some((_, client)) = self.held_clients().find(uses_moving) {
             format!("is reached through the virtual address, which moves ({client}); connect to a fixed address")
+        } else if let Some((_, client)) = self.held_clients().find(|(_, client)| client.is_replication) {
+            format!("has a replication client, which no pause can hold ({client}); connect it to the virtual address")
         } else {
             format!("uses session pooling{}; set pool_mode = transaction", self.session_pooling()?)
         };
@@ -188,6 +220,15 @@ impl Pooler {
             span(client.since_request.max(DRAIN))
         ))
     }
+}
+
+/// Whether a pause may begin now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Readiness {
+    Ready,
+    LoggingIn,
+    /// This database has a `min_pool_size` that looked like PgBouncer's.
+    OwnMinimum(String),
 }
 
 /// What a database needs after a promotion.
@@ -255,6 +296,7 @@ mod tests {
             ("192.0.2.7", Database::default(), "no database that leads to 192.0.2.100"),
             ("192.0.2.7", sessions, "session pooling for database ddl"),
             ("192.0.2.7", with(Client { has_session: true, ..Client::default() }), "session pooling"),
+            ("192.0.2.7", with(Client { is_replication: true, ..Client::default() }), "a replication client"),
             ("192.0.2.7", with(Client { to: Some(VIP), ..Client::default() }), "through the virtual address"),
         ] {
             assert!(pooler(host, &[database]).objection(&[], &[VIP]).unwrap().contains(words), "{words}");
@@ -281,5 +323,17 @@ mod tests {
         assert_eq!(database.repair(&[8].into()), Some(Repair::Reconnect));
         assert_eq!(database.repair(&[7].into()), Some(Repair::Kill));
         assert_eq!(Database { is_paused: true, ..database }.repair(&[7].into()), None);
+    }
+
+    #[test]
+    fn no_login_is_in_progress_during_a_pause() {
+        let with = |database| pooler("192.0.2.7", &[database, Database { is_logging_in: true, ..Database::default() }]);
+        let (plain, own) = (with(ours("app")), with(Database { min_pool_size: 5, ..ours("app") }));
+        let (by_name, whole) = (plain.target().unwrap(), own.target().unwrap());
+        assert_eq!((by_name.databases.len(), whole.databases.len()), (1, 0));
+        assert_eq!((plain.readiness(&by_name), own.readiness(&whole)), (Readiness::Ready, Readiness::LoggingIn));
+        assert_eq!(own.readiness(&by_name), Readiness::OwnMinimum("app".to_owned()));
+        let common = Pooler { settings: [("min_pool_size".to_owned(), "5".to_owned())].into(), ..own };
+        assert_eq!(common.target(), Some(by_name));
     }
 }

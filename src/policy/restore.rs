@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Lsn, Moment, Position, Timeline, Vote, for_shell};
+use crate::types::{History, Lsn, Moment, Position, Timeline, Vote, for_shell};
 
 /// Where recovery stops.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,31 +15,23 @@ pub(crate) enum Target {
     Time(String),
     Lsn(String),
     Name(String),
+    /// The end of the archive.
+    Latest,
 }
 
 impl Target {
-    /// Backup programs read fewer forms of a time than the server does, and run only once the cluster has stopped.
-    pub(crate) fn suits(&self, command: &str) -> Result<(), String> {
-        let Self::Time(time) = self else { return Ok(()) };
-        let shape = time.replace(|c: char| c.is_ascii_digit(), "0");
-        let rest = shape.strip_prefix("0000-00-00 00:00:00");
-        if !command.contains("%t") || rest.is_some_and(|rest| rest.chars().all(|c| "0.+-:".contains(c))) {
-            return Ok(());
-        }
-        Err(format!("clone_command may not understand the time '{time}'; write it like '2026-03-14 09:25:00+01'"))
-    }
-
     /// As an argument of `postgres -c`.
     pub(crate) fn setting(&self) -> String {
         match self {
             Target::Time(time) => format!("recovery_target_time={time}"),
             Target::Lsn(lsn) => format!("recovery_target_lsn={lsn}"),
             Target::Name(name) => format!("recovery_target_name={name}"),
+            Target::Latest => "recovery_target=".to_owned(),
         }
     }
 
     /// The options of a server that pauses there. Nothing leaves it, also once it is promoted: it has no TCP port and
-    /// archives nothing.
+    /// archives nothing. Its log is in English, and in the agent's file: only that tells where an archive has ended.
     pub(crate) fn options(&self, timeline: Option<u32>, major: u32) -> Vec<String> {
         let timeline = timeline.map_or("latest".to_owned(), |timeline| timeline.to_string());
         let own = [self.setting(), format!("recovery_target_timeline={timeline}")];
@@ -55,6 +47,9 @@ impl Target {
             "archive_cleanup_command=",
             "recovery_end_command=",
             "archive_command=",
+            "logging_collector=off",
+            "log_destination=stderr",
+            "lc_messages=C",
         ];
         let fixed = fixed.into_iter().chain((major >= 15).then_some("archive_library=")).map(str::to_owned);
         own.into_iter().chain(fixed).flat_map(|setting| ["-c".to_owned(), setting]).collect()
@@ -66,24 +61,33 @@ impl fmt::Display for Target {
         match self {
             Target::Time(text) | Target::Lsn(text) => f.write_str(text),
             Target::Name(name) => write!(f, "the restore point {name}"),
+            Target::Latest => f.write_str("the end of the archive"),
         }
+    }
+}
+
+/// The variable that tells the administrator's command along which timeline the backup will be recovered. A new
+/// placeholder would change the meaning of commands that have a `%` of their own.
+pub(crate) const TIMELINE_VARIABLE: &str = "PGBATON_TIMELINE";
+
+/// The time by which a backup for this target must have ended.
+pub(crate) fn backup_time(target: Option<&Target>, now: Duration) -> String {
+    match target {
+        Some(Target::Time(time)) => time.clone(),
+        // The clock of the backup's host may be ahead.
+        _ => format!("{}+00", Moment::from(now + Duration::from_secs(3600)).plain()),
     }
 }
 
 /// The administrator's command for this staging directory: `%p` is its path, `%s` its name, `%t` the time by which the
 /// backup must have ended, and `%%` a percent sign.
-pub(crate) fn expanded(command: &str, copy: &Path, target: Option<&Target>, now: Duration) -> String {
-    let time = match target {
-        Some(Target::Time(time)) => time.clone(),
-        // The clock of the backup's host may be ahead.
-        _ => format!("{}+00", Moment::from(now + Duration::from_secs(3600)).plain()),
-    };
+pub(crate) fn expanded(command: &str, copy: &Path, time: &str) -> String {
     let (mut text, mut characters) = (String::new(), command.chars().peekable());
     while let Some(character) = characters.next() {
         match characters.next_if(|next| character == '%' && "pst%".contains(*next)) {
             Some('p') => text += &for_shell(&copy.to_string_lossy()),
             Some('s') => text += &copy.file_name().unwrap_or_default().to_string_lossy(),
-            Some('t') => text += &for_shell(&time),
+            Some('t') => text += &for_shell(time),
             _ => text.push(character),
         }
     }
@@ -93,8 +97,42 @@ pub(crate) fn expanded(command: &str, copy: &Path, target: Option<&Target>, now:
 /// A restored `postgresql.auto.conf` without what a backup program has added for its own recovery: a target, and the
 /// staging directory in `restore_command`.
 pub(crate) fn without_recovery(settings: &str, copy: &Path, data: &Path) -> String {
-    let lines = settings.split_inclusive('\n').filter(|line| !line.trim_start().starts_with("recovery_target"));
+    let is_added = |line: &str| {
+        line.trim_start().starts_with("recovery_target") || line.contains(" barman_wal") || line.contains("'barman_wal")
+    };
+    let settings = with_archive_command(settings);
+    let lines = settings.split_inclusive('\n').filter(|line| !is_added(line));
     lines.collect::<String>().replace(&*copy.to_string_lossy(), &data.to_string_lossy())
+}
+
+/// A configuration file with the `archive_command` that `barman recover` has turned into a comment, and replaced by one
+/// that always fails.
+pub(crate) fn with_archive_command(settings: &str) -> String {
+    let (mut text, mut lines) = (String::new(), settings.split_inclusive('\n').peekable());
+    while let Some(line) = lines.next() {
+        match line.strip_prefix("#BARMAN#") {
+            Some(own) if lines.next_if(|next| next.trim() == "archive_command = false").is_some() => text += own,
+            _ => text += line,
+        }
+    }
+    text
+}
+
+/// `restore_command`, made to fall back on the old data's `pg_wal`, which has what was not archived yet. Only the target
+/// timeline's files are taken from there: those of an earlier one may go on beyond its fork. A status above 125 aborts
+/// the recovery, and still has to.
+pub(crate) fn with_old_wal(command: &str, wal: &Path, timeline: Timeline) -> String {
+    let wal = for_shell(&wal.to_string_lossy()).replace('%', "%%");
+    format!(
+        "(\n{command}\n); status=$?; case $status:%f in 0:*) ;; 12[6-9]:* | 1[3-9]?:* | 2??:*) exit $status ;; \
+         *:{:08X}????????????????) test -f {wal}/%f && cp {wal}/%f %p ;; *) exit $status ;; esac",
+        timeline.0
+    )
+}
+
+/// Whether recovery along this history can begin at a backup's start.
+pub(crate) fn is_on_history(history: &History, (timeline, start): (Timeline, Lsn)) -> bool {
+    history.last().timeline == timeline || history.goes_beyond(timeline, start)
 }
 
 /// Why a command cannot make a usable copy. Without `%p` or `%s` it would write outside the staging directories.
@@ -135,7 +173,7 @@ mod tests {
 
     #[test]
     fn a_path_is_one_word_and_is_not_expanded_itself() {
-        let command = expanded("get %p /v/%s %%p %f %t", Path::new("/a %s/.c"), None, Duration::ZERO);
+        let command = expanded("get %p /v/%s %%p %f %t", Path::new("/a %s/.c"), &backup_time(None, Duration::ZERO));
         assert_eq!(command, "get '/a %s/.c' /v/.c %p %f '1970-01-01 01:00:00+00'");
     }
 
@@ -146,11 +184,19 @@ mod tests {
     }
 
     #[test]
-    fn a_time_for_the_backup_program_has_seconds_and_a_numeric_offset() {
-        let suits = |time: &str, command| Target::Time(time.to_owned()).suits(command).is_ok();
-        assert!(suits("2026-03-14 09:25:00.123456-03:30", "restore %t"));
-        for time in ["2026-03-14 09:25+01", "2026-03-14T09:25:00+01", "2026-03-14 09:25:00 UTC"] {
-            assert!(!suits(time, "restore %t") && suits(time, "restore"), "{time}");
-        }
+    fn what_barman_has_changed_is_taken_back() {
+        let restored = "a = 1\n#BARMAN#archive_command = 'x %p'\narchive_command = false\n#BARMAN#recovery_target = ''\n\
+            restore_command = 'cp barman_wal/%f %p'\nrecovery_end_command = 'rm -fr barman_wal'\n";
+        let own = "a = 1\narchive_command = 'x %p'\n#BARMAN#recovery_target = ''\n";
+        assert_eq!(without_recovery(restored, Path::new("/c"), Path::new("/d")), own);
+        assert_eq!(with_archive_command("archive_command = false\n"), "archive_command = false\n");
+    }
+
+    #[test]
+    fn a_backup_from_after_the_fork_is_of_another_history() {
+        let history = "1@0/0 3@0/200".parse().unwrap();
+        let is_on = |timeline, start| is_on_history(&history, (Timeline(timeline), Lsn(start)));
+        assert!(is_on(1, 0x100) && is_on(3, 0x300));
+        assert!(!is_on(1, 0x300) && !is_on(2, 0x100));
     }
 }

@@ -85,7 +85,7 @@ pub(crate) struct SlotUse {
 impl SlotUse {
     /// Whether `node prepare --from` has made it.
     pub(crate) fn is_of_a_copy(&self) -> bool {
-        self.name.starts_with("joining_")
+        self.name.starts_with("joining_") || self.name.starts_with("copying_")
     }
 
     /// Nobody streams through the agent's slots on a standby, and the agent bounds them itself.

@@ -19,7 +19,7 @@ use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Silence, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::silence_kind::SilenceKind;
-use crate::sys::{Background, Deadline, Program, concurrently, read_text};
+use crate::sys::{Background, Deadline, Program, concurrently, read_text, selinux};
 use crate::types::NodeName;
 
 /// Adds all that only `doctor` examines.
@@ -70,7 +70,7 @@ fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
         complaints: requirements::all_complaints(node, session.as_ref().ok()).iter().map(ToString::to_string).collect(),
         login: known(requirements::advice_on_login(node)),
         needs_password: session.is_ok() && needs_password(node),
-        parent: known(super::directory::advice_on_rejoin(node)),
+        parent: known(super::directory::advice_on_rejoin(node)).map(|advice| with_advice_on_label(node, advice)),
         programs: requirements::advice_on_programs(node),
         hba: known(requirements::advice_on_hba(node)),
         host: option("host"),
@@ -80,6 +80,19 @@ fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
         listening: known(requirements::advice_on_listening(node)),
         commits: session.and_then(|session| known(requirements::advice_on_commits(node, &session))),
     })
+}
+
+/// Checks from a shell pass whatever the label is. Only a server that the agent starts is confined.
+fn with_advice_on_label(node: &Node, advice: Option<String>) -> Option<String> {
+    let data = node.instance.data_directory();
+    if !selinux::is_mislabelled(data, node.deadline.at_most(ONE_LOOK)) {
+        return advice;
+    }
+    let data = data.display();
+    let own = format!(
+        "{data} has another SELinux label than the policy says, so its server may not start; run restorecon -R {data}"
+    );
+    Some(advice.map_or(own.clone(), |advice| format!("{advice}\n{own}")))
 }
 
 /// libpq's message for a missing password is never translated (`PQnoPasswordSupplied`).

@@ -129,6 +129,7 @@ pub(crate) fn for_doctor(
     let mut facts = for_status(snapshot, definition, program, sooner)?;
     if let Some(sites) = &mut facts.sites {
         sites.denied = site::denied(snapshot, definition, &sites.view, sooner);
+        sites.missing_rules = sites.view.other.is_ok().then(|| site::missing_hba_rules(snapshot, definition, deadline));
     }
     let overview = facts.overview.clone();
     let poolers = || pgbouncer::gather(snapshot, definition, deadline);

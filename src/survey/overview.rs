@@ -9,6 +9,7 @@ use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL};
 use crate::instance::{Instance, portrait};
 use crate::policy::overview::definition::{Definition, RESTORED_ON};
 use crate::policy::overview::facts::{Overview, Published, Server, Silence, Source};
+use crate::policy::overview::pacemaker::Status;
 use crate::policy::overview::pacemaker::{Member, Planned, Presence};
 use crate::policy::overview::silence_kind::SilenceKind::{self, Unproven};
 use crate::sys::{Background, Deadline, concurrently, now};
@@ -90,12 +91,28 @@ fn portraits(overview: &Overview, members: &[&Member], limit: Deadline) -> Vec<(
 /// # Errors
 /// As [`gather`].
 pub fn without_servers(from: &Snapshot, definition: &Definition, deadline: Deadline) -> Result<Overview, ClusterError> {
+    with_status(from, definition, scheduler::status(&from.cib, definition, deadline)?)
+}
+
+/// The same with Pacemaker's present status, for which no copy of the CIB is made.
+pub(crate) fn from_pacemaker(
+    from: &Snapshot,
+    definition: &Definition,
+    deadline: Deadline,
+) -> Result<Overview, ClusterError> {
+    if from.source != Source::Live {
+        return without_servers(from, definition, deadline);
+    }
+    with_status(from, definition, scheduler::live_status(&from.cib, definition, deadline)?)
+}
+
+fn with_status(from: &Snapshot, definition: &Definition, status: Status) -> Result<Overview, ClusterError> {
     Ok(Overview {
         at: now().into(),
         source: from.source,
         here: from.here.clone(),
         definition: definition.clone(),
-        status: scheduler::status(&from.cib, definition, deadline)?,
+        status,
         durable: from.cib.durable(&Cluster::new(&definition.resource))?,
         servers: Vec::new(),
         held_back: None,

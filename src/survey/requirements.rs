@@ -7,6 +7,7 @@ use std::path::Path;
 use super::node::{Fact, Node, ONE_LOOK, Unknown};
 use crate::cluster::members;
 use crate::instance::files::{data_directory, hba_check, promise, settings, shared_settings};
+use crate::instance::peer;
 use crate::instance::peer::addresses_of;
 use crate::instance::process::{environment, processes};
 use crate::instance::server::{connect, loaded, sync};
@@ -35,11 +36,20 @@ pub(crate) fn all_complaints(node: &Node, session: Option<&Session>) -> Vec<Fail
         failures = complaints_of_settings(node, &[&NEEDED_TO_START[..], &NEEDED_TO_SERVE[..]].concat());
     }
     if failures.is_empty() {
+        failures.extend(complaint_of_keywords(node));
         failures.extend(complaint_of_shared_settings(node));
         failures.extend(complaint_of_shared_hba(node));
         failures.extend(environment::mistake(&node.instance).map(|why| Failure::new(ExitCode::NotInstalled, why)));
     }
     failures
+}
+
+/// The server accepts any keyword in `primary_conninfo`; only its WAL receiver fails, at each attempt.
+fn complaint_of_keywords(node: &Node) -> Option<Failure> {
+    let conninfo = conninfo(node).ok()?;
+    let keyword = peer::unknown_keyword(&node.instance, &conninfo, node.deadline.at_most(ONE_LOOK))?;
+    let text = format!("primary_conninfo has the keyword '{keyword}', which libpq does not know; correct it");
+    Some(Failure::new(ExitCode::NotInstalled, text))
 }
 
 /// What PostgreSQL has against the names and values.

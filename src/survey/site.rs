@@ -8,10 +8,13 @@ use super::overview;
 use super::snapshot::Snapshot;
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, ClusterError, scheduler, site};
+use crate::instance::files::settings;
+use crate::instance::files::shared_hba::rules_in;
 use crate::instance::files::{control, data_directory, promise};
 use crate::instance::other_site::Client;
 use crate::instance::peer::SQL;
 use crate::instance::{Instance, checkup};
+use crate::policy::change::hba::for_clients_only_in;
 use crate::policy::doctor::facts::Sites;
 use crate::policy::election::durable::Durable;
 use crate::policy::overview::definition::Definition;
@@ -20,7 +23,7 @@ use crate::policy::overview::pacemaker::Member;
 use crate::policy::site::adoption::{Known, is_second_writer, judge};
 use crate::policy::site::facts::{Judged, Other, Site, StandbySite, View, complaint, several_primaries, spokesman};
 use crate::sys::{Deadline, in_time};
-use crate::types::Score;
+use crate::types::{Score, SharedHba, from_hex};
 
 /// How long a monitor waits for the other site: two logins over a long distance.
 const ANSWER: Duration = Duration::from_secs(3);
@@ -120,7 +123,7 @@ pub(crate) fn view(snapshot: &Snapshot, definition: &Definition, deadline: Deadl
 /// Adds the constraints of the site's address.
 pub(super) fn with_placement(cib: &Cib, definition: &Definition, view: View) -> Sites {
     let placement = view.site.address.as_ref().map(|address| site::placement(cib, definition, address));
-    Sites { view, placement: placement.unwrap_or_default(), denied: None }
+    Sites { view, placement: placement.unwrap_or_default(), denied: None, missing_rules: None }
 }
 
 /// The rights that `pg_rewind` lacks at the other site, or why it cannot connect. `None` if that site is silent.
@@ -136,4 +139,31 @@ pub(super) fn denied(
             Client::new(&instance, deadline)?.ask(&other.endpoint, SQL, &[&checkup::rewind_rights()], deadline)?;
         answer.get("denied").ok_or_else(|| "its server does not show the rights".to_owned())
     })
+}
+
+/// The rules of the server that answers for the other site. This takes one of the rights for a rewind.
+pub(crate) fn other_sites_hba(
+    snapshot: &Snapshot,
+    definition: &Definition,
+    deadline: Deadline,
+) -> Result<SharedHba, String> {
+    const FILE: &str = "select encode(pg_read_binary_file(current_setting('hba_file')), 'hex') as file";
+    let instance = overview::instance(snapshot.source, definition).map_err(|silence| silence.why().to_owned())?;
+    let client = Client::new(&instance, deadline)?;
+    let answers = client.identify_all(deadline.at_most(deadline.remaining() / 2))?;
+    let answer = client.ask(&spokesman(&answers).ok_or("no host is named")?.endpoint, SQL, &[FILE], deadline)?;
+    let file = answer.text("file").and_then(from_hex).ok_or("the replication role may not read pg_hba.conf there")?;
+    Ok(rules_in(&file))
+}
+
+/// The rules for clients that the other site has, and this node lacks.
+pub(crate) fn missing_hba_rules(
+    snapshot: &Snapshot,
+    definition: &Definition,
+    deadline: Deadline,
+) -> Result<Vec<String>, String> {
+    let theirs = other_sites_hba(snapshot, definition, deadline)?;
+    let instance = overview::instance(snapshot.source, definition).map_err(|silence| silence.why().to_owned())?;
+    let (_, ours) = settings::hba_file(&instance, deadline).ok_or("this node's pg_hba.conf cannot be read")?;
+    Ok(for_clients_only_in(&theirs, &SharedHba::of_file(&ours)))
 }

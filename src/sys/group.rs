@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use super::clock::{Deadline, Pace};
 use super::debug::Timing;
 use super::program::{Program, detach, in_own_session};
-use super::signals::Interrupts;
+use super::signals::{Interrupts, interruptions, last_interruption};
 
 /// How long the processes may take to clean up before they are killed.
 const GRACE: Duration = Duration::from_secs(10);
@@ -20,7 +20,9 @@ const GRACE: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub(crate) struct Group {
     leader: Child,
-    interrupts: Interrupts,
+    _held: Interrupts,
+    /// How many interrupts it outlasts.
+    outlasts: usize,
     timing: Timing,
     /// What the group gets in place of this process's signal.
     instead: Option<Signal>,
@@ -47,14 +49,19 @@ impl Group {
             in_own_session(&mut command);
         }
         // Held before the start, so that no signal can end this process and leave the program behind.
-        let interrupts = Interrupts::hold()?;
+        let _held = Interrupts::hold()?;
         let leader = Interrupts::release_in(&mut command).spawn()?;
-        Ok(Group { leader, interrupts, timing: program.timing(), instead: None })
+        Ok(Group { leader, _held, outlasts: 0, timing: program.timing(), instead: None })
     }
 
     /// Has any interrupt end the group by `SIGTERM`. `pg_ctl start` would pass a `SIGINT` on to its server.
     pub(crate) fn terminated_on_interrupt(self) -> Self {
         Group { instead: Some(Signal::SIGTERM), ..self }
+    }
+
+    /// For a program that should not be left halfway: only a second Ctrl-C ends it.
+    pub(crate) fn finished_on_interrupt(self) -> Self {
+        Group { outlasts: 1, ..self }
     }
 
     pub(crate) fn take_stderr(&mut self) -> Option<ChildStderr> {
@@ -65,8 +72,8 @@ impl Group {
     pub(crate) fn wait(&mut self, deadline: Deadline) -> io::Result<Progress> {
         let mut pace = Pace::up_to(Duration::from_millis(50));
         loop {
-            if let Some(signal) = self.interrupts.next() {
-                self.end(self.instead.unwrap_or(signal));
+            if interruptions() > self.outlasts {
+                self.end(self.instead.unwrap_or_else(last_interruption));
                 return Ok(Progress::Interrupted);
             }
             if let Some(status) = self.leader.try_wait()? {
@@ -84,10 +91,11 @@ impl Group {
     pub(crate) fn end(&mut self, signal: Signal) {
         let Ok(group) = i32::try_from(self.leader.id()).map(Pid::from_raw) else { return };
         let _ = killpg(group, signal);
+        let before = interruptions();
         let (grace, mut pace) = (Deadline::after(GRACE), Pace::up_to(Duration::from_millis(50)));
         // The leader counts as a member until it is reaped.
         while self.leader.try_wait().is_ok() && killpg(group, None).is_ok() {
-            if self.interrupts.next().is_some() || !pace.step(grace) {
+            if interruptions() > before || !pace.step(grace) {
                 let _ = killpg(group, Signal::SIGKILL);
                 break;
             }

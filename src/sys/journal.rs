@@ -47,6 +47,15 @@ pub fn start_command_log() {
     }
 }
 
+/// Writes one line of an administrator's command to syslog, for when nobody reads its output any more.
+pub(crate) fn log_for_absent_user(line: &str) {
+    let format =
+        syslog::Formatter3164 { facility: Facility::LOG_DAEMON, process: "pgbaton".to_owned(), ..Default::default() };
+    let line = redacted(line);
+    let write = move || syslog::unix(format).and_then(|mut log| log.warning(line)).is_ok();
+    let _ = super::in_time(super::Deadline::after(Duration::from_secs(1)), write);
+}
+
 /// It has no thread, which would take the signals that a command holds back.
 struct StandardError;
 

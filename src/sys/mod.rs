@@ -2,6 +2,7 @@
 
 mod apart;
 mod atomic;
+pub(crate) mod calendar;
 mod cgroup;
 mod clock;
 mod debug;
@@ -16,6 +17,7 @@ mod ownership;
 mod program;
 mod redact;
 mod remarks;
+pub(crate) mod selinux;
 pub(crate) mod server_log;
 mod signals;
 mod small_file;
@@ -32,6 +34,7 @@ pub use filesystems::{
 };
 pub(crate) use group::{Group, Progress};
 pub use identity::{IdentityError, Owner, runs_as};
+pub(crate) use journal::log_for_absent_user;
 pub use journal::{flush_log, start_command_log, start_log};
 pub use log_file::{cut_log_file, open_log_file};
 pub use memory_file::MemoryFile;
@@ -39,6 +42,7 @@ pub use ownership::Ownership;
 pub(crate) use program::start_own_command;
 pub use program::{Output, Program, ProgramError, Running, detach};
 pub use remarks::Remarks;
+pub(crate) use signals::interruptions;
 pub use signals::{Interrupts, ProcessHandle};
 pub use small_file::{Memo, read_text};
 pub use terminal::for_terminal;

@@ -20,6 +20,7 @@ use super::debug::{self, Timing};
 use super::identity::Owner;
 use super::redact::HIDDEN;
 use super::server_log;
+use super::signals::Interrupts;
 use super::terminal::{may_have_terminal, withhold_terminals};
 use super::threads::Background;
 
@@ -344,7 +345,10 @@ fn kill(pid: u32) {
 /// PostgreSQL's programs follow an error with details and hints. Others end with it.
 fn cause(stderr: &str) -> String {
     server_log::failure(stderr).unwrap_or_else(|| {
-        let error = stderr.lines().find(|line| line.contains(": error: ") || line.starts_with("postgres: "));
+        // getopt(3) names the server by its whole path.
+        let is_error =
+            |line: &&str| line.contains(": error: ") || line.starts_with("postgres: ") || line.contains("/postgres: ");
+        let error = stderr.lines().find(is_error);
         let line = error.or_else(|| stderr.lines().rfind(|line| !line.trim().is_empty()));
         line.unwrap_or("no message").trim().chars().take(300).collect()
     })
@@ -373,7 +377,9 @@ pub fn detach<'a>(command: &'a mut Command, home: Option<&Path>) -> &'a mut Comm
     };
     // SAFETY: the closure runs in the forked child before exec, makes only system calls, reads memory that was allocated
     // before the fork, allocates nothing and takes no lock.
-    unsafe { command.pre_exec(prepare) }
+    unsafe { command.pre_exec(prepare) };
+    // No terminal reaches it any more, and whoever sends it a signal means it.
+    Interrupts::release_in(command)
 }
 
 /// Gives the command its own session, which has no terminal, and changes nothing else.

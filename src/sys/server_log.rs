@@ -91,6 +91,31 @@ pub(crate) fn last_sign(log: &str) -> Option<String> {
     found.as_deref().map(shortened)
 }
 
+/// Why a recovery towards a target has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum EndOfRecovery {
+    ArchiveEnded { last_commit: Option<String> },
+    BackupIsNewer,
+    OtherHistory,
+}
+
+/// From the messages of `PerformWalRecovery` and `InitWalRecovery` in xlogrecovery.c.
+pub(crate) fn end_of_recovery(log: &str) -> Option<EndOfRecovery> {
+    if log.contains("recovery ended before configured recovery target was reached") {
+        let last_commit =
+            log.lines().rev().find_map(|line| line.split_once("last completed transaction was at log time "));
+        Some(EndOfRecovery::ArchiveEnded { last_commit: last_commit.map(|(_, time)| time.trim().to_owned()) })
+    } else if log.contains("stop point is before consistent recovery point") {
+        Some(EndOfRecovery::BackupIsNewer)
+    } else if log.contains("is not a child of this server's history")
+        || log.contains("does not contain minimum recovery point")
+    {
+        Some(EndOfRecovery::OtherHistory)
+    } else {
+        None
+    }
+}
+
 /// Why the WAL receiver has ended last, unless one has begun to stream since.
 pub(crate) fn receivers_failure(log: &str) -> Option<String> {
     let is_failure = |it: &Message| OF_RECEIVER.iter().any(|words| it.text.contains(words));

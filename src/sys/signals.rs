@@ -4,6 +4,9 @@ use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
+use std::sync::OnceLock;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicI32, AtomicUsize};
 use std::time::Duration;
 
 use nix::libc;
@@ -65,10 +68,41 @@ impl ProcessHandle {
     }
 }
 
-/// While this exists, Ctrl-C, a hangup and SIGTERM are only noted. Programs that are started meanwhile inherit the
-/// mask, so the terminal does not kill them halfway either.
+/// Where the signals are read while they are held. It is made once, and never closed.
+static SOURCE: OnceLock<SignalFd> = OnceLock::new();
+/// How many [`Interrupts`] exist.
+static HOLDS: AtomicUsize = AtomicUsize::new(0);
+/// How many interrupts have counted, and the last one's number.
+static COUNT: AtomicUsize = AtomicUsize::new(0);
+static LAST: AtomicI32 = AtomicI32::new(libc::SIGINT);
+
+/// How often this process has been asked to end while that was held back. Only Ctrl-C counts more than once: a dropped
+/// connection brings one hangup from the kernel and one from the shell. The kernel also notes a signal that is ignored,
+/// but under `nohup` a hangup is to end nothing.
+pub(crate) fn interruptions() -> usize {
+    while let Some(Ok(Some(noted))) = SOURCE.get().map(SignalFd::read_signal) {
+        let number = libc::c_int::try_from(noted.ssi_signo).unwrap_or(libc::SIGTERM);
+        let is_meant = number != libc::SIGHUP || !is_ignored(Signal::SIGHUP);
+        if is_meant && (number == libc::SIGINT || COUNT.load(SeqCst) == 0) {
+            LAST.store(number, SeqCst);
+            COUNT.fetch_add(1, SeqCst);
+        }
+    }
+    COUNT.load(SeqCst)
+}
+
+/// The signal of the last of them.
+pub(super) fn last_interruption() -> Signal {
+    Signal::try_from(LAST.load(SeqCst)).unwrap_or(Signal::SIGTERM)
+}
+
+/// While one of these exists, Ctrl-C, a hangup and SIGTERM are only noted. Programs that are started meanwhile inherit
+/// the mask, so the terminal does not kill them halfway either.
 #[derive(Debug)]
-pub struct Interrupts(SignalFd);
+pub struct Interrupts {
+    /// How many this one has reported.
+    reported: AtomicUsize,
+}
 
 impl Interrupts {
     /// Begins to note them. No other thread may be running.
@@ -76,32 +110,27 @@ impl Interrupts {
     /// # Errors
     /// When descriptors are short.
     pub fn hold() -> io::Result<Self> {
-        let held = Interrupts(SignalFd::with_flags(&signals(), SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)?);
+        if SOURCE.get().is_none() {
+            let _ = SOURCE.set(SignalFd::with_flags(&signals(), SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)?);
+        }
         signals().thread_block()?;
-        Ok(held)
+        if HOLDS.fetch_add(1, SeqCst) == 0 {
+            COUNT.store(0, SeqCst);
+        }
+        Ok(Interrupts { reported: AtomicUsize::new(0) })
     }
 
     /// Waits for one, and returns whether it has come since the last call.
     #[must_use]
     pub fn comes_before(&self, deadline: Deadline) -> bool {
         let mut pace = Pace::up_to(Duration::from_millis(50));
-        while !matches!(self.0.read_signal(), Ok(Some(_))) {
+        while interruptions() <= self.reported.load(SeqCst) {
             if !pace.step(deadline) {
                 return false;
             }
         }
+        self.reported.fetch_add(1, SeqCst);
         true
-    }
-
-    /// One that has come, if any. The kernel also notes a signal that is ignored, but under `nohup` a hangup is to end
-    /// nothing.
-    pub(super) fn next(&self) -> Option<Signal> {
-        let number = self.0.read_signal().ok()??.ssi_signo;
-        let signal = Signal::try_from(libc::c_int::try_from(number).ok()?).ok()?;
-        if signal == Signal::SIGHUP && is_ignored(signal) {
-            return None;
-        }
-        Some(signal)
     }
 
     /// Lets these signals reach a program that is started while they are held.
@@ -124,7 +153,9 @@ fn is_ignored(signal: Signal) -> bool {
 
 impl Drop for Interrupts {
     fn drop(&mut self) {
-        let _ = signals().thread_unblock();
+        if HOLDS.fetch_sub(1, SeqCst) == 1 {
+            let _ = signals().thread_unblock();
+        }
     }
 }
 

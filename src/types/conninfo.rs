@@ -58,6 +58,11 @@ impl Conninfo {
         self.last(key).map(|option| option.value.as_str())
     }
 
+    /// In their order, and as often as they are given.
+    pub(crate) fn keywords(&self) -> Vec<&str> {
+        self.options.iter().map(|option| option.key.as_str()).collect()
+    }
+
     /// A copy with this option replaced or added. Every other byte of the text is preserved. The key must be
     /// one of libpq's keywords.
     #[must_use]

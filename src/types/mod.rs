@@ -47,7 +47,7 @@ pub use slot::{Hold, Members, Slot, SlotName};
 pub use state::{ControlState, PostmasterStatus, Role, SenderState, State};
 pub use sync::{Claim, Nodes, Rank, Recorded, StandbyNames, listed};
 pub use text::{excerpt, for_shell, for_xml, is_true, parse_size, parse_span, quoted, size, span, stable_hash};
-pub(crate) use text::{is_false, joined};
+pub(crate) use text::{from_hex, is_false, joined};
 pub use vote::{Ballot, Reach, Vote};
 
 #[doc(hidden)]

@@ -121,9 +121,16 @@ pub struct Promotion {
 }
 
 impl Promotion {
-    /// How it came about. An activation is stored as a cold start, which every version can read.
+    /// How it came about. An activation and a restore are stored as cold starts, which every version can read. Nobody
+    /// asks for a real one.
     pub(crate) fn kind(&self) -> &'static str {
-        if self.previous.as_ref().is_some_and(NodeName::is_other_site) { "activation" } else { self.how.words() }
+        if self.previous.as_ref().is_some_and(NodeName::is_other_site) {
+            "activation"
+        } else if self.how == Succession::ColdStart && self.who.is_some() {
+            "restore"
+        } else {
+            self.how.words()
+        }
     }
 
     /// `failover from srv3`, or `cold start`.

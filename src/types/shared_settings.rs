@@ -11,8 +11,7 @@ use super::text::stable_hash;
 const LONGEST: usize = 8192;
 
 /// The names that may not be set, by reason. A `*` stands for any beginning or end.
-const REFUSED: [(&str, &str); 6] = [
-    ("would end all standbys at the next failover if its program were missing", "restore_command"),
+const REFUSED: [(&str, &str); 5] = [
     (
         "would lock the clients out of all nodes at once if it were mistyped",
         "session_preload_libraries local_preload_libraries",
@@ -241,13 +240,13 @@ mod tests {
             "x.password",
             "wal_level",
             "fsync",
-            "restore_command",
             "max_wal_senders",
             "session_preload_libraries",
         ] {
             assert!(!is_allowed(name), "{name}");
         }
-        for name in ["hot_standby_feedback", "password_encryption", "temp_file_limit", "search_path"] {
+        for name in ["restore_command", "hot_standby_feedback", "password_encryption", "temp_file_limit", "search_path"]
+        {
             assert!(is_allowed(name), "{name}");
         }
     }

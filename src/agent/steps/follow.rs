@@ -1,8 +1,8 @@
 //! Following the promoted node without a virtual address, by updating the host in a standby's `primary_conninfo`.
 //!
 //! Each standby is notified after a promotion. If that notification is lost or killed, the work is done by the next
-//! monitor that finds the standby not streaming, by the next start notification, or by the standby's own start. Nothing
-//! here fails an action: a problem is logged once.
+//! monitor that looks, by the next start notification, or by the standby's own start. Nothing here fails an action: a
+//! problem is logged once.
 
 use std::time::{Duration, Instant};
 
@@ -25,6 +25,9 @@ const SETTLE: Duration = Duration::from_secs(3);
 
 /// The minimum interval between queries to the cluster by a standby that is not streaming.
 const BETWEEN_QUESTIONS: Duration = Duration::from_secs(10);
+
+/// The same for one that streams. Its upstream may be a former primary, if a notification has gone wrong.
+const BETWEEN_CHECKS: Duration = Duration::from_secs(60);
 
 /// What is wrong, and the cure.
 pub(super) type Problem = String;
@@ -77,7 +80,7 @@ fn name_itself(cx: &Context, session: &Session, deadline: Deadline) -> Result<()
     Ok(())
 }
 
-/// Retargets a standby that is not streaming. While it streams, this costs its monitor one query.
+/// Retargets a standby that is not streaming. One that streams is checked after a problem, and once a minute.
 pub(crate) fn unless_streaming(cx: &Context, session: &Session) {
     if !follows_promoted(cx) {
         return;
@@ -85,11 +88,15 @@ pub(crate) fn unless_streaming(cx: &Context, session: &Session) {
     let deadline = cx.deadline().at_most(PATIENCE);
     let streams =
         cx.node.name().map_err(problem).and_then(|own| upstream::streams(session, &own, deadline).map_err(problem));
-    match streams.map(|streams| streams && !cx.notes.load().follow.follows_candidate) {
-        Ok(true) => note_problem(cx, Ok(())),
-        Ok(false) if may_ask_cluster(cx) => note_problem(cx, follow(cx, session, None, deadline)),
-        Ok(false) => {}
-        Err(problem) => note_problem(cx, Err(problem)),
+    let notes = cx.notes.load();
+    let is_in_doubt = notes.follow.follows_candidate || notes.logged.follow_problem.is_some();
+    let interval = match streams {
+        Ok(true) if !is_in_doubt => BETWEEN_CHECKS,
+        Ok(_) => BETWEEN_QUESTIONS,
+        Err(problem) => return note_problem(cx, Err(problem)),
+    };
+    if cx.notes.take_turn(|notes| &mut notes.follow.asked_ms, interval) {
+        note_problem(cx, follow(cx, session, None, deadline));
     }
 }
 
@@ -103,7 +110,12 @@ fn follow_by_itself(cx: &Context, promoted: Option<&[NodeName]>) -> Result<(), P
     let found = observe::observe(cx.instance(), deadline.at_most(Duration::from_secs(2)));
     match (found.state, found.session) {
         (State::Running(Role::Standby), Some(session)) => follow(cx, &session, promoted, deadline),
-        _ => Ok(()),
+        (State::Running(Role::Primary), _) => Ok(()),
+        // The first monitor that reaches the server looks, whatever it streams from by then.
+        _ => {
+            cx.notes.change(|notes| notes.follow.asked_ms = None);
+            Ok(())
+        }
     }
 }
 
@@ -135,11 +147,6 @@ fn refuse_old_version(cx: &Context) -> Result<(), Problem> {
     let new = data_directory::major_version(cx.instance()).is_some_and(|major| major >= FIRST_RELOADABLE_VERSION);
     let needed = || format!("follow=promoted needs PostgreSQL {FIRST_RELOADABLE_VERSION}; set follow=conninfo");
     new.then_some(()).ok_or_else(needed)
-}
-
-/// Whether enough time has passed since the last query to the cluster. If so, notes the time of this one.
-fn may_ask_cluster(cx: &Context) -> bool {
-    cx.notes.take_turn(|notes| &mut notes.follow.asked_ms, BETWEEN_QUESTIONS)
 }
 
 /// Logs a problem once, until it changes or goes away.

@@ -31,6 +31,7 @@ pub(crate) fn look_after(cx: &Context, session: &Session) -> Option<Condition> {
         sync::candidate::prepare_ahead(cx, session);
         report::list_kept(cx);
     } else {
+        sync::queries::end_if_commits_need_standby(cx, Some(session));
         exclusion::track_stream_or_disqualify(
             cx,
             if following.from_itself { Some(false) } else { progress::streams_by_title(cx.instance()) },

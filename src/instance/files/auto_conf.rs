@@ -111,6 +111,11 @@ pub(in crate::instance) fn managed_standby_names(instance: &Instance, deadline: 
         .map(str::to_owned)
 }
 
+/// Whether the file has a value of the agent's that is not empty.
+pub(crate) fn makes_commits_wait(instance: &Instance, deadline: Deadline) -> bool {
+    managed_standby_names(instance, deadline).is_some_and(|value| !unwrapped(&value).is_empty())
+}
+
 fn write_names_in(data: &Path, names: &str) -> io::Result<bool> {
     let before = read(data)?;
     let after = with_names(&before, names);

@@ -8,6 +8,8 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use nix::unistd::mkdtemp;
+
 use super::as_owner;
 use super::io::{beside, remove_file};
 use crate::instance::Instance;
@@ -26,7 +28,10 @@ pub(crate) fn check(instance: &Instance, file: &Path, rules: &SharedHba, deadlin
     as_owner::run(instance, write, deadline)
         .map_err(|error| format!("{} cannot write beside {}: {error}", owner.name(), file.display()))?;
 
-    let scratch = as_owner::run(instance, || Ok(nix::unistd::mkdtemp("/tmp/pgbaton-hba.XXXXXX")?), deadline);
+    // Under SELinux, a server that the agent starts may not enter a directory that the agent has made in /tmp.
+    let template = beside(instance.data_directory(), ".hba-check.XXXXXX");
+    let make = move || Ok(mkdtemp(&template).or_else(|_| mkdtemp("/tmp/pgbaton-hba.XXXXXX"))?);
+    let scratch = as_owner::run(instance, make, deadline);
     let log = scratch.as_ref().map_err(ToString::to_string).and_then(|scratch| {
         let (from, to) = (instance.data_directory().to_owned(), scratch.clone());
         as_owner::run(instance, move || furnish(&from, &to), deadline).map_err(|error| error.to_string())?;

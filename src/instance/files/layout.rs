@@ -40,7 +40,7 @@ pub(in crate::instance) fn is_name(name: &str) -> bool {
 }
 
 /// The sorted names in a directory; empty if it cannot be read.
-pub(in crate::instance) fn entries(directory: &Path) -> Vec<OsString> {
+pub(crate) fn entries(directory: &Path) -> Vec<OsString> {
     let names = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.file_name());
     names.collect::<BTreeSet<_>>().into_iter().collect()
 }

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use super::io::{beside, read_up_to, remove_file, replace};
 use super::{as_owner, settings};
 use crate::instance::Instance;
+use crate::instance::process::shell;
 use crate::sys::Deadline;
 use crate::types::{SharedSettings, quoted};
 
@@ -58,6 +59,10 @@ pub fn check(instance: &Instance, wanted: &SharedSettings, deadline: Deadline) -
     if options.is_empty() {
         return Ok(());
     }
+    // The startup process exits if the shell does not find the program, so each standby would at the next failover.
+    if let Some(command) = wanted.values().get("restore_command") {
+        shell::refuse_mistyped(instance, command, deadline).map_err(|why| format!("restore_command: {why}"))?;
+    }
     let program = settings::question(instance, &instance.parameters.pgdata, "port").map_err(|e| e.to_string())?;
     let output = program.args(options).output(deadline).map_err(|e| e.to_string())?;
     let said: Vec<_> = output.stderr.lines().map(|line| line.split_once(":  ").map_or(line, |(_, it)| it)).collect();
@@ -100,6 +105,18 @@ pub fn note_started(instance: &Instance, deadline: Deadline) {
     if let Some(path) = existing(instance, LAST_STARTED) {
         let _ = remove(instance, vec![beside(&path, LAST_STARTED)], deadline);
     }
+}
+
+/// The settings in the file, which may have come with a copy from another cluster.
+pub(crate) fn installed(instance: &Instance, deadline: Deadline) -> Result<SharedSettings, String> {
+    let text = existing(instance, "").map_or(Ok(String::new()), |path| read(instance, &path, deadline))?;
+    settings_of(&text).ok_or_else(|| format!("{NAME} was edited by hand; remove it, or copy it anew"))
+}
+
+fn settings_of(text: &str) -> Option<SharedSettings> {
+    let lines: Vec<_> = text.lines().filter(|line| !line.starts_with('#') && !line.starts_with(MARK)).collect();
+    let settings = lines.join("; ").replace(r"\\", r"\").parse().ok()?;
+    (text_of(&settings) == text).then_some(settings)
 }
 
 fn text_of(settings: &SharedSettings) -> String {

@@ -38,6 +38,11 @@ pub(crate) fn mistake(instance: &Instance) -> Option<String> {
     entries(instance).into_iter().find_map(Result::err)
 }
 
+/// The names of the server's variables.
+pub(crate) fn names(instance: &Instance) -> Vec<String> {
+    entries(instance).into_iter().flatten().map(|(name, _)| name).collect()
+}
+
 /// The file is read as the instance's system user, who may own it.
 fn entries(instance: &Instance) -> Vec<Entry> {
     let own = instance.parameters.config_file().with_file_name("environment");

@@ -64,10 +64,10 @@ impl Launched {
         self.child.try_wait().ok().flatten()
     }
 
-    /// What the server wrote before its logging collector took over.
-    fn words(&self) -> String {
-        let mut text = Vec::new();
-        let _ = (&self.log).seek(SeekFrom::Start(self.log_begin));
+    /// The last megabyte of what the server wrote before its logging collector took over.
+    pub(in crate::instance) fn words(&self) -> String {
+        let (mut text, length) = (Vec::new(), self.log.metadata().map_or(0, |file| file.len()));
+        let _ = (&self.log).seek(SeekFrom::Start(self.log_begin.max(length.saturating_sub(1 << 20))));
         let _ = (&self.log).take(1 << 20).read_to_end(&mut text);
         String::from_utf8_lossy(&text).into_owned()
     }

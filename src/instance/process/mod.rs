@@ -8,6 +8,7 @@ pub mod processes;
 pub mod procfs;
 pub mod progress;
 pub mod scanner;
+pub(in crate::instance) mod shell;
 pub mod shutdown;
 
 // The paths of earlier releases.

@@ -28,7 +28,7 @@ use crate::instance::files::io::sync_directory;
 use crate::instance::files::{control, layout, settings, signal_file, volume};
 use crate::instance::wal::unarchived;
 use crate::policy::rejoin::placing::{NewSite, Next, refusal_of_new};
-use crate::policy::restore::{expanded, unusable};
+use crate::policy::restore::{backup_time, expanded, unusable};
 use crate::sys::{Deadline, Owner, now};
 use crate::types::{Conninfo, Lsn, Timeline};
 
@@ -202,7 +202,7 @@ impl Clone<'_> {
         check().map_or(Ok(()), Err)?;
         log::info!("restoring a backup with clone_command");
         let total = self.ask(SIZE_OF_ALL).ok().and_then(|size| size.parse::<u64>().ok());
-        from_backup::run(instance, &expanded(command, &copy, None, now()), || {
+        from_backup::run(instance, &expanded(command, &copy, &backup_time(None, now())), || {
             if let Some(percent) = total.and_then(|total| (staging.size() * 100).checked_div(total)) {
                 note_progress(marker, u8::try_from(percent.min(99)).unwrap_or_default(), instance.data_directory());
             }

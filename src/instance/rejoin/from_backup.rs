@@ -6,6 +6,8 @@ use std::path::Path;
 use std::process::{ChildStderr, ExitStatus, Stdio};
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
+
 use super::outside::{self, Outside, Places};
 use super::paths::{entries, resolve};
 use super::source::Source;
@@ -14,8 +16,8 @@ use super::{own_files, restored, tree};
 use crate::instance::Instance;
 use crate::instance::files::io::{create_directories, read_bytes, read_small, remove_file, sync_directory};
 use crate::instance::files::{auto_conf, layout, settings};
-use crate::instance::process::environment;
-use crate::policy::restore::{start_of, without_recovery};
+use crate::instance::process::shell;
+use crate::policy::restore::{TIMELINE_VARIABLE, is_on_history, start_of, with_archive_command, without_recovery};
 use crate::sys::{Background, Deadline, Group, Owner, Pace, Program, Progress};
 use crate::types::{History, Position};
 
@@ -30,20 +32,15 @@ pub(super) fn lacks_archive(instance: &Instance, data: &Path) -> bool {
     read.is_ok_and(|settings| settings.get("restore_command").is_none_or(String::is_empty))
 }
 
-/// The shell for an administrator's command.
-fn shell(instance: &Instance, owner: &Owner) -> Program {
-    environment::as_server(instance, Program::new("/bin/sh").owned_by(owner))
-}
-
-fn program_for(instance: &Instance, command: &str) -> Result<Program, String> {
-    let owner = instance.owner().map_err(|e| e.to_string())?;
-    Ok(shell(instance, &owner).arg("-c").arg(format!("exec >&2\n{command}")))
+fn program_for(instance: &Instance, command: &str, timeline: Option<u32>) -> Result<Program, String> {
+    let timeline = timeline.map_or("latest".to_owned(), |timeline| timeline.to_string());
+    Ok(shell::program(instance)?.variable(TIMELINE_VARIABLE, timeline).arg("-c").arg(format!("exec >&2\n{command}")))
 }
 
 /// Runs the expanded command as the system user, for as long as it takes, and calls `report` now and then. It stays in the
 /// worker's process group.
 pub(super) fn run(instance: &Instance, command: &str, mut report: impl FnMut()) -> Result<(), String> {
-    let program = program_for(instance, command)?;
+    let program = program_for(instance, command, None)?;
     let timing = program.timing();
     let started = program.command().stderr(Stdio::piped()).spawn();
     let mut child = started.map_err(|cause| program.not_started(cause).to_string())?;
@@ -61,19 +58,25 @@ pub(super) fn run(instance: &Instance, command: &str, mut report: impl FnMut()) 
     }
 }
 
-/// Like [`run`], for an administrator who waits for it and may press Ctrl-C.
-pub(super) fn run_attended(instance: &Instance, command: &str, mut report: impl FnMut()) -> Result<(), String> {
-    let program = program_for(instance, command)?;
+/// Like [`run`], for an administrator who waits for it and may press Ctrl-C. `meanwhile` is called several times a
+/// second, and its error ends the command.
+pub(super) fn run_attended(
+    instance: &Instance,
+    command: &str,
+    timeline: Option<u32>,
+    mut meanwhile: impl FnMut() -> Result<(), String>,
+) -> Result<(), String> {
+    let program = program_for(instance, command, timeline)?;
     let started = Group::start(&program, |command| {
         command.stderr(Stdio::piped());
     });
     let mut group = started.map_err(|cause| program.not_started(cause).to_string())?;
     let said = listen(group.take_stderr());
     loop {
-        match group.wait(Deadline::after(BETWEEN_REPORTS)).map_err(|e| e.to_string())? {
+        match group.wait(Deadline::after(Duration::from_millis(200))).map_err(|e| e.to_string())? {
             Progress::Exited(status) => return result_of(status, said),
             Progress::Interrupted => return Err("the command was interrupted".to_owned()),
-            Progress::Runs => report(),
+            Progress::Runs => meanwhile().inspect_err(|_| group.end(Signal::SIGTERM))?,
         }
     }
 }
@@ -89,16 +92,6 @@ fn result_of(status: ExitStatus, said: Background<Option<String>>) -> Result<(),
     // A daemon that the command has started may keep the pipe open.
     let cause = said.wait(Deadline::after(Duration::from_secs(1))).flatten().unwrap_or_default();
     Err(format!("the command failed ({status}): {cause}"))
-}
-
-/// Refuses a command that the shell cannot parse, or that begins with the name of a program that is not there.
-pub(super) fn refuse_mistyped(instance: &Instance, command: &str, deadline: Deadline) -> Result<(), String> {
-    let owner = instance.owner().map_err(|e| e.to_string())?;
-    shell(instance, &owner).args(["-nc", command]).run(deadline).map_err(|e| e.to_string())?;
-    let is_plain = |word: &&str| word.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c));
-    let Some(first) = command.split_whitespace().next().filter(is_plain) else { return Ok(()) };
-    let found = shell(instance, &owner).args(["-c", "command -v \"$0\"", first]).run(deadline);
-    found.map(drop).map_err(|_| format!("{} finds no program {first}; correct the command", owner.name()))
 }
 
 /// The first line that speaks of an error, or else the last.
@@ -127,6 +120,7 @@ pub(super) fn adopt(data: &Path, staging: &Staging, known: &Places, system: &str
     let tidy = || {
         LEFTOVERS.iter().try_for_each(|name| remove_file(&copy.join(name)))?;
         auto_conf::write(copy, &without_recovery(&auto_conf::read(copy)?, copy, data))?;
+        restore_archive_command(&copy.join("postgresql.conf"))?;
         create_directories(&copy.join("pg_wal/archive_status"))?;
         wal.map_or(Ok(()), |wal| move_wal(copy, &wal))?;
         // Not every program syncs what it writes.
@@ -135,6 +129,13 @@ pub(super) fn adopt(data: &Path, staging: &Staging, known: &Places, system: &str
         sync_directory(copy)
     };
     tidy().map(|()| places).map_err(|e| format!("cannot prepare {}: {e}", copy.display()))
+}
+
+/// Barman cannot change a file that is not in UTF-8, so such a one needs nothing.
+fn restore_archive_command(file: &Path) -> io::Result<()> {
+    let Ok(text) = fs::read_to_string(file) else { return Ok(()) };
+    let own = with_archive_command(&text);
+    if own == text { Ok(()) } else { fs::write(file, own) }
 }
 
 fn with_tablespaces(copy: &Path, staging: &Staging, known: &Places) -> Result<Places, String> {
@@ -177,7 +178,7 @@ pub(super) fn compare_with(source: &Source, instance: &Instance, owner: &Owner, 
     if timeline != theirs.timeline {
         let answer = source.command(instance, owner, &format!("TIMELINE_HISTORY {}", theirs.timeline))?;
         let history = answer.split_once('|').and_then(|(_, text)| History::of_file(theirs.timeline, text).ok());
-        if !history.is_some_and(|history| history.goes_beyond(timeline, start)) {
+        if !history.is_some_and(|history| is_on_history(&history, (timeline, start))) {
             return Err(format!("the backup at {start} on timeline {timeline} is not of the primary's history"));
         }
     }

@@ -17,6 +17,7 @@ use crate::instance::files::layout;
 use crate::policy::rejoin::aside::{self, Back, Old, Site, Step, next, next_back, refusal};
 use crate::sys::has_mount_point;
 use crate::sys::replace_atomically;
+use crate::sys::selinux;
 
 /// A directory outside of the data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -183,6 +184,7 @@ impl Move<'_> {
             // This fails for a group that the system user is not in.
             let _ = chown(place, None, Some(before.gid()));
             fs::set_permissions(place, before.permissions())?;
+            selinux::restore_labels_below(place);
         }
         Ok(())
     }
@@ -247,7 +249,7 @@ impl Move<'_> {
         self.kept.filter(|kept| is_there(kept)).unwrap_or(self.data)
     }
 
-    fn aside(&self, outside: &Outside) -> Option<PathBuf> {
+    pub(super) fn aside(&self, outside: &Outside) -> Option<PathBuf> {
         Some(beside(&outside.place, &suffix(self.data, self.kept?)?))
     }
 

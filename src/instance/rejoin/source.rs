@@ -10,12 +10,12 @@ use std::time::Duration;
 use super::keep_aside::own_files_in;
 use super::marker::{Marker, Task};
 use super::paths::resolve;
-use crate::instance::Instance;
 use crate::instance::files::io::beside;
 use crate::instance::files::settings::{self, SettingsError};
 use crate::instance::files::{auto_conf, data_directory};
 use crate::instance::process::environment;
 use crate::instance::server::login::read_private;
+use crate::instance::{Instance, prepared};
 use crate::parameters::Endpoint;
 use crate::policy::follow::wanted;
 use crate::policy::login::{PassfileKey, password};
@@ -63,7 +63,8 @@ pub(super) struct Source {
 
 impl Source {
     /// Uses the instance's own `primary_conninfo`, including its passfile. If there is none, as when the empty data
-    /// directory also holds the configuration, connects to the primary's node by name, as the system user.
+    /// directory also holds the configuration, connects to the primary's node by name, with the first of
+    /// [`prepared::logins`] that is admitted there.
     ///
     /// Once the old directory is renamed, the configuration is read from there: the new one has none, or the primary's.
     pub(super) fn of(instance: &Instance, marker: &Marker, deadline: Deadline) -> Result<Source, String> {
@@ -82,7 +83,25 @@ impl Source {
         };
         let text = settings.get("primary_conninfo").map(String::as_str).unwrap_or_default();
         let present: Conninfo = text.parse().map_err(|e| format!("primary_conninfo cannot be used: {e}"))?;
-        let own = own_conninfo(&present, instance, marker);
+        if !present.expose().is_empty() {
+            return Source::by(instance, marker, own_conninfo(&present, instance, marker), false);
+        }
+        let (owner, logins) = (instance.owner().map_err(|e| e.to_string())?, prepared::logins(instance, &present));
+        let by = |login: &Conninfo| {
+            let own = own_conninfo(&login.with("host", &marker.primary), instance, marker);
+            Source::by(instance, marker, own, marker.host.is_none())
+        };
+        for login in logins.iter().filter(|_| logins.len() > 1) {
+            let source = by(login)?;
+            if source.command_until(instance, &owner, "IDENTIFY_SYSTEM", deadline).is_ok() {
+                return Ok(source);
+            }
+        }
+        // Its failure is the one to report: that of the replication role, if the node has one.
+        by(logins.last().unwrap_or(&present))
+    }
+
+    fn by(instance: &Instance, marker: &Marker, own: Conninfo, is_made_up: bool) -> Result<Source, String> {
         let reached = marker
             .from
             .as_ref()
@@ -101,7 +120,7 @@ impl Source {
         let database = instance.parameters.pgdatabase.clone();
         let homes = [data.to_owned(), resolve(data)];
         let kept = marker.kept.as_deref().filter(|kept| kept.is_dir()).map(own_files_in);
-        let (is_made_up, kept_since) = (present.expose().is_empty() && marker.host.is_none(), OnceCell::new());
+        let kept_since = OnceCell::new();
         let mut source = Source { conninfo, password, secrets, database, own, is_made_up, homes, kept, kept_since };
         if source.password.is_none() {
             let owner = instance.owner().map_err(|e| e.to_string())?;
@@ -219,8 +238,18 @@ impl Source {
 
     /// The answer to any replication command.
     pub(super) fn command(&self, instance: &Instance, owner: &Owner, command: &str) -> Result<String, String> {
+        self.command_until(instance, owner, command, Deadline::after(SHORT))
+    }
+
+    fn command_until(
+        &self,
+        instance: &Instance,
+        owner: &Owner,
+        command: &str,
+        deadline: Deadline,
+    ) -> Result<String, String> {
         let conninfo = self.located().with("replication", "true").with("dbname", REPLICATION);
-        self.ask_by(conninfo.expose(), instance, owner, command, Deadline::after(SHORT))
+        self.ask_by(conninfo.expose(), instance, owner, command, deadline)
     }
 
     fn free_senders(&self, instance: &Instance, owner: &Owner) -> Option<i64> {
@@ -338,14 +367,9 @@ pub(super) fn append_conninfo(conninfo: &Conninfo, data: &Path) -> io::Result<()
 }
 
 fn own_conninfo(present: &Conninfo, instance: &Instance, marker: &Marker) -> Conninfo {
-    let is_empty = present.expose().is_empty();
     let mut own = with_local_port(present, &instance.parameters);
     if own.get("application_name") != Some(&marker.node) {
         own = own.with("application_name", &marker.node);
-    }
-    if is_empty {
-        own = own.with("user", &instance.parameters.system_user);
-        own = instance.parameters.pgport().map_or(own.clone(), |port| own.with("port", &port.to_string()));
     }
     if let Some(endpoint) =
         marker.host.as_deref().filter(|_| marker.primary == NodeName::OTHER_SITE).and_then(Endpoint::parse)
@@ -354,7 +378,6 @@ fn own_conninfo(present: &Conninfo, instance: &Instance, marker: &Marker) -> Con
     }
     match &marker.host {
         Some(host) => wanted(&own, host).unwrap_or(own),
-        None if is_empty => own.with("host", &marker.primary),
         None => own,
     }
 }

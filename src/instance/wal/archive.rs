@@ -38,17 +38,29 @@ pub fn has_more_in_archive(instance: &Instance, own: Position, deadline: Deadlin
 
 /// Whether `restore_command` delivers this file in time.
 pub(in crate::instance) fn is_in_archive(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
-    restore(instance, owner, name, &format!("rm {RESTORED}"), longest)
+    restore(instance, owner, (name, RESTORED), &format!("rm {RESTORED}"), longest)
+}
+
+/// The same beside a server that may be restoring a file itself.
+pub(in crate::instance) fn probe(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
+    const PROBE: &str = "pg_wal/pgbaton-probe";
+    restore(instance, owner, (name, PROBE), &format!("rm {PROBE}"), longest)
 }
 
 /// Restores a segment into `pg_wal` of a stopped instance. False if the archive does not deliver it in time.
 pub(in crate::instance) fn restore_segment(instance: &Instance, owner: &Owner, name: &str, longest: Duration) -> bool {
-    restore(instance, owner, name, &format!("mv {RESTORED} pg_wal/{name}"), longest)
+    restore(instance, owner, (name, RESTORED), &format!("mv {RESTORED} pg_wal/{name}"), longest)
 }
 
-fn restore(instance: &Instance, owner: &Owner, name: &str, afterwards: &str, longest: Duration) -> bool {
+fn restore(
+    instance: &Instance,
+    owner: &Owner,
+    (name, path): (&str, &str),
+    afterwards: &str,
+    longest: Duration,
+) -> bool {
     let command = settings::read_one(instance, "restore_command", Deadline::after(READ_SETTING)).unwrap_or_default();
-    let command = archive_command_for(&command.replace("%r", name), RESTORED, name);
+    let command = archive_command_for(&command.replace("%r", name), path, name);
     let command = format!("(\n{command}\n) && {afterwards}");
     let seconds = longest.as_secs().to_string();
     // A process that reads a hung volume may ignore all signals.

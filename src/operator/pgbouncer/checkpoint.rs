@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use crate::cluster::pgbouncer::{self, Checkpoint};
 use crate::instance::Instance;
 use crate::instance::server::connect;
-use crate::operator::change::wait_for;
 use crate::operator::context::Context;
+use crate::operator::course::{self, follow};
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
 use crate::policy::lifecycle::demote::LONG_CHECKPOINT;
@@ -26,15 +26,16 @@ pub(in crate::operator) fn request(context: &Context, primary: &NodeName, wait: 
     let interval = monitors.map(|monitor| monitor.interval).min().unwrap_or_default();
     context.out.step(&format!("asking {primary} for a checkpoint"));
     pgbouncer::set_checkpoint(cluster, Some(Checkpoint::Asked), limit())?;
-    if !wait_for(interval + NOTICING, || Ok(stage()? != Some(Checkpoint::Asked))) {
+    if !follow(interval + NOTICING, || Ok(stage()? != Some(Checkpoint::Asked))) && !course::is_interrupted() {
         let text = format!("{primary} has not begun it, so clients may wait longer; is its pgbaton an older one?");
         context.out.labelled(Tone::Warning, "warn  ", &text);
         return Ok(pgbouncer::set_checkpoint(cluster, None, limit())?);
     }
-    if wait_for(wait.max(NOTICING), || Ok(stage()?.is_none())) {
+    if follow(wait.max(NOTICING), || Ok(stage()?.is_none())) {
         return Ok(());
     }
     pgbouncer::set_checkpoint(cluster, None, limit())?;
+    course::refuse_if_interrupted()?;
     Err(refused_unchanged(format!("the checkpoint on {primary} has not ended within {}; raise --wait", span(wait))))
 }
 

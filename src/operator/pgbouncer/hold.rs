@@ -4,18 +4,22 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
 use super::plan::{PausePlan, refusal};
-use super::resume::Resumer;
+use super::resume::{ANSWER, Resumer};
 use crate::cluster;
 use crate::instance::Instance;
 use crate::instance::pgbouncer::{self, ConsoleError};
 use crate::operator::context::Context;
+use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused_unchanged};
 use crate::operator::output::{Output, Tone};
-use crate::policy::pgbouncer::{DRAIN, Pause, Target};
-use crate::sys::{Background, Deadline, Interrupts, each_concurrently, now, start_own_command};
+use crate::policy::pgbouncer::{DRAIN, Pause, Readiness, Target};
+use crate::sys::{Background, Deadline, Pace, each_concurrently, now, start_own_command};
 use crate::types::{span, stable_hash};
 
 const BETWEEN_PROBES: Duration = Duration::from_millis(50);
+
+/// How long a PgBouncer gets to finish its logins to the server.
+const LOGGING_IN: Duration = Duration::from_secs(2);
 
 /// Longer than a probe, `RESUME` and the removal of the record can take.
 const ENDING: Duration = Duration::from_secs(30);
@@ -30,21 +34,14 @@ pub(in crate::operator) struct Hold {
 
 impl Hold {
     /// Pauses all or none. `None` if the plan is empty.
-    pub(in crate::operator) fn begin(
-        context: &Context,
-        plan: &PausePlan,
-        interrupts: &Interrupts,
-    ) -> Result<Option<Self>, Error> {
+    pub(in crate::operator) fn begin(context: &Context, plan: &PausePlan) -> Result<Option<Self>, Error> {
         if plan.is_empty() {
             return Ok(None);
         }
         let mut resumer = record(context, plan)?;
+        let ready = end_logins(&mut resumer, plan);
         let (began, deadline) = (Instant::now(), Deadline::after(plan.longest));
-        let paused =
-            pause_all(&mut resumer).and_then(|()| match interrupts.comes_before(Deadline::after(Duration::ZERO)) {
-                true => Err(refused_unchanged("the command was interrupted")),
-                false => Ok(()),
-            });
+        let paused = ready.and_then(|()| pause_all(&mut resumer)).and_then(|()| course::refuse_if_interrupted());
         if let Err(error) = paused {
             return Err(match resumer.resume() {
                 Ok(_) => error,
@@ -92,6 +89,38 @@ fn record(context: &Context, plan: &PausePlan) -> Result<Resumer, Error> {
     // The monitors start one too, unless they are off or of an earlier release.
     let _ = start_own_command(&["pgbouncer", "resume", "--resource", resource]);
     Ok(resumer)
+}
+
+/// Rule 5 of [`crate::policy::pgbouncer`]. Clients are still served. A PgBouncer that never stops logging in is paused
+/// regardless, since that harms at most the clients that arrive in the milliseconds after `RESUME`.
+fn end_logins(resumer: &mut Resumer, plan: &PausePlan) -> Result<(), Error> {
+    let (instance, addresses) = (&resumer.instance, &plan.addresses);
+    for (endpoint, size) in &plan.min_pool_sizes {
+        resumer.lowered.push((endpoint.clone(), *size));
+        let _ = pgbouncer::set_min_pool_size(instance, endpoint, 0, Deadline::after(ANSWER));
+    }
+    let await_one = |target: &Target| {
+        let (mut pace, patience) = (Pace::up_to(BETWEEN_PROBES), Deadline::after(LOGGING_IN));
+        loop {
+            let pooler = pgbouncer::look(instance, &target.endpoint, addresses, Deadline::after(ANSWER))?;
+            match pooler.readiness(target) {
+                Readiness::LoggingIn if pace.step(patience) => {}
+                Readiness::LoggingIn | Readiness::Ready => return Ok(()),
+                Readiness::OwnMinimum(database) => {
+                    return Err(format!(
+                        "PgBouncer {} would drop clients after a pause, because database {database} has its own \
+                         min_pool_size; remove that from its line, since [pgbouncer] has the same",
+                        target.endpoint
+                    ));
+                }
+            }
+        }
+    };
+    let ready: Result<(), String> = each_concurrently(&plan.targets, await_one).into_iter().collect();
+    if ready.is_err() {
+        resumer.pause.targets.clear();
+    }
+    ready.map_err(refusal)
 }
 
 fn pause_all(Resumer { instance, pause, .. }: &mut Resumer) -> Result<(), Error> {

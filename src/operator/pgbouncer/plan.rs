@@ -8,8 +8,10 @@ use serde_json::{Value, json};
 
 use crate::cluster::pgbouncer;
 use crate::operator::context::Context;
+use crate::operator::course;
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
+use crate::parameters::Endpoint;
 use crate::policy::doctor::facts::Poolers;
 use crate::policy::overview::facts::Overview;
 use crate::policy::pgbouncer::{Access, DRAIN, NO_ADDRESS, Pooler, Target};
@@ -46,6 +48,8 @@ pub(in crate::operator) struct PausePlan {
     /// The virtual addresses that the clients need.
     pub(super) addresses: Vec<IpAddr>,
     pub(super) longest: Duration,
+    /// The PgBouncers that have a `min_pool_size`.
+    pub(super) min_pool_sizes: Vec<(Endpoint, u32)>,
     pub(in crate::operator) warnings: Vec<String>,
 }
 
@@ -79,7 +83,10 @@ impl PausePlan {
             addresses.retain(is_used);
         }
         let warnings = poolers.iter().flat_map(left_paused).collect();
-        Ok(PausePlan { targets: poolers.iter().filter_map(Pooler::target).collect(), addresses, longest, warnings })
+        let targets = poolers.iter().filter_map(Pooler::target).collect();
+        let filled = poolers.iter().filter(|pooler| pooler.min_pool_size() > 0);
+        let min_pool_sizes = filled.map(|pooler| (pooler.endpoint.clone(), pooler.min_pool_size())).collect();
+        Ok(PausePlan { targets, addresses, longest, min_pool_sizes, warnings })
     }
 
     pub(in crate::operator) fn is_empty(&self) -> bool {
@@ -106,6 +113,16 @@ impl PausePlan {
             object["pgbouncer"] = json!({"paused": paused, "held_ms": held.map(|time| time.as_millis())});
         }
         object
+    }
+}
+
+/// The nodes end the pause of a command that was killed.
+pub(in crate::operator) fn await_end_of_pause(context: &Context) {
+    let (cluster, parameters) = (&context.cluster, context.definition.parameters());
+    if parameters.has_pgbouncer() && pgbouncer::read(cluster, &context.snapshot.cib.root).pause.is_some() {
+        context.out.step("another command has paused PgBouncer; waiting for the end of that");
+        let longest = parameters.pgbouncer_timeout().unwrap_or_default() + DRAIN;
+        course::follow(longest, || Ok(pgbouncer::query(cluster, context.options.deadline(5))?.pause.is_none()));
     }
 }
 

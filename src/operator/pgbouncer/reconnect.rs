@@ -8,17 +8,14 @@ use std::time::Duration;
 use super::resume::{self, ANSWER};
 use crate::cluster;
 use crate::instance::{Instance, address, pgbouncer};
-use crate::operator::change::wait_for;
 use crate::operator::context::Context;
+use crate::operator::course::wait_for;
 use crate::parameters::Endpoint;
-use crate::policy::pgbouncer::{Access, Pooler, Repair, Target};
+use crate::policy::pgbouncer::{Access, Pooler, QUICK_RETRY, Repair, Target};
 use crate::sys::{Deadline, Pace, concurrently, each_concurrently};
 
 /// How long the virtual address may take to follow the promotion.
 const PATIENCE: Duration = Duration::from_secs(60);
-
-/// No command ends the wait after a failed login without dropping clients, so `server_login_retry` is lowered to this.
-const QUICK_RETRY: Duration = Duration::from_millis(125);
 
 pub(super) fn after_promotion(context: &Context, instance: &Instance) {
     let Context { cluster, snapshot, definition, .. } = context;

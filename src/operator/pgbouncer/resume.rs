@@ -8,7 +8,8 @@ use crate::cluster::{self, Cluster};
 use crate::instance::address::Probe;
 use crate::instance::{Instance, pgbouncer};
 use crate::operator::context::Context;
-use crate::policy::pgbouncer::Pause;
+use crate::parameters::Endpoint;
+use crate::policy::pgbouncer::{Pause, Target};
 use crate::sys::{Deadline, each_concurrently};
 use crate::types::joined;
 
@@ -26,12 +27,21 @@ pub(super) struct Resumer {
     pub(super) pause: Pause,
     cluster: Cluster,
     probes: Vec<Probe>,
+    /// The `server_login_retry` of each PgBouncer that has answered.
+    login_retries: Vec<(Endpoint, Duration)>,
+    /// The `min_pool_size` of each PgBouncer in which this process has set it to 0.
+    pub(super) lowered: Vec<(Endpoint, u32)>,
 }
 
 impl Resumer {
     pub(super) fn new(context: &Context, instance: &Instance, pause: Pause) -> Self {
         let probes = pause.addresses.iter().map(|it| Probe::new(instance, *it, Deadline::after(ANSWER))).collect();
-        Resumer { instance: instance.clone(), pause, cluster: context.cluster.clone(), probes }
+        let ask = |Target { endpoint, .. }: &Target| {
+            Some((endpoint.clone(), pgbouncer::login_retry(instance, endpoint, Deadline::after(BETWEEN_LOOKS))?))
+        };
+        let login_retries = each_concurrently(&pause.targets, ask).into_iter().flatten().collect();
+        let cluster = context.cluster.clone();
+        Resumer { instance: instance.clone(), pause, cluster, probes, login_retries, lowered: Vec::new() }
     }
 
     /// Notes the server that is about to stop.
@@ -49,12 +59,20 @@ impl Resumer {
     /// administrator's pause of the others.
     pub(super) fn resume(&mut self) -> Result<Instant, String> {
         let targets = std::mem::take(&mut self.pause.targets);
-        let answers = each_concurrently(&targets, |it| pgbouncer::resume(&self.instance, it, Deadline::after(ANSWER)));
+        let (instance, login_retries) = (&self.instance, &self.login_retries);
+        let answers = each_concurrently(&targets, |target| {
+            let usual = login_retries.iter().find(|(endpoint, _)| *endpoint == target.endpoint).map(|(_, time)| *time);
+            pgbouncer::resume(instance, target, usual, Deadline::after(ANSWER))
+        });
         let mut outcome = Ok(Instant::now());
         for (target, error) in targets.into_iter().zip(answers).filter_map(|(it, answer)| Some((it, answer.err()?))) {
             outcome =
                 Err(format!("PgBouncer {target} may still be paused: {error}; the nodes keep trying to resume it"));
             self.pause.targets.push(target);
+        }
+        // A pool that stays small only has to make its connections when they are needed.
+        for (endpoint, size) in std::mem::take(&mut self.lowered) {
+            let _ = pgbouncer::set_min_pool_size(&self.instance, &endpoint, size, Deadline::after(ANSWER));
         }
         self.store();
         outcome

@@ -82,7 +82,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
             let set = ["--node", node.as_str(), "--name", &attribute, "--update", zone];
             runner.run(&format!("put {node} in its zone"), Call::of("crm_attribute --type nodes").args(set))?;
         }
-        standbys::admit(runner, &context.options, clone, nodes, arguments.wait)?;
+        standbys::admit(runner, &context.options, clone, (nodes, false), arguments.wait)?;
         Ok(format!("{node} streams. Next, on that node: {} doctor", context.program()))
     })
 }

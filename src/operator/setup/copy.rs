@@ -1,19 +1,25 @@
 //! Every further node: a base backup of the primary, with its configuration.
 //!
 //! The copy gets the data directory's name last, so a directory of that name is complete. What was there is set aside
-//! before the slot is made, so a slot on the source and a standby here mean that the slot has that standby's WAL.
+//! before the slot is made, so a slot on the source and a standby here mean that the slot has that standby's WAL. The
+//! slot gets the name that `create` and `node add` look for only then.
 
-use std::net::TcpListener;
+use std::net::{IpAddr, TcpListener};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use super::machine::Machine;
+use super::machine::{self, Machine};
 use super::runner::{Call, Runner, soon};
 use super::server::{NODE_FILE, Server};
-use super::source::{Description, Source};
+use super::site;
+use super::source::{Description, Login, Source, dropping};
+use super::tls::Identity;
 use crate::instance::files::control;
+use crate::instance::files::layout::entries;
 use crate::instance::installation::{self, Paths};
+use crate::instance::prepared::tls_directory;
 use crate::operator::error::{Error, refused};
-use crate::policy::setup::configuration::{joining_slot, setting_line, without_lines};
+use crate::policy::setup::configuration::{SLOT_BOUND, copying_slot, joining_slot, setting_line, without_lines};
 use crate::sys::{is_mount_point, now};
 use crate::types::{Conninfo, size};
 
@@ -21,14 +27,23 @@ use crate::types::{Conninfo, size};
 const BESIDE: [&str; 5] = [".timeline", ".rejoin", ".catchup", ".restore", ".restored"];
 const ASIDE: &str = ".before-pgbaton";
 
+#[derive(Clone, Copy)]
+pub(super) struct Wish<'a> {
+    pub(super) waldir: Option<&'a Path>,
+    pub(super) identity: Option<&'a Identity>,
+    /// On the first node of a second site: that site's address.
+    pub(super) site_address: Option<IpAddr>,
+}
+
 struct Plan<'a> {
     runner: &'a Runner,
     source: &'a Source<'a>,
     primary: Description,
     server: Server,
-    slot: String,
+    /// While the copy is made, and afterwards.
+    slots: [String; 2],
     conninfo: Conninfo,
-    waldir: Option<&'a Path>,
+    wish: Wish<'a>,
 }
 
 pub(super) fn prepare(
@@ -36,29 +51,28 @@ pub(super) fn prepare(
     machine: &Machine,
     source: &Source<'_>,
     installed: &[Paths],
-    waldir: Option<&Path>,
+    wish: Wish<'_>,
 ) -> Result<(), Error> {
-    let (primary, host) = (source.describe()?, source.host);
-    let conninfo = primary.conninfo.parse::<Conninfo>().ok().filter(|it| !it.expose().trim().is_empty());
-    let conninfo =
-        conninfo.ok_or_else(|| refused(format!("{host} has no primary_conninfo; prepare it with --address")))?;
-    if primary.is_this_machine || conninfo.get("application_name") == Some(machine.name.as_str()) {
-        return Err(refused(format!("{host} is this machine, or has its name; use --from on the other nodes")));
-    }
+    let (primary, Login { host, port, role, password }) = (source.describe()?, source.login);
+    let conninfo = own_conninfo(machine, &primary, host, wish)?;
     let paths = installation::with_programs(installed, Some(primary.major), &primary.data, &primary.config);
-    let server = Server::at(paths.map_err(refused)?)?;
-    let (slot, conninfo) = (joining_slot(&machine.name), conninfo.with("application_name", machine.name.as_str()));
-    let copy = Plan { runner, source, primary, server, slot, conninfo, waldir };
+    let (server, slots) =
+        (Server::at(paths.map_err(refused)?)?, [copying_slot, joining_slot].map(|of| of(&machine.name)));
+    let copy = Plan { runner, source, primary, server, slots, conninfo, wish };
     // The package's instance may have the same configuration file, and its data elsewhere.
     let known = installation::instances(installed)
         .into_iter()
         .find(|it| it.config == copy.primary.config || it.data == copy.primary.data);
     let old = Server::at(known.unwrap_or_else(|| copy.server.paths.clone()))?;
-    copy.check(&old)?;
-    let files = if copy.primary.offers_files { source.files()? } else { Vec::new() };
     let is_done = copy.is_done();
+    copy.check(&old, is_done)?;
+    copy.check_tls(machine)?;
+    let files = if copy.primary.offers_files { source.files()? } else { Vec::new() };
     if !is_done {
         copy.check_room()?;
+        if !copy.primary.bounds_slots {
+            runner.warn(&format!("{host} has no {SLOT_BOUND}, so it retains all WAL until this node has joined"));
+        }
         if let Some(used) = [&old, &copy.server].iter().find(|it| it.paths.has_user_data()) {
             runner
                 .confirm(&format!("{} has data. Stop it, set it aside, and copy {host}?", used.paths.data.display()))?;
@@ -70,65 +84,143 @@ pub(super) fn prepare(
     if old.paths != copy.server.paths {
         copy.server.retire(runner)?;
     }
-    copy.server.store_password(runner, source.port, source.role, source.password)?;
+    copy.server.store_password(runner, port, role, password.unwrap_or_default())?;
+    wish.identity.map_or(Ok(()), |identity| identity.install(runner, &copy.server, port))?;
     copy.install(files)?;
-    if is_done { copy.make_standby(&copy.primary.data) } else { copy.take() }
+    if !is_done {
+        copy.take()?;
+    }
+    runner.in_one_piece(|| copy.finish(is_done))
+}
+
+/// The source's `primary_conninfo`, for this node.
+fn own_conninfo(machine: &Machine, primary: &Description, host: &str, wish: Wish<'_>) -> Result<Conninfo, Error> {
+    let conninfo = primary.conninfo.parse::<Conninfo>().ok().filter(|it| !it.expose().trim().is_empty());
+    let conninfo =
+        conninfo.ok_or_else(|| refused(format!("{host} has no primary_conninfo; prepare it with --address")))?;
+    if primary.is_this_machine || conninfo.get("application_name") == Some(machine.name.as_str()) {
+        return Err(refused(format!("{host} is this machine, or has its name; use --from on the other nodes")));
+    }
+    let conninfo = conninfo.with("application_name", machine.name.as_str());
+    Ok(match (wish.site_address, primary.site_address.filter(|_| primary.is_standby)) {
+        (Some(_), _) => conninfo.with("host", host),
+        (None, Some(address)) => conninfo.with("host", &address.to_string()),
+        (None, None) => conninfo,
+    })
 }
 
 fn suffixed(path: &Path, suffix: &str) -> PathBuf {
     format!("{}{suffix}", path.display()).into()
 }
 
-fn has_entries(directory: &Path) -> bool {
-    directory.read_dir().is_ok_and(|mut entries| entries.next().is_some())
-}
-
 impl Plan<'_> {
-    fn check(&self, old: &Server) -> Result<(), Error> {
-        let (Source { host, port, .. }, Description { data, config, .. }) = (self.source, &self.primary);
+    fn check(&self, old: &Server, is_done: bool) -> Result<(), Error> {
+        let (Login { host, port, .. }, Description { data, config, .. }) = (self.source.login, &self.primary);
         old.check_unmanaged()?;
         self.server.check_unmanaged()?;
-        self.server.check_parent()?;
+        self.server.check_fit()?;
+        self.wish.site_address.map_or(Ok(()), |address| machine::check_address(address, port))?;
         let has_configuration = || {
             self.primary.offers_files
                 || config.starts_with(data)
                 || self.primary.conninfo_file.iter().chain([config]).all(|it| it.starts_with(data) || it.exists())
         };
-        Err(refused(if self.primary.is_standby {
+        let leads_this_site = self.primary.site_address.is_some() && self.wish.site_address.is_none();
+        let was_started_here = is_done && self.wish.site_address.is_some();
+        Err(refused(if self.primary.is_standby && !leads_this_site {
             format!("{host} is a standby; name the primary, or its virtual address")
-        } else if let Some(file) = self.primary.tls_files.iter().find(|it| !it.starts_with(data) && !it.exists()) {
-            format!("{host} uses {}, which is missing here; install this node's own", file.display())
-        } else if self.primary.is_synchronous && old.is_standby() && old.runs() {
+        } else if self.primary.is_synchronous && old.is_standby() && old.runs() && !was_started_here {
             format!("commits on {host} may wait for the standby here; make sure that they do not, and stop it first")
         } else if !has_configuration() {
             format!("{host} was set up by hand, and cannot send {}; copy that directory here first", config.display())
-        } else if !old.runs() && TcpListener::bind(("0.0.0.0", *port)).is_err() {
+        } else if !old.runs() && TcpListener::bind(("0.0.0.0", port)).is_err() {
             format!("port {port} is in use here; stop and disable the server that has it")
         } else {
             return Ok(());
         }))
     }
 
+    /// A file that the server cannot use would show only when the primary has stopped.
+    fn check_tls(&self, machine: &Machine) -> Result<(), Error> {
+        let (Login { host, port, .. }, Description { data, tls_files, major, .. }) = (self.source.login, &self.primary);
+        let directory = tls_directory(self.server.owner.home(), port);
+        if let Some(identity) = self.wish.identity {
+            if !tls_files.iter().any(|file| file.starts_with(&directory)) {
+                return Err(refused(format!("{host} was prepared without --tls-cert; see pgbaton-tls(7)")));
+            }
+            let address = self.wish.site_address.or_else(|| self.conninfo.get("host")?.parse().ok());
+            identity.check_names(&machine.name, address, *major)?;
+        }
+        let of_conninfo = ["sslrootcert", "sslcert", "sslkey"].iter().filter_map(|key| self.conninfo.get(key));
+        let files = tls_files.iter().map(PathBuf::as_path).chain(of_conninfo.map(Path::new));
+        for file in files.filter(|it| it.is_absolute() && !it.starts_with(data)) {
+            let problem = match file.metadata() {
+                _ if file.starts_with(&directory) && self.wish.identity.is_some() => continue,
+                Err(_) if file.starts_with(&directory) => "is missing here; give --tls-cert, --tls-key and --tls-ca",
+                Err(_) => "is missing here; install this node's own",
+                Ok(_) if !self.server.passes_test("-r", file) => "postgres cannot read here; correct its permissions",
+                Ok(found)
+                    if file == self.primary.key && found.mode() & if found.uid() == 0 { 0o037 } else { 0o077 } != 0 =>
+                {
+                    "others can read here, so that the server would refuse it; correct its permissions"
+                }
+                Ok(_) => continue,
+            };
+            return Err(refused(format!("{host} uses {}, which {problem}", file.display())));
+        }
+        Ok(())
+    }
+
     fn is_done(&self) -> bool {
         let is_same = || {
             control::read(&self.server.instance, soon()).is_ok_and(|it| it.system.to_string() == self.primary.system)
         };
-        self.primary.slots.contains(&self.slot) && self.server.is_standby() && is_same()
+        self.slots.iter().any(|slot| self.primary.slots.contains(slot)) && self.server.is_standby() && is_same()
     }
 
     fn unfinished(&self) -> PathBuf {
         suffixed(&self.primary.data, ".pgbaton-unfinished")
     }
 
+    /// The directories that the copy fills besides the data directory.
+    fn outside(&self) -> impl Iterator<Item = &Path> {
+        self.primary.tablespaces.iter().map(PathBuf::as_path).chain(self.wish.waldir)
+    }
+
+    /// What an interrupted copy has left in them. They were empty when it began.
+    fn leftovers(&self) -> Vec<PathBuf> {
+        let unfinished = self.unfinished();
+        if !unfinished.exists() || self.primary.data.exists() {
+            return Vec::new();
+        }
+        let below = |directory: &Path| entries(directory).iter().map(|name| directory.join(name)).collect::<Vec<_>>();
+        let own = format!("PG_{}_", self.primary.major);
+        let is_own = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&own));
+        let mut leftovers: Vec<_> = self.primary.tablespaces.iter().flat_map(|it| below(it)).filter(is_own).collect();
+        let wal = unfinished.join("pg_wal").read_link().ok();
+        leftovers.extend(self.wish.waldir.filter(|it| wal.as_deref() == Some(it)).map(below).unwrap_or_default());
+        leftovers
+    }
+
     fn check_room(&self) -> Result<(), Error> {
-        let Description { data, bytes, tablespaces, .. } = &self.primary;
+        let Description { data, bytes, .. } = &self.primary;
         if is_mount_point(data) || data.is_symlink() {
             let data = data.display();
             return Err(refused(format!(
                 "{data} is a mount point or a link, and cannot be replaced; mount or link its parent"
             )));
         }
-        if let Some(used) = tablespaces.iter().map(PathBuf::as_path).chain(self.waldir).find(|it| has_entries(it)) {
+        for directory in self.outside() {
+            if let Some(parent) = self.server.unwritable(directory) {
+                let (directory, parent) = (directory.display(), parent.display());
+                return Err(refused(format!(
+                    "the copy needs {directory}, and postgres cannot write in {parent}; create it for that user"
+                )));
+            }
+        }
+        let leftovers = self.leftovers();
+        let is_used = |directory: &&Path| entries(directory).iter().any(|it| !leftovers.contains(&directory.join(it)));
+        if let Some(used) = self.outside().find(is_used) {
             return Err(refused(format!(
                 "{} is not empty, and the copy needs it; move its contents away",
                 used.display()
@@ -150,7 +242,7 @@ impl Plan<'_> {
 
     /// Installs the configuration files that a base backup lacks.
     fn install(&self, files: Vec<(PathBuf, Vec<u8>)>) -> Result<(), Error> {
-        let (Description { data, config, offers_files, .. }, host) = (&self.primary, self.source.host);
+        let (Description { data, config, offers_files, .. }, host) = (&self.primary, self.source.login.host);
         if !offers_files && !config.starts_with(data) {
             self.runner.warn(&format!(
                 "{host} cannot send its configuration; make this node's the same, pg_hba.conf included"
@@ -162,7 +254,7 @@ impl Plan<'_> {
             let (own, aside) =
                 (installation::read(&self.server.instance, &path).map_err(refused)?, suffixed(&path, ASIDE));
             if !own.is_empty() && own != content && !aside.exists() {
-                self.server.edit(self.runner, &aside, "(this node's own)", |_| own)?;
+                self.server.write(self.runner, (&aside, 0o600), "(this node's own)", own)?;
             }
             self.server.edit(self.runner, &path, &format!("(as on {host})"), |_| content)?;
         }
@@ -170,7 +262,19 @@ impl Plan<'_> {
     }
 
     fn take(&self) -> Result<(), Error> {
-        let (Plan { runner, source, slot, .. }, data, unfinished) = (self, &self.primary.data, self.unfinished());
+        let (Plan { runner, source, slots, .. }, data, unfinished) = (self, &self.primary.data, self.unfinished());
+        let ([slot, _], host) = (slots, source.login.host);
+        // The `pg_basebackup` of a command that was killed may still run.
+        let name = format!("pgbaton {slot}").chars().take(63).collect::<String>();
+        let release = format!(
+            "SELECT pg_terminate_backend(pid), pg_sleep(1) FROM pg_stat_replication\n    WHERE application_name = '{name}';\n{}",
+            dropping(slots)
+        );
+        runner.run(&format!("have {host} forget any earlier copy"), source.psql().input(&release))?;
+        if unfinished.exists() {
+            let remove = self.as_owner("rm").args(["-rf", "--one-file-system"]).args(self.leftovers()).arg(&unfinished);
+            runner.run("remove an unfinished copy", remove)?;
+        }
         let aside = suffixed(data, &format!("{ASIDE}-{}", now().as_secs()));
         for suffix in [""].iter().chain(&BESIDE).filter(|suffix| suffixed(data, suffix).exists()) {
             let (from, to) = (suffixed(data, suffix), suffixed(&aside, suffix));
@@ -179,31 +283,39 @@ impl Plan<'_> {
                 self.as_owner("mv").arg("-T").args([from, to]),
             )?;
         }
-        // The `pg_basebackup` of a command that was killed may still run.
-        let name = format!("pgbaton {slot}").chars().take(63).collect::<String>();
-        let renew = format!(
-            "SELECT pg_terminate_backend(pid), pg_sleep(1) FROM pg_stat_replication\n    WHERE application_name = '{name}';\n\
-             SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots\n    WHERE slot_name = '{slot}';\n\
-             SELECT pg_create_physical_replication_slot('{slot}', true);\n"
-        );
-        runner.run(&format!("have {} retain WAL in the slot {slot}", source.host), source.psql().input(&renew))?;
-        if unfinished.exists() {
-            runner.run(
-                "remove an unfinished copy",
-                self.as_owner("rm").args(["-rf", "--one-file-system"]).arg(&unfinished),
-            )?;
-        }
-        let backup = self
-            .server
-            .call("pg_basebackup")
-            .args(source.options())
-            .args(["-d", &format!("application_name='{name}'")]);
+        let retain = format!("SELECT pg_create_physical_replication_slot('{slot}', true);\n");
+        runner.run(&format!("have {host} retain WAL in the slot {slot}"), source.psql().input(&retain))?;
+        let session = source.encryption.added_to(&format!("application_name='{name}'").parse().map_err(refused)?);
+        let backup = self.server.call("pg_basebackup").args(source.options()).args(["-d", session.expose()]);
         let backup =
             backup.args(["--checkpoint=fast", "--progress", "--no-manifest", "--slot", slot, "-D"]).arg(&unfinished);
-        let backup = backup.args(self.waldir.map(|it| format!("--waldir={}", it.display())));
-        runner.run(&format!("copy {}", source.host), backup.with_progress())?;
-        self.make_standby(&unfinished)?;
-        runner.run("put the copy in place", self.as_owner("mv").arg("-T").args([&unfinished, data]))
+        let backup = backup.args(self.wish.waldir.map(|it| format!("--waldir={}", it.display())));
+        let copied = runner.run(&format!("copy {host}"), backup.with_progress());
+        if copied.is_err() {
+            let dropped =
+                runner.in_one_piece(|| runner.run(&format!("drop the slot {slot}"), source.psql().input(&release)));
+            dropped.unwrap_or_else(|error| runner.warn(&error.message));
+        }
+        copied
+    }
+
+    fn finish(&self, is_in_place: bool) -> Result<(), Error> {
+        let (Plan { runner, source, server, slots: [copying, joining], .. }, data) = (self, &self.primary.data);
+        if is_in_place {
+            self.make_standby(data)?;
+        } else {
+            self.make_standby(&self.unfinished())?;
+            runner.run("put the copy in place", self.as_owner("mv").arg("-T").args([&self.unfinished(), data]))?;
+        }
+        self.outside().chain([data.as_path()]).try_for_each(|directory| machine::restore_labels(runner, directory))?;
+        let rename = format!(
+            "SELECT pg_copy_physical_replication_slot('{copying}', '{joining}')\n    \
+             WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '{joining}');\n{}",
+            dropping(&self.slots[..1])
+        );
+        runner.run(&format!("tell {} that the copy is finished", source.login.host), source.psql().input(&rename))?;
+        // It feeds the other copies of its site.
+        if self.wish.site_address.is_some() { server.start(runner) } else { Ok(()) }
     }
 
     /// Replaces what names the source's node.
@@ -213,7 +325,8 @@ impl Plan<'_> {
             [conninfo, &conninfo.without_secrets()].map(|it| setting_line("primary_conninfo", it.expose()));
         let file = server.conf_d().join(NODE_FILE);
         let file = file.strip_prefix(&primary.data).map_or(file.clone(), |inside| directory.join(inside));
-        server.edit(runner, &file, &shown, |_| line.clone().into_bytes())?;
+        let leading = self.wish.site_address.map(|it| site::leading_lines(it, &self.slots[1])).unwrap_or_default();
+        server.edit(runner, &file, &format!("{shown}{leading}"), |_| format!("{line}{leading}").into_bytes())?;
         let file_counts = primary.conninfo_file.as_ref().is_some_and(|it| it.ends_with(NODE_FILE));
         let (line, shown) = if file_counts { ("", "") } else { (line.as_str(), shown.as_str()) };
         let new = |before: &[u8]| {

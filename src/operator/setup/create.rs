@@ -8,17 +8,18 @@ use std::time::Duration;
 
 use super::fencing::{Fence, NewDevices};
 use super::machine::{self, Belonging, plain_name};
-use super::resources::{self, Addition, joining_ban};
+use super::resources::{self, Addition, Layout, joining_ban};
 use super::runner::{Call, Consent, Runner, soon};
 use super::server::{Location, SOCKETS, Server};
+use super::site::{self, Other};
 use super::stack::{self, Choice, Stack};
 use super::standbys;
 use crate::cluster::cib::Cib;
-use crate::cluster::own_name;
 use crate::cluster::xml::Element;
+use crate::cluster::{own_name, preference};
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
-use crate::policy::setup::configuration::joining_slot;
+use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::sys::Program;
 use crate::types::{Conninfo, NodeName, is_true, listed};
 
@@ -36,6 +37,9 @@ pub struct Arguments {
     /// Synchronous commits
     #[arg(long, value_name = "MODE", default_value = "off", value_parser = ["off", "on", "strict"])]
     sync: String,
+    /// Make this one of two sites; the other has this address
+    #[arg(long, value_name = "IP")]
+    other_site: Option<IpAddr>,
     /// Accept that unlogged tables lose their rows
     #[arg(long)]
     empty_unlogged: bool,
@@ -53,9 +57,20 @@ pub struct Arguments {
     consent: Consent,
 }
 
+/// The first node, as `node prepare` has left it.
+struct First {
+    server: Server,
+    name: NodeName,
+    conninfo: Conninfo,
+    layout: Layout,
+    /// It has a copy of the other site.
+    follows: bool,
+}
+
 /// What the checks have found.
 struct Plan<'a> {
     arguments: &'a Arguments,
+    first: &'a First,
     /// Empty without a cluster.
     cib: Cib,
     members: Vec<NodeName>,
@@ -76,33 +91,83 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
         return Err(Exit::Usage.because(format!("{node} is named twice")));
     }
     Runner::command(options, arguments.consent, "create", |runner| {
-        let server = arguments.location.find()?;
-        let (here, address) = prepared_as(&server)?;
-        if !nodes.contains(&here) {
+        let first = &First::find(arguments, &resource)?;
+        if !nodes.contains(&first.name) {
+            let here = &first.name;
             return Err(refused(format!(
                 "this node was prepared as {here}; name it so, or prepare it again with --name"
             )));
         }
-        let cib = running_cluster(runner, arguments, &here)?;
+        let cib = running_cluster(runner, arguments, &first.name)?;
         match cib.as_ref().filter(|cib| cib.resources().contains(&resource.as_str())) {
-            Some(cib) => check_same(cib, &resource, &server, arguments)?,
-            None => Plan::check(runner, arguments, &resource, &server, (&here, address), cib)?
-                .carry_out(runner, &resource, &server)?,
+            Some(cib) => go_on(runner, options, arguments, (cib, &resource), first)?,
+            None => Plan::check(runner, arguments, &resource, first, cib)?.carry_out(runner, &resource)?,
         }
-        let others: Vec<_> = nodes.iter().filter(|node| **node != here).cloned().collect();
-        standbys::admit(runner, options, &format!("{resource}-clone"), &others, arguments.wait)?;
-        Ok(format!("The cluster runs, and clients connect to {address}. Next, on every node: pgbaton doctor"))
+        let awaited: Vec<_> = nodes.iter().filter(|node| first.follows || **node != first.name).cloned().collect();
+        standbys::admit(runner, options, &format!("{resource}-clone"), (&awaited, first.follows), arguments.wait)?;
+        if let Some(other) = first.other_site().filter(|_| first.follows) {
+            other.drop_slots(runner, nodes)?;
+        }
+        let hosts = match first.layout {
+            Layout::Address(address) => address.to_string(),
+            Layout::NoAddress => format!("host={} target_session_attrs=read-write", listed(nodes, ",")),
+            Layout::Site(ours, theirs) => format!("host={ours},{theirs} target_session_attrs=read-write"),
+        };
+        Ok(format!("The cluster runs, and clients connect to {hosts}. Next, on every node: pgbaton doctor"))
     })
 }
 
-/// This node's name and the virtual address.
-fn prepared_as(server: &Server) -> Result<(NodeName, IpAddr), Error> {
-    let conninfo =
-        server.settings(&["primary_conninfo"])?.into_values().next().and_then(|it| it.parse::<Conninfo>().ok());
-    let found =
-        conninfo.and_then(|it| Some((it.get("application_name")?.parse().ok()?, it.get("host")?.parse().ok()?)));
-    let found = found.filter(|_| machine::belonging() != Belonging::Sample);
-    found.ok_or_else(|| refused("this node is not prepared; first: pgbaton node prepare --address IP"))
+impl First {
+    fn find(arguments: &Arguments, resource: &str) -> Result<Self, Error> {
+        let server = arguments.location.find()?;
+        let data = server.paths.data.display().to_string();
+        let unprepared =
+            || refused(format!("{data} is not prepared; first: pgbaton node prepare --address IP; or give --pgdata"));
+        let conninfo = server.settings(&["primary_conninfo"])?.into_values().next().and_then(|it| it.parse().ok());
+        let conninfo: Conninfo =
+            conninfo.filter(|_| machine::belonging() != Belonging::Sample).ok_or_else(unprepared)?;
+        let defined = Cib::query(soon()).ok().and_then(|cib| Some((cib.definition(resource)?, cib)));
+        // Once the resource exists, the agent may have changed `primary_conninfo`.
+        let (name, address, follows) = match defined {
+            Some((definition, cib)) => {
+                let of_followers =
+                    || definition.followers.iter().find_map(|id| cib.definition(id)?.values.get("ip")?.parse().ok());
+                let address = definition.parameters().site_address.parse().ok().or_else(of_followers);
+                let is_without_ticket =
+                    crate::cluster::site::read(&cib, &definition).ticket.is_some_and(|it| !it.is_granted);
+                (own_name(None, soon())?, address, is_without_ticket)
+            }
+            None => {
+                let name = conninfo.get("application_name").and_then(|it| it.parse::<NodeName>().ok());
+                let (name, host) = name.zip(conninfo.get("host")).ok_or_else(unprepared)?;
+                match site::prepared_address(&server).filter(|_| server.is_standby()) {
+                    Some(address) => (name, Some(address), true),
+                    None if server.is_standby() => {
+                        return Err(refused(
+                            "this node has a copy; run the command on the one that was prepared first",
+                        ));
+                    }
+                    None if host == name.as_str() => (name, None, false),
+                    None => (name, Some(host.parse().map_err(|_| unprepared())?), false),
+                }
+            }
+        };
+        let layout = match (address, arguments.other_site) {
+            (Some(ours), Some(theirs)) if ours != theirs => Layout::Site(ours, theirs),
+            (_, Some(_)) => return Err(refused("each of two sites needs an address of its own; see pgbaton-sites(7)")),
+            (_, None) if follows => return Err(refused("this node follows another site; give --other-site")),
+            (Some(address), None) => Layout::Address(address),
+            (None, None) => Layout::NoAddress,
+        };
+        Ok(First { server, name, conninfo, layout, follows })
+    }
+
+    fn other_site(&self) -> Option<Other<'_>> {
+        match self.layout {
+            Layout::Site(_, theirs) => Some(Other::new(&self.server, theirs, &self.conninfo)),
+            Layout::Address(_) | Layout::NoAddress => None,
+        }
+    }
 }
 
 /// The CIB, if there is a cluster. One without resources is started: this command may have been interrupted there.
@@ -124,21 +189,39 @@ fn running_cluster(runner: &Runner, arguments: &Arguments, here: &NodeName) -> R
     Cib::query(soon()).map(Some).map_err(down)
 }
 
-/// A second run only finishes the first.
-fn check_same(cib: &Cib, resource: &str, server: &Server, arguments: &Arguments) -> Result<(), Error> {
+/// A second run finishes the first, or gives the cluster another site.
+fn go_on(
+    runner: &Runner,
+    options: &Options,
+    arguments: &Arguments,
+    (cib, resource): (&Cib, &str),
+    first: &First,
+) -> Result<(), Error> {
     let definition = cib.definition(resource).unwrap_or_default();
-    let sync = definition.values.get("sync").map_or("off", String::as_str);
-    let members = stack::configured()?;
-    Err(refused(match arguments.nodes.iter().find(|node| !members.contains(node)) {
-        _ if definition.parameters().data_directory() != server.paths.data => {
-            format!("{resource} exists with another data directory; give the new resource a name with -r")
+    let value = |name: &str| definition.values.get(name).map(String::as_str).filter(|it| !it.is_empty());
+    let (sync, members) = (value("sync").unwrap_or("off"), stack::configured()?);
+    if definition.parameters().data_directory() != first.server.paths.data {
+        return Err(refused(format!(
+            "{resource} exists with another data directory; give the new resource a name with -r"
+        )));
+    }
+    if let Some(node) = arguments.nodes.iter().find(|node| !members.contains(node)) {
+        return Err(refused(format!("{resource} exists without {node}; use pgbaton node add")));
+    }
+    if sync != arguments.sync {
+        return Err(refused(format!(
+            "{resource} exists with sync={sync}; give that, or see pgbaton-sync(7) to change it"
+        )));
+    }
+    match (first.layout, value("other_site")) {
+        (Layout::Site(ours, theirs), None) => {
+            site::convert(runner, options, ours, &Other::new(&first.server, theirs, &first.conninfo))
         }
-        _ if sync != arguments.sync => {
-            format!("{resource} exists with sync={sync}; see pgbaton-sync(7) to change that")
+        (Layout::Site(_, theirs), Some(set)) if set != theirs.to_string() => {
+            Err(refused(format!("{resource} exists with other_site={set}; see pgbaton-sites(7)")))
         }
-        Some(node) => format!("{resource} exists without {node}; use pgbaton node add"),
-        None => return Ok(()),
-    }))
+        _ => Ok(()),
+    }
 }
 
 fn parameters(server: &Server, sync: &str) -> Vec<(&'static str, String)> {
@@ -159,13 +242,13 @@ fn validate(here: &NodeName, parameters: &[(&str, String)]) -> Result<(), Error>
 }
 
 /// What has survived every restart so far, and would not survive this one.
-fn check_database(server: &Server, arguments: &Arguments) -> Result<(), Error> {
+fn check_database(First { server, follows, .. }: &First, arguments: &Arguments) -> Result<(), Error> {
     const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2";
     const UNLOGGED: &str = "SELECT min(oid::regclass::text) FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r'";
     if arguments.sync == "off" && !server.query("SHOW synchronous_standby_names")?.is_empty() {
         return Err(refused("synchronous_standby_names is set, and may name none of the nodes; give --sync on"));
     }
-    for database in server.query(DATABASES)?.lines().filter(|_| !arguments.empty_unlogged) {
+    for database in server.query(DATABASES)?.lines().filter(|_| !arguments.empty_unlogged && !follows) {
         let table = server.query_in(database, UNLOGGED)?;
         if !table.is_empty() {
             return Err(refused(format!(
@@ -178,14 +261,19 @@ fn check_database(server: &Server, arguments: &Arguments) -> Result<(), Error> {
 }
 
 fn check_copy(server: &Server, here: &NodeName, node: &NodeName) -> Result<(), Error> {
-    let slot = joining_slot(node);
-    let sql = format!("SELECT active FROM pg_replication_slots WHERE slot_name = '{slot}' AND wal_status <> 'lost'");
+    let (finished, copying) = (joining_slot(node), copying_slot(node));
+    let sql = format!(
+        "SELECT slot_name = '{finished}' AND NOT active FROM pg_replication_slots \
+         WHERE slot_name IN ('{finished}', '{copying}') AND wal_status <> 'lost'"
+    );
     match server.query(&sql)?.as_str() {
-        "f" => Ok(()),
-        "t" => Err(refused(format!("{node} is still copying; wait for pgbaton node prepare there"))),
-        _ => Err(refused(format!(
+        "t" => Ok(()),
+        "" => Err(refused(format!(
             "{node} has no copy, or one that is too old; there: pgbaton node prepare --from {here} --name {node}"
         ))),
+        _ => {
+            Err(refused(format!("{node} has not finished its copy; wait for pgbaton node prepare there, or repeat it")))
+        }
     }
 }
 
@@ -194,47 +282,51 @@ impl<'a> Plan<'a> {
         runner: &Runner,
         arguments: &'a Arguments,
         resource: &str,
-        server: &Server,
-        (here, address): (&NodeName, IpAddr),
+        first: &'a First,
         cib: Option<Cib>,
     ) -> Result<Self, Error> {
-        let nodes = &arguments.nodes;
+        let (nodes, First { server, name: here, layout, follows, .. }) = (&arguments.nodes, first);
         server.check_unmanaged()?;
-        if server.is_standby() {
-            return Err(refused("this node has a copy; run the command on the one that was prepared with --address"));
-        }
+        server.check_fit()?;
+        server.check_unit()?;
         nodes.iter().try_for_each(machine::check_name)?;
         let members = cib.as_ref().map(|cib| check_cluster(cib, here)).transpose()?.unwrap_or_default();
         let cib = cib.unwrap_or_else(|| Cib { root: Element::new("cib", &[]) });
         let new: Vec<_> = nodes.iter().filter(|node| !members.contains(node)).cloned().collect();
         let all = [&members[..], &new].concat();
         let devices = arguments.fence.check(runner, &cib, &all, all.len())?;
-        machine::check_address(address, server.socket().1)?;
+        layout.address().map_or(Ok(()), |address| machine::check_address(address, server.socket().1))?;
+        let mut taken_over = Vec::new();
+        match first.other_site() {
+            Some(other) if *follows => taken_over = other.check_is_followed(runner)?,
+            Some(other) => other.check_takes_no_writes()?,
+            None => {}
+        }
         if !server.runs() {
             server.start(runner)?;
         }
-        let parameters = parameters(server, &arguments.sync);
+        let parameters = [parameters(server, &arguments.sync), layout.parameters(), taken_over].concat();
         let others = || nodes.iter().filter(|node| *node != here);
         if server.runs() {
             others().try_for_each(|node| check_copy(server, here, node))?;
-            check_database(server, arguments)?;
+            check_database(first, arguments)?;
         }
         validate(here, &parameters)?;
         let stack = arguments.tool.check(here, &new)?;
         // Remote nodes are only in the status.
         let known = cib.root.at("status/node_state").into_iter().filter_map(|it| it.get("uname").parse().ok());
         let outsiders: Vec<_> = known.filter(|node| !nodes.contains(node)).collect();
-        let mut database = resources::database(resource, &parameters, address, &outsiders);
+        let mut database = resources::database(resource, &parameters, *layout, &outsiders);
         database.constraints.extend(others().map(|node| joining_ban(&format!("{resource}-clone"), node)));
         database.check_ids(&cib)?;
-        if server.paths.has_user_data() {
+        if server.paths.has_user_data() && !follows {
             runner.confirm("Stop the server, for Pacemaker to start it? Its clients lose their connections.")?;
         }
-        Ok(Plan { arguments, cib, members, stack, devices, database })
+        Ok(Plan { arguments, first, cib, members, stack, devices, database })
     }
 
-    fn carry_out(mut self, runner: &Runner, resource: &str, server: &Server) -> Result<(), Error> {
-        let Arguments { nodes, cluster, .. } = self.arguments;
+    fn carry_out(mut self, runner: &Runner, resource: &str) -> Result<(), Error> {
+        let (Arguments { nodes, cluster, .. }, server) = (self.arguments, &self.first.server);
         if self.members.is_empty() {
             self.stack.form(runner, cluster.as_str(), nodes)?;
             self.members.clone_from(nodes);
@@ -251,13 +343,29 @@ impl<'a> Plan<'a> {
             runner.run(&format!("set {name}={value}"), set)?;
         }
         runner.run("shorten the shutdown by a checkpoint", server.psql().args(["-c", "CHECKPOINT"]))?;
-        let title = format!("create {resource}, its address and their constraints");
-        let handed =
-            server.retire(runner).and_then(|()| runner.run(&title, resources::add().input(&self.database.xml())));
-        if handed.is_err() && !server.runs() && Cib::query(soon()).is_ok_and(|cib| cib.definition(resource).is_none()) {
-            server.start(runner)?;
+        runner.may_go_on("stop the server")?;
+        runner.in_one_piece(|| {
+            let handed = self.hand_over(runner, resource);
+            if handed.is_err()
+                && !server.runs()
+                && Cib::query(soon()).is_ok_and(|cib| cib.definition(resource).is_none())
+            {
+                server.start(runner)?;
+            }
+            handed
+        })
+    }
+
+    fn hand_over(&self, runner: &Runner, resource: &str) -> Result<(), Error> {
+        let First { server, conninfo, layout, follows, .. } = self.first;
+        if matches!(layout, Layout::Site(..)) && !follows {
+            site::grant_ticket(runner, resource)?;
         }
-        handed
+        server.retire(runner)?;
+        if let Some(address) = layout.address().filter(|_| *follows) {
+            site::stop_following(runner, server, conninfo, address)?;
+        }
+        runner.run(&format!("create {resource} and what belongs to it"), resources::add().input(&self.database.xml()))
     }
 }
 
@@ -274,6 +382,9 @@ fn check_cluster(cib: &Cib, here: &NodeName) -> Result<Vec<NodeName>, Error> {
     Err(refused(match obstacle {
         _ if name != *here => format!("the cluster calls this node {name}, not {here}; prepare it again"),
         _ if !absent.is_empty() => format!("not online: {}; start the cluster there", listed(&absent, ", ")),
+        _ if preference::promoted(cib) != "Promoted" => {
+            format!("the CIB has the old schema {}; first: cibadmin --upgrade --force", cib.root.get("validate-with"))
+        }
         _ if rests => format!("{here} is in standby or maintenance mode; end that first"),
         Some((name, value)) => format!("with {name}={value} Pacemaker would not start the server; change that first"),
         None if cib.property("no-quorum-policy").is_some_and(|it| it == "ignore") => {

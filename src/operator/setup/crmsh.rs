@@ -72,8 +72,9 @@ fn reconfigure(runner: &Runner, text: &str, others: &[&NodeName]) -> Result<(), 
 }
 
 pub(super) fn form(runner: &Runner, name: &str, here: &NodeName, nodes: &[NodeName]) -> Result<(), Error> {
+    let version = Program::in_path("corosync").arg("-v").run(soon()).map_err(refused)?;
     runner.run("make Corosync's key", Call::of("corosync-keygen"))?;
-    write(runner, &corosync::new(name, nodes))?;
+    write(runner, &corosync::new(name, corosync::transport(&version), nodes))?;
     start(runner, here, nodes)
 }
 

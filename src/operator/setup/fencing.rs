@@ -111,10 +111,22 @@ impl Fence {
         let logs_in = has(&["username", "login"]) && !has(&["password_script", "passwd_script", "identity_file"]);
         new.password = (logs_in || secrets::FENCE.is_given()).then(|| secrets::FENCE.read()).transpose()?;
         new.addition("").check_ids(cib)?;
-        new.check_distinct(cib)?;
+        let metadata = Program::in_path(agent).args(["-o", "metadata"]).run(soon()).map_err(refused)?;
+        if needs_unfencing(&metadata) {
+            return Err(refused(format!(
+                "{agent} cuts a node off from shared storage, which stops no server; use an agent that cuts its power"
+            )));
+        }
+        new.check_distinct(cib, &metadata)?;
         new.try_out(runner)?;
         Ok(new)
     }
+}
+
+/// The mark of `fence_scsi` and `fence_mpath`.
+fn needs_unfencing(metadata: &str) -> bool {
+    let is_automatic = |action: &&Element| action.get("name") == "on" && action.says("automatic");
+    Element::parse(metadata).is_some_and(|agent| agent.all("action").iter().any(is_automatic))
 }
 
 /// From words like `NAME=VALUE`, and `NODE:NAME=VALUE` for one node. No value is quoted in an error.
@@ -158,8 +170,7 @@ impl NewDevices {
 
     /// With the options of another node, a device would reset that one and report success. Equal options are right
     /// only where Pacemaker names the plug, which means nothing to the agent of a BMC (`port_as_ip`).
-    fn check_distinct(&self, cib: &Cib) -> Result<(), Error> {
-        let metadata = Program::in_path(&self.agent).args(["-o", "metadata"]).run(soon()).map_err(refused)?;
+    fn check_distinct(&self, cib: &Cib, metadata: &str) -> Result<(), Error> {
         let target = |options: &Pairs| {
             let keys = [["ip", "ipaddr"], ["plug", "port"], ["ipport", "target"]];
             keys.map(|names| names.iter().find_map(|name| options.get(*name).cloned()))
@@ -239,5 +250,16 @@ mod tests {
         {
             assert!(!options(words).unwrap_err().contains("s3cret"), "{words}");
         }
+    }
+
+    #[test]
+    fn agents_that_fence_only_storage_are_known_by_their_metadata() {
+        let agent = |on| {
+            format!(
+                r#"<?xml version="1.0" ?><resource-agent><actions><action name="on" {on}/></actions></resource-agent>"#
+            )
+        };
+        assert!(needs_unfencing(&agent(r#"on_target="1" automatic="1""#)));
+        assert!(!needs_unfencing(&agent(r#"automatic="0""#)));
     }
 }

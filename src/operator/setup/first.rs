@@ -3,75 +3,78 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use super::adoption::{self, Found};
 use super::machine::{self, Machine};
 use super::runner::{Call, Runner};
 use super::server::{NODE_FILE, Server};
+use super::tls::Identity;
 use crate::instance::installation;
+use crate::instance::prepared::{filled_tls_directory, tls_directory};
 use crate::operator::error::{Error, refused};
 use crate::policy::overview::definition::Pairs;
-use crate::policy::setup::configuration::{NEEDS, SLOT_BOUND, conninfo, hba_rules, setting_line, unmet, without_lines};
+use crate::policy::setup::admission::{Admission, Request, admit, own_beginnings};
+use crate::policy::setup::configuration::{Encryption, TLS_FILES, conninfo, setting_line, unmet, without_lines};
 use crate::types::quoted;
 
 const CONNINFO: &str = "primary_conninfo";
 const INCLUDE: &str = "include_dir = 'conf.d'\n";
 
 pub(super) struct Wish<'a> {
-    pub(super) address: IpAddr,
-    pub(super) network: &'a str,
+    /// `None` for a cluster without a virtual address.
+    pub(super) address: Option<IpAddr>,
+    pub(super) networks: &'a [String],
     pub(super) role: &'a str,
     pub(super) password: &'a str,
-}
-
-/// What the running server has.
-struct Found {
-    values: Pairs,
-    has_role: bool,
+    pub(super) identity: Option<&'a Identity>,
 }
 
 pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Error> {
-    check(server, wish)?;
+    check(machine, server, wish)?;
     let was_running = server.runs();
     if !server.paths.exists() {
         runner.run("create a database", initdb(server))?;
+        machine::restore_labels(runner, &server.paths.data)?;
     }
     if !was_running {
         server.start(runner)?;
     }
-    let found = match was_running || !runner.is_dry() {
-        true => examine(server, wish.role)?,
-        false => Found { values: server.settings(&names())?, has_role: false },
-    };
+    let found =
+        if was_running || !runner.is_dry() { Found::asked(server, wish.role)? } else { Found::in_files(server)? };
+    let (admission, encryption) = plan_access(machine, server, wish, &found)?;
     let at_start: Vec<_> =
         unmet(&found.values).iter().filter(|need| need.takes_restart).map(|need| need.name).collect();
-    if was_running && !at_start.is_empty() && server.paths.has_user_data() {
-        runner.confirm(&format!("Restart the server, to change {}?", at_start.join(", ")))?;
+    let widenings = found.widenings(&admission, wish.role, wish.networks);
+    widenings.iter().for_each(|widening| runner.warn(widening));
+    let question = match (widenings.is_empty(), at_start.is_empty() || !was_running) {
+        (true, true) => None,
+        (true, false) => Some(format!("Restart the server, to change {}?", at_start.join(", "))),
+        (false, true) => Some("Open the server so far?".to_owned()),
+        (false, false) => Some(format!("Open the server so far, and restart it to change {}?", at_start.join(", "))),
+    };
+    if let Some(question) = question.filter(|_| server.paths.has_user_data()) {
+        runner.confirm(&question)?;
     }
 
     machine.prepare(runner)?;
-    if !found.has_role {
-        let create = server.psql().arg(format!("-vrole={}", wish.role)).input(include_str!("role.sql"));
-        runner.run("create the replication role", create)?;
-    }
-    // The server gets only the verifier, whatever it logs.
-    let set = ["-c", "SET password_encryption = 'scram-sha-256'", "-c", &format!(r"\password {}", wish.role)];
-    let set = server.psql().args(set).secret_input(Some(wish.password), |it| format!("{it}\n{it}\n"));
-    runner.run("set the password of the replication role", set)?;
-    server.store_password(runner, server.socket().1, wish.role, wish.password)?;
-    configure(runner, machine, server, wish)?;
-    match at_start.is_empty() {
-        true => runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"])),
-        false => server.restart(runner),
-    }
+    // The rules that are loaded may admit the role in plain text, or from anywhere, until the reload.
+    runner.in_one_piece(|| {
+        if let Some(identity) = wish.identity {
+            identity.install(runner, server, server.socket().1)?;
+        }
+        configure(runner, machine, server, wish, (&admission, &encryption))?;
+        match at_start.is_empty() {
+            true => runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))?,
+            false => server.restart(runner)?,
+        }
+        create_role(runner, server, wish, found.has_role)
+    })
 }
 
-fn names() -> Vec<&'static str> {
-    NEEDS.iter().map(|need| need.name).chain([CONNINFO, "ssl", "hba_file"]).collect()
-}
-
-fn check(server: &Server, wish: &Wish<'_>) -> Result<(), Error> {
+fn check(machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Error> {
     let (paths, data) = (&server.paths, server.paths.data.display());
     server.check_unmanaged()?;
-    server.check_parent()?;
+    server.check_fit()?;
+    server.check_unit()?;
     if server.is_standby() {
         return Err(refused(format!("{data} is in recovery; use --address on the primary, and --from here")));
     }
@@ -84,7 +87,54 @@ fn check(server: &Server, wish: &Wish<'_>) -> Result<(), Error> {
         let directory = server.conf_d();
         return Err(refused(format!("postgresql.conf does not include {}; include or rename it", directory.display())));
     }
-    machine::check_address(wish.address, server.socket().1)
+    if let Some(identity) = wish.identity {
+        identity.check_names(&machine.name, wish.address, paths.major)?;
+    }
+    wish.address.map_or(Ok(()), |address| machine::check_address(address, server.socket().1))
+}
+
+/// A second run without the certificate goes on verifying.
+fn plan_access(
+    machine: &Machine,
+    server: &Server,
+    wish: &Wish<'_>,
+    found: &Found,
+) -> Result<(Admission, Encryption), Error> {
+    let (home, port) = (server.owner.home(), server.socket().1);
+    let directory = match wish.identity {
+        Some(_) => Some(tls_directory(home, port).display().to_string()),
+        None => filled_tls_directory(home, port).filter(|it| found.value("ssl_cert_file").starts_with(it.as_str())),
+    };
+    let has_tls = directory.is_some() || found.value("ssl") == "on";
+    let request = Request { role: wish.role, networks: wish.networks, host: &machine.names(), has_tls };
+    let admission = admit(&found.rules, &request);
+    let encryption = match (directory, admission.certificate) {
+        (Some(directory), line) => Encryption::Verified { directory, is_mutual: line.is_some() },
+        (None, Some(line)) => {
+            return Err(refused(format!(
+                "line {line} of pg_hba.conf demands a client certificate, so the nodes need one too; give --tls-cert, \
+                 --tls-key and --tls-ca"
+            )));
+        }
+        (None, None) if has_tls => Encryption::Required,
+        (None, None) => Encryption::Optional,
+    };
+    if let Some(identity) = wish.identity.filter(|_| admission.certificate.is_some()) {
+        identity.check_as_client()?;
+    }
+    Ok((admission, encryption))
+}
+
+fn create_role(runner: &Runner, server: &Server, wish: &Wish<'_>, exists: bool) -> Result<(), Error> {
+    if !exists {
+        let create = server.psql().arg(format!("-vrole={}", wish.role)).input(include_str!("role.sql"));
+        runner.run("create the replication role", create)?;
+    }
+    // The server gets only the verifier, whatever it logs.
+    let set = ["-c", "SET password_encryption = 'scram-sha-256'", "-c", &format!(r"\password {}", wish.role)];
+    let set = server.psql().args(set).secret_input(Some(wish.password), |it| format!("{it}\n{it}\n"));
+    runner.run("set the password of the replication role", set)?;
+    server.store_password(runner, server.socket().1, wish.role, wish.password)
 }
 
 fn includes_conf_d(server: &Server) -> Result<bool, Error> {
@@ -109,61 +159,52 @@ fn initdb(server: &Server) -> Call {
     call.args(["--data-checksums", "--auth-local=peer", "--auth-host=scram-sha-256"])
 }
 
-fn examine(server: &Server, role: &str) -> Result<Found, Error> {
-    let names = NEEDS.iter().map(|need| quoted(need.name)).collect::<Vec<_>>().join(", ");
-    let rows = server.query(&format!("SELECT name, setting FROM pg_settings WHERE name IN ({names})"))?;
-    let pairs = rows.lines().filter_map(|row| row.split_once('|'));
-    let values: Pairs = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-    let is_ours = server.query(&format!(
-        "SELECT shobj_description(oid, 'pg_authid') IS NOT DISTINCT FROM 'pgbaton' FROM pg_roles WHERE rolname = '{role}'"
-    ))?;
-    if is_ours == "f" {
-        return Err(refused(format!(
-            "the role {role} exists, and would get another password; name a new one with --role"
-        )));
+/// The settings that must change, given the present values.
+fn lacking(values: &Pairs, encryption: &Encryption) -> Vec<(&'static str, String)> {
+    let mut lacking: Vec<_> = unmet(values).iter().map(|need| (need.name, need.value.to_owned())).collect();
+    if let Encryption::Verified { directory, .. } = encryption {
+        let [certificate, key, _] = TLS_FILES.map(|name| format!("{directory}/{name}"));
+        let wanted = [("ssl", "on".to_owned()), ("ssl_cert_file", certificate), ("ssl_key_file", key)];
+        lacking.extend(wanted.into_iter().filter(|(name, value)| values.get(*name) != Some(value)));
     }
-    let error =
-        server.query("SELECT 'line ' || line_number || ': ' || error FROM pg_hba_file_rules WHERE error <> ''")?;
-    if !error.is_empty() {
-        return Err(refused(format!("pg_hba.conf has an error in {error}; correct it first")));
-    }
-    let slots = server.query("SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE NOT temporary")?;
-    if !slots.is_empty() && unmet(&values).iter().any(|need| need.name == SLOT_BOUND) {
-        return Err(refused(format!(
-            "{SLOT_BOUND} is not set, and also limits the slots that the server has ({slots}); set it to what the WAL \
-             volume can spare, and reload"
-        )));
-    }
-    Ok(Found { values, has_role: is_ours == "t" })
+    lacking
 }
 
-fn configure(runner: &Runner, machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Error> {
-    let values = server.settings(&names())?;
-    let rules = hba_rules(wish.role, wish.network);
+fn configure(
+    runner: &Runner,
+    machine: &Machine,
+    server: &Server,
+    wish: &Wish<'_>,
+    (admission, encryption): (&Admission, &Encryption),
+) -> Result<(), Error> {
+    let names = [adoption::names(), vec![CONNINFO, "ssl_key_file", "hba_file"]].concat();
+    let (values, rules) = (server.settings(&names)?, &admission.lines);
     let hba = values.get("hba_file").map_or_else(|| server.paths.config.with_file_name("pg_hba.conf"), PathBuf::from);
-    let earlier = ["replication", "replication,postgres"].map(|databases| format!("host {databases} {} ", wish.role));
-    server.edit(runner, &hba, &rules, |before| [rules.as_bytes(), &without_lines(before, &earlier)].concat())?;
+    let earlier = own_beginnings(wish.role);
+    server.edit(runner, &hba, rules, |before| [rules.as_bytes(), &without_lines(before, &earlier)].concat())?;
 
     if !includes_conf_d(server)? {
         runner.run("create conf.d", Call::by(&server.owner, "mkdir").arg("-p").arg(server.conf_d()))?;
         server.edit(runner, &server.paths.config, INCLUDE, |before| [before, b"\n", INCLUDE.as_bytes()].concat())?;
     }
-    let lines: String = unmet(&values).iter().map(|need| setting_line(need.name, need.value)).collect();
-    let needed: Vec<_> = unmet(&values).iter().map(|need| need.name).collect();
-    let append = |before: &[u8]| [&without_lines(before, &needed), lines.as_bytes()].concat();
+    let settings = lacking(&values, encryption);
+    let lines: String = settings.iter().map(|(name, value)| setting_line(name, value)).collect();
+    let replaced: Vec<_> = settings.iter().map(|(name, _)| format!("{name} ")).collect();
+    let append = |before: &[u8]| [&without_lines(before, &replaced), lines.as_bytes()].concat();
     server.edit(runner, &server.conf_d().join("pgbaton.conf"), &lines, append)?;
-    let has_tls = values.get("ssl").is_some_and(|it| it == "on");
-    let conninfo = conninfo(wish.address, &server.socket().1.to_string(), wish.role, &machine.name, has_tls);
-    let line = setting_line(CONNINFO, &conninfo);
+    // Without an address the agent names each primary in turn, and this node is the first.
+    let host = wish.address.map_or(machine.name.to_string(), |address| address.to_string());
+    let conninfo = encryption.added_to(&conninfo(&host, server.socket().1, wish.role, &machine.name).map_err(refused)?);
+    let (conninfo, line) = (conninfo.expose().to_owned(), setting_line(CONNINFO, conninfo.expose()));
     server.edit(runner, &server.conf_d().join(NODE_FILE), &line, |_| line.clone().into_bytes())?;
     if runner.is_dry() {
         return Ok(());
     }
 
-    let values = server.settings(&names())?;
-    let own = (values.get(CONNINFO) != Some(&conninfo)).then_some((CONNINFO, conninfo.as_str()));
-    for (name, value) in unmet(&values).iter().map(|need| (need.name, need.value)).chain(own) {
-        let alter = server.psql().args(["-c", &format!("ALTER SYSTEM SET {name} = {}", quoted(value))]);
+    let values = server.settings(&names)?;
+    let own = (values.get(CONNINFO) != Some(&conninfo)).then_some((CONNINFO, conninfo));
+    for (name, value) in lacking(&values, encryption).into_iter().chain(own) {
+        let alter = server.psql().args(["-c", &format!("ALTER SYSTEM SET {name} = {}", quoted(&value))]);
         runner.run(&format!("override the {name} that is read after conf.d"), alter)?;
     }
     Ok(())

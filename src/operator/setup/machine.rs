@@ -10,7 +10,7 @@ use super::secrets;
 use crate::cluster::cib::{self, Cib};
 use crate::cluster::own_name;
 use crate::operator::error::{Error, refused};
-use crate::sys::{Program, read_text};
+use crate::sys::{Deadline, Pace, Program, read_text, selinux};
 use crate::types::NodeName;
 
 pub(super) const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
@@ -42,14 +42,41 @@ pub(super) fn check_name(node: &NodeName) -> Result<(), Error> {
 pub(super) fn check_address(address: IpAddr, port: u16) -> Result<(), Error> {
     let route = Program::new("ip").args(["route", "get", &address.to_string()]).run(soon());
     if route.as_ref().map_or(true, |route| route.contains(" via ")) {
-        return Err(refused(format!("{address} is in none of this node's networks; choose a free address in one")));
+        return Err(refused(format!(
+            "{address} is in none of this node's networks; choose a free address in one, or give --no-address"
+        )));
     }
     let answer = || TcpStream::connect_timeout(&(address, port).into(), Duration::from_secs(1));
     let is_own = route.is_ok_and(|route| !route.starts_with(&address.to_string()));
-    if is_own || answer().map_or_else(|error| error.kind() == ErrorKind::ConnectionRefused, |_| true) {
-        return Err(refused(format!("{address} is in use; the primary needs an address that no machine has")));
+    if is_own
+        || answer().map_or_else(|error| error.kind() == ErrorKind::ConnectionRefused, |_| true)
+        || is_neighbour(address)
+    {
+        return Err(refused(format!(
+            "{address} is in use; the primary needs an address that no machine has, or in a cloud --no-address"
+        )));
     }
     Ok(())
+}
+
+/// A machine answers ARP whatever its firewall does with the connection that was just tried. The kernel takes some
+/// seconds to check an entry that it had before.
+fn is_neighbour(address: IpAddr) -> bool {
+    let (end, mut pace) = (Deadline::after(Duration::from_secs(10)), Pace::up_to(Duration::from_millis(500)));
+    loop {
+        let entry =
+            Program::new("ip").args(["neigh", "show", "to", &address.to_string()]).run(soon()).unwrap_or_default();
+        let has_state = |states: &[&str]| entry.split_whitespace().any(|word| states.contains(&word));
+        if !has_state(&["DELAY", "PROBE"]) || !pace.step(end) {
+            return has_state(&["REACHABLE"]);
+        }
+    }
+}
+
+/// Under SELinux, a new directory has its parent's label, which may not let the server in.
+pub(super) fn restore_labels(runner: &Runner, directory: &Path) -> Result<(), Error> {
+    let Some(program) = selinux::restorecon() else { return Ok(()) };
+    runner.run(&format!("label {} for SELinux", directory.display()), Call::of(program).arg("-R").arg(directory))
 }
 
 /// The configuration as Pacemaker has last saved it here.
@@ -96,7 +123,16 @@ impl Machine {
                 .map_err(|why| refused(format!("the host name cannot be a node's; {why} with --name")))?,
         };
         check_name(&name)?;
-        Ok(Machine { name, password: (!is_member && has_program("pcs")).then(|| secrets::CLUSTER.read()).transpose()? })
+        Ok(Machine {
+            name,
+            password: (!is_member && has_program("pcs")).then(|| secrets::CLUSTER.choose()).transpose()?,
+        })
+    }
+
+    /// Its name, and the addresses that stands for.
+    pub(super) fn names(&self) -> Vec<String> {
+        let found = (self.name.as_str(), 0).to_socket_addrs().into_iter().flatten();
+        found.map(|it| it.ip().to_string()).chain([self.name.to_string()]).collect()
     }
 
     pub(super) fn prepare(&self, runner: &Runner) -> Result<(), Error> {

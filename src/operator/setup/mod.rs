@@ -4,6 +4,7 @@
 //! prints them. None keeps a list of its steps: it looks at what is there, so it can be run again at any point.
 
 mod add;
+mod adoption;
 mod copy;
 pub(super) mod create;
 mod crmsh;
@@ -16,9 +17,11 @@ mod resources;
 mod runner;
 mod secrets;
 mod server;
+mod site;
 mod source;
 mod stack;
 mod standbys;
+mod tls;
 
 use super::error::Outcome;
 use super::options::Options;

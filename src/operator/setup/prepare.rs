@@ -5,10 +5,11 @@ use std::path::PathBuf;
 
 use super::machine::{Machine, plain_name};
 use super::runner::{Consent, Runner};
-use super::server::{Location, absolute};
-use super::source::Source;
-use super::{copy, first, secrets};
-use crate::operator::error::{Exit, Outcome};
+use super::server::{Location, Server, absolute};
+use super::source::{Login, Source};
+use super::{copy, first, secrets, tls};
+use crate::instance::installation::not_installed;
+use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::Options;
 use crate::types::NodeName;
 
@@ -16,27 +17,32 @@ use crate::types::NodeName;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  pgbaton node prepare --address 192.0.2.100\n  pgbaton node prepare --from srv1")]
 pub(super) struct Arguments {
-    /// On the first node: the free address that will follow the primary
+    /// On the first node of a cluster or site: the free address that will follow the primary
     #[arg(long, value_name = "IP")]
     address: Option<IpAddr>,
+    /// Instead of --address: clients name all nodes, as in a cloud
+    #[arg(long, conflicts_with_all = ["address", "from"])]
+    no_address: bool,
     /// On the others: the primary to copy, with its paths and configuration
-    #[arg(long, value_name = "HOST", conflicts_with_all = ["address", "pgdata", "network"])]
+    #[arg(long, value_name = "HOST", conflicts_with_all = ["pgdata", "network"])]
     from: Option<NodeName>,
     /// That primary's port
-    #[arg(long, default_value = "5432", conflicts_with = "address")]
+    #[arg(long, default_value = "5432", requires = "from")]
     port: u16,
     /// Put the copy's WAL into this directory
-    #[arg(long, value_name = "DIR", value_parser = absolute, conflicts_with = "address")]
+    #[arg(long, value_name = "DIR", value_parser = absolute, requires = "from")]
     waldir: Option<PathBuf>,
-    /// Admit replication from here [default: the server's own networks]
+    /// Admit replication from here; may be repeated [default: the server's own networks]
     #[arg(long, value_name = "CIDR", value_parser = network)]
-    network: Option<String>,
+    network: Vec<String>,
     /// The replication role
     #[arg(long, default_value = "replicator", value_parser = role)]
     role: String,
     /// This node's name in the cluster [default: the host name]
     #[arg(long, value_parser = plain_name)]
     name: Option<NodeName>,
+    #[command(flatten)]
+    tls: tls::Files,
     #[command(flatten)]
     location: Location,
     #[command(flatten)]
@@ -60,24 +66,41 @@ fn role(text: &str) -> Result<String, &'static str> {
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    let Arguments { role, location, .. } = arguments;
-    let begin = || Machine::check(arguments.name.as_ref()).and_then(|it| Ok((it, secrets::REPLICATION.read()?)));
-    Runner::command(options, arguments.consent, "node-prepare", |runner| match (arguments.address, &arguments.from) {
-        (Some(address), _) => {
-            let ((machine, password), network) = (begin()?, arguments.network.as_deref().unwrap_or("samenet"));
-            let (server, name) = (location.find()?, &machine.name);
-            first::prepare(runner, &machine, &server, &first::Wish { address, network, role, password: &password })?;
-            let port = server.socket().1;
-            Ok(format!(
-                "{name} is ready. On each other node: pgbaton node prepare --from {name} --port {port} --role {role}"
-            ))
-        }
-        (None, Some(host)) => {
-            let ((machine, password), installed) = (begin()?, location.installed()?);
-            let source = Source::new(&installed, host.as_str(), arguments.port, role, &password)?;
-            copy::prepare(runner, &machine, &source, &installed, arguments.waldir.as_deref())?;
-            Ok(format!("{} is ready. On the primary's node: pgbaton create, or pgbaton node add", machine.name))
-        }
-        (None, None) => Err(Exit::Usage.because("give --address on the first node, and --from on the others")),
+    Runner::command(options, arguments.consent, "node-prepare", |runner| match &arguments.from {
+        Some(host) => prepare_copy(runner, arguments, host.as_str()),
+        None if arguments.address.is_some() || arguments.no_address => prepare_first(runner, arguments),
+        None => Err(Exit::Usage.because("give --address or --no-address on the first node, and --from on the others")),
     })
+}
+
+fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error> {
+    let Arguments { role, address, network, .. } = arguments;
+    let (machine, password) = (Machine::check(arguments.name.as_ref())?, &secrets::REPLICATION.choose()?);
+    let (server, own_networks) = (arguments.location.find()?, ["samenet".to_owned()]);
+    let (identity, networks) =
+        (arguments.tls.stage(&server.owner)?, if network.is_empty() { &own_networks[..] } else { network });
+    let wish = first::Wish { address: *address, networks, role, password, identity: identity.as_ref() };
+    first::prepare(runner, &machine, &server, &wish)?;
+    Ok(for_the_others(&machine.name, server.socket().1, role, identity.is_some()))
+}
+
+fn prepare_copy(runner: &Runner, arguments: &Arguments, host: &str) -> Result<String, Error> {
+    let Arguments { role, port, address, waldir, .. } = arguments;
+    let (machine, password) = (Machine::check(arguments.name.as_ref())?, secrets::REPLICATION.read()?);
+    let installed = arguments.location.installed()?;
+    let client = Server::at(installed.last().cloned().ok_or_else(|| refused(not_installed(None)))?)?;
+    let identity = arguments.tls.stage(&client.owner)?;
+    let source =
+        Source::reach(&client, Login { host, port: *port, role, password: Some(&password) }, identity.as_ref())?;
+    let wish = copy::Wish { waldir: waldir.as_deref(), identity: identity.as_ref(), site_address: *address };
+    copy::prepare(runner, &machine, &source, &installed, wish)?;
+    Ok(match address {
+        Some(_) => for_the_others(&machine.name, *port, role, identity.is_some()),
+        None => format!("{} is ready. On the first node: pgbaton create, or pgbaton node add", machine.name),
+    })
+}
+
+fn for_the_others(name: &NodeName, port: u16, role: &str, has_tls: bool) -> String {
+    let tls = if has_tls { ", with its own certificate" } else { "" };
+    format!("{name} is ready. On each other node{tls}: pgbaton node prepare --from {name} --port {port} --role {role}")
 }

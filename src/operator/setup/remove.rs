@@ -15,7 +15,7 @@ use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
-use crate::policy::setup::configuration::joining_slot;
+use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::policy::setup::membership::permit_removal;
 use crate::types::{NodeName, SlotName, listed};
 
@@ -81,7 +81,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
             forget(runner, &context.snapshot.cib, node)?;
         }
         let mut slots: Vec<_> = nodes.iter().flat_map(slots_of).collect();
-        slots.retain(|slot| !going.iter().any(|node| *slot == joining_slot(node) && may_be_replaced(&overview, node)));
+        for node in going.iter().filter(|node| may_be_replaced(&overview, node)) {
+            slots.retain(|slot| *slot != joining_slot(node) && *slot != copying_slot(node));
+        }
         resources.iter().try_for_each(|resource| standbys::drop_slots(runner, resource, &slots))?;
         Ok(format!("Removed {names}. No data directory was touched."))
     })
@@ -101,8 +103,8 @@ fn may_be_replaced(overview: &Overview, node: &NodeName) -> bool {
         && !overview.definition.moves.iter().any(|it| it.id == ban.get("id"))
 }
 
-fn slots_of(node: &NodeName) -> [String; 2] {
-    [SlotName::of(node).to_string(), joining_slot(node)]
+fn slots_of(node: &NodeName) -> [String; 3] {
+    [SlotName::of(node).to_string(), joining_slot(node), copying_slot(node)]
 }
 
 /// A name that Corosync does not know is a typing error, unless an interrupted command has left something of it.

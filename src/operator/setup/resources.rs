@@ -1,4 +1,4 @@
-//! What is added to the CIB: the resources and constraints of `pcs-examples/three-nodes-vip.sh`.
+//! What is added to the CIB: the resources and constraints of the scripts in `pcs-examples`.
 //!
 //! It goes to `cibadmin` as one change, by standard input. That suits pcs and crmsh alike, and keeps the password of a
 //! fence device out of the process list.
@@ -6,16 +6,48 @@
 use std::net::IpAddr;
 
 use super::runner::Call;
+use crate::cluster::Cluster;
 use crate::cluster::cib::Cib;
+use crate::cluster::scores::score_name;
 use crate::cluster::xml::Element;
 use crate::ocf::ADVISED;
 use crate::operator::error::{Error, refused};
+use crate::policy::doctor::facts::Placement;
 use crate::policy::overview::moves::joining_ban_id;
 use crate::types::{NodeName, for_xml};
 
 /// On each resource instead of in the defaults, which may be those of other resources too.
 pub(super) const RECOVERY: [(&str, &str); 3] =
     [("resource-stickiness", "10"), ("migration-threshold", "5"), ("failure-timeout", "60s")];
+
+/// How clients find the primary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Layout {
+    Address(IpAddr),
+    NoAddress,
+    /// One of two sites, with its address and the other's.
+    Site(IpAddr, IpAddr),
+}
+
+impl Layout {
+    pub(super) fn address(self) -> Option<IpAddr> {
+        match self {
+            Layout::Address(address) | Layout::Site(address, _) => Some(address),
+            Layout::NoAddress => None,
+        }
+    }
+
+    pub(super) fn parameters(self) -> Vec<(&'static str, String)> {
+        let follow = ("follow", "promoted".to_owned());
+        match self {
+            Layout::Address(_) => Vec::new(),
+            Layout::NoAddress => vec![follow],
+            Layout::Site(ours, theirs) => {
+                vec![follow, ("site_address", ours.to_string()), ("other_site", theirs.to_string())]
+            }
+        }
+    }
+}
 
 #[derive(Default)]
 pub(super) struct Addition {
@@ -92,7 +124,7 @@ pub(super) fn joining_ban(clone: &str, node: &NodeName) -> Element {
 }
 
 /// The clone and its address. `outsiders` are the nodes that get no instance.
-pub(super) fn database(name: &str, parameters: &[(&str, String)], address: IpAddr, outsiders: &[NodeName]) -> Addition {
+pub(super) fn database(name: &str, parameters: &[(&str, String)], layout: Layout, outsiders: &[NodeName]) -> Addition {
     let (clone, vip) = (&format!("{name}-clone"), &format!("{name}-vip"));
     let primitive = |id: &str, provider, agent| {
         Element::new("primitive", &[("id", id), ("class", "ocf"), ("provider", provider), ("type", agent)])
@@ -107,34 +139,87 @@ pub(super) fn database(name: &str, parameters: &[(&str, String)], address: IpAdd
         .with(set(name, "meta_attributes", &RECOVERY))
         .with(operations.fold(Element::new("operations", &[]), Element::with));
     let promotable = [("promotable", "true"), ("promoted-max", "1"), ("notify", "true"), ("interleave", "true")];
-    let resources = vec![
-        Element::new("clone", &[("id", clone)]).with(server).with(set(clone, "meta_attributes", &promotable)),
+    let mut resources =
+        vec![Element::new("clone", &[("id", clone)]).with(server).with(set(clone, "meta_attributes", &promotable))];
+    resources.extend(layout.address().map(|address| {
         primitive(vip, "heartbeat", "IPaddr2")
             .with(set(vip, "instance_attributes", &[("ip", address.to_string())]))
             .with(set(vip, "meta_attributes", &RECOVERY))
-            .with(monitored(vip, 10)),
-    ];
+            .with(monitored(vip, 10))
+    }));
     // docs/setup.md has the reasons for these options.
-    let order = |first: &str, then: &str, kind: &str| {
-        let id = format!("order-{clone}-{vip}-{kind}");
-        let actions = [("first", clone.as_str()), ("first-action", first), ("then", vip), ("then-action", then)];
-        Element::new(
-            "rsc_order",
-            &[&[("id", id.as_str())], &actions[..], &[("symmetrical", "false"), ("kind", kind)]].concat(),
-        )
+    let mut constraints = match layout {
+        Layout::Address(_) => vec![
+            with_primary(clone, vip, "INFINITY"),
+            order(clone, vip, ["promote", "start"], "Mandatory"),
+            order(clone, vip, ["demote", "stop"], "Optional"),
+        ],
+        Layout::NoAddress => Vec::new(),
+        Layout::Site(..) => site_constraints(name, clone, vip, &Placement::default()),
     };
-    let id = format!("colocation-{vip}-{clone}-INFINITY");
-    let together =
-        [("id", id.as_str()), ("rsc", vip), ("with-rsc", clone), ("with-rsc-role", "Promoted"), ("score", "INFINITY")];
-    let mut constraints = vec![
-        Element::new("rsc_colocation", &together),
-        order("promote", "start", "Mandatory"),
-        order("demote", "stop", "Optional"),
-    ];
     for node in outsiders {
         let mut ban = ban(clone, node);
         ban.set("resource-discovery", "never");
         constraints.push(ban);
     }
     Addition { resources, constraints }
+}
+
+fn with_primary(clone: &str, vip: &str, score: &str) -> Element {
+    let id = format!("colocation-{vip}-{clone}-{score}");
+    let together =
+        [("id", id.as_str()), ("rsc", vip), ("with-rsc", clone), ("with-rsc-role", "Promoted"), ("score", score)];
+    Element::new("rsc_colocation", &together)
+}
+
+fn order(clone: &str, vip: &str, [first, then]: [&str; 2], kind: &str) -> Element {
+    let id = format!("order-{clone}-{vip}-{kind}");
+    let actions = [("first", clone), ("first-action", first), ("then", vip), ("then-action", then)];
+    Element::new(
+        "rsc_order",
+        &[&[("id", id.as_str())], &actions[..], &[("symmetrical", "false"), ("kind", kind)]].concat(),
+    )
+}
+
+pub(super) fn ticket_name(resource: &str) -> String {
+    format!("{resource}-write")
+}
+
+/// The ticket, and an address that also runs without a primary. Constraints that are `present` keep their ids, so that
+/// these replace them.
+pub(super) fn site_constraints(name: &str, clone: &str, vip: &str, present: &Placement) -> Vec<Element> {
+    let (ticket, score) = (ticket_name(name), score_name(&Cluster::new(name)));
+    let named = |mut constraint: Element, id: &str| {
+        constraint.set("id", id);
+        constraint
+    };
+    let id_or = |found: &Option<(String, bool)>, new: String| found.as_ref().map_or(new, |(id, _)| id.clone());
+    let bound = [("ticket", ticket.as_str()), ("rsc", clone), ("rsc-role", "Promoted"), ("loss-policy", "demote")];
+    let mut constraints = vec![
+        named(Element::new("rsc_ticket", &bound), &format!("ticket-{ticket}-{clone}-Promoted")),
+        named(
+            with_primary(clone, vip, "100000"),
+            &id_or(&present.with_primary, format!("colocation-{vip}-{clone}-100000")),
+        ),
+        named(
+            order(clone, vip, ["promote", "start"], "Optional"),
+            &id_or(&present.after_promotion, format!("order-{clone}-{vip}-promote")),
+        ),
+    ];
+    if !present.after_demotion {
+        constraints.push(order(clone, vip, ["demote", "stop"], "Optional"));
+    }
+    if !present.with_instance {
+        let together = Element::new("rsc_colocation", &[("rsc", vip), ("with-rsc", clone), ("score", "INFINITY")]);
+        constraints.push(named(together, &format!("colocation-{vip}-{clone}-instance")));
+    }
+    if !present.by_score {
+        let id = format!("location-{vip}-by-score");
+        let defined = Element::new("expression", &[("attribute", &score), ("operation", "defined")]);
+        let rule =
+            Element::new("rule", &[("score-attribute", &score)]).with(named(defined, &format!("{id}-rule-expr")));
+        constraints
+            .push(named(Element::new("rsc_location", &[("rsc", vip)]), &id).with(named(rule, &format!("{id}-rule"))));
+    }
+    constraints
 }

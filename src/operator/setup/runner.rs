@@ -1,6 +1,6 @@
-//! Taking the steps of a command, or in a dry run printing them.
+//! Taking the steps of a command, or in a dry run printing them. An interrupt ends the command before the next step.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read};
@@ -13,9 +13,10 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::secrets::HIDDEN;
+use crate::operator::course::{self, Repeated};
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::Options;
-use crate::operator::output::{Output, Tone, confirm};
+use crate::operator::output::{Output, Tone};
 use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress};
 use crate::types::for_shell;
@@ -39,6 +40,7 @@ pub(super) struct Call {
     secret: Option<String>,
     shows_progress: bool,
     deadline: Option<Deadline>,
+    cure: Option<&'static str>,
 }
 
 impl Call {
@@ -74,10 +76,17 @@ impl Call {
         Call { input: text(secret.unwrap_or("")), shown_input: text(HIDDEN), secret: secret.map(str::to_owned), ..self }
     }
 
+    /// For a long call, which an interrupt ends.
     pub(super) fn with_progress(self) -> Self {
         Call { shows_progress: true, ..self }
     }
 
+    /// What to do if it fails, where another attempt alone would not help.
+    pub(super) fn cured_by(self, cure: &'static str) -> Self {
+        Call { cure: Some(cure), ..self }
+    }
+
+    /// For a check, which an interrupt ends too.
     pub(super) fn until(self, deadline: Deadline) -> Self {
         Call { deadline: Some(deadline), ..self }
     }
@@ -95,7 +104,8 @@ impl Call {
         }
         let said = self.secret.iter().fold(said, |said, secret| said.replace(secret, HIDDEN));
         let lines: Vec<_> = said.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-        Err(format!("{} ({}, {status})", lines[lines.len().saturating_sub(8)..].join(" | "), self.words[0]))
+        let cure = self.cure.map(|cure| format!("; {cure}")).unwrap_or_default();
+        Err(format!("{} ({}, {status}){cure}", lines[lines.len().saturating_sub(8)..].join(" | "), self.words[0]))
     }
 
     /// Input and output are files in memory, so neither side ever waits for the other. Root's programs leave the terminal
@@ -119,6 +129,9 @@ impl Call {
         let output = MemoryFile::with("")?;
         let (mut reader, mut said) = (File::open(output.path())?, Vec::new());
         let mut group = self.start(&output)?.terminated_on_interrupt();
+        if !self.shows_progress && self.deadline.is_none() {
+            group = group.finished_on_interrupt();
+        }
         loop {
             let pause = self.deadline.map_or(Deadline::after(BETWEEN_REPORTS), |end| end.at_most(BETWEEN_REPORTS));
             let status = match group.wait(pause)? {
@@ -157,6 +170,7 @@ pub(super) struct Runner {
     pub(super) out: Output,
     consent: Consent,
     steps: RefCell<Vec<Value>>,
+    is_in_one_piece: Cell<bool>,
 }
 
 impl Runner {
@@ -173,11 +187,21 @@ impl Runner {
         if !is_root() {
             return Err(Exit::Forbidden.because("only root may set up nodes; use sudo"));
         }
+        course::take(options, Repeated::IsDone, || Runner::alone(options, consent, name, steps))
+    }
+
+    fn alone(
+        options: &Options,
+        consent: Consent,
+        name: &str,
+        steps: impl FnOnce(&Runner) -> Result<String, Error>,
+    ) -> Outcome {
         let lock = File::options().create(true).append(true).mode(0o600).open(LOCK);
         let lock = lock.map_err(|error| refused(format!("cannot open {LOCK}: {error}")))?;
         let _held = Flock::lock(lock, FlockArg::LockExclusiveNonblock)
             .map_err(|_| refused("another pgbaton create or pgbaton node runs on this machine; wait for it"))?;
-        let runner = Runner { out: Output::new(options), consent, steps: RefCell::default() };
+        let runner =
+            Runner { out: Output::new(options), consent, steps: RefCell::default(), is_in_one_piece: Cell::new(false) };
         let last = steps(&runner).map_err(|error| match error.exit {
             // That code promises that nothing was changed.
             Exit::Refused if !runner.is_dry() && !runner.steps.borrow().is_empty() => {
@@ -195,7 +219,30 @@ impl Runner {
     }
 
     pub(super) fn confirm(&self, question: &str) -> Result<(), Error> {
-        confirm(self.consent.yes || self.is_dry(), question, "yes")
+        if self.is_dry() { Ok(()) } else { course::begin(self.consent.yes, question, "yes") }
+    }
+
+    /// Takes steps between which an interrupt must not end the command.
+    pub(super) fn in_one_piece(&self, steps: impl FnOnce() -> Result<(), Error>) -> Result<(), Error> {
+        let before = self.is_in_one_piece.replace(true);
+        let result = steps();
+        self.is_in_one_piece.set(before);
+        result
+    }
+
+    /// Ends the command here if the user wants that.
+    pub(super) fn may_go_on(&self, next: &str) -> Result<(), Error> {
+        if self.is_dry() {
+            return Ok(());
+        }
+        course::begin_unasked()?;
+        if self.steps.borrow().is_empty() {
+            return course::refuse_if_interrupted();
+        }
+        if course::is_interrupted() && !self.is_in_one_piece.get() {
+            return Err(Exit::Attention.because(format!("interrupted before the step '{next}'; {AGAIN}")));
+        }
+        Ok(())
     }
 
     pub(super) fn warn(&self, text: &str) {
@@ -219,6 +266,7 @@ impl Runner {
     }
 
     pub(super) fn run(&self, title: &str, call: Call) -> Result<(), Error> {
+        self.may_go_on(title)?;
         self.announce(title, Some(call.line()), &call.shown_input);
         self.unless_dry(title, || call.execute(self.out))
     }
@@ -230,6 +278,7 @@ impl Runner {
         shown: &str,
         work: impl FnOnce() -> Result<(), String>,
     ) -> Result<(), Error> {
+        self.may_go_on(title)?;
         self.announce(title, None, shown);
         self.unless_dry(title, work)
     }
@@ -257,7 +306,7 @@ impl Runner {
                 Err(error) if matches!(error.exit, Exit::CannotTell | Exit::NoCluster) => error.message,
                 Err(error) => return Err(error),
             };
-            if end.has_passed() {
+            if end.has_passed() || course::is_interrupted() {
                 return Err(Exit::UnderWay.because(format!("{state}; see pgbaton status, and {AGAIN}")));
             }
             if report.has_passed() && state != shown {

@@ -1,9 +1,10 @@
 //! Passwords: from the environment or the terminal, and never in an argument.
 
-use std::io::{self, IsTerminal, Write};
-use std::process::Command;
+use std::io::{self, IsTerminal};
 
+use crate::operator::course;
 use crate::operator::error::{Error, Exit};
+use crate::operator::output::complain;
 
 /// What is printed in the place of one.
 pub(super) const HIDDEN: &str = "********";
@@ -27,14 +28,30 @@ impl Password {
         std::env::var_os(self.variable).is_some()
     }
 
-    /// The programs that get it read lines, and some trim them.
+    /// For a password that is in use, so that a typing error shows at once.
     pub(super) fn read(self) -> Result<String, Error> {
+        self.get(|| self.ask(&format!("Password of {}: ", self.of)))
+    }
+
+    /// For one that is about to be set.
+    pub(super) fn choose(self) -> Result<String, Error> {
+        self.get(|| {
+            loop {
+                let text = self.ask(&format!("Password of {}: ", self.of))?;
+                if self.ask("Enter it again: ")? == text {
+                    return Ok(text);
+                }
+                complain("the passwords differ");
+            }
+        })
+    }
+
+    /// The programs that get it read lines, and some trim them.
+    fn get(self, ask: impl FnOnce() -> Result<String, Error>) -> Result<String, Error> {
         let Password { variable, of } = self;
         let text = match std::env::var(variable) {
             Ok(text) => text,
-            Err(_) if io::stdin().is_terminal() => self
-                .ask()
-                .map_err(|error| Exit::Usage.because(format!("cannot ask for a password: {error}; set {variable}")))?,
+            Err(_) if io::stdin().is_terminal() => ask()?,
             Err(_) => return Err(Exit::Usage.because(format!("the password of {of} is missing; set {variable}"))),
         };
         if text.is_empty() || text.len() > LONGEST || text.trim() != text || text.contains(char::is_control) {
@@ -45,15 +62,9 @@ impl Password {
         Ok(text)
     }
 
-    fn ask(self) -> io::Result<String> {
-        let stty = |setting| Command::new("stty").arg(setting).status();
-        if !stty("-echo")?.success() {
-            return Err(io::Error::other("the terminal would show it"));
-        }
-        let mut line = String::new();
-        let read = write!(io::stderr(), "Password of {}: ", self.of).and_then(|()| io::stdin().read_line(&mut line));
-        stty("echo")?;
-        writeln!(io::stderr())?;
-        read.map(|_| line.trim_end_matches(['\r', '\n']).to_owned())
+    fn ask(self, prompt: &str) -> Result<String, Error> {
+        course::before_question()?;
+        let typed = rpassword::prompt_password(prompt);
+        typed.map_err(|error| Exit::Usage.because(format!("cannot ask for a password: {error}; set {}", self.variable)))
     }
 }

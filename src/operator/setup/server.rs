@@ -1,19 +1,20 @@
 //! The local server, while Pacemaker does not run it yet.
 
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use super::machine;
 use super::runner::{Call, Runner, soon};
 use super::secrets::HIDDEN;
-use crate::instance::Instance;
 use crate::instance::files::{pidfile, settings};
 use crate::instance::installation::{self, Paths};
-use crate::instance::process::processes;
+use crate::instance::process::{environment, processes};
+use crate::instance::{Instance, unit};
 use crate::operator::error::{Error, refused};
 use crate::policy::overview::definition::Pairs;
-use crate::policy::setup::configuration::without_lines;
+use crate::policy::setup::configuration::{has_secrets, without_lines};
 use crate::sys::{Owner, Program, read_text};
-use crate::types::Conninfo;
+use crate::types::{Conninfo, joined};
 
 pub(super) const SOCKETS: &str = "/var/run/postgresql";
 /// In `conf.d`: the one setting that differs between the nodes.
@@ -83,13 +84,53 @@ impl Server {
         }
     }
 
-    /// The agent renames the data directory for a clone, and keeps files next to it.
-    pub(super) fn check_parent(&self) -> Result<(), Error> {
-        let parent = self.paths.data.ancestors().skip(1).find(|it| it.exists()).unwrap_or(Path::new("/"));
-        Program::new("test").owned_by(&self.owner).arg("-w").arg(parent).run(soon()).map(drop).map_err(|_| {
-            let (data, parent) = (self.paths.data.display(), parent.display());
-            refused(format!("postgres cannot write in {parent}; the directory above {data} must belong to that user"))
-        })
+    /// What the agent needs of this machine. It renames the data directory for a clone, and keeps files next to it.
+    pub(super) fn check_fit(&self) -> Result<(), Error> {
+        let data = &self.paths.data;
+        if let Some(parent) = self.unwritable(data.parent().unwrap_or(data)) {
+            let (data, parent) = (data.display(), parent.display());
+            return Err(refused(format!(
+                "postgres cannot write in {parent}; the directory above {data} must belong to that user"
+            )));
+        }
+        match ["pg_waldump", "pg_rewind"].iter().find(|name| !self.instance.program(name).exists()) {
+            Some(name) => Err(refused(format!(
+                "{name} is not in {}, and a failed primary needs it to rejoin; on RHEL install postgresql-contrib",
+                self.paths.bindir.display()
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// The directory, or its nearest ancestor that exists, if postgres may not write there.
+    pub(super) fn unwritable<'a>(&self, directory: &'a Path) -> Option<&'a Path> {
+        directory.ancestors().find(|it| it.exists()).filter(|it| !self.passes_test("-w", it))
+    }
+
+    /// Has postgres run `test` with this option.
+    pub(super) fn passes_test(&self, option: &str, path: &Path) -> bool {
+        Program::new("test").owned_by(&self.owner).arg(option).arg(path).run(soon()).is_ok()
+    }
+
+    /// Refuses a unit that runs another server than this one, or gives it variables that Pacemaker would not.
+    pub(super) fn check_unit(&self) -> Result<(), Error> {
+        const OF_PACKAGES: [&str; 4] = ["PGDATA", "PGSTARTTIMEOUT", "PG_OOM_", "POSTGRES_"];
+        let Some(name) = self.own_service().or_else(|| self.paths.unit()) else { return Ok(()) };
+        if !self.runs() && unit::property(&name, "MainPID").parse().is_ok_and(|pid: u32| pid > 0) {
+            let data = self.paths.data.display();
+            return Err(refused(format!("{name} runs a server whose data is not in {data}; give its --pgdata")));
+        }
+        let (kept, mut lost) = (environment::names(&self.instance), unit::variables(&name));
+        lost.retain(|(name, _)| !kept.contains(name) && !OF_PACKAGES.iter().any(|it| name.starts_with(it)));
+        if lost.is_empty() || !self.paths.exists() {
+            return Ok(());
+        }
+        Err(refused(format!(
+            "{name} sets {}, which the server would lack under Pacemaker; add each as NAME = 'value' to {}, which only \
+             postgres should be able to read",
+            joined(lost.iter().map(|(name, _)| name), ", "),
+            self.paths.config.with_file_name("environment").display()
+        )))
     }
 
     pub(super) fn is_standby(&self) -> bool {
@@ -110,7 +151,7 @@ impl Server {
     /// A server that was started by hand may be in that of sshd or cron.
     fn own_service(&self) -> Option<String> {
         let postmaster = processes::postmaster(&self.paths.instance())?.to_string();
-        self.service().filter(|unit| unit_property(unit, "MainPID") == postmaster)
+        self.service().filter(|unit| unit::property(unit, "MainPID") == postmaster)
     }
 
     /// As the files have them. There are none before the instance exists.
@@ -165,7 +206,7 @@ impl Server {
     }
 
     pub(super) fn start(&self, runner: &Runner) -> Result<(), Error> {
-        let unit = self.paths.unit().filter(|unit| unit_property(unit, "LoadState") == "loaded");
+        let unit = self.paths.unit().filter(|unit| unit::property(unit, "LoadState") == "loaded");
         runner.run(
             "start the server",
             unit.map_or_else(|| self.pg_ctl("start"), |it| Call::of("systemctl start").arg(it)),
@@ -204,17 +245,30 @@ impl Server {
     ) -> Result<(), Error> {
         let before = installation::read(&self.instance, path).map_err(refused)?;
         let after = new(&before);
-        if after == before && path.exists() {
-            return Ok(());
-        }
-        let mode = match path {
-            _ if path.ends_with(".pgpass") => 0o600,
+        let is_private = path.ends_with(".pgpass") || path.ends_with("environment") || path.ends_with("server.key");
+        let most = match path {
+            _ if is_private => 0o600,
             // Debian's `psql` reads it, whoever runs that.
-            _ if path == self.paths.config => 0o644,
+            _ if path == self.paths.config && !has_secrets(&after) => 0o644,
             _ => 0o640,
         };
+        let is_as_wanted = |mode: u32| after == before && (!is_private || mode & 0o077 == 0);
+        if path.metadata().is_ok_and(|found| is_as_wanted(found.permissions().mode())) {
+            return Ok(());
+        }
+        self.write(runner, (path, most), shown, after)
+    }
+
+    /// `most` are the permissions that the file may have.
+    pub(super) fn write(
+        &self,
+        runner: &Runner,
+        (path, most): (&Path, u32),
+        shown: &str,
+        bytes: Vec<u8>,
+    ) -> Result<(), Error> {
         runner.apply(&format!("write {}", path.display()), shown, || {
-            installation::write(&self.instance, path, mode, after)
+            installation::write(&self.instance, path, most, bytes)
         })
     }
 
@@ -225,9 +279,4 @@ impl Server {
         let new = |before: &[u8]| [line.into_bytes(), without_lines(before, &[&key])].concat();
         self.edit(runner, &self.owner.home().join(".pgpass"), &format!("{key}{HIDDEN}"), new)
     }
-}
-
-fn unit_property(unit: &str, name: &str) -> String {
-    let value = Program::new("systemctl").args(["show", "--value", "-p", name, "--", unit]).run(soon());
-    value.unwrap_or_default().trim().to_owned()
 }

@@ -1,22 +1,35 @@
 //! The primary that a new node copies, asked as the replication role.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use serde::Deserialize;
 
 use super::runner::{Call, soon};
 use super::server::{SESSION, Server};
-use crate::instance::installation::{Paths, not_installed};
+use super::standbys::named;
+use super::tls::Identity;
+use crate::instance::prepared::filled_tls_directory;
 use crate::operator::error::{Error, refused};
+use crate::policy::setup::configuration::Encryption;
 use crate::sys::Program;
+use crate::types::{Conninfo, from_hex};
 
-pub(super) struct Source<'a> {
+#[derive(Clone, Copy)]
+pub(super) struct Login<'a> {
     pub(super) host: &'a str,
     pub(super) port: u16,
     pub(super) role: &'a str,
-    pub(super) password: &'a str,
-    /// The newest version here, for its `psql`.
-    client: Server,
+    /// `None` if the passfile has it.
+    pub(super) password: Option<&'a str>,
+}
+
+pub(super) struct Source<'a> {
+    pub(super) login: Login<'a>,
+    /// Any version serves, for its `psql`.
+    client: &'a Server,
+    session: Conninfo,
+    pub(super) encryption: Encryption,
 }
 
 /// What the source says about itself.
@@ -36,9 +49,13 @@ pub(super) struct Description {
     pub(super) tablespaces: Vec<PathBuf>,
     /// Keys and certificates.
     pub(super) tls_files: Vec<PathBuf>,
+    pub(super) key: PathBuf,
     /// Those that still have their WAL.
     pub(super) slots: Vec<String>,
     pub(super) offers_files: bool,
+    pub(super) bounds_slots: bool,
+    /// That of a second site, if it was prepared as its first node.
+    pub(super) site_address: Option<IpAddr>,
 }
 
 const DESCRIBE: &str = "SELECT to_json(it) FROM (SELECT
@@ -55,44 +72,54 @@ const DESCRIBE: &str = "SELECT to_json(it) FROM (SELECT
     ARRAY(SELECT pg_tablespace_location(oid) FROM pg_tablespace WHERE pg_tablespace_location(oid) ~ '^/') AS tablespaces,
     ARRAY(SELECT setting FROM pg_settings
         WHERE name ~ '^ssl_.*_file$' AND setting ~ '^/' AND current_setting('ssl')::bool) AS tls_files,
+    current_setting('ssl_key_file') AS key,
     ARRAY(SELECT slot_name FROM pg_replication_slots WHERE wal_status <> 'lost') AS slots,
+    current_setting('max_slot_wal_keep_size') <> '-1' AS bounds_slots,
+    nullif(current_setting('pgbaton.site_address', true), '') AS site_address,
     to_regproc('pgbaton.configuration_files') IS NOT NULL AS offers_files) AS it";
 
 impl<'a> Source<'a> {
-    pub(super) fn new(
-        installed: &[Paths],
-        host: &'a str,
-        port: u16,
-        role: &'a str,
-        password: &'a str,
-    ) -> Result<Self, Error> {
-        let client = Server::at(installed.last().cloned().ok_or_else(|| refused(not_installed(None)))?)?;
-        Ok(Source { host, port, role, password, client })
+    /// Logs in. The source's certificate is verified if this node is given an authority, or has one.
+    pub(super) fn reach(client: &'a Server, login: Login<'a>, identity: Option<&Identity>) -> Result<Self, Error> {
+        let given = identity.map(|it| it.directory().to_owned());
+        let directory = given.or_else(|| filled_tls_directory(client.owner.home(), login.port));
+        let mut causes = Vec::new();
+        for encryption in Encryption::candidates(directory.as_deref()) {
+            let session = encryption.added_to(&SESSION.parse().map_err(refused)?);
+            let source = Source { login, client, session, encryption };
+            match source.ask("SELECT") {
+                Ok(_) => return Ok(source),
+                Err(cause) => causes.push(cause),
+            }
+        }
+        causes.dedup();
+        Err(login.failed(&causes.join("; ")))
     }
 
     /// The options of PostgreSQL's programs that lead there.
     pub(super) fn options(&self) -> [String; 7] {
-        ["-w", "-h", self.host, "-p", &self.port.to_string(), "-U", self.role].map(str::to_owned)
+        let Login { host, port, role, .. } = self.login;
+        ["-w", "-h", host, "-p", &port.to_string(), "-U", role].map(str::to_owned)
     }
 
     /// It takes the password from the passfile.
     pub(super) fn psql(&self) -> Call {
-        self.client.call("psql").args(["-Xq", "-vON_ERROR_STOP=1", "-d", SESSION]).args(self.options())
+        self.client.call("psql").args(["-Xq", "-vON_ERROR_STOP=1", "-d", self.session.expose()]).args(self.options())
     }
 
-    fn query(&self, sql: &str) -> Result<String, Error> {
+    fn ask(&self, sql: &str) -> Result<String, String> {
         let psql = Program::new(self.client.instance.program("psql")).owned_by(&self.client.owner);
-        let psql = psql.variable("PGPASSWORD", self.password).variable("PGCONNECT_TIMEOUT", "10");
-        let output =
-            psql.args(["-XAtq", "-d", SESSION, "-c", sql]).args(self.options()).output(soon()).map_err(refused)?;
+        let psql = self.login.password.iter().fold(psql, |psql, password| psql.variable("PGPASSWORD", *password));
+        let psql = psql.variable("PGCONNECT_TIMEOUT", "10").args(["-XAtq", "-d", self.session.expose(), "-c", sql]);
+        let output = psql.args(self.options()).output(soon()).map_err(|error| error.to_string())?;
         if output.status.success() {
             return Ok(output.stdout);
         }
-        let cause = output.stderr.lines().next().unwrap_or_default().trim_start_matches("psql: error: ");
-        Err(refused(format!(
-            "{cause}; {} must be prepared or in the cluster, and admit {} with this password and pg_monitor",
-            self.host, self.role
-        )))
+        Err(output.stderr.lines().next().unwrap_or_default().trim_start_matches("psql: error: ").to_owned())
+    }
+
+    fn query(&self, sql: &str) -> Result<String, Error> {
+        self.ask(sql).map_err(|cause| self.login.failed(&cause))
     }
 
     pub(super) fn describe(&self) -> Result<Description, Error> {
@@ -103,8 +130,7 @@ impl<'a> Source<'a> {
     pub(super) fn files(&self) -> Result<Vec<(PathBuf, Vec<u8>)>, Error> {
         let file = |row: &str| {
             let (hex, path) = row.split_once('|')?;
-            let bytes = (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok());
-            Some((path.into(), bytes.collect::<Option<_>>()?))
+            Some((path.into(), from_hex(hex)?))
         };
         let rows =
             self.query("SELECT encode(content, 'hex'), path FROM pgbaton.configuration_files() ORDER BY path")?;
@@ -112,6 +138,21 @@ impl<'a> Source<'a> {
     }
 
     fn not_understood(&self) -> Error {
-        refused(format!("the answer of {} is not understood; name the primary itself, not a pooler", self.host))
+        refused(format!("the answer of {} is not understood; name the primary itself, not a pooler", self.login.host))
     }
+}
+
+impl Login<'_> {
+    fn failed(&self, cause: &str) -> Error {
+        let Login { host, role, .. } = self;
+        refused(format!(
+            "{cause}; {host} must be prepared or in the cluster, and admit {role} from here (--network) with this \
+             password and pg_monitor"
+        ))
+    }
+}
+
+/// Drops these slots, if they exist.
+pub(super) fn dropping(slots: &[String]) -> String {
+    format!("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots\n    WHERE {};\n", named(slots))
 }

@@ -93,7 +93,10 @@ impl Stack {
     }
 
     fn authenticate(&self, runner: &Runner, nodes: &[NodeName]) -> Result<(), Error> {
-        let auth = Call::of("pcs host auth -u hacluster").args(names(nodes));
+        let auth = Call::of("pcs host auth -u hacluster").args(names(nodes)).cured_by(
+            "if a node rejects the password, give it this one by passwd hacluster; if it cannot be reached, open its \
+             port 2224",
+        );
         runner.run("log in to pcsd", auth.secret_input(self.password.as_deref(), |it| format!("{it}\n")))
     }
 

@@ -20,12 +20,13 @@ pub(super) fn look(options: &Options) -> Result<Overview, Error> {
     Context::to_look(options, options.deadline(5))?.running()?.overview(options.deadline(5))
 }
 
-/// Waits for each node to catch up, and then lifts its ban and drops the slot of its copy.
+/// Waits for each node to catch up, and then lifts its ban and drops the slot of its copy. At a standby site
+/// there is no primary to compare with, so it only has to stream.
 pub(super) fn admit(
     runner: &Runner,
     options: &Options,
     clone: &str,
-    nodes: &[NodeName],
+    (nodes, is_standby_site): (&[NodeName], bool),
     limit: Duration,
 ) -> Result<(), Error> {
     let (mut waiting, end) = (nodes.to_vec(), Deadline::after(limit));
@@ -34,7 +35,7 @@ pub(super) fn admit(
         let mut ready = 0;
         runner.wait(&format!("{} has caught up", listed(&waiting, " or ")), end.remaining(), || {
             let overview = look(options)?;
-            let states: Vec<_> = waiting.iter().map(|node| lack(&overview, node)).collect();
+            let states: Vec<_> = waiting.iter().map(|node| lack(&overview, node, is_standby_site)).collect();
             if let Some(found) = states.iter().position(Option::is_none) {
                 ready = found;
                 return Ok(None);
@@ -44,20 +45,26 @@ pub(super) fn admit(
         })?;
         let node = waiting.remove(ready);
         let path = format!("//rsc_location[@id=\"{}\"]", joining_ban(clone, &node).get("id"));
-        runner.run(&format!("let {node} be promoted"), resources::delete(&path))?;
-        drop_slots(runner, options, &[joining_slot(&node)])?;
+        runner.in_one_piece(|| {
+            runner.run(&format!("let {node} be promoted"), resources::delete(&path))?;
+            drop_slots(runner, options, &[joining_slot(&node)])
+        })?;
     }
     Ok(())
 }
 
-fn lack(overview: &Overview, node: &NodeName) -> Option<String> {
+fn lack(overview: &Overview, node: &NodeName, is_standby_site: bool) -> Option<String> {
     let Some(member) = overview.status.member(node.as_str()) else { return Some(format!("{node}: unknown")) };
     let otherwise = if member.role.is_some() { "started" } else { "stopped" };
     let state = member.state.as_deref().or(member.doing.as_deref()).unwrap_or(otherwise);
+    let streams = member.instance_state().is_some_and(|it| it.is_streaming());
+    if is_standby_site && streams && overview.streams(member) {
+        return None;
+    }
     match overview.behind(node).filter(|_| overview.leader().is_some() && overview.streams(member)) {
         _ if member.role == Some(Role::Primary) => None,
         Some(bytes) if bytes > CLOSE => Some(format!("{node}: {} behind", size(bytes))),
-        Some(_) if member.instance_state().is_some_and(|it| it.is_streaming()) => None,
+        Some(_) if streams => None,
         _ => Some(format!("{node}: {state}")),
     }
 }

@@ -12,14 +12,15 @@ use super::via::Via;
 use crate::cluster::booth::Change;
 use crate::cluster::{finish, promotion_history, record, safety_records, site};
 use crate::operator::context::Context;
+use crate::operator::course;
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::options::{Options, duration};
-use crate::operator::output::{Tone, confirm};
+use crate::operator::output::Tone;
 use crate::policy::election::candidacy::Disqualification;
 use crate::policy::election::cause::Cause;
 use crate::policy::site::activation::{Plan, Refusal, Token};
 use crate::policy::site::adoption::{self, Known, end_of_gap, is_second_writer};
-use crate::policy::site::readiness::Occasion;
+use crate::policy::site::readiness::{Occasion, activation_under_way};
 use crate::sys::{Deadline, Pace, now};
 use crate::types::{Intent, Moment, NodeName, Role, Timeline, span};
 
@@ -72,6 +73,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         (_, Some(primary), _) => {
             return Err(refused_unchanged(format!("this is no standby site: {primary} is a primary")));
         }
+        (_, None, _) if sites.ticket.is_granted && !arguments.dry_run && is_under_way(&sites)? => {
+            go_on(&sites, arguments)?
+        }
         (_, None, Some(prefix)) => swap(&sites, prefix, arguments)?,
         (_, None, None) => {
             plan::check(&sites, if arguments.other_site_is_lost { Situation::Lost } else { Situation::Released })?;
@@ -79,6 +83,23 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         }
     }
     Ok(Exit::Done)
+}
+
+/// Whether a command that has been killed since, or runs on another node, has just granted the ticket.
+fn is_under_way(Sites { context, overview, .. }: &Sites) -> Result<bool, Error> {
+    let intents = promotion_history::intents(&context.cluster, context.options.deadline(5))?;
+    Ok(activation_under_way(overview, &intents).is_some())
+}
+
+fn go_on(sites: &Sites, arguments: &Arguments) -> Result<(), Error> {
+    let (context, program) = (&sites.context, sites.context.program());
+    context.out.step("this site has just got the ticket; waiting for its promotion");
+    course::begin_unasked()?;
+    let nobody =
+        || Exit::UnderWay.because(format!("nobody is promoted yet, and the ticket stays; see {program} explain"));
+    let primary = await_primary(context, arguments.wait).ok_or_else(nobody)??;
+    report(context, arguments, Occasion::Resumed, Some(&primary), json!({}));
+    Ok(())
 }
 
 /// Both halves of a planned swap. If this site does not take over, the other one resumes.
@@ -105,7 +126,7 @@ fn swap(sites: &Sites, prefix: &str, arguments: &Arguments) -> Result<(), Error>
         report(context, arguments, Occasion::Planned, None, json!({}));
         return Ok(());
     }
-    confirm(arguments.yes, "Disconnect all clients of the other site, and take writes here?", "yes")?;
+    course::begin(arguments.yes, "Disconnect all clients of the other site, and take writes here?", "yes")?;
     context.out.step("releasing the other site");
     let swapped = match via.release() {
         Err(error) if error.exit == Exit::Refused => return Err(refused_unchanged(error)),
@@ -136,7 +157,7 @@ fn activate(sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result
     let (missing, warnings) = if arguments.other_site_is_lost { activation.loss() } else { (Some(0), Vec::new()) };
     warnings.iter().for_each(|line| activation.sites.context.out.labelled(Tone::Warning, "warn  ", line));
     if arguments.other_site_is_lost && !arguments.yes && !arguments.dry_run {
-        confirm(false, "Is the other site down for certain, and is this one to take writes?", "yes")?;
+        course::begin(false, "Is the other site down for certain, and is this one to take writes?", "yes")?;
         let confirmed = activation.accepted;
         activation = await_plan(Sites::look(&activation.sites.context.options)?, token, arguments)?;
         if activation.accepted < confirmed {
@@ -149,10 +170,11 @@ fn activate(sites: Sites, token: Option<Token>, arguments: &Arguments) -> Result
         (Plan::Resume, _) => Occasion::Resumed,
         (Plan::TakeOver { .. }, _) => Occasion::Planned,
     };
-    let primary = match arguments.dry_run {
-        true => None,
-        false => Some(grant(sites, (best, put_on_record(&activation)?), occasion, arguments)?),
-    };
+    let mut primary = None;
+    if !arguments.dry_run {
+        course::begin_unasked()?;
+        primary = Some(grant(sites, (best, put_on_record(&activation)?), occasion, arguments)?);
+    }
     let details = json!({
         "accepted": {"timeline": accepted.timeline.0, "lsn": accepted.end.to_string()},
         "missing_bytes": missing,
@@ -172,7 +194,8 @@ fn await_plan(mut sites: Sites, token: Option<Token>, arguments: &Arguments) -> 
         let may_wait = (can_arrive || arguments.via.is_some()) && !arguments.dry_run;
         match Activation::of(sites, token, arguments.other_site_is_lost)? {
             Ok(activation) => return Ok(activation),
-            Err((Refusal::Behind(..) | Refusal::Silent, _)) if may_wait && pace.step(deadline) => {}
+            Err((Refusal::Behind(..) | Refusal::Silent, _))
+                if may_wait && !course::is_given_up() && pace.step(deadline) => {}
             Err((refusal @ Refusal::Silent, why)) => return Err(refused_unchanged(format!("{refusal} ({why})"))),
             Err((refusal, _)) => return Err(refused_unchanged(refusal)),
         }
@@ -239,7 +262,7 @@ fn grant(
 fn await_primary(context: &Context, wait: Duration) -> Option<Result<NodeName, Error>> {
     let (deadline, mut primary, mut elsewhere) = (Deadline::after(wait), None, None);
     let address = site::read(&context.snapshot.cib, &context.definition).address;
-    while !deadline.has_passed() {
+    while !deadline.has_passed() && !course::is_given_up() {
         std::thread::sleep(WHILE_PROMOTING);
         let Ok(seen) = context.again().and_then(|now| now.glance()) else { continue };
         primary = seen.leader().filter(|it| it.doing.is_none() && !it.has_failed).map(|it| it.name.clone());
@@ -277,7 +300,7 @@ fn go_above(sites: &Sites, theirs: Timeline, arguments: &Arguments) -> Result<()
     let mut promoted = None;
     if !arguments.dry_run {
         let question = format!("Disconnect all clients of {}, and give up what only the other site has?", primary.name);
-        confirm(arguments.yes, &question, "yes")?;
+        course::begin(arguments.yes, &question, "yes")?;
         let timeline = known.announced.into_iter().fold(end_of_gap(theirs), Timeline::max);
         record::announce(&context.cluster, timeline, context.options.deadline(5))?;
         sites.set_ticket(Change::Revoke)?;

@@ -8,6 +8,7 @@ pub(super) mod report;
 mod ticket;
 mod via;
 
+use super::course::{self, Repeated};
 use super::error::Outcome;
 use super::options::Options;
 
@@ -30,8 +31,8 @@ enum Verb {
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     match &arguments.verb {
-        Verb::Activate(arguments) => activate::run(options, arguments),
-        Verb::Release(arguments) => release::run(options, arguments),
+        Verb::Activate(arguments) => course::take(options, Repeated::IsDone, || activate::run(options, arguments)),
+        Verb::Release(arguments) => course::take(options, Repeated::IsDone, || release::run(options, arguments)),
         Verb::Ready => ready::run(options),
     }
 }

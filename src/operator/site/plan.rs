@@ -14,6 +14,7 @@ use crate::policy::site::activation::{self, Facts, Plan, Refusal, Token};
 use crate::policy::site::adoption::{Identity, Known};
 use crate::policy::site::facts::last_heard;
 use crate::survey::overview::ask;
+use crate::survey::site::missing_hba_rules;
 use crate::types::{History, NodeName, Position, Role, listed, size, span};
 
 /// An activation that nothing speaks against.
@@ -79,6 +80,13 @@ pub(super) fn check(sites: &Sites, situation: Situation) -> Result<(), Error> {
     }
     for caution in gate::cautions(&findings, node) {
         context.out.labelled(Tone::Warning, "warn  ", &caution);
+    }
+    if sites.other.is_ok() {
+        let missing = missing_hba_rules(&context.snapshot, &context.definition, context.options.deadline(3));
+        for line in missing.unwrap_or_default() {
+            let text = format!("pg_hba.conf here lacks the other site's rule '{line}'; see {} hba", context.program());
+            context.out.labelled(Tone::Warning, "warn  ", &text);
+        }
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use crate::operator::error::{Exit, Outcome};
 use crate::operator::options::Options;
 use crate::operator::output::Tone;
 use crate::policy::site::readiness::judge;
+use crate::survey::overview;
 use crate::sys::{Deadline, Pace};
 
 /// How long a busy CIB is waited for: half of the time between a renewal and the expiry in the example.
@@ -29,7 +30,9 @@ pub(super) fn run(options: &Options) -> Outcome {
         true => Ok("this site has the ticket".to_owned()),
         false => {
             let heard = site::read_heard(&context.cluster, options.deadline(5))?;
-            judge(&context.glance()?, &heard, &promotion_history::intents(&context.cluster, options.deadline(5))?)
+            // SELinux lets booth's handler write no file in memory, from which crm_mon would read the CIB.
+            let overview = overview::from_pacemaker(&context.snapshot, &context.definition, options.deadline(5))?;
+            judge(&overview, &heard, &promotion_history::intents(&context.cluster, options.deadline(5))?)
         }
     };
     let (Ok(reason) | Err(reason)) = &verdict;

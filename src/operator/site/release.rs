@@ -7,11 +7,11 @@ use serde_json::json;
 use super::ticket::{Sites, with_client};
 use crate::cluster::booth::Change;
 use crate::cluster::{ballots, site};
-use crate::operator::change::wait_for;
 use crate::operator::context::judge_all;
+use crate::operator::course::{self, wait_for};
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
 use crate::operator::options::{Options, duration};
-use crate::operator::output::{Tone, confirm};
+use crate::operator::output::Tone;
 use crate::policy::election::ballots::ballot_of;
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::overview::pacemaker::Member;
@@ -68,12 +68,13 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         return Ok(Exit::Done);
     }
     if let Some(question) = question.filter(|_| !arguments.yes) {
-        confirm(false, &question, "yes")?;
+        course::begin(false, &question, "yes")?;
         sites = Sites::look(options)?;
         if plan(&sites, arguments)? != planned {
             return Err(refused_unchanged("a primary has changed meanwhile; repeat the command"));
         }
     }
+    course::begin_unasked()?;
     if sites.ticket.is_granted {
         sites.set_ticket(Change::Revoke)?;
     }

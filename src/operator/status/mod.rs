@@ -1,24 +1,20 @@
 //! `pgbaton status`: the cluster in one table, and the next command for whatever is wrong.
 
 mod json;
-mod report;
+pub(super) mod report;
 mod text;
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use super::context::{Context, judge_all};
+use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
 use super::output::{Output, Tone};
-use crate::cluster::{pause, preference};
-use crate::policy::findings::facts::Facts;
 use crate::policy::findings::views::Found;
-use crate::policy::overview::facts::Source;
-use crate::survey::snapshot::is_root;
 use crate::sys::now;
 use crate::types::{Moment, span};
-use report::Report;
+use report::{Report, look};
 
 /// Show all instances, and what needs attention
 #[derive(Debug, clap::Args)]
@@ -82,23 +78,6 @@ fn show(options: &Options, arguments: &Arguments, looked: Result<(Context, Repor
         false => text::print(&context, &report, arguments.verbose),
     }
     Ok(context.shown(report.exit()))
-}
-
-fn look(options: &Options) -> Result<(Context, Report), Error> {
-    let deadline = options.deadline(3);
-    let context = Context::to_look(options, deadline)?;
-    let mut facts = context.facts(deadline)?;
-    let overview = &mut facts.overview;
-    let may_tidy = is_root() && overview.source == Source::Live && overview.status.has_quorum;
-    if may_tidy && preference::sweep(&overview.definition.moves, deadline).unwrap_or(false) {
-        overview.definition.moves.retain(|constraint| !constraint.is_switchover);
-    }
-    if may_tidy {
-        let _ = pause::sweep(&overview.definition, overview.at, deadline);
-    }
-    let issues = judge_all(&facts).issues(&facts);
-    let Facts { overview, published, scheduled, sites, zones, .. } = facts;
-    Ok((context, Report { overview, published, issues, scheduled, sites: sites.map(|sites| sites.view), zones }))
 }
 
 fn for_nagios(out: Output, report: Result<Report, Error>) -> Exit {

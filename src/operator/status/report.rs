@@ -1,18 +1,23 @@
 //! What `status` has found, and the words that its text and its JSON share.
 
-use crate::operator::error::Exit;
+use crate::cluster::{pause, preference};
+use crate::operator::context::{Context, judge_all};
+use crate::operator::error::{Error, Exit};
+use crate::operator::options::Options;
 use crate::policy::election::rules::Verdict;
+use crate::policy::findings::facts::Facts;
 use crate::policy::findings::views::Found;
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::lag::Lag;
 use crate::policy::overview::definition::RESTORED_ON;
-use crate::policy::overview::facts::{Overview, Published, Silence};
+use crate::policy::overview::facts::{Overview, Published, Silence, Source};
 use crate::policy::overview::forecast::{Election, promotes};
 use crate::policy::overview::outlook::recounted;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::site::{self, facts::View};
 use crate::policy::sync::zones::Zones;
+use crate::survey::snapshot::is_root;
 use crate::types::{Role, Timeline, listed};
 
 pub(super) struct Report {
@@ -165,4 +170,26 @@ impl Report {
             _ => is_claimed.map(|is_claimed| if is_claimed { "sync" } else { "async" }),
         }
     }
+}
+
+/// Who takes writes, for the end of a command that has changed something.
+pub(in crate::operator) fn summary(options: &Options) -> Option<String> {
+    look(options).ok().map(|(_, report)| report.summary())
+}
+
+pub(super) fn look(options: &Options) -> Result<(Context, Report), Error> {
+    let deadline = options.deadline(3);
+    let context = Context::to_look(options, deadline)?;
+    let mut facts = context.facts(deadline)?;
+    let overview = &mut facts.overview;
+    let may_tidy = is_root() && overview.source == Source::Live && overview.status.has_quorum;
+    if may_tidy && preference::sweep(&overview.definition.moves, deadline).unwrap_or(false) {
+        overview.definition.moves.retain(|constraint| !constraint.is_switchover);
+    }
+    if may_tidy {
+        let _ = pause::sweep(&overview.definition, overview.at, deadline);
+    }
+    let issues = judge_all(&facts).issues(&facts);
+    let Facts { overview, published, scheduled, sites, zones, .. } = facts;
+    Ok((context, Report { overview, published, issues, scheduled, sites: sites.map(|sites| sites.view), zones }))
 }

@@ -2,6 +2,7 @@
 
 mod plan;
 mod progress;
+mod unfinished;
 
 use std::time::Duration;
 
@@ -9,10 +10,10 @@ use serde_json::json;
 
 use super::change::settled;
 use super::context::Context;
+use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
-use super::output::confirm;
-use super::pgbouncer::plan::Pausing;
+use super::pgbouncer::plan::{Pausing, await_end_of_pause};
 use super::schedule::{self, Request, When};
 use crate::types::NodeName;
 use plan::Plan;
@@ -67,12 +68,23 @@ impl Arguments {
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    course::take(options, Repeated::IsDone, || switch_over(options, arguments))
+}
+
+fn switch_over(options: &Options, arguments: &Arguments) -> Outcome {
     if arguments.when.cancel {
         return schedule::cancel(options, "switchover", arguments.when.at, arguments.dry_run);
     }
-    let mut context = match arguments.dry_run {
-        true => Context::to_look(options, options.deadline(5))?.running()?,
-        false => settled(&Context::to_change(options)?)?,
+    let mut context = if arguments.dry_run {
+        Context::to_look(options, options.deadline(5))?.running()?
+    } else {
+        let context = Context::to_change(options)?;
+        if let Some(left) = unfinished::find(&context, arguments.to.as_deref()).filter(|_| arguments.when.at.is_none())
+        {
+            return unfinished::finish(&context, left, arguments.wait);
+        }
+        await_end_of_pause(&context);
+        settled(&context)?
     };
     let lifetime = arguments.lifetime.unwrap_or(LIFETIME.max(arguments.wait));
     let pausing = Pausing::of(arguments.no_pause, arguments.when.at.is_some(), arguments.dry_run);
@@ -91,9 +103,14 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     } else {
         if arguments.yes {
             plan.refuse_delays()?;
+            course::begin_unasked()?;
         } else {
             let which = if plan.pause.is_empty() { "all" } else { "the direct" };
-            confirm(false, &format!("Disconnect {which} clients of {} and promote {}?", plan.from, plan.to), "yes")?;
+            course::begin(
+                false,
+                &format!("Disconnect {which} clients of {} and promote {}?", plan.from, plan.to),
+                "yes",
+            )?;
             context = Context::to_change(options)?;
             plan = plan.renewed(&context)?;
         }

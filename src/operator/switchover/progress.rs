@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use super::plan::Plan;
 use crate::cluster::{preference, promotion_history};
-use crate::operator::change;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused_unchanged};
 use crate::operator::pgbouncer::checkpoint;
 use crate::operator::pgbouncer::hold::Hold;
+use crate::operator::{change, course};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::moves::{is_established, is_spent};
 use crate::policy::overview::switchover::{lack, setback};
@@ -47,7 +47,8 @@ fn ask_and_follow(
     wait: Duration,
 ) -> Result<Option<Duration>, Error> {
     let interrupts = Interrupts::hold().map_err(|e| refused_unchanged(format!("cannot catch signals: {e}")))?;
-    let hold = Hold::begin(context, &plan.pause, &interrupts)?;
+    course::refuse_if_interrupted()?;
+    let hold = Hold::begin(context, &plan.pause)?;
     let (began, deadline) = (Instant::now(), Deadline::after(wait));
     let mut run =
         Run { context, plan, interrupts, deadline, told: Vec::new(), last: began, is_asking: true, has_primary: true };
@@ -224,7 +225,7 @@ impl Run<'_> {
 }
 
 /// Whether Pacemaker plans no change of roles, and nothing for what follows the primary.
-fn is_at_rest(now: &Context) -> bool {
+pub(super) fn is_at_rest(now: &Context) -> bool {
     let Ok(mut plan) = now.plan_of(&now.snapshot.cib) else { return false };
     plan.retain(|step| now.definition.concerns(&step.resource) && !step.is_blocked);
     plan.iter().all(|step| step.resource == now.definition.resource && !step.ends_promoted && step.verb != "demote")

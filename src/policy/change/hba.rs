@@ -99,6 +99,45 @@ fn matches(rule: &Rule, login: &Login, kind: &str) -> Option<bool> {
     if parts.contains(&Some(false)) { Some(false) } else { (!parts.contains(&None)).then_some(true) }
 }
 
+/// The rules that can never match, each with the earlier one that decides instead. Both are without their secrets.
+pub(crate) fn unreachable(file: &SharedHba) -> Vec<(String, String)> {
+    let lines = file.0.iter().zip(file.without_secrets());
+    let all: Vec<_> = lines.filter_map(|(line, shown)| Some((rules(line).pop()?, shown))).collect();
+    let mut found = Vec::new();
+    for (at, (rule, shown)) in all.iter().enumerate() {
+        if let Some((_, earlier)) = all[..at].iter().find(|(earlier, _)| covers(earlier, rule)) {
+            found.push((shown.clone(), earlier.clone()));
+        }
+    }
+    found
+}
+
+/// Whether every connection that matches `later` matches `earlier` too, as far as the words show.
+fn covers(earlier: &Rule, later: &Rule) -> bool {
+    let has = |list: &[String], name: &String| list.contains(name) || list.iter().any(|it| it == "all");
+    let has_database = |name: &String| {
+        if name == "replication" { earlier.databases.contains(name) } else { has(&earlier.databases, name) }
+    };
+    let has_clients = match (&earlier.clients, &later.clients) {
+        (Clients::Network(_, free), Clients::Network(network, fewer)) => {
+            fewer <= free && earlier.clients.include(&[network.to_string()])
+        }
+        (ours, theirs) => ours == theirs || *ours == Clients::Named("all".to_owned()),
+    };
+    (earlier.kind == later.kind || (earlier.kind == "host" && later.kind != "local"))
+        && has_clients
+        && later.databases.iter().all(has_database)
+        && later.users.iter().all(|user| has(&earlier.users, user))
+}
+
+/// The lines of one site that the other lacks, without their secrets. Those for replication may differ on purpose.
+pub(crate) fn for_clients_only_in(these: &SharedHba, others: &SharedHba) -> Vec<String> {
+    let is_for_replication =
+        |line: &str| rules(line).iter().any(|it| it.databases.iter().any(|name| name == "replication"));
+    let lines = these.0.iter().zip(these.without_secrets());
+    lines.filter(|(line, _)| !others.0.contains(line) && !is_for_replication(line)).map(|(_, shown)| shown).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -135,5 +174,23 @@ mod tests {
             assert_eq!(is_out(&login, old, new), expected, "{new}");
         }
         assert!(is_out(&Login { is_required: true, ..login }, "local all all peer", "local all all peer"));
+    }
+
+    #[test]
+    fn a_rule_behind_one_that_matches_all_its_clients_is_unreachable() {
+        for (earlier, later, is_unreachable) in [
+            ("host all all all reject", "hostssl shop app 198.51.100.0/24 md5", true),
+            ("host all all 0.0.0.0/0 reject", "host shop app 198.51.100.0/24 md5", true),
+            ("host shop,crm app 198.51.100.0/24 md5", "host shop app 198.51.100.7/32 reject", true),
+            ("host all all 0.0.0.0/0 reject", "host shop app ::1/128 md5", false),
+            ("host all all 198.51.100.0/25 reject", "host shop app 198.51.100.0/24 md5", false),
+            ("hostnossl all all all reject", "host shop app all md5", false),
+            ("host all all all reject", "host replication app all md5", false),
+            ("host all all all reject", "local all all peer", false),
+            ("host all guest all reject", "host all all all md5", false),
+        ] {
+            let found = unreachable(&SharedHba::of_file(&format!("{earlier}\n{later}")));
+            assert_eq!(found == [(later.to_owned(), earlier.to_owned())], is_unreachable, "{earlier}; {later}");
+        }
     }
 }

@@ -157,6 +157,8 @@ pub(crate) struct Sites {
     pub(crate) placement: Placement,
     /// The rights that `pg_rewind` lacks at the other site, or why it cannot connect. `None` if that site is silent.
     pub(crate) denied: Option<Known<String>>,
+    /// The rules of the other site's `pg_hba.conf` that this node lacks. `None` if that was not looked at.
+    pub(crate) missing_rules: Option<Known<Vec<String>>>,
 }
 
 /// The constraints of the site's address.

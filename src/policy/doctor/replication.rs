@@ -47,6 +47,17 @@ pub(crate) fn to_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+pub(crate) fn encrypted(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let (primary, answer) = facts.primary("plain_standbys")?;
+    let standbys = get(answer, "plain_standbys");
+    if !standbys.is_empty() {
+        sheet.note(format!(
+            "{primary} sends all data in plain text to {standbys}; unless the network is trusted, see pgbaton-tls(7)"
+        ));
+    }
+    Ok(())
+}
+
 pub(crate) fn rewind_rights(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.parameters.rejoin() != Ok(Rejoin::None))?;
     for (node, answer) in facts.rewinding.iter().filter(|(node, _)| !facts.is_here(node)) {

@@ -107,3 +107,14 @@ pub(crate) fn other_site(facts: &Facts, sheet: &mut Sheet) -> Checked {
     sheet.warn(format!("this node cannot be rewound from the other site: {lack}; see RIGHTS in pgbaton-rejoin(7)"));
     Ok(())
 }
+
+pub(crate) fn hba(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let sites = facts.sites.as_ref().ok_or(Skip::Inapplicable)?;
+    let unknown = || Skip::Unknown("the other site does not answer".to_owned());
+    for line in sites.missing_rules.as_ref().ok_or_else(unknown)?.as_ref()? {
+        sheet
+            .warn(format!("only the other site has the rule '{line}', so an activation changes who is admitted"))
+            .cure(facts.own(&format!("hba add {}", crate::types::for_shell(line))));
+    }
+    Ok(())
+}

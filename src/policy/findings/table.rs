@@ -143,6 +143,7 @@ pub(crate) static TABLE: &[Row] = &[
     local("agent-login", node::login, "a login for the agent, without a password"),
     local("upstream", node::upstream, "a primary_conninfo that finds any primary"),
     local("replication", replication::to_others, "a replication connection to every other node").forbids(&[TakeOver]),
+    setup("replication-tls", replication::encrypted, "replication over TLS"),
     local("self-replication", replication::to_itself, "no replication connection to the node itself"),
     local("rewind-rights", replication::rewind_rights, "the login and rights that pg_rewind needs"),
     local("rejoin", node::rejoin, "the programs and the directory for a rejoin"),
@@ -178,6 +179,7 @@ pub(crate) static TABLE: &[Row] = &[
     setup("site-ticket", site::ticket, "a ticket constraint that demotes the primary").only(WithTwoSites),
     setup("site-address", site::address, "a site_address that also runs without a primary").only(WithTwoSites),
     local("other-site", site::other_site, "the same database at the other site, and logins there").only(WithTwoSites),
+    local("site-hba", site::hba, "the other site's rules for clients in pg_hba.conf").only(WithTwoSites),
     local("pgbouncer", pgbouncer::pausable, "PgBouncers that this node can pause").only(WithPgBouncer),
     setup("pgbouncer-times", pgbouncer::timeouts, "timeouts that outlast a pause, and a short server_login_retry")
         .only(WithPgBouncer),

@@ -387,7 +387,7 @@ fn standby_site(changes: &[Change], role: Role) -> Facts {
     let other = Other { endpoint: facts.parameters.other_site().unwrap().remove(0), server };
     let site = Site { ticket: Some(ticket), address: Some("vip".to_owned()) };
     let view = View { site, other: Ok((other, Ok(Step::Follow))), heard: Default::default() };
-    facts.sites = Some(Sites { view, placement: Default::default(), denied: None });
+    facts.sites = Some(Sites { view, placement: Default::default(), denied: None, missing_rules: None });
     facts
 }
 

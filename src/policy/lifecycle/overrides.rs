@@ -9,6 +9,7 @@
 //! | is on a timeline that no promotion by Pacemaker made, and there is no primary | alone |
 //! | has diverged from the last primary, which is not there, and restores from an archive | on its own timeline |
 //! | stopped uncleanly, no primary now or on a newer timeline, restores from an archive | on its own timeline |
+//! | may have WAL beyond a newer timeline's fork, under `archive_mode=always` | on its own timeline, without its archive |
 //! | exited during startup, and restores from an archive | once more, on its own timeline |
 //! | has a `restore_command` that hangs | again (a restart), without its archive |
 //! | is told to promote, and its WAL receiver hangs (see [`super::promote`]) | again (a restart), without an upstream |
@@ -35,6 +36,9 @@
 //! | for longer, and it and the startup process did something within [`STALLED`] | is waited for |
 //! | for longer, and they did nothing | hangs |
 //! | is not set, or `recovery_end_command` is set too | is never given up: what hangs may be another command |
+//!
+//! With `archive_mode=always`, a standby archives the last segment of a timeline as it has it, up to the fork. A server
+//! that restores this copy replaces its own longer one (`KeepFileRestoredFromArchive`), before it can be kept aside.
 //!
 //! The node loses nothing: only the WAL in its `pg_wal` counts for it anyway. The next start restores the archive
 //! setting.

@@ -1,10 +1,8 @@
 //! What a server's configuration needs for the cluster. A value of the administrator's that serves is left alone.
 
-use core::net::IpAddr;
-
 use crate::policy::listening;
 use crate::policy::overview::definition::Pairs;
-use crate::types::{NodeName, SlotName, quoted};
+use crate::types::{Conninfo, ConninfoError, NodeName, SlotName, quoted};
 
 /// A setting that the cluster depends on.
 #[derive(Debug)]
@@ -47,18 +45,57 @@ pub(crate) fn unmet(values: &Pairs) -> Vec<&'static Need> {
     NEEDS.iter().filter(|need| !(need.is_met_by)(values.get(need.name).map_or("", String::as_str))).collect()
 }
 
-/// docs/setup.md gives the reason for each keyword. `dbname` is for failover slots.
-pub(crate) fn conninfo(address: IpAddr, port: &str, role: &str, node: &NodeName, has_tls: bool) -> String {
-    let binding = if has_tls { " channel_binding=require" } else { "" };
-    format!(
-        "host={address} port={port} user={role} dbname=postgres application_name={node} tcp_user_timeout=10000 \
-         keepalives_idle=10{binding}"
-    )
+/// A node's certificate, its key and the authority, in the directory that `node prepare` puts them into.
+pub(crate) const TLS_FILES: [&str; 3] = ["server.crt", "server.key", "root.crt"];
+
+/// What a node demands of a connection to another one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Encryption {
+    Optional,
+    /// With any certificate. Channel binding proves that the server knows the password.
+    Required,
+    /// By the [`TLS_FILES`] in this directory. With `is_mutual` the node shows its own certificate too.
+    Verified {
+        directory: String,
+        is_mutual: bool,
+    },
 }
 
-/// They concern only this role, so they can go before the administrator's rules.
-pub(crate) fn hba_rules(role: &str, network: &str) -> String {
-    format!("host replication {role} samehost reject\nhost replication,postgres {role} {network} scram-sha-256\n")
+impl Encryption {
+    /// The ways to try where no `primary_conninfo` tells. A server that wants no certificate may reject one.
+    pub(crate) fn candidates(directory: Option<&str>) -> Vec<Self> {
+        let Some(directory) = directory else { return vec![Encryption::Optional] };
+        [false, true].map(|is_mutual| Encryption::Verified { directory: directory.to_owned(), is_mutual }).to_vec()
+    }
+
+    pub(crate) fn added_to(&self, conninfo: &Conninfo) -> Conninfo {
+        match self {
+            Encryption::Optional => conninfo.clone(),
+            Encryption::Required => conninfo.with("sslmode", "require").with("channel_binding", "require"),
+            Encryption::Verified { directory, is_mutual } => {
+                let [certificate, key, authority] = TLS_FILES.map(|name| format!("{directory}/{name}"));
+                let verified = conninfo.with("sslmode", "verify-full").with("sslrootcert", &authority);
+                if *is_mutual { verified.with("sslcert", &certificate).with("sslkey", &key) } else { verified }
+            }
+        }
+    }
+}
+
+/// docs/setup.md gives the reason for each keyword. `dbname` is for failover slots.
+pub(crate) fn conninfo(host: &str, port: u16, role: &str, node: &NodeName) -> Result<Conninfo, ConninfoError> {
+    format!(
+        "host={host} port={port} user={role} dbname=postgres application_name={node} tcp_user_timeout=10000 \
+         keepalives_idle=10"
+    )
+    .parse()
+}
+
+/// Whether a line of a configuration file seems to hold a password or a key.
+pub(crate) fn has_secrets(file: &[u8]) -> bool {
+    const SIGNS: [&str; 6] = ["passw", "passphrase", "secret", "token", "key=", "@"];
+    let text = String::from_utf8_lossy(file).to_lowercase();
+    let settings = text.lines().filter(|line| !line.trim_start().starts_with('#') && !line.starts_with("log_line_"));
+    settings.filter_map(|line| line.split_once('\'')).any(|(_, value)| SIGNS.iter().any(|sign| value.contains(sign)))
 }
 
 pub(crate) fn setting_line(name: &str, value: &str) -> String {
@@ -69,6 +106,11 @@ pub(crate) fn setting_line(name: &str, value: &str) -> String {
 /// the node is not in the cluster yet.
 pub(crate) fn joining_slot(node: &NodeName) -> String {
     SlotName::of(node).as_str().replacen("pgbaton_", "joining_", 1)
+}
+
+/// The same while the copy is being made, so that an unfinished one does not pass for finished.
+pub(crate) fn copying_slot(node: &NodeName) -> String {
+    joining_slot(node).replacen("joining_", "copying_", 1)
 }
 
 /// The lines of a file that begin with none of these texts. The file may be in any encoding.
@@ -103,5 +145,14 @@ mod tests {
     #[test]
     fn other_lines_keep_their_bytes_and_get_a_final_newline() {
         assert_eq!(without_lines(b"# caf\xe9\n  a = 1\nb = 2", &["a "]), b"# caf\xe9\nb = 2\n");
+    }
+
+    #[test]
+    fn secrets_are_looked_for_in_values() {
+        assert!(has_secrets(b"port = 5432\narchive_command = 'AWS_SECRET_ACCESS_KEY=x wal-g wal-push %p'"));
+        assert!(has_secrets(b"primary_conninfo = 'postgres://r:x@a'"));
+        assert!(!has_secrets(
+            b"#x = 'password'\npassword_encryption = 'md5'\nlog_line_prefix = '%u@%d'\nssl_key_file = 'a.key'"
+        ));
     }
 }

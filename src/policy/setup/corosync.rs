@@ -5,22 +5,28 @@ use crate::types::NodeName;
 /// See "Corosync" in docs/setup.md.
 pub(crate) const TOKEN: u32 = 1000;
 
+/// The transport for one link by unicast, given the output of `corosync -v`. Corosync 2, as in SLES 15, would take
+/// `knet` for multicast.
+pub(crate) fn transport(version: &str) -> &'static str {
+    if version.contains("version '2.") { "udpu" } else { "knet" }
+}
+
 /// What `pcs cluster setup` would write.
-pub(crate) fn new(cluster: &str, nodes: &[NodeName]) -> String {
+pub(crate) fn new(cluster: &str, transport: &str, nodes: &[NodeName]) -> String {
     let empty = format!(
-        "totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: knet\n    token: {TOKEN}\n    \
+        "totem {{\n    version: 2\n    cluster_name: {cluster}\n    transport: {transport}\n    token: {TOKEN}\n    \
          crypto_cipher: aes256\n    crypto_hash: sha256\n}}\nnodelist {{\n}}\n\
          quorum {{\n    provider: corosync_votequorum\n}}\nlogging {{\n    to_syslog: yes\n}}\n"
     );
     nodes.iter().fold(empty, |text, node| with(&text, node))
 }
 
-/// Whether a name is all that a new node needs: one link by knet, and no quorum device.
+/// Whether a name is all that a new node needs: one link by unicast, and no quorum device.
 pub(crate) fn is_plain(file: &str) -> bool {
     let is_special = |line| {
         opens(line, "device")
             || value(line, "ring1_addr").is_some()
-            || value(line, "transport").is_some_and(|it| it != "knet")
+            || value(line, "transport").is_some_and(|it| it != "knet" && it != "udpu")
     };
     !file.lines().any(is_special)
 }
@@ -82,7 +88,7 @@ mod tests {
     #[test]
     fn only_that_very_node_comes_and_goes() {
         let nodes: [NodeName; 3] = ["a1", "b", "a"].map(|name| name.parse().unwrap());
-        let (two, three) = (new("a", &nodes[..2]), new("a", &nodes));
+        let (two, three) = (new("a", "knet", &nodes[..2]), new("a", "knet", &nodes));
         assert!(two.contains("two_node: 1") && !three.contains("two_node"));
         assert_eq!(without(&three, &nodes[2]), two);
         assert_eq!(with(&three, &nodes[2]), three);
@@ -91,5 +97,12 @@ mod tests {
         let rest = without(&with_device, &nodes[0]);
         assert!(!rest.contains("two_node") && !rest.contains("expected_votes"));
         assert!(is_plain(&three) && !is_plain(&with_device));
+    }
+
+    #[test]
+    fn corosync_2_gets_unicast_too() {
+        assert_eq!(transport("Corosync Cluster Engine, version '3.1.7'\nCopyright (c) 2006-2021"), "knet");
+        let file = new("a", transport("Corosync Cluster Engine, version '2.4.6'"), &[]);
+        assert!(file.contains("transport: udpu") && is_plain(&file));
     }
 }

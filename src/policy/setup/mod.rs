@@ -1,5 +1,6 @@
 //! What `create` and `node` decide: the configuration of a new server, and whether nodes may come or go.
 
+pub(crate) mod admission;
 pub(crate) mod configuration;
 pub(crate) mod corosync;
 pub(crate) mod membership;

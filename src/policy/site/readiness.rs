@@ -69,8 +69,7 @@ pub(crate) fn judge(
     if !overview.status.has_quorum || overview.status.is_unmanaged {
         return Err("this site is paused, unmanaged or without quorum, so it would promote nobody".to_owned());
     }
-    let mut current = intents.iter().filter(|it| Some(it.leaving) == known.timeline() && overview.at <= it.until);
-    if let Some(intent) = current.find(|intent| intent.why.as_deref().and_then(Occasion::of_reason).is_some()) {
+    if let Some(intent) = activation_under_way(overview, intents) {
         return Ok(format!("{} is activating this site", intent.who));
     }
     let runs = |node: &NodeName| overview.status.member(node.as_str()).is_some_and(|it| it.holds_its_port());
@@ -91,6 +90,13 @@ pub(crate) fn judge(
         size(NEAR),
         span(WRITING)
     ))
+}
+
+/// The intent of an administrator's activation that has led to no promotion yet.
+pub(crate) fn activation_under_way<'a>(overview: &Overview, intents: &'a [Intent]) -> Option<&'a Intent> {
+    let timeline = Known::of(&overview.durable).timeline();
+    let mut current = intents.iter().filter(|it| Some(it.leaving) == timeline && overview.at <= it.until);
+    current.find(|intent| intent.why.as_deref().and_then(Occasion::of_reason).is_some())
 }
 
 #[cfg(test)]

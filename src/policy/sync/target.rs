@@ -145,6 +145,21 @@ pub fn at_promotion(candidate: &NodeName, known: &Known, wish: Option<&Wish>, tr
     Some(StandbyNames::new(method, needed.max(least), in_order(trusted.iter().filter(may_name), method, &known.ranks)))
 }
 
+/// A setting that names no node, so that no commit is acknowledged.
+pub(crate) const WAITS_FOR_EVER: StandbyNames = StandbyNames { method: SyncMethod::Any, count: 1, names: Vec::new() };
+
+/// The setting of a standby. It is never empty, since somebody may promote the server by hand. Where possible it is the
+/// one that a promotion by Pacemaker will need.
+pub(crate) fn while_standby(own: &NodeName, known: &Known, wish: &Wish) -> StandbyNames {
+    let all = known.nodes.iter().cloned().collect();
+    at_promotion(own, known, Some(wish), &all).filter(|names| names.count > 0).unwrap_or(WAITS_FOR_EVER)
+}
+
+/// Whether commits depend on a standby that does not stream, while so many others do.
+pub(crate) fn is_needed(wish: &Wish, rank: Option<&Rank>, others_streaming: usize) -> bool {
+    rank != Some(&Rank::Excluded) && others_streaming < wish.standbys
+}
+
 /// What the candidate waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Gate {
@@ -316,5 +331,20 @@ pub(super) mod tests {
         ] {
             assert_eq!(attaches(&at(2, 5), &candidate), expected, "{candidate:?}");
         }
+    }
+
+    #[test]
+    fn a_standby_that_is_promoted_by_hand_acknowledges_nothing_alone() {
+        let known = |recorded| Known { recorded, nodes: nodes("abq"), ..Known::default() };
+        let on_record = |claim| known(Recorded::Claim(SystemId(1), claim));
+        assert_eq!(while_standby(&node("q"), &known(Recorded::Absent), &ON), WAITS_FOR_EVER);
+        assert_eq!(while_standby(&node("q"), &on_record(claim(1, "q")), &ON), WAITS_FOR_EVER);
+        assert_eq!(while_standby(&node("q"), &on_record(claim(2, "abq")), &ON), any(1, "ab"));
+    }
+
+    #[test]
+    fn a_standby_is_needed_unless_it_is_excluded_or_enough_others_stream() {
+        assert!(is_needed(&ON, None, 0) && is_needed(&Wish { standbys: 2, ..ON }, None, 1));
+        assert!(!is_needed(&ON, None, 1) && !is_needed(&ON, Some(&Rank::Excluded), 0));
     }
 }

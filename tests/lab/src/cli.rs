@@ -14,7 +14,7 @@ use crate::harness::{self, Lab};
 use crate::lock::Lock;
 use crate::plan::Plan;
 use crate::profile::Profile;
-use crate::{bench, campaign, demo, node, paths, sandbox, scenario, switch};
+use crate::{bench, campaign, demo, node, package, paths, sandbox, scenario, switch};
 
 /// A real Pacemaker cluster on one machine: namespaces for nodes, a power switch for fencing.
 #[derive(Debug, Parser)]
@@ -49,7 +49,13 @@ pub(crate) struct WishArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Order {
     /// Build the cluster and leave it up
-    Up(WishArgs),
+    Up {
+        /// Only boot machines that have neither a database nor a cluster; the package is put into /root
+        #[arg(long)]
+        bare: bool,
+        #[command(flatten)]
+        wish: WishArgs,
+    },
     /// Show nodes, power, cables and crm_mon
     Status,
     /// Run a command on a node
@@ -157,7 +163,8 @@ pub(crate) struct BootArgs {
 
 pub(crate) fn obey(order: Order) -> Result<ExitCode> {
     match order {
-        Order::Up(wish) => up(wish)?,
+        Order::Up { bare: false, wish } => up(wish)?,
+        Order::Up { bare: true, wish } => up_bare(&wish.try_into()?)?,
         Order::Status => status()?,
         Order::Exec { node, command } => return node::enter::exec(&node, &command),
         Order::PowerOff { node } => say(&format!("off {node}"))?,
@@ -217,6 +224,16 @@ fn up(wish: WishArgs) -> Result<()> {
         false => drop(build::up(&wish.try_into()?)?),
     }
     print!("{}", crm_mon()?);
+    Ok(())
+}
+
+fn up_bare(wish: &Wish) -> Result<()> {
+    let _lock = Lock::take()?;
+    build::up_bare(wish)?;
+    for node in &wish.nodes {
+        let deb = wish.install.as_deref().map(|deb| package::bring(node, deb)).transpose()?;
+        println!("{node} is bare{}", deb.map(|path| format!(", and has {path}")).unwrap_or_default());
+    }
     Ok(())
 }
 

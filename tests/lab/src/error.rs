@@ -14,6 +14,9 @@ pub(crate) enum Error {
     /// Something that the machine lacks, with the cure.
     #[error("{0}")]
     Missing(String),
+    /// Two nodes took writes, or rows are lost that had to survive. No repetition makes up for that.
+    #[error("{0}")]
+    Harm(String),
     /// The cluster did not do what the story tells, or an answer made no sense.
     #[error("{0}")]
     Unexpected(String),

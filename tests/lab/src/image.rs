@@ -13,6 +13,8 @@ use crate::error::{Doing, Error, Result, unexpected};
 use crate::{package, paths, plan, run};
 
 const PACKAGES: &[&str] = &[
+    "barman",
+    "barman-cli",
     "booth",
     "booth-pacemaker",
     "corosync",

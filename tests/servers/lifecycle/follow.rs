@@ -348,3 +348,17 @@ fn a_password_is_in_no_log_of_the_agent_no_argument_and_no_statement_that_the_se
     assert!(log.contains("parameter \"primary_conninfo\" changed to"), "{log}");
     new.await_streaming("srv3");
 }
+
+/// It has missed the promotion, and the former primary feeds it as a standby.
+#[test]
+fn a_standby_that_streams_from_another_standby_is_pointed_to_the_primary() {
+    let (_cluster, old, new, standby) = fail_over();
+    point(&old, &conninfo("srv1", host(&new)));
+    old.run_as_standby();
+    standby.stop_fast();
+    standby.launch();
+    wait_until("the stream", || old.sql("select state from pg_stat_replication") == "streaming");
+    call(&standby, "monitor").run().expect_code(0);
+    assert_eq!(setting(&standby), conninfo("srv3", host(&new)));
+    new.await_streaming("srv3");
+}

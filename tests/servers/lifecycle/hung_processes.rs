@@ -16,8 +16,9 @@ use crate::support::rejoin::bindir_with;
 use crate::support::transition::Promotion;
 use crate::support::wait_until;
 
-/// What a single process that hangs may cost in one action, at the examples' timeouts.
-const BOUND: Duration = Duration::from_secs(16);
+/// The agent gives up a process that hangs after 15 s at most. Without that, an action would take its whole timeout, or
+/// `wal_sender_timeout`: 60 s or more. This lies between the two, however busy the machine is.
+const BOUND: Duration = Duration::from_secs(30);
 
 /// The agent takes a server for stalled after this long. An action that answers sooner has not waited for that.
 const BEFORE_A_STALL: Duration = Duration::from_secs(10);

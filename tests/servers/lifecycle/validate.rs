@@ -5,10 +5,11 @@ use crate::support::cluster::Cluster;
 use crate::support::node::Seen;
 
 /// A setting that is wrong, and what the reason has to say about it.
-const WRONG_SETTINGS: [(&str, &str); 4] = [
+const WRONG_SETTINGS: [(&str, &str); 5] = [
     ("primary_conninfo = 'host=x application_name=srv10'", "application_name=srv1"),
     ("primary_conninfo = ''", "primary_conninfo is empty"),
     ("recovery_target_timeline = 'current'", "set it to 'latest'"),
+    ("primary_conninfo = 'host=x application_name=srv1 keepalive_idle=10'", "keyword 'keepalive_idle'"),
     ("hot_standby = off", "hot_standby is 'off'"),
 ];
 
@@ -217,4 +218,11 @@ fn with_sync_standbys_that_are_slow_to_find_a_new_primary_are_told() {
     assert_eq!([told("off"), told("on")], [[0, 0], [1, 1]]);
     node.configure("wal_retrieve_retry_interval = '500ms'\nwal_receiver_status_interval = '1s'");
     assert_eq!(told("on"), [0, 0]);
+}
+
+#[test]
+fn an_option_of_pg_ctl_in_start_opts_is_named_as_the_cause() {
+    let node = Cluster::new().node("srv1");
+    let answer = node.call("validate-all").parameter("start_opts", "-w").run();
+    assert!(answer.code != 0 && answer.reason().contains("invalid option"), "{answer:#?}");
 }

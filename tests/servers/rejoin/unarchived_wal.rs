@@ -140,3 +140,21 @@ fn a_primary_that_is_rewound_has_its_common_wal_archived() {
     assert_eq!(archive.lacks(&beyond), beyond);
     assert_eq!(old.kept_aside().len(), 1);
 }
+
+/// The standby has archived the last common segment, which it had only up to the fork.
+#[test]
+fn with_archive_mode_always_an_early_start_restores_nothing_over_diverged_wal() {
+    let archive = Archive::new();
+    let at = archive.0.path().display();
+    let settings = format!("archive_mode = always\narchive_command = 'true'\nrestore_command = 'cp {at}/%f %p'");
+    let alone = |old: &Node| drop(old.sql("insert into rows select generate_series(1, 1000)"));
+    let Diverged { cluster, old, new } = diverged_by(&settings, |_| {}, alone);
+    let name = "00000001".to_owned() + &new.sql("select substr(pg_walfile_name(pg_current_wal_lsn()), 9)");
+    fs::copy(new.data.join("pg_wal").join(format!("00000002{}", &name[8..])), archive.path(&name)).unwrap();
+    own(&archive.path(&name));
+    cluster.attributes.set_promoted(&[]);
+    cluster.take_address_away();
+
+    old.call("start").timeout(60_000).run().expect_code(0);
+    assert_eq!(old.sql("select count(*) from rows"), "1000");
+}

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use crate::support::node::Node;
 use crate::support::processes::{await_titled, signal};
 use crate::support::synchronous::{Trio, setting, waiting_commit};
 use crate::support::wait_until;
@@ -113,4 +114,40 @@ fn a_sender_that_hangs_with_a_priority_that_it_has_lost_is_dropped() {
         let commit = std::thread::spawn(move || client.batch_execute("insert into rows values (1)"));
         trio.monitor_until("the commit", || commit.is_finished());
     }
+}
+
+/// No monitor has seen either of them.
+#[test]
+fn a_server_that_is_promoted_by_hand_right_after_its_start_acknowledges_nothing() {
+    let trio = Trio::new();
+    let caught_up = |node: &Node| node.sql("select to_regclass('rows') is not null") == "t";
+    wait_until("the table", || caught_up(&trio.srv2));
+    trio.srv2.stop_fast();
+    trio.call(&trio.srv2, "start").run().expect_code(0);
+    trio.srv2.sql("select pg_promote()");
+    let commit = waiting_commit(&trio.srv2, 1);
+    trio.srv2.crash();
+    assert!(!commit.join().unwrap());
+}
+
+#[test]
+#[ignore = "long"]
+fn a_query_that_keeps_a_standby_from_streaming_is_ended_only_if_commits_need_that_standby() {
+    let trio = Trio::in_sync();
+    trio.srv2.sql("alter system set max_standby_streaming_delay = -1");
+    trio.srv2.sql("select pg_reload_conf()");
+    trio.call(&trio.srv3, "monitor").run().expect_code(0);
+    let mut report = trio.srv2.connect().unwrap();
+    report.batch_execute("begin isolation level repeatable read; select from rows").unwrap();
+    trio.srv1.sql("truncate rows");
+    await_titled(&trio.srv2.data, "waiting");
+    signal(await_titled(&trio.srv2.data, "postgres: walreceiver"), Signal::SIGTERM);
+    wait_until("the receiver's end", || trio.srv2.sql("select count(*) from pg_stat_wal_receiver") == "0");
+
+    trio.call(&trio.srv2, "monitor").run().expect_code(0);
+    report.batch_execute("select").unwrap();
+    trio.lose(&[&trio.srv3]);
+    trio.cluster.attributes.lose_all_of("srv3");
+    assert_eq!(trio.call(&trio.srv2, "monitor").run().expect_code(0).logged("commits need it"), 1);
+    trio.srv1.await_streaming("srv2");
 }

@@ -73,7 +73,7 @@ pub(super) fn resumed(cx: &Context, plan: Plan, primary: Option<&Record>) -> Res
     let Some(primary) = primary else { return Ok(plan) };
     let now = to_follow(cx, primary)?;
     if let Some(before) = plan.work.primary() {
-        if before.node != now.node {
+        if before.node != now.node && !before.node.is_empty() {
             log::info!("{} from {} now instead of {}", doing(&plan.work), now.node, before.node);
         }
     }

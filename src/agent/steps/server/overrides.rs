@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
 use crate::agent::steps::election::{exclusion, lineage};
+use crate::cluster::reserved;
 use crate::instance::files::{control, settings};
 use crate::instance::process::{processes, progress};
 use crate::instance::wal::timelines;
@@ -33,7 +34,10 @@ pub(crate) fn prepare_start_without_primary(cx: &Context, is_elected: bool) -> O
     let leads_on = last.map(|last| cx.comparison().of_stopped(last).or_warn(None).is_none() && may_restore());
     let fork = durable.as_ref().and_then(|durable| lineage::fork_of(cx, own, durable));
     let stopped = Stopped { is_fork: fork.is_some(), clean: control.was_stopped_cleanly(), leads_on, own };
-    let overrides = without_primary(stopped, || restores_to_latest(cx, deadline));
+    let mut overrides = without_primary(stopped, || restores_to_latest(cx, deadline));
+    if !is_elected && leads_on != Some(true) && may_lose_wal_to_archive(cx, own, durable.as_ref(), deadline) {
+        overrides = Some(Override::without_archive(overrides.or(Some(Override::OnTimeline(own)))));
+    }
     log::debug!("verdict on a start without a primary: {overrides:?}, from {stopped:?}");
     if let Some(fork) = fork {
         log::warn!(
@@ -43,6 +47,19 @@ pub(crate) fn prepare_start_without_primary(cx: &Context, is_elected: bool) -> O
         );
     }
     overrides
+}
+
+/// Whether a standby may have archived a shorter copy of one of this instance's segments.
+fn may_lose_wal_to_archive(cx: &Context, own: Timeline, durable: Option<&Durable>, deadline: Deadline) -> bool {
+    let on_record = durable.and_then(Durable::highest_timeline);
+    let is_overtaken =
+        on_record > Some(own) || reserved::highest(cx.cluster(), deadline).is_ok_and(|it| it > Some(own));
+    // A backup has no WAL of its own, and needs the archive to become consistent.
+    if !is_overtaken || cx.instance().data_directory().join("backup_label").exists() {
+        return false;
+    }
+    settings::read_one(cx.instance(), "archive_mode", deadline).is_some_and(|mode| mode == "always")
+        && restores_to_latest(cx, deadline)
 }
 
 /// Puts on record that this instance was absent during the last primary's timeline; returns `false` if that fails.

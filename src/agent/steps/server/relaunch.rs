@@ -39,6 +39,8 @@ pub(crate) struct Launching {
     pub(super) raised: Vec<Lower>,
     /// It was the cluster's only primary a moment ago and shut down cleanly: there is no primary to compare it with.
     pub(super) handed_over: bool,
+    /// It is not launched within a promotion, which has written the `synchronous_standby_names` that it needs.
+    pub(super) stays_standby: bool,
 }
 
 impl Launching {

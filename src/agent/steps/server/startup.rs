@@ -9,7 +9,7 @@ use super::{overrides, recovery, stopping, unarchived};
 use crate::agent::context::{Context, out_of_time};
 use crate::agent::steps::change::configuration;
 use crate::agent::steps::rejoin::entry::Preparation;
-use crate::agent::steps::{checks, rejoin, restored};
+use crate::agent::steps::{checks, rejoin, restored, sync};
 use crate::instance::ControlData;
 use crate::instance::files::{control, data_directory, signal_file};
 use crate::instance::process::{launch, progress, shutdown};
@@ -32,6 +32,7 @@ pub(crate) fn become_standby(cx: &Context, check: Check) -> Result<(), Failure> 
 /// Like [`become_standby`], with the given launch options.
 pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching) -> Result<(), Failure> {
     refuse_during_restore(cx)?;
+    launched.stays_standby = true;
     let mut pace = Pace::up_to(Duration::from_millis(10));
     let begin = Instant::now();
     let time = cx.deadline().remaining();
@@ -167,6 +168,9 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
     })?;
     if launched.server.is_none() {
         configuration::prepare_launch(cx);
+    }
+    if launched.stays_standby {
+        sync::candidate::prepare_launch(cx);
     }
     let log = cx.instance().log_file().display();
     log::info!("starting the server as a standby; its output until the logging collector runs goes to {log}");

@@ -8,17 +8,32 @@ use crate::agent::context::Context;
 use crate::agent::steps::follow::{Problem, problem};
 use crate::instance::Session;
 use crate::instance::files::{auto_conf, settings};
-use crate::instance::process::progress;
+use crate::instance::process::{processes, progress};
 use crate::instance::server::connect;
 use crate::instance::server::sync::{self, SetError};
-use crate::policy::sync::target::{Known, Wish, at_promotion};
+use crate::policy::sync::target::{Known, WAITS_FOR_EVER, Wish, at_promotion, while_standby};
 use crate::survey;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Deadline;
 use crate::types::{Failure, Nodes, StandbyNames};
 
-/// How often a standby with an empty setting reads the record.
+/// How often a standby whose setting names nobody reads the record.
 const BETWEEN_LOOKS: Duration = Duration::from_secs(30);
+
+/// Before a launch: makes sure that a promotion by hand finds a setting under which commits wait. The cluster is not
+/// asked, because a switchover waits for this.
+pub(crate) fn prepare_launch(cx: &Context) {
+    if !cx.request.in_cluster() || !Wish::is_on(&cx.request.parameters) {
+        return;
+    }
+    let (instance, deadline) = (cx.instance(), cx.deadline().at_most(ONE_LOOK));
+    if auto_conf::makes_commits_wait(instance, deadline) {
+        return;
+    }
+    if let Err(error) = auto_conf::write_standby_names(instance, &WAITS_FOR_EVER, deadline) {
+        log::warn!("cannot set synchronous_standby_names before the start: {error}; a monitor will set it");
+    }
+}
 
 /// For the monitor of a streaming standby: gives it a setting that is not empty. Its checkpointer may take minutes
 /// to read the first such value, which a failover must not have to wait for. Under `sync=off`, takes that back.
@@ -49,15 +64,14 @@ pub(crate) fn prepare_succession(cx: &Context) {
 }
 
 fn fill_setting(cx: &Context, wish: &Wish, session: &Session, deadline: Deadline) -> Result<(), Problem> {
-    if !orders::look(cx, Some(session), deadline).map_err(problem)?.makes_commits_wait() {
-        if !cx.notes.take_turn(|notes| &mut notes.standby.asked_for_claim_ms, BETWEEN_LOOKS) {
-            return Ok(());
-        }
+    let present = orders::look(cx, Some(session), deadline).map_err(problem)?.setting().unwrap_or(StandbyNames::NONE);
+    let is_due = || cx.notes.take_turn(|notes| &mut notes.standby.asked_for_claim_ms, BETWEEN_LOOKS);
+    if present.count == 0 || (present.names.is_empty() && is_due()) {
         let known = survey::sync::known(&cx.node, deadline).map_err(problem)?;
-        let all = known.nodes.iter().cloned().collect();
-        let names = at_promotion(&cx.node.name().map_err(problem)?, &known, Some(wish), &all);
-        let Some(names) = names.filter(|names| names.count > 0) else { return Ok(()) };
-        orders::set(cx, &names, deadline).map_err(with_cure)?;
+        let names = while_standby(&cx.node.name().map_err(problem)?, &known, wish);
+        if names != present {
+            orders::set(cx, &names, deadline).map_err(with_cure)?;
+        }
     }
     // The next monitor tries again.
     let _ = orders::require_waiting_commits(cx, deadline.at_most(ONE_LOOK / 10));
@@ -92,12 +106,23 @@ pub(crate) fn prepare(
             let refusal = |why| Failure::generic(format!("not promoted, commits must wait for {names}: {why}"));
             return put_into_effect(cx, &names, session, deadline).map_err(refusal);
         }
-        Some(names) => orders::set(cx, &names, deadline.at_most(ONE_LOOK)).map_err(with_cure),
+        Some(names) => empty_setting(cx, &names, deadline),
         None if wish.is_ok() => take_back(cx, session, deadline.at_most(ONE_LOOK)),
         None => Ok(()),
     };
     prepared.unwrap_or_else(|problem| log::warn!("{problem}; promoting with the setting as it is"));
     Ok(true)
+}
+
+/// The setting from before the launch must go even if the agent's role may not change it, or no commit would ever end.
+fn empty_setting(cx: &Context, names: &StandbyNames, deadline: Deadline) -> Result<(), Problem> {
+    let result = orders::set(cx, names, deadline.at_most(ONE_LOOK));
+    if matches!(result, Err(SetError::Sql(_))) {
+        auto_conf::write_standby_names(cx.instance(), names, deadline.at_most(ONE_LOOK)).map_err(problem)?;
+        processes::reload(cx.instance());
+        return Ok(());
+    }
+    result.map_err(with_cure)
 }
 
 fn put_into_effect(

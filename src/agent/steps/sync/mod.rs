@@ -3,6 +3,7 @@
 pub(crate) mod candidate;
 pub(crate) mod copies;
 mod orders;
+pub(crate) mod queries;
 pub(crate) mod restoration;
 pub(crate) mod upkeep;
 mod zones;

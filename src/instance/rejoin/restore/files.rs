@@ -1,21 +1,25 @@
 //! The directories of a restore, and `<datadir>.restore`, which says how far it is. All of it runs as the system user,
 //! and each step can be repeated.
 
+use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::instance::Instance;
 use crate::instance::files::io::{beside, create_new, read_up_to, remove_file, replace, sync_directory, sync_parent};
-use crate::instance::files::layout;
 use crate::instance::files::signal_file::RECOVERY_SIGNAL;
+use crate::instance::files::{as_owner, auto_conf, layout};
 use crate::instance::rejoin::outside::{self, Move, Places};
-use crate::instance::rejoin::paths::{entries, resolve};
+use crate::instance::rejoin::paths::{entries, is_there, resolve};
 use crate::instance::rejoin::staging::{self, Staging};
 use crate::instance::rejoin::{from_backup, kept, own_files, tree};
 use crate::policy::rejoin::placing::Next;
-use crate::policy::restore::Target;
-use crate::types::{Lsn, Timeline};
+use crate::policy::restore::{Target, without_recovery};
+use crate::sys::{Deadline, selinux};
+use crate::types::{Failure, Lsn, Timeline};
 
 const VERSION: u32 = 1;
 
@@ -131,7 +135,27 @@ impl State {
     }
 
     pub(super) fn stage(&mut self) -> io::Result<()> {
-        (self.outside, self.staging) = (self.moved.clone(), staging::new_name()?);
+        self.stage_as(staging::new_name()?)
+    }
+
+    /// Stages a backup that was fetched into `copy` before the old directories were moved. Its tablespaces have moved
+    /// with those.
+    pub(super) fn stage_fetched(&mut self, name: &str, copy: &Path) -> io::Result<()> {
+        self.stage_as(name.to_owned())?;
+        for outside in &self.moved.0 {
+            let part = self.moving(|it| it.aside(outside)).map(|aside| aside.join(name));
+            if let Some(part) = part.filter(|part| part.is_dir()) {
+                fs::rename(part, self.staging().of(&outside.place))?;
+            }
+        }
+        auto_conf::write(copy, &without_recovery(&auto_conf::read(copy)?, copy, &self.data))?;
+        fs::rename(copy, self.copy())?;
+        selinux::restore_labels_below(&self.copy());
+        Ok(())
+    }
+
+    fn stage_as(&mut self, name: String) -> io::Result<()> {
+        (self.outside, self.staging) = (self.moved.clone(), name);
         if let Next::Refuse(why) = self.staging().next(false, &self.filled) {
             return Err(io::Error::other(why));
         }
@@ -218,4 +242,21 @@ impl State {
         self.moving(|it| it.undo())?;
         self.end()
     }
+}
+
+/// Whether a restore is neither accepted nor cancelled here. The agent starts no server then.
+pub(crate) fn is_unfinished(instance: &Instance) -> bool {
+    is_there(&path(instance.data_directory()))
+}
+
+/// An administrator watches, and can interrupt.
+const LONG: Duration = Duration::from_secs(24 * 3600);
+
+/// Works on the data directory as the system user.
+pub(super) fn on_disk<T: Send + 'static>(
+    instance: &Instance,
+    work: impl FnOnce(&std::path::Path) -> io::Result<T> + Send + 'static,
+) -> Result<T, Failure> {
+    let data = instance.data_directory().to_owned();
+    as_owner::run(instance, move || work(&data), Deadline::after(LONG)).map_err(Failure::of)
 }

@@ -1,14 +1,19 @@
 //! This node's part of `pgbaton restore`. The old directories are kept aside as for a clone, and a backup is recovered
 //! in their place, since backup programs deliver WAL only to the directory that they know.
 
+pub(crate) mod ahead;
 mod files;
+mod reporter;
 mod server;
 
 use std::io;
 use std::time::Duration;
 
-use files::Phase;
-pub(crate) use files::{State, Wish};
+use ahead::Fetched;
+use files::{Phase, on_disk};
+pub(crate) use files::{State, Wish, is_unfinished};
+use reporter::Reporter;
+pub(crate) use server::Recovered;
 use server::{Server, soon};
 
 use super::lock::{self, Lock};
@@ -16,20 +21,12 @@ use super::paths::{is_there, resolve};
 use super::supervisor::{Rejoining, rejoining, start_archiving};
 use super::{from_backup, obstacles, outside, restored, source, tablespaces, tree};
 use crate::instance::Instance;
-use crate::instance::files::{as_owner, control, data_directory, layout, promise, settings, signal_file, volume};
-use crate::instance::process::processes;
-use crate::instance::wal::unarchived;
-use crate::policy::restore::{Target, expanded, unusable};
-use crate::sys::{Deadline, Pace, now};
-use crate::types::{Conninfo, Failure, NodeName, Record, SystemId, Timeline, size};
-
-/// An administrator watches, and can interrupt.
-const LONG: Duration = Duration::from_secs(24 * 3600);
-
-/// Whether a restore is neither accepted nor cancelled here. The agent starts no server then.
-pub(crate) fn is_unfinished(instance: &Instance) -> bool {
-    is_there(&files::path(instance.data_directory()))
-}
+use crate::instance::files::{control, data_directory, layout, promise, settings, signal_file, volume};
+use crate::instance::process::{processes, shell};
+use crate::instance::wal::{archive, unarchived};
+use crate::policy::restore::{Target, backup_time, expanded, unusable};
+use crate::sys::{Deadline, Pace, interruptions, now};
+use crate::types::{Conninfo, Failure, NodeName, Record, Timeline};
 
 pub(crate) fn state(instance: &Instance) -> Result<Option<State>, Failure> {
     on_disk(instance, |data| State::read(data)?.map(|state| state.refuse_another().map(|()| state)).transpose())
@@ -44,15 +41,32 @@ pub(crate) fn check(instance: &Instance, target: &Target, command: &str) -> Resu
     {
         return Err(Failure::generic(why));
     }
-    from_backup::refuse_mistyped(instance, command, soon()).map_err(Failure::generic)?;
-    server::refuse_future(instance, target)?;
-    target.suits(command).map_err(Failure::generic)?;
+    shell::refuse_mistyped(instance, command, soon()).map_err(Failure::generic)?;
     if is_unfinished(instance) {
         return Ok(());
     }
     refuse_rejoin(instance)?;
     data_directory::refuse_another(instance, soon()).map_err(Failure::generic)?;
     on_disk(instance, |data| refuse_directories(&resolve(data)).map_err(io::Error::other))
+}
+
+/// The server's setting `timezone`, if its configuration can be read.
+pub(crate) fn time_zone(instance: &Instance) -> Option<String> {
+    settings::read_one(instance, "timezone", soon())
+}
+
+/// Whether `restore_command` delivers this file. `None` if there is no instance to run it in.
+pub(crate) fn can_fetch(instance: &Instance, name: &str) -> Option<bool> {
+    let owner = instance.owner().ok().filter(|_| data_directory::missing(instance).is_none())?;
+    Some(archive::probe(instance, &owner, name, Duration::from_secs(60)))
+}
+
+/// Whether this node or the archive knows how a timeline came about.
+pub(crate) fn knows_timeline(instance: &Instance, timeline: Timeline) -> bool {
+    let name = timeline.history_file();
+    timeline == Timeline(1)
+        || is_there(&instance.data_directory().join("pg_wal").join(&name))
+        || can_fetch(instance, &name) != Some(false)
 }
 
 /// Archives the start of an accepted timeline, and returns whether that is done. The promoted server would do it up to
@@ -89,12 +103,32 @@ fn refuse_directories(home: &std::path::Path) -> Result<(), String> {
     volume::require_space(home, tree::size_of(&home.join("base")))
 }
 
-fn on_disk<T: Send + 'static>(
-    instance: &Instance,
-    work: impl FnOnce(&std::path::Path) -> io::Result<T> + Send + 'static,
-) -> Result<T, Failure> {
-    let data = instance.data_directory().to_owned();
-    as_owner::run(instance, move || work(&data), Deadline::after(LONG)).map_err(Failure::of)
+/// The programs of a command that was killed may still run.
+fn await_lock(instance: &Instance, say: &dyn Fn(&str)) -> Result<Lock, Failure> {
+    let (mut pace, mut has_said) = (Pace::up_to(Duration::from_secs(1)), false);
+    let patience = Deadline::after(Duration::from_secs(60));
+    loop {
+        if let Some(lock) = on_disk(instance, lock::take_lock)? {
+            return Ok(lock);
+        }
+        let busy = format!("the processes {:?} work on the directory", lock::holders(instance.data_directory()));
+        if interruptions() > 0 || !pace.step(patience) {
+            return Err(Failure::generic(format!("{busy}; wait, or end them")));
+        }
+        if !std::mem::replace(&mut has_said, true) {
+            say(&format!("{busy}; waiting for them"));
+        }
+    }
+}
+
+/// What a restore is made from.
+pub(crate) struct Sources<'a> {
+    /// The administrator's command, with its placeholders.
+    pub(crate) command: &'a str,
+    /// What that has fetched already.
+    pub(crate) fetched: Option<Fetched>,
+    /// The cluster's record of its last primary.
+    pub(crate) record: Option<&'a Record>,
 }
 
 /// A restore, while this process alone works on it.
@@ -108,12 +142,7 @@ pub(crate) struct Restore<'a> {
 impl<'a> Restore<'a> {
     /// Takes up the unfinished restore, or begins one for `wish`. Pacemaker has stopped the instance.
     pub(crate) fn open(instance: &'a Instance, wish: Option<&Wish>, say: &'a dyn Fn(&str)) -> Result<Self, Failure> {
-        let Some(lock) = on_disk(instance, lock::take_lock)? else {
-            let holders = lock::holders(instance.data_directory());
-            return Err(Failure::generic(format!(
-                "the processes {holders:?} work on the directory; wait, or end them"
-            )));
-        };
+        let lock = await_lock(instance, say)?;
         let state = match (state(instance)?, wish.cloned()) {
             (Some(state), _) => state,
             (None, None) => return Err(Failure::generic("the restore has ended meanwhile")),
@@ -136,57 +165,95 @@ impl<'a> Restore<'a> {
     }
 
     fn server(&self) -> Server<'_> {
-        Server { instance: self.instance, lock: &self.lock, wish: &self.state.wish, say: self.say }
+        Server { instance: self.instance, lock: &self.lock, state: &self.state, say: self.say }
     }
 
-    /// Goes on until the server runs with the data of the target.
+    /// Goes on until the server runs with the data of the target, or the archive has ended before that.
     pub(crate) fn reach(
         &mut self,
         wish: Wish,
-        command: &str,
-        system: Option<SystemId>,
+        mut sources: Sources<'_>,
         node: &NodeName,
-    ) -> Result<(), Failure> {
-        // Nothing shows where such a server has left recovery.
-        let is_promoted = self.state.phase == Phase::Recovering && !signal_file::has_recovery_signal(self.instance);
-        if wish != self.state.wish || is_promoted || self.state.phase == Phase::Discarding {
+    ) -> Result<Recovered, Failure> {
+        self.take_up(wish)?;
+        if self.state.phase == Phase::Moving {
+            self.change(State::move_aside)?;
+            self.state.kept.iter().for_each(|kept| (self.say)(&format!("the old data is kept as {}", kept.display())));
+        }
+        let mut time = backup_time(Some(&self.state.wish.target), now());
+        loop {
+            if self.state.phase == Phase::Copying {
+                self.copy(&mut sources, &time)?;
+            }
+            if self.state.phase == Phase::Placing {
+                self.change(|state| state.place())?;
+                self.take_own_name(node)?;
+                self.change(|state| state.enter(Phase::Recovering))?;
+            }
+            data_directory::refuse_another(self.instance, soon()).map_err(Failure::generic)?;
+            if self.state.has_reached_target() {
+                return self.server().open().map(|()| Recovered::ToTarget);
+            }
+            self.server().provide_history(sources.record)?;
+            let Some(began) = self.server().start_of_foreign_backup() else { break };
+            time = self.give_up_backup(began, &time, sources.command)?;
+        }
+        (self.say)(&format!("recovering to {}", self.state.wish.target));
+        let recovered = self.server().reach_target()?;
+        if recovered == Recovered::ToTarget {
+            self.change(|state| state.enter(Phase::Reached))?;
+        }
+        Ok(recovered)
+    }
+
+    /// Keeps what was restored before if recovery can go on from there to the new target.
+    fn take_up(&mut self, wish: Wish) -> Result<(), Failure> {
+        let (before, is_recovering) = (&self.state.wish, self.state.phase == Phase::Recovering);
+        let is_in_recovery = is_recovering && signal_file::has_recovery_signal(self.instance);
+        if is_in_recovery && wish != *before && wish == (Wish { target: Target::Latest, ..before.clone() }) {
+            server::stop(self.instance)?;
+            self.state.wish = wish;
+            return self.change(|state| state.enter(Phase::Recovering));
+        }
+        // Nothing shows where such a server has left recovery. Without a target it does so by itself.
+        let is_promoted = is_recovering && !is_in_recovery && before.target != Target::Latest;
+        if wish != *before || is_promoted || self.state.phase == Phase::Discarding {
             (self.say)("removing what was restored before");
             server::stop(self.instance)?;
             self.change(State::discard)?;
             self.state.wish = wish;
         }
-        if self.state.phase == Phase::Moving {
-            self.change(State::move_aside)?;
-            self.state.kept.iter().for_each(|kept| (self.say)(&format!("the old data is kept as {}", kept.display())));
-        }
-        if self.state.phase == Phase::Copying {
-            self.copy(command, system.map(|system| system.to_string()).unwrap_or_default())?;
-        }
-        if self.state.phase == Phase::Placing {
-            self.change(|state| state.place())?;
-            self.take_own_name(node)?;
-            self.change(|state| state.enter(Phase::Recovering))?;
-        }
-        data_directory::refuse_another(self.instance, soon()).map_err(Failure::generic)?;
-        if self.state.has_reached_target() {
-            return self.server().open();
-        }
-        (self.say)(&format!("recovering to {}", self.state.wish.target));
-        let reached = self.server().reach_target()?;
-        (self.say)(&format!("recovered to {reached}"));
-        self.change(|state| state.enter(Phase::Reached))
+        Ok(())
     }
 
-    fn copy(&mut self, command: &str, system: String) -> Result<(), Failure> {
-        self.change(State::stage)?;
-        (self.say)("restoring the backup");
-        let report = || {
-            let staging = self.state.staging();
-            let bytes = on_disk(self.instance, move |_| Ok(staging.size())).unwrap_or_default();
-            (self.say)(&format!("restoring the backup: {}", size(bytes)));
-        };
-        let command = expanded(command, &self.state.copy(), Some(&self.state.wish.target), now());
-        from_backup::run_attended(self.instance, &command, report).map_err(Failure::generic)?;
+    /// Removes a backup from which no WAL leads to the target, and returns the time for the one before it. Most programs
+    /// choose by time alone, and after a restore the newest backup is often of the history that was given up.
+    fn give_up_backup(&mut self, began: String, asked: &str, command: &str) -> Result<String, Failure> {
+        let timeline = self.state.wish.timeline.unwrap_or_default();
+        let cause =
+            format!("the backup of {began} is not on the history of timeline {timeline}, as after an earlier restore");
+        if began == asked || !command.contains("%t") {
+            return Err(Failure::generic(format!("{cause}; choose an older one with --command, or give --timeline")));
+        }
+        (self.say)(&format!("{cause}; taking the one before it"));
+        self.change(State::discard).map(|()| began)
+    }
+
+    fn copy(&mut self, sources: &mut Sources<'_>, time: &str) -> Result<(), Failure> {
+        if let Some(fetched) = sources.fetched.take() {
+            self.change(move |state| state.stage_fetched(&fetched.name, &fetched.copy))?;
+        } else {
+            self.change(State::stage)?;
+            let (command, mut reporter) =
+                (expanded(sources.command, &self.state.copy(), time), Reporter::begin(self.say));
+            let report = || {
+                reporter.report_if_due(self.instance, self.state.staging());
+                Ok(())
+            };
+            from_backup::run_attended(self.instance, &command, self.state.wish.timeline, report)
+                .map_err(Failure::generic)?;
+        }
+        let system = sources.record.map(|record| record.system.to_string()).unwrap_or_default();
         self.change(move |state| state.adopt(&system))
     }
 

@@ -2,19 +2,20 @@
 
 use std::time::Duration;
 
-use super::files::Wish;
+use super::files::{State as RestoreState, Wish};
 use crate::instance::files::io::{beside, mode_for, read_small, remove_file, replace};
 use crate::instance::files::signal_file::has_recovery_signal;
-use crate::instance::files::{as_owner, control, data_directory};
+use crate::instance::files::{as_owner, control, data_directory, settings};
 use crate::instance::process::{launch, processes, shutdown};
 use crate::instance::rejoin::lock::Lock;
 use crate::instance::server::{connect, loaded, observe};
 use crate::instance::wal::{archive, history_files, timelines};
 use crate::instance::{Instance, Session};
 use crate::policy::lifecycle::stop::budget;
-use crate::policy::restore::{Target, in_label};
-use crate::sys::{Deadline, Pace, Program};
-use crate::types::{Failure, History, State, SystemId, Timeline, quoted};
+use crate::policy::restore::{Target, in_label, is_on_history, start_of, with_old_wal};
+use crate::sys::server_log::{self, EndOfRecovery};
+use crate::sys::{Deadline, Pace, Program, calendar, interruptions};
+use crate::types::{Failure, History, Record, State, SystemId, Timeline, quoted};
 
 const SHORT: Duration = Duration::from_secs(60);
 const SHUTDOWN: Duration = Duration::from_secs(3600);
@@ -22,6 +23,8 @@ const BETWEEN_REPORTS: Duration = Duration::from_secs(10);
 
 const PROGRESS: &str = "select pg_last_wal_replay_lsn() || \
     coalesce('; the last commit is of ' || pg_last_xact_replay_timestamp(), '')";
+
+const STANDS_STILL: &str = "select case when pg_is_in_recovery() then pg_is_wal_replay_paused() else true end";
 
 pub(super) fn soon() -> Deadline {
     Deadline::after(SHORT)
@@ -34,62 +37,146 @@ pub(super) fn refuse_malformed(instance: &Instance, target: &Target) -> Result<(
     program.run(soon()).map(drop).map_err(Failure::of)
 }
 
-/// Only a server knows what a time means, so this needs one that runs here.
-pub(super) fn refuse_future(instance: &Instance, target: &Target) -> Result<(), Failure> {
-    let Target::Time(time) = target else { return Ok(()) };
-    let sql = format!("select now() < {}", quoted(time));
-    match connect::connect(instance, soon()).and_then(|session| session.is_true(&sql, soon())) {
-        Ok(true) => Err(Failure::generic(format!("{time} is in the future; check the time zone"))),
-        _ => Ok(()),
-    }
-}
-
 pub(super) fn stop(instance: &Instance) -> Result<(), Failure> {
     shutdown::stop(instance, budget(SHUTDOWN), &[], &|| false).map(drop).map_err(Failure::of)
+}
+
+/// Where a recovery has ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Recovered {
+    ToTarget,
+    /// At the end of the archive, before the target. Recovery can go on from there.
+    Short {
+        /// The time of the last commit, if there was one after the backup began.
+        last_commit: Option<String>,
+    },
+}
+
+/// Why a server has not come as far as it should.
+enum Halt {
+    EndOfArchive(Option<String>),
+    Other(Failure),
+}
+
+impl From<Failure> for Halt {
+    fn from(failure: Failure) -> Self {
+        Halt::Other(failure)
+    }
 }
 
 pub(super) struct Server<'a> {
     pub(super) instance: &'a Instance,
     pub(super) lock: &'a Lock,
-    pub(super) wish: &'a Wish,
+    pub(super) state: &'a RestoreState,
     pub(super) say: &'a dyn Fn(&str),
 }
 
 impl Server<'_> {
-    /// Ends the recovery at the target, on an unused timeline, and returns where that is. A server that only paused would
-    /// keep the locks of open transactions, such as the one that is about to drop the table.
-    pub(super) fn reach_target(&self) -> Result<String, Failure> {
+    /// The server insists on the history file of its target timeline, which an archive that began later lacks.
+    pub(super) fn provide_history(&self, record: Option<&Record>) -> Result<(), Failure> {
+        let Some(timeline) = self.state.wish.timeline.map(Timeline).filter(|it| *it > Timeline(1)) else {
+            return Ok(());
+        };
+        if self.has_history_file(timeline)? {
+            return Ok(());
+        }
+        match record.map(|record| &record.history).filter(|history| history.last().timeline == timeline) {
+            Some(history) => self.write_history(history),
+            None => {
+                Err(Failure::generic(format!("the archive has no {}; correct --timeline", timeline.history_file())))
+            }
+        }
+    }
+
+    /// Fetches it from the archive, unless it is in `pg_wal`.
+    fn has_history_file(&self, timeline: Timeline) -> Result<bool, Failure> {
+        let (instance, name) = (self.instance, timeline.history_file());
+        let owner = instance.owner().map_err(Failure::of)?;
+        let is_there = instance.data_directory().join("pg_wal").join(&name).exists();
+        Ok(is_there || self.lock.without(|| archive::restore_segment(instance, &owner, &name, SHORT)))
+    }
+
+    /// When the backup began, if it is not on the history of the target timeline.
+    pub(super) fn start_of_foreign_backup(&self) -> Option<String> {
+        let (data, timeline) = (self.instance.data_directory(), Timeline(self.state.wish.timeline?));
+        let label = read_small(&data.join("backup_label")).ok()?;
+        let text = read_small(&data.join("pg_wal").join(timeline.history_file())).unwrap_or_default();
+        if is_on_history(&History::of_file(timeline, &text).ok()?, start_of(&label)?) {
+            return None;
+        }
+        // The label has only the abbreviation of its zone, and date(1) knows few of those.
+        let (began, _) = in_label(&label, "START TIME")?.rsplit_once(' ')?;
+        let zone = settings::read_one(self.instance, "log_timezone", soon());
+        Some(calendar::read(began, zone.as_deref())?.text)
+    }
+
+    /// Ends the recovery at the target, on an unused timeline.
+    pub(super) fn reach_target(&self) -> Result<Recovered, Failure> {
+        let reached =
+            if self.state.wish.target == Target::Latest { self.reach_end() } else { self.pause_and_promote() };
+        match reached {
+            Ok(reached) => {
+                (self.say)(&format!("recovered to {reached}"));
+                Ok(Recovered::ToTarget)
+            }
+            Err(Halt::EndOfArchive(last_commit)) => Ok(Recovered::Short { last_commit }),
+            Err(Halt::Other(failure)) => Err(failure),
+        }
+    }
+
+    /// Without a target the server chooses its new timeline unasked. With `latest` as its target timeline it would follow
+    /// a placeholder.
+    fn reach_end(&self) -> Result<String, Halt> {
+        if self.state.wish.timeline.is_some() && has_recovery_signal(self.instance) {
+            self.occupy(Timeline(self.state.wish.used))?;
+        }
+        let session = self.run_until(STANDS_STILL)?;
+        self.refuse_lower_settings(&session)?;
+        let reached = session.value(PROGRESS, soon()).map_err(Failure::of)?;
+        self.open()?;
+        Ok(reached.unwrap_or_else(|| Target::Latest.to_string()))
+    }
+
+    fn refuse_lower_settings(&self, session: &Session) -> Result<(), Failure> {
+        if !has_recovery_signal(self.instance) || loaded::pausing(self.instance, Some(session), soon()).is_empty() {
+            return Ok(());
+        }
+        stop(self.instance)?;
+        Err(Failure::generic("max_connections or a similar setting was higher before the target; raise it"))
+    }
+
+    /// Returns where that is. A server that only paused would keep the locks of open transactions, such as the one that
+    /// is about to drop the table.
+    fn pause_and_promote(&self) -> Result<String, Halt> {
         // Version 12 promotes itself if the WAL ends before the target.
-        let session =
-            self.run_until("select case when pg_is_in_recovery() then pg_is_wal_replay_paused() else true end")?;
+        let session = self.run_until(STANDS_STILL)?;
         if !has_recovery_signal(self.instance) {
-            return Err(Failure::generic(
-                "the server has left recovery: the WAL ends before the target, or it was promoted",
-            ));
+            let why = "the server has left recovery: the WAL ends before the target, or it was promoted";
+            return Err(Failure::generic(why).into());
         }
-        if !loaded::pausing(self.instance, Some(&session), soon()).is_empty() {
-            stop(self.instance)?;
-            return Err(Failure::generic(
-                "max_connections or a similar setting was higher before the target; raise it",
-            ));
-        }
+        self.refuse_lower_settings(&session)?;
         self.refuse_later_backup(&session)?;
         let reached = session.value(PROGRESS, soon()).map_err(Failure::of)?.unwrap_or_default();
-        self.occupy(Timeline(self.wish.used))?;
+        self.occupy(Timeline(self.state.wish.used))?;
         // Before version 13 a request for promotion does not end a pause, but it needs no privilege.
         let resumed = session.query("select pg_wal_replay_resume()", soon());
         resumed.map(drop).or_else(|_| processes::promote(self.instance, soon()))?;
-        self.open().map(|()| reached)
+        self.open()?;
+        Ok(reached)
     }
 
     /// Has a server run whose recovery has ended.
     pub(super) fn open(&self) -> Result<(), Failure> {
-        self.run_until("select not pg_is_in_recovery()").map(drop)
+        match self.run_until("select not pg_is_in_recovery()") {
+            Ok(_) => Ok(()),
+            Err(Halt::EndOfArchive(_)) => Err(Failure::generic("the server has gone back into recovery")),
+            Err(Halt::Other(failure)) => Err(failure),
+        }
     }
 
     /// The server notices that only if something was committed during the backup. Otherwise it pauses at the next commit.
     fn refuse_later_backup(&self, session: &Session) -> Result<(), Failure> {
-        let Target::Time(time) = &self.wish.target else { return Ok(()) };
+        let Target::Time(time) = &self.state.wish.target else { return Ok(()) };
         let label = read_small(&self.instance.data_directory().join("backup_label.old")).unwrap_or_default();
         let Some((start, _)) = in_label(&label, "START TIME").and_then(|it| it.rsplit_once(' ')) else { return Ok(()) };
         let (began, time) = (quoted(start), quoted(time));
@@ -103,7 +190,7 @@ impl Server<'_> {
     }
 
     /// Starts the server unless it runs, and waits for as long as it does.
-    fn run_until(&self, condition: &str) -> Result<Session, Failure> {
+    fn run_until(&self, condition: &str) -> Result<Session, Halt> {
         let instance = self.instance;
         let mut launched = self.launch()?;
         let (mut pace, mut next) = (Pace::up_to(Duration::from_millis(500)), Deadline::after(BETWEEN_REPORTS));
@@ -117,11 +204,10 @@ impl Server<'_> {
                 Err(error) => error.to_string(),
             };
             if launched.as_mut().map_or_else(|| !processes::is_running(instance), |it| it.ended().is_some()) {
-                let words = launched.map_or("see its log".to_owned(), |server| launch::last_words(instance, &server));
-                return Err(Failure::generic(match words.contains("stop point is before consistent recovery point") {
-                    true => "the backup is newer than the target; choose one with --command".to_owned(),
-                    false => format!("the server has exited: {words}"),
-                }));
+                return Err(self.cause_of_exit(launched.as_ref()));
+            }
+            if interruptions() > 0 {
+                return Err(Failure::generic("the command was interrupted, and the server goes on by itself").into());
             }
             if !pace.step(next) {
                 (self.say)(&format!("recovering: {progress}"));
@@ -130,8 +216,32 @@ impl Server<'_> {
         }
     }
 
+    fn cause_of_exit(&self, launched: Option<&launch::Launched>) -> Halt {
+        let Some(launched) = launched else { return Failure::generic("the server has exited; see its log").into() };
+        let log = launched.words();
+        let why = match server_log::end_of_recovery(&log) {
+            Some(EndOfRecovery::ArchiveEnded { last_commit }) => return Halt::EndOfArchive(last_commit),
+            Some(EndOfRecovery::BackupIsNewer) => {
+                "the backup is newer than the target; choose one with --command".to_owned()
+            }
+            Some(EndOfRecovery::OtherHistory) => {
+                "the backup is not on the history of the target timeline; choose an older one with --command".to_owned()
+            }
+            None => format!("the server has exited: {}", launch::last_words(self.instance, launched)),
+        };
+        Failure::generic(why).into()
+    }
+
+    /// The option by which the server also gets the WAL that only the old data has.
+    fn old_wal(&self) -> Option<[String; 2]> {
+        let (kept, timeline) = self.state.kept.as_ref().zip(self.state.wish.timeline)?;
+        let command = settings::read_one(self.instance, "restore_command", soon())?;
+        let command = with_old_wal(&command, &kept.join("pg_wal"), Timeline(timeline));
+        Some(["-c".to_owned(), format!("restore_command={command}")])
+    }
+
     fn launch(&self) -> Result<Option<launch::Launched>, Failure> {
-        let (instance, Wish { target, timeline, .. }) = (self.instance, self.wish);
+        let (instance, Wish { target, timeline, .. }) = (self.instance, &self.state.wish);
         match processes::arguments(instance) {
             Some(arguments) if arguments.contains(&target.setting()) => return Ok(None),
             Some(_) => return Err(Failure::generic("the server was started by hand, and may have passed the target")),
@@ -141,7 +251,8 @@ impl Server<'_> {
         let signal = instance.data_directory().join("standby.signal");
         as_owner::run(instance, move || remove_file(&signal), soon()).map_err(Failure::of)?;
         launch::remove_stale_pid_file(instance, soon()).map_err(Failure::of)?;
-        let options = target.options(*timeline, data_directory::major_version(instance).unwrap_or_default());
+        let mut options = target.options(*timeline, data_directory::major_version(instance).unwrap_or_default());
+        options.extend(self.old_wal().into_iter().flatten());
         self.lock.without(|| launch::spawn(instance, &options)).map(Some).map_err(Failure::of)
     }
 
@@ -165,12 +276,13 @@ impl Server<'_> {
     /// The server takes the first number without a history file. The archive's own files come first: a placeholder
     /// would later be archived over them.
     fn occupy(&self, used: Timeline) -> Result<(), Failure> {
-        let (instance, wal) = (self.instance, self.instance.data_directory().join("pg_wal"));
-        let owner = instance.owner().map_err(Failure::of)?;
-        let is_known = |name: &str| wal.join(name).exists() || archive::restore_segment(instance, &owner, name, SHORT);
-        let all = (2..=used.0).map(Timeline);
-        let missing: Vec<_> = self.lock.without(|| all.filter(|it| !is_known(&it.history_file())).collect());
-        history_files::write_placeholders(instance, &missing, soon()).map_err(Failure::of)
+        let mut missing = Vec::new();
+        for timeline in (2..=used.0).map(Timeline) {
+            if !self.has_history_file(timeline)? {
+                missing.push(timeline);
+            }
+        }
+        history_files::write_placeholders(self.instance, &missing, soon()).map_err(Failure::of)
     }
 
     /// The server's file also names the timelines beyond the target, by which `pg_rewind` would find a wrong fork.

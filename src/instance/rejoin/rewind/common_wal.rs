@@ -4,11 +4,12 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use super::context::{LONG, Rewind, from_hex};
+use super::context::{LONG, Rewind};
 use crate::instance::files::io::{create_new, in_place_of};
 use crate::instance::files::volume::require_space;
 use crate::instance::wal::segments::{is_written, parse_segment_name};
 use crate::sys::Deadline;
+use crate::types::from_hex;
 use crate::types::{Lsn, Timeline};
 
 /// How much one statement reads. A segment may be larger than the largest value.

@@ -21,11 +21,6 @@ pub(super) fn unreadable_history(error: ParsePositionError) -> String {
     format!("the source's history cannot be read: {error}")
 }
 
-/// The bytes that `encode(..., 'hex')` was given.
-pub(super) fn from_hex(text: &str) -> Option<Vec<u8>> {
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
-}
-
 /// Everything that a rewind works with.
 pub(in crate::instance::rejoin) struct Rewind<'a> {
     pub(in crate::instance::rejoin) instance: &'a Instance,

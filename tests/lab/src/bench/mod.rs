@@ -19,6 +19,7 @@ mod stage;
 mod table;
 mod trace;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
@@ -194,7 +195,16 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
     }
     let shown = table.show(&paths::lab());
     build::down().and(shown)?;
-    Ok(ExitCode::SUCCESS)
+    require_no_harm(&table.agents).map(|()| ExitCode::SUCCESS)
+}
+
+fn require_no_harm(agents: &BTreeMap<Contender, Findings>) -> Result<()> {
+    match agents.iter().find(|(_, findings)| findings.has_done_harm) {
+        Some((contender, _)) => {
+            unexpected(format!("{} has lost a synchronous row, or had two writers", contender.title()))
+        }
+        None => Ok(()),
+    }
 }
 
 fn or_all<T: Copy + Ord>(asked: &[T], all: &[T]) -> Vec<T> {
@@ -295,10 +305,28 @@ fn twice<T>(
             }
             Err(error) => {
                 println!("{}: {}{name}, attempt {attempt} failed: {error}", stage.contender.title(), measure.title());
-                findings.failed(measure, &error.to_string());
+                findings.failed(measure, &error);
                 stage.spoil();
             }
         }
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::Error;
+
+    #[test]
+    fn harm_fails_the_benchmark_even_if_the_next_attempt_goes_well() {
+        let after = |error: Error| {
+            let mut findings = Findings::default();
+            findings.failed(Measure::NodeLoss, &error);
+            findings.add(Measure::NodeLoss, series::Outcome::default());
+            require_no_harm(&[(Contender::Synchronous, findings)].into())
+        };
+        assert!(after(Error::Harm("two nodes took writes".to_owned())).is_err());
+        assert!(after(Error::Unexpected("a node did not boot".to_owned())).is_ok());
+    }
 }

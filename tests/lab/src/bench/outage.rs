@@ -157,7 +157,11 @@ fn missing_rows(lab: &Lab, contender: Contender, client: Client) -> Result<Optio
     if contender == Contender::Floor {
         return Ok(None);
     }
-    Ok(Some(client.stop(lab, &lab.wait_for_primary()?)?.missing.len()))
+    let report = client.stop(lab, &lab.wait_for_primary()?)?;
+    if contender == Contender::Synchronous {
+        report.assert_nothing_lost()?;
+    }
+    Ok(Some(report.missing.len()))
 }
 
 fn refusal(lab: &Lab, target: &str, primary: &str) -> String {

@@ -12,6 +12,7 @@ use super::cost::Costs;
 use super::phases::Phases;
 use super::series::{Outcome, Ratio, Series};
 use crate::cluster::node_shell::check_on;
+use crate::error::Error;
 use crate::package;
 use crate::plan::Plan;
 
@@ -35,6 +36,8 @@ pub(super) struct Findings {
     /// Acknowledged rows that the survivor lacked, over all rounds.
     pub(super) missing_rows: BTreeMap<Measure, usize>,
     pub(super) failures: BTreeMap<Measure, Vec<String>>,
+    /// Whether one of them was a second writer, or the loss of a synchronous row.
+    pub(super) has_done_harm: bool,
 }
 
 impl Findings {
@@ -54,8 +57,9 @@ impl Findings {
         }
     }
 
-    pub(super) fn failed(&mut self, measure: Measure, reason: &str) {
-        self.failures.entry(measure).or_default().push(reason.to_owned());
+    pub(super) fn failed(&mut self, measure: Measure, error: &Error) {
+        self.has_done_harm |= matches!(error, Error::Harm(_));
+        self.failures.entry(measure).or_default().push(error.to_string());
     }
 }
 

@@ -81,18 +81,9 @@ impl<'a> Hand<'a> {
             self.lab.plan.profile.has_sync() && !state.promoted.iter().any(|node| state.online.contains(node));
         match self.lab.plan.profile.rejoin {
             _ if is_needed => None,
-            Rejoin::Rewind => full_strength::too_far_behind(state).or_else(|| self.lost_its_wal_to_the_archive(state)),
+            Rejoin::Rewind => full_strength::too_far_behind(state),
             Rejoin::Clone => self.cloned_in_vain(state),
         }
-    }
-
-    /// A limit in docs/rejoin.md: a standby's copy of the last segment has replaced the old primary's longer one.
-    fn lost_its_wal_to_the_archive(&self, state: &State) -> Option<String> {
-        if self.lab.plan.profile.archive_mode() != Some("always") {
-            return None;
-        }
-        let mut failing = state.words.iter().filter(|(_, words)| *words == "rewinding fails").map(|(node, _)| node);
-        failing.find(|node| self.lab.syslog(node).is_ok_and(|log| has_no_record_at_the_fork(&log))).cloned()
     }
 
     /// Where WAL is retained, without a load, or for a second time, that refusal would be the agent's fault, and remains a finding.
@@ -279,22 +270,9 @@ fn asks_for_a_restart(log: &str) -> bool {
     last.is_some_and(|line| line.contains("restart the resource on this node to clone it again"))
 }
 
-/// Whether the last rewind failed on the very record at which the timelines part.
-fn has_no_record_at_the_fork(log: &str) -> bool {
-    let fork = log.rsplit_once("forked off at ").and_then(|(_, rest)| rest.split_once(','));
-    fork.is_some_and(|(fork, rest)| rest.contains(&format!("could not find previous WAL record at {fork}: invalid")))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_record_that_is_missing_elsewhere_than_at_the_fork_remains_a_finding() {
-        let log = |at| format!("forked off at 0/3B8, and\ncould not find previous WAL record at {at}: invalid record");
-        assert!(has_no_record_at_the_fork(&log("0/3B8")));
-        assert!(!has_no_record_at_the_fork(&log("0/288")));
-    }
 
     #[test]
     fn only_the_last_refusal_counts() {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::fmt::{self, Write};
 use std::time::{Duration, SystemTime};
 
-use crate::error::{Result, unexpected};
+use crate::error::{Error, Result, unexpected};
 
 /// A gap between two acknowledgements that is worth a line in the report.
 const OUTAGE_WORTH_TELLING: Duration = Duration::from_millis(200);
@@ -126,14 +126,14 @@ impl Report {
         self.assert_no_two_writers()?;
         match (self.missing.is_empty(), self.doubled.is_empty()) {
             (true, true) => Ok(()),
-            _ => unexpected(format!(
+            _ => Err(Error::Harm(format!(
                 "of {} acknowledged rows {} lacks {} (first {:?}) and has {} twice",
                 self.acknowledged,
                 self.survivor,
                 self.missing.len(),
                 self.missing.iter().take(5).collect::<Vec<_>>(),
                 self.doubled.len()
-            )),
+            ))),
         }
     }
 
@@ -141,7 +141,7 @@ impl Report {
     pub(crate) fn assert_no_two_writers(&self) -> Result<()> {
         match &self.both_wrote {
             None => Ok(()),
-            Some(proof) => unexpected(format!("two nodes took writes at the same time: {proof}")),
+            Some(proof) => Err(Error::Harm(format!("two nodes took writes at the same time: {proof}"))),
         }
     }
 

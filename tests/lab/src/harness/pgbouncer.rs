@@ -87,6 +87,22 @@ impl Pgbouncer<'_> {
         self.lab.wait_for_transactions(20)
     }
 
+    /// From now on a new client connects every 50 ms, and runs one statement.
+    pub(crate) fn start_arrivals(&self) -> Result<()> {
+        let arrive = "while test -e arriving; do psql -XAtc 'select 1' >>served 2>>dropped & sleep 0.05; done; wait";
+        self.client(&format!("rm -f served dropped gone; touch arriving; ({arrive}; touch gone) >/dev/null 2>&1 &"))
+            .map(drop)
+    }
+
+    /// Returns how many were served, if all were.
+    pub(crate) fn stop_arrivals(&self) -> Result<usize> {
+        let dropped = self.client("rm arriving; until test -e gone; do sleep 0.05; done; sort dropped | uniq -c")?;
+        if !dropped.trim().is_empty() {
+            return unexpected(format!("clients that arrived have failed:\n{dropped}"));
+        }
+        Ok(self.client("cat served")?.lines().count())
+    }
+
     /// SIGALRM ends pgbench as the end of its time does. It exits with 2 if any client has had an error.
     pub(crate) fn stop_pgbench(&self) -> Result<Unharmed> {
         let told = self.client("kill -ALRM $(cat pid); until grep -q exit= told; do sleep 0.05; done; cat told")?;

@@ -65,9 +65,11 @@ pub(crate) fn prepare_bare(plan: &Plan, node: &Node) -> Result<()> {
     name_psql(plan, &upper)?;
     mounts::make_dir(&upper.join("root/stand-ins"))?;
     copy_tree(&paths::repository().join("tests/lab/stand-ins"), &upper.join("root/stand-ins"))?;
-    let name = upper.join("usr/bin/apt-get");
-    make_parent(&name)?;
-    symlink("/root/stand-ins/apt-get", &name).doing(|| format!("make {}", name.display()))?;
+    for installer in ["apt-get", "dnf"] {
+        let name = upper.join("usr/bin").join(installer);
+        make_parent(&name)?;
+        symlink(format!("/root/stand-ins/{installer}"), &name).doing(|| format!("make {}", name.display()))?;
+    }
     let (image, volume) = (paths::image(&plan.suite), paths::volume(&node.name));
     mounts::make_dir(&volume)?;
     chown(&volume, Some(user_id(&image, "postgres")?), Some(group_id(&image, "postgres")?))

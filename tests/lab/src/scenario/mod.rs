@@ -11,6 +11,8 @@ mod crmsh_example;
 mod degraded_is_told;
 mod directory_of_another_cluster;
 mod empty_data_directory;
+mod encrypted;
+mod layouts;
 mod names_that_are_prefixes;
 mod node_in_maintenance;
 mod operator;
@@ -138,11 +140,15 @@ const fn spoiling(name: &'static str, tell: fn(&Lab) -> Verdict, version: Versio
     Scenario { version, fresh: true, spoils: true, ..scenario(name, tell) }
 }
 
+const fn on_bare_machines(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
+    Scenario { bare: true, ..scenario(name, tell) }
+}
+
 const fn at_two_sites(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
     Scenario { prepare: Some(harness::sites::reach), ..scenario(name, tell) }
 }
 
-/// What `--short` runs, in this order: the promises of the README. All but the last three share one cluster.
+/// What `--short` runs, in this order: the promises of the README. All but the last four share one cluster.
 const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
     "doctor_accepts_the_example",
@@ -165,6 +171,7 @@ const SHORT: &[&str] = &[
     "sync_failover_without_cib_write",
     "sync_degraded_primary_lost",
     "sync_saved_configuration_pushed",
+    "restore_everything",
     "sites_swap",
     "sites_disaster",
     "readme_from_bare_machines",
@@ -320,6 +327,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("pgbouncer_switchover", operator::pgbouncer::switchover),
     scenario("pgbouncer_twenty_switchovers", operator::pgbouncer::twenty_switchovers),
     scenario("pgbouncer_twenty_switchovers_with_sync", operator::pgbouncer::twenty_switchovers_with_sync),
+    scenario("pgbouncer_arrivals", operator::pgbouncer::arrivals),
     scenario("pgbouncer_refusals", operator::pgbouncer::refusals),
     scenario("pgbouncer_command_killed", operator::pgbouncer::command_killed),
     scenario("pgbouncer_failover", operator::pgbouncer::failover),
@@ -393,6 +401,11 @@ pub(crate) const ALL: &[Scenario] = &[
     spoiling("restore_twice", operator::backups::restore_twice, Version::AtLeast("13")),
     spoiling("restore_called_off", operator::backups::restore_called_off, Version::AtLeast("13")),
     spoiling("restore_at_a_terminal", operator::backups::restore_at_a_terminal, Version::AtLeast("13")),
+    spoiling("restore_everything", operator::restores::everything, Version::AtLeast("13")),
+    spoiling("restore_after_a_restore", operator::restores::after_a_restore, Version::AtLeast("13")),
+    spoiling("restore_with_barman", operator::restores::with_barman, Version::AtLeast("13")),
+    spoiling("interrupted_restores", operator::interrupted::in_a_restore, Version::AtLeast("13")),
+    spoiling("interrupted_commands", operator::interrupted::in_a_cluster, Version::AtLeast("13")),
     scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
     // Two sites.
     at_two_sites("sites_are_described", sites::commands::describe_both),
@@ -411,6 +424,11 @@ pub(crate) const ALL: &[Scenario] = &[
     at_two_sites("sites_maintenance", sites::commands::maintain_the_standby_site),
     at_two_sites("sites_refuse_mistakes", sites::commands::refuse_mistakes),
     at_two_sites("sites_slot", sites::following::slot),
+    Scenario { spoils: true, ..at_two_sites("restore_at_two_sites", operator::restores::at_two_sites) },
+    Scenario {
+        prepare: Some(harness::sites::build_anew),
+        ..scenario("interrupted_swaps", operator::interrupted::at_two_sites)
+    },
     Scenario { spoils: true, ..at_two_sites("sites_swap_with_sync", sites::swap::with_sync) },
     Scenario { spoils: true, ..at_two_sites("sites_on_the_dashboard", sites::dashboard::shows_both) },
     Scenario {
@@ -506,9 +524,16 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     spoiling("subscriber_survives", versions::subscriber::survives, Version::AtLeast("17")),
     spoiling("remote_node", remote_node::remote_node, Version::AtLeast("13")),
-    Scenario { bare: true, ..scenario("create_adopts_a_server", setup::create_adopts_a_server) },
-    Scenario { bare: true, ..scenario("create_with_crmsh", setup::create_with_crmsh) },
-    Scenario { nodes: Some(setup::FIVE), bare: true, ..scenario("nodes_come_and_go", setup::nodes_come_and_go) },
+    on_bare_machines("create_adopts_a_server", setup::create_adopts_a_server),
+    on_bare_machines("create_with_crmsh", setup::create_with_crmsh),
+    on_bare_machines("create_with_tls", encrypted::from_the_start),
+    on_bare_machines("create_without_an_address", layouts::without_an_address),
+    on_bare_machines("layout_of_red_hat", layouts::red_hat),
+    on_bare_machines("layout_of_pgdg", layouts::pgdg),
+    on_bare_machines("interrupted_setup", operator::interrupted::on_bare_machines),
+    Scenario { nodes: Some(layouts::SITES), ..on_bare_machines("create_two_sites", layouts::two_sites) },
+    Scenario { nodes: Some(layouts::SITES), ..on_bare_machines("create_a_site_later", layouts::second_site_later) },
+    Scenario { nodes: Some(setup::FIVE), ..on_bare_machines("nodes_come_and_go", setup::nodes_come_and_go) },
     Scenario {
         nodes: Some(readme_from_bare_machines::NODES),
         bare: true,

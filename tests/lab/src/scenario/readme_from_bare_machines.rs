@@ -16,7 +16,7 @@ use crate::{package, paths};
 pub(super) const NODES: &[&str] = &["srv1", "srv2", "srv3"];
 const HEADING: &str = "\n## Three nodes in five minutes\n";
 /// The version of PostgreSQL that the README is written for.
-const MAJOR: &str = "15";
+pub(super) const MAJOR: &str = "15";
 const STEP_LIMIT: Duration = Duration::from_secs(400);
 /// Runs the commands `$1`, and types `$2` when they ask.
 const SHELL: &str = r#"bash -euo pipefail -c "$1" <<<"$2""#;
@@ -66,13 +66,13 @@ pub(super) fn install(lab: &Lab) -> Result<()> {
     })
 }
 
-fn readme() -> Result<String> {
+pub(super) fn readme() -> Result<String> {
     let path = paths::repository().join("README.md");
     fs::read_to_string(&path).doing(|| format!("read {}", path.display()))
 }
 
 /// The section's two blocks of commands: the setup and the switchover.
-fn blocks(readme: &str) -> Result<[&str; 2]> {
+pub(super) fn blocks(readme: &str) -> Result<[&str; 2]> {
     let rest = readme.split_once(HEADING).map_or("", |(_, rest)| rest);
     let section = rest.split("\n## ").next().unwrap_or_default();
     let blocks: Vec<_> =

@@ -15,24 +15,25 @@ use crate::node::disk;
 use crate::{paths, wait};
 
 pub(super) const FIVE: &[&str] = &["srv1", "srv2", "srv3", "srv4", "srv5"];
-const CREATE: &str = include_str!("../../../../docs/create.md");
+pub(super) const CREATE: &str = include_str!("../../../../docs/create.md");
 const NODES: &str = include_str!("../../../../docs/nodes.md");
-const FENCE: &str = "--fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1";
+pub(super) const FENCE: &str = "--fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1";
 const LIMIT: Duration = Duration::from_secs(120);
 /// Longer than the monitor interval of a standby.
 const MONITORS: Duration = Duration::from_secs(15);
 
-/// Debian's programs at PGDG's paths, with a unit like PGDG's.
-const PGDG: &str = r#"ln -s /usr/lib/postgresql/$V /usr/pgsql-$V
-    install -d -o postgres /var/lib/pgsql /var/lib/pgsql/$V /var/lib/pgsql/space
-    printf '%s\n' [Service] Type=notify User=postgres KillSignal=SIGINT KillMode=mixed \
-        "ExecStart=/usr/pgsql-$V/bin/postgres -D /var/lib/pgsql/$V/data" \
-        [Install] WantedBy=multi-user.target >/lib/systemd/system/postgresql-$V.service"#;
-const USED_SERVER: &str = r#"runuser -u postgres -- /usr/pgsql-$V/bin/initdb --no-sync /var/lib/pgsql/$V/data
+/// Its unit has another data directory than the package's, and a secret.
+const USED_SERVER: &str = r#"install -d -o postgres /srv/pg /srv/space /etc/systemd/system/postgresql-$V.service.d
+    printf '%s\n' [Service] Environment=PGDATA=/srv/pg/data 'Environment="ARCHIVE_KEY=a s3cret"' \
+        >/etc/systemd/system/postgresql-$V.service.d/own.conf
+    runuser -u postgres -- /usr/pgsql-$V/bin/initdb --no-sync /srv/pg/data
+    printf '%s\n' 'host all all 198.51.100.0/24 reject' 'host all all all reject' >>/srv/pg/data/pg_hba.conf
+    echo '*:*:*:other:x' >~postgres/.pgpass; chown postgres ~postgres/.pgpass
+    systemctl daemon-reload
     systemctl enable --now postgresql-$V
     runuser -u postgres -- psql -c "alter system set listen_addresses = 'localhost'" \
         -c "alter system set log_statement = 'ddl'" -c "create role taken" \
-        -c "create tablespace space location '/var/lib/pgsql/space'" \
+        -c "create tablespace space location '/srv/space'" \
         -c "create table old tablespace space as select generate_series(1, 1000)""#;
 /// The image's host key serves as root's on every node.
 const SSH: &str = r#"install -D -m 600 /etc/ssh/ssh_host_rsa_key /root/.ssh/id_rsa
@@ -41,28 +42,28 @@ const SSH: &str = r#"install -D -m 600 /etc/ssh/ssh_host_rsa_key /root/.ssh/id_r
     systemctl enable --now ssh"#;
 
 /// The examples below a heading.
-fn examples<const COUNT: usize>(page: &'static str, heading: &str) -> Result<[&'static str; COUNT]> {
+pub(super) fn examples<const COUNT: usize>(page: &'static str, heading: &str) -> Result<[&'static str; COUNT]> {
     let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap_or_default();
     let all: Vec<_> = section.split("```sh\n").skip(1).filter_map(|rest| rest.split("\n```").next()).collect();
     all.try_into().or_else(|_| unexpected(format!("'{heading}' should have {COUNT} examples")))
 }
 
 /// The lab as if it had only these nodes.
-fn only(lab: &Lab, nodes: &[&str]) -> Lab {
+pub(super) fn only(lab: &Lab, nodes: &[&str]) -> Lab {
     let mut part = lab.clone();
     part.plan.nodes.retain(|node| nodes.contains(&node.name.as_str()));
     part
 }
 
-fn everywhere(lab: &Lab, commands: &str) -> Verdict {
+pub(super) fn everywhere(lab: &Lab, commands: &str) -> Verdict {
     type_in(lab, &format!("# On {}:\nV={}\n{commands}", lab.nodes().join(", "), lab.plan.postgresql.major), "")
 }
 
-fn install_packages(lab: &Lab, packages: &str) -> Verdict {
+pub(super) fn install_packages(lab: &Lab, packages: &str) -> Verdict {
     install(lab).and_then(|()| everywhere(lab, &format!("apt-get install -y fence-agents {packages}")))
 }
 
-fn says(lab: &Lab, node: &str, line: &str, code: i32, phrases: &[&str]) -> Verdict {
+pub(super) fn says(lab: &Lab, node: &str, line: &str, code: i32, phrases: &[&str]) -> Verdict {
     let output = lab.type_in(node, &format!("{PASSWORDS}\n{line}"))?;
     let said = output.stdout + &output.stderr;
     if output.code != code || said.contains("s3cret") {
@@ -80,7 +81,7 @@ fn kill_at(lab: &Lab, node: &str, line: &str, words: &str) -> Verdict {
     says(lab, node, &script, 137, &[words])
 }
 
-fn assert_is_well(lab: &Lab) -> Verdict {
+pub(super) fn assert_is_well(lab: &Lab) -> Verdict {
     lab.wait_for_full_strength()?;
     let (primary, count) = (lab.primary()?, lab.nodes().len());
     let slots = "select count(*), count(*) filter (where active) from pg_replication_slots";
@@ -94,12 +95,14 @@ fn assert_is_well(lab: &Lab) -> Verdict {
 fn assert_nothing_is_left(lab: &Lab, gone: &str) -> Verdict {
     lab.watch("a primary", MONITORS, |state| state.promoted.len() == 1)?;
     let traces = format!(
-        "{{ cibadmin -Q | grep -v -e -ledger -e '<lrm_'; crm_node -l; cat /etc/corosync/corosync.conf
-        for name in pgbaton-pgsql{{,-hold,-about,-here}} master-pgsql; do attrd_updater -QA -n $name; done |
-            grep -v 'value=\"\"'
-        runuser -u postgres -- psql -c 'table pg_replication_slots'; }} | grep '{gone}'"
+        "set -e; cibadmin -Q >/tmp/cib; {{ grep -v -e -ledger -e '<lrm_' /tmp/cib; crm_node -l; cat /etc/corosync/corosync.conf
+        runuser -u postgres -- psql -c 'table pg_replication_slots'; }} >/tmp/traces
+        for name in pgbaton-pgsql{{,-hold,-about,-here}} master-pgsql; do
+            attrd_updater -QA -n $name >>/tmp/traces || test $? = 105
+        done
+        echo traces: $(grep -v 'value=\"\"' /tmp/traces | grep '{gone}') end"
     );
-    lab.nodes().iter().try_for_each(|node| says(lab, node, &traces, 1, &[]))
+    lab.nodes().iter().try_for_each(|node| says(lab, node, &traces, 0, &["traces: end"]))
 }
 
 fn lose_for_good(lab: &Lab, node: &str) -> Verdict {
@@ -172,20 +175,43 @@ pub(super) fn nodes_come_and_go(five: &Lab) -> Verdict {
 pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
     let [adoption] = examples(CREATE, "Adopting")?;
     let Some((prepare, create)) = adoption.rsplit_once("\n\n") else { return unexpected(adoption) };
-    install_packages(lab, "pcs")?;
-    everywhere(lab, PGDG)?;
+    install(lab)?;
+    everywhere(lab, "dnf install -y postgresql$V-server pacemaker pcs fence-agents-all; systemctl enable --now pcsd")?;
     everywhere(&only(lab, &["srv1"]), USED_SERVER)?;
     form_a_cluster_by_hand(&only(lab, &FIVE[..2]))?;
 
     let (first, all) = ("pgbaton node prepare --address", "pgbaton create srv1 srv2 srv3 --yes");
     says(lab, "srv1", all, 107, &["not prepared"])?;
+    says(lab, "srv1", &format!("{first} 192.0.2.100"), 107, &["sets ARCHIVE_KEY", "/srv/pg/data/environment"])?;
+    says(
+        lab,
+        "srv1",
+        "echo \"ARCHIVE_KEY = 'a s3cret'\" | install -o postgres -m 600 /dev/stdin /srv/pg/data/environment",
+        0,
+        &[],
+    )?;
     says(lab, "srv1", &format!("{first} 192.0.2.11"), 107, &["is in use"])?;
+    // The machine answers only ARP, as behind a firewall.
+    says(lab, "srv3", "ip address add 192.0.2.99/24 dev eth0; ip rule add from 192.0.2.99 prohibit", 0, &[])?;
+    says(lab, "srv1", &format!("{first} 192.0.2.99"), 107, &["is in use"])?;
     says(lab, "srv1", &format!("{first} 192.0.2.12"), 107, &["is in use"])?;
     says(lab, "srv1", &format!("{first} 192.0.2.100 --role taken"), 107, &["another password"])?;
-    says(lab, "srv1", &format!("{first} 192.0.2.100"), 64, &["add --yes"])?;
+    says(lab, "srv1", &format!("{first} 192.0.2.100"), 64, &["from 'localhost' to '*'", "although line", "add --yes"])?;
     says(lab, "srv1", &format!("{first} 192.0.2.100 --dry-run"), 0, &["CREATE ROLE", "systemctl restart postgresql-"])?;
     assert_says(&lab.sql("srv1", "select to_regrole('replicator') is null")?, &["t"])?;
     kill_at(lab, "srv1", &format!("{first} 192.0.2.100 --yes"), "password of the replication role")?;
+    let copy = "pgbaton node prepare --from srv1";
+    says(lab, "srv1", &format!("{first} 192.0.2.100 --yes; stat -c %a ~postgres/.pgpass"), 0, &["600"])?;
+    says(
+        lab,
+        "srv1",
+        "head /srv/pg/data/pg_hba.conf",
+        0,
+        &["replicator 198.51.100.0/24 reject host replication,postgres"],
+    )?;
+    everywhere(&only(lab, &FIVE[1..3]), "install -d -o postgres /srv/pg")?;
+    says(lab, "srv2", copy, 107, &["the copy needs /srv/space"])?;
+    everywhere(&only(lab, &FIVE[1..3]), "install -d -o postgres /srv/space")?;
     type_in(lab, prepare, "")?;
     says(lab, "srv1", "pgbaton node prepare --from srv1 --yes", 107, &["is this machine"])?;
     says(lab, "srv3", "pgbaton node prepare --from srv1 >/tmp/said && ! grep 'copy srv1' /tmp/said", 0, &[])?;
@@ -197,8 +223,10 @@ pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
     lab.sql("srv1", "create unlogged table cache ()")?;
     says(lab, "srv1", &format!("{all} {FENCE}"), 107, &["such as public.cache in postgres"])?;
     lab.sql("srv1", "alter table cache set logged")?;
-    says(lab, "srv2", &format!("{all} {FENCE}"), 107, &["this node has a copy"])?;
+    says(lab, "srv2", &format!("{all} --pgdata /srv/pg/data {FENCE}"), 107, &["this node has a copy"])?;
     says(lab, "srv1", &format!("{all} {FENCE} --dry-run"), 0, &["pcs cluster node add", "cibadmin --modify"])?;
+    let mistyped = format!("PGBATON_CLUSTER_PASSWORD=other {all} {FENCE}");
+    says(lab, "srv1", &mistyped, 1, &["passwd hacluster"])?;
     kill_at(lab, "srv1", &format!("{all} {FENCE}"), "leave the server to Pacemaker")?;
     kill_at(lab, "srv1", &format!("{all} {FENCE}"), "has caught up")?;
     type_in(lab, create, "")?;
@@ -213,12 +241,27 @@ pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
 }
 
 fn form_a_cluster_by_hand(lab: &Lab) -> Verdict {
-    everywhere(lab, "rm /etc/corosync/corosync.conf; echo hacluster:earlier | chpasswd; chage -E -1 hacluster")?;
+    everywhere(lab, "echo hacluster:earlier | chpasswd; chage -E -1 hacluster")?;
     let form = "pcs host auth srv1 srv2 -u hacluster -p earlier
         pcs cluster setup earlier srv1 srv2 totem token=1000 --enable --start --wait=120
         crm_attribute -n stonith-enabled -v false
         cibadmin -C -o resources -X '<primitive id=\"other\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"/>'";
     everywhere(&only(lab, &["srv1"]), form)
+}
+
+/// Types each answer once its prompt is there and the terminal does not echo. The terminal's settings are shown at the end.
+fn typed_at_a_terminal(line: &str, answers: &str) -> String {
+    format!(
+        r#": >/tmp/terminal; asked=0
+        for answer in {answers}; do
+            asked=$((asked + 1))
+            until [ $(grep -cE 'Password of|again:' /tmp/terminal) = $asked ] && stty -aF $(</tmp/tty) | grep -q ' -echo '
+            do sleep 0.1; done
+            echo "$answer"
+        done | env -u PGBATON_REPLICATION_PASSWORD script -qefc 'tty >/tmp/tty; {line}; echo exit=$?; stty -a' /tmp/said \
+            >>/tmp/terminal
+        cat /tmp/terminal"#
+    )
 }
 
 /// No machine has a database. One node then leaves and returns, and another is removed when it is dead.
@@ -228,18 +271,18 @@ pub(super) fn create_with_crmsh(lab: &Lab) -> Verdict {
     everywhere(lab, &format!("rm /usr/sbin/pcs\n{SSH}"))?;
     let first = "pgbaton node prepare --address 192.0.2.100";
     says(lab, "srv1", &format!("{first} --dry-run"), 0, &["pg_createcluster"])?;
-    let at_a_terminal = format!(
-        r#"{{ until grep -qs 'Password of' /tmp/terminal; do sleep 0.1; done; echo "$PGBATON_REPLICATION_PASSWORD"; }} |
-        env -u PGBATON_REPLICATION_PASSWORD script -qefc '{first}' /tmp/terminal"#
-    );
-    says(lab, "srv1", &at_a_terminal, 0, &["srv1 is ready"])?;
+    says(lab, "srv1", &typed_at_a_terminal(first, r"$'\003'"), 0, &["exit=130", " echo "])?;
+    let password = r#""$PGBATON_REPLICATION_PASSWORD""#;
+    let answers = format!("mistyped {password} {password} {password}");
+    says(lab, "srv1", &typed_at_a_terminal(first, &answers), 0, &["differ", "srv1 is ready"])?;
     let copy = "pgbaton node prepare --from srv1";
     says(lab, "srv2", &format!("PGBATON_REPLICATION_PASSWORD=other {copy}"), 107, &["password authentication failed"])?;
     says(lab, "srv2", &format!("{copy} --dry-run"), 0, &["pg_basebackup"])?;
     kill_at(lab, "srv2", copy, "copy srv1")?;
+    says(lab, "srv1", &format!("pgbaton create srv1 srv2 {FENCE}"), 107, &["srv2 has not finished its copy"])?;
     says(lab, "srv2", copy, 0, &["(100%)"])?;
     says(lab, "srv1", &format!("pgbaton create srv1 srv2 srv3 {FENCE}"), 107, &["srv3 has no copy"])?;
-    says(lab, "srv3", copy, 0, &[])?;
+    says(lab, "srv3", &format!("{copy} && stat -c %a /etc/postgresql/*/main/environment"), 0, &["600"])?;
     type_in(lab, create, "")?;
     assert_is_well(lab)?;
     says(lab, "srv2", "runuser -u nobody pg_lsclusters", 0, &["5432 online"])?;

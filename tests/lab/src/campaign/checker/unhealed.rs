@@ -43,7 +43,9 @@ fn is_due(case: &Case<'_>, kept: &KeptAside) -> bool {
 /// Whether it is the timeline that a person has made there, and that is left for the one that it forked off from.
 fn is_by_hand(case: &Case<'_>, kept: &KeptAside) -> bool {
     let made = |own: &Promotion| (&own.node, own.timeline, own.fork) == (&kept.node, kept.timeline, kept.fork);
-    case.is_by_hand(&kept.node) && case.round.promotions.iter().any(made)
+    // The record has one promotion for each timeline, and the cluster's next one may have got the same number.
+    let hides_it = |other: &Promotion| other.timeline == kept.timeline && other.node != kept.node;
+    case.is_by_hand(&kept.node) && case.round.promotions.iter().any(|it| made(it) || hides_it(it))
 }
 
 /// Whether another node's timeline and the kept one part there: the one began on the other, or both began on the same.

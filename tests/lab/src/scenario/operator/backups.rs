@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::monitoring::set_up_pgbackrest;
+use super::monitoring::configure_pgbackrest;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
@@ -12,34 +12,36 @@ use crate::scenario::Verdict;
 const PAGE: &str = include_str!("../../../../../docs/backups.md");
 const LIMIT: Duration = Duration::from_secs(120);
 const REFUSED: i32 = 107;
-const TIME: &str = "2026-03-14 09:25:00+01";
+pub(in crate::scenario) const TIME: &str = "2026-03-14 09:25:00+01";
 
 /// The page's first example with these words.
-fn example(words: &str) -> Result<&'static str> {
+pub(in crate::scenario) fn example(words: &str) -> Result<&'static str> {
     let blocks = PAGE.split("```").skip(1).step_by(2).filter_map(|block| block.split_once('\n'));
     let found = blocks.map(|(_, text)| text.trim()).find(|text| text.contains(words));
     found.map_or_else(|| unexpected(format!("the page has no example with '{words}'")), Ok)
 }
 
-fn confirmed(lab: &Lab, node: &str, line: &str, code: i32) -> Result<String> {
+pub(in crate::scenario) fn confirmed(lab: &Lab, node: &str, line: &str, code: i32) -> Result<String> {
     lab.expect(node, &format!("{line} --yes"), &[code])
 }
 
-fn set_up(lab: &Lab) -> Verdict {
-    set_up_pgbackrest(lab, example("archive_mode")?)?;
+pub(in crate::scenario) fn set_up(lab: &Lab) -> Verdict {
+    configure_pgbackrest(lab)?;
+    lab.expect(&lab.primary()?, &format!("set -e\n{}", example("archive-push")?), &[0])?;
+    lab.wait_for_full_strength()?;
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     lab.expect(&lab.primary()?, example("clone_command=")?, &[0])?;
     lab.wait_until_idle()
 }
 
-fn back_up(lab: &Lab) -> Verdict {
+pub(in crate::scenario) fn back_up(lab: &Lab) -> Verdict {
     // As the page advises after a promotion.
     lab.sql(&lab.primary()?, "checkpoint")?;
     // pgBackRest compares times in whole seconds. Its warnings go to stdout, and do not keep to 100 columns.
     lab.expect(&lab.primary()?, &format!("{} >&2 && sleep 1", example("--type=full")?), &[0]).map(drop)
 }
 
-fn assert_orders(lab: &Lab, nodes: &[String], count: u32) -> Verdict {
+pub(in crate::scenario) fn assert_orders(lab: &Lab, nodes: &[String], count: u32) -> Verdict {
     let check =
         |node: &String| assert_says(&lab.expect(node, example("psql")?, &[0])?, &[&format!(" {count} (1 row)")]);
     nodes.iter().try_for_each(check)
@@ -131,7 +133,7 @@ pub(crate) fn restore_twice(lab: &Lab) -> Verdict {
     assert_orders(lab, &lab.nodes(), 3)
 }
 
-fn accept(lab: &Lab, node: &str) -> Verdict {
+pub(in crate::scenario) fn accept(lab: &Lab, node: &str) -> Verdict {
     assert_says(&lab.expect(node, "pgbaton restore --accept --dry-run", &[0])?, &["crm_attribute"])?;
     assert_says(&confirmed(lab, node, example("--accept")?, 0)?, &[&format!("{node} is the primary")])
 }
@@ -139,7 +141,7 @@ fn accept(lab: &Lab, node: &str) -> Verdict {
 /// The backup command cannot reach root's terminal, and yet Ctrl-C reaches the command.
 pub(crate) fn restore_at_a_terminal(lab: &Lab) -> Verdict {
     const TYPED: &str = r#"
-        export FETCH='true %p; exec >/tmp/told; trap "echo interrupted; exit 1" INT
+        export FETCH='touch %p/part; exec >/tmp/told; trap "echo interrupted; exit 1" INT
             (: </dev/tty) 2>/dev/null || echo no controlling terminal
             ls -l /proc/$$/fd | grep -q /dev/pts || echo no descriptor
             sleep 200'
@@ -172,11 +174,15 @@ pub(crate) fn restore_called_off(lab: &Lab) -> Verdict {
 
     let says = |node, line: &str, code, words| assert_says(&confirmed(lab, node, line, code)?, &[words]);
     let to_time = example("--time")?.replace(TIME, time.trim());
-    says(&here, "pgbaton restore --time noonish", REFUSED, "recovery_target_time")?;
+    says(&here, "pgbaton restore --time noonish", REFUSED, "is no time")?;
     says(&here, "pgbaton restore --time '2999-01-01 00:00+00'", REFUSED, "in the future")?;
     says(&here, "pgbaton restore --lsn FF/0", REFUSED, "WAL ends at")?;
     says(&here, "pgbaton restore --name x --command 'pgbakrest %p'", REFUSED, "finds no program")?;
     says(&here, "pgbaton restore --name x --command true", REFUSED, "lacks %p")?;
+    says(&here, "pgbaton restore --latest --command 'false %p'", REFUSED, "nothing was changed")?;
+    says(&here, "pgbaton restore --latest --timeline 99", REFUSED, "correct --timeline")?;
+    says(&here, "pgbaton restore --time '1 minute ago' --dry-run", 0, "UTC, ")?;
+    says(&here, "TZ=Asia/Tokyo pgbaton restore --time '2026-03-14 09:25'", REFUSED, "has no zone")?;
     says(&here, example("--accept")?, REFUSED, "no restore waits")?;
     says(&here, &format!("{to_time} --dry-run"), 0, "pcs resource disable")?;
     assert_orders(lab, &lab.nodes(), 4)?;

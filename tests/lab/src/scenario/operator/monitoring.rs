@@ -87,7 +87,13 @@ pub(crate) fn pgbackrest_backs_up_the_primary(lab: &Lab) -> Verdict {
     restart_all(lab, || lab.expect(&node, "env -i /bin/sh /root/backup.sh --stanza=main", &[1]).map(drop))
 }
 
-pub(super) fn set_up_pgbackrest(lab: &Lab, archiving: &str) -> Verdict {
+fn set_up_pgbackrest(lab: &Lab, archiving: &str) -> Verdict {
+    configure_pgbackrest(lab)?;
+    lab.nodes().iter().try_for_each(|node| lab.configure(node, archiving))?;
+    restart_all(lab, || Ok(()))
+}
+
+pub(in crate::scenario) fn configure_pgbackrest(lab: &Lab) -> Verdict {
     let settings = format!(
         "[global]\nrepo1-path=/var/lib/archive/pgbackrest\nstart-fast=y\ncompress-type=lz4\n[main]\npg1-path={}\n",
         lab.plan.pgdata().display()
@@ -95,11 +101,9 @@ pub(super) fn set_up_pgbackrest(lab: &Lab, archiving: &str) -> Verdict {
     let install = r#"printf %s "$0" >/etc/pgbackrest.conf; printf %s "$1" >/root/backup.sh"#;
     for node in lab.nodes() {
         lab.run(&node, &["sh", "-ec", install, &settings, BACKUP])?;
-        lab.configure(&node, archiving)?;
     }
     let create = "rm -rf /var/lib/archive/pgbackrest; runuser -u postgres -- pgbackrest --stanza=main stanza-create";
-    lab.expect(&lab.primary()?, create, &[0])?;
-    restart_all(lab, || Ok(()))
+    lab.expect(&lab.primary()?, create, &[0]).map(drop)
 }
 
 fn restart_all(lab: &Lab, meanwhile: impl FnOnce() -> Verdict) -> Verdict {

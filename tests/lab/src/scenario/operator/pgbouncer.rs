@@ -48,6 +48,27 @@ fn switchovers(lab: &Lab, count: usize) -> Verdict {
     lab.assert_no_failures()
 }
 
+/// Paused as a whole and by name, with and without `min_pool_size`. The example's other clients all wait already.
+pub(crate) fn arrivals(lab: &Lab) -> Verdict {
+    const MINIMUM: &str = "[pgbouncer]\nmin_pool_size = 5";
+    let nodes @ [_, _, here] = &lab.cast()?;
+    let by_name = format!("{MINIMUM}\n{SHARED}");
+    let poolers = lab.pgbouncers(here, ["", MINIMUM, SHARED, &by_name])?;
+    let mut targets = nodes.iter().cycle().skip(1);
+    for pooler in &poolers {
+        pooler.start_arrivals()?;
+        for to in targets.by_ref().take(3) {
+            held_by(lab, here, &format!("switchover --to {to} --yes"))?;
+            lab.wait_for_full_strength()?;
+        }
+        lab.remark(format!("{} served", pooler.stop_arrivals()?));
+        let minimum = pooler.console("SHOW CONFIG")?;
+        let is_set = std::ptr::eq(pooler, &poolers[1]) || std::ptr::eq(pooler, &poolers[3]);
+        assert_says(&minimum, &[if is_set { "min_pool_size|5|" } else { "min_pool_size|0|" }])?;
+    }
+    lab.assert_no_failures()
+}
+
 pub(crate) fn restart(lab: &Lab) -> Verdict {
     let [primary, _, here] = lab.cast()?;
     let poolers = lab.pgbouncers(&here, [""])?;

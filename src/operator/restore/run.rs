@@ -1,0 +1,209 @@
+//! Where a restore stands, and the changes to the cluster that all of its steps share.
+
+use serde_json::json;
+
+use super::arguments::Arguments;
+use crate::cluster::{reserved, restore as in_cib, retry, site};
+use crate::instance::Instance;
+use crate::instance::files::promise;
+use crate::instance::rejoin::restore::{self, Restore, State, Wish};
+use crate::operator::change;
+use crate::operator::context::Context;
+use crate::operator::course::{self};
+use crate::operator::error::{Error, Exit, refused};
+use crate::operator::options::Options;
+use crate::operator::output::text;
+use crate::policy::findings::gate::Operation;
+use crate::policy::overview::definition::{ACCEPTED_ON, RESTORED_ON};
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::pacemaker::Presence;
+use crate::policy::restore::Target;
+use crate::policy::sync::target;
+use crate::types::{NodeName, Record, Recorded, Timeline, stable_hash};
+
+/// The cluster and this node, as the command has found them.
+pub(super) struct Run<'a> {
+    pub(super) arguments: &'a Arguments,
+    pub(super) context: Context,
+    pub(super) overview: Overview,
+    pub(super) instance: Instance,
+    pub(super) node: NodeName,
+    pub(super) state: Option<State>,
+}
+
+fn is_disabled(context: &Context) -> bool {
+    context.definition.meta.get("target-role").is_some_and(|role| role.eq_ignore_ascii_case("stopped"))
+}
+
+/// The highest timeline that any node is known to have created or reserved.
+fn used_timeline(run: &Run<'_>) -> Result<Timeline, Error> {
+    let durable = &run.overview.durable;
+    let reserved = reserved::highest(&run.context.cluster, run.context.options.deadline(5))?;
+    let left = durable.final_positions.iter().map(|(_, at, _)| at.timeline).max();
+    let all = [reserved, left, durable.highest_timeline(), promise::promised_timeline(&run.instance)];
+    Ok(all.into_iter().flatten().max().unwrap_or(Timeline(1)))
+}
+
+impl<'a> Run<'a> {
+    pub(super) fn look(options: &Options, arguments: &'a Arguments) -> Result<Self, Error> {
+        let context = Context::to_change(options)?;
+        let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
+        let node = context.snapshot.here.clone().ok_or_else(|| refused("Pacemaker does not tell this node's name"))?;
+        let (overview, state) = (context.glance()?, restore::state(&instance).map_err(refused)?);
+        Ok(Run { arguments, context, overview, instance, node, state })
+    }
+
+    pub(super) fn again(&self) -> Result<Self, Error> {
+        Self::look(&self.context.options, self.arguments)
+    }
+
+    /// The node for whose restore the cluster is stopped.
+    pub(super) fn holder(&self) -> Option<&str> {
+        self.context.definition.meta.get(RESTORED_ON).map(String::as_str)
+    }
+
+    /// The cluster's record, if it is that of this node's restore.
+    pub(super) fn accepted(&self) -> Option<Record> {
+        let own = self.state.as_ref()?.record.as_ref()?;
+        self.overview.durable.record.clone().filter(|record| record.to_string() == *own)
+    }
+
+    /// The holder, if it has replaced the records. Unlike [`Self::accepted`], every node can tell.
+    pub(super) fn accepted_on(&self) -> Option<&str> {
+        self.holder().filter(|node| self.context.definition.meta.get(ACCEPTED_ON).is_some_and(|it| it == node))
+    }
+
+    pub(super) fn refuse_accepted(&self) -> Result<(), Error> {
+        let is_accepted = self.accepted().is_some() || self.accepted_on() == Some(self.node.as_str());
+        if is_accepted { Err(refused("the restore is accepted already; finish it with --accept")) } else { Ok(()) }
+    }
+
+    /// Another node that holds the cluster, and is not lost.
+    pub(super) fn rival(&self) -> Option<&str> {
+        let is_present = |node| self.overview.status.member(node).is_some_and(|it| it.presence != Presence::Offline);
+        self.holder().filter(|node| *node != self.node.as_str() && is_present(node))
+    }
+
+    pub(super) fn check(&self) -> Result<(), Error> {
+        if let Some(other) = self.rival() {
+            return Err(refused(format!("a restore is unfinished on {other}; go on there, or cancel it")));
+        }
+        let site = site::read(&self.context.snapshot.cib, &self.context.definition);
+        if site.ticket.is_some() && !site.has_ticket() {
+            return Err(refused("this is a standby site; restore at the active one"));
+        }
+        self.context.permit(&self.overview, Operation::Restore(&self.node)).map_err(refused)
+    }
+
+    pub(super) fn wish(&self, target: &Target, command: &str) -> Result<Wish, Error> {
+        let (timeline, used) = (self.timeline(), used_timeline(self)?.0);
+        Ok(Wish { target: target.clone(), timeline, used, command: stable_hash(command) })
+    }
+
+    pub(super) fn timeline(&self) -> Option<u32> {
+        let last = self.overview.durable.record.as_ref().map(|record| record.history.last().timeline.0);
+        self.arguments.timeline.map(u32::from).or(last)
+    }
+
+    /// Nobody has agreed to give up what was written since the cluster was let go.
+    pub(super) fn refuse_if_it_ran(&self) -> Result<(), Error> {
+        match self.is_stopped() || self.accepted().is_some() {
+            true => Ok(()),
+            false => Err(refused("the cluster was started since this restore; cancel it, or give the target again")),
+        }
+    }
+
+    /// Stops the server, and replaces the records.
+    pub(super) fn commit(&self, restore: &mut Restore<'_>) -> Result<Record, Error> {
+        let (Context { out, cluster, options, .. }, durable) = (&self.context, &self.overview.durable);
+        let record = restore.close(used_timeline(self)?, &self.node)?;
+        let now = self.again()?;
+        if !now.is_stopped() || now.overview.durable.record != durable.record {
+            return Err(refused("the resource was started meanwhile"));
+        }
+        in_cib::replace_records(
+            cluster,
+            &now.context.snapshot.cib,
+            &record,
+            now.is_synchronous(),
+            options.deadline(10),
+        )?;
+        let last = record.history.last();
+        out.step(&format!("the records are replaced: timeline {} begins at {}", last.timeline, last.begin));
+        Ok(record)
+    }
+
+    pub(super) fn is_synchronous(&self) -> bool {
+        target::Wish::is_on(&self.context.definition.parameters()) || self.overview.durable.claim != Recorded::Absent
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        let is_down = self.overview.status.members.iter().all(|it| it.role.is_none() && it.doing.is_none());
+        is_down && is_disabled(&self.context) && self.holder() == Some(self.node.as_str()) && self.check().is_ok()
+    }
+
+    /// Has Pacemaker stop all instances.
+    pub(super) fn hold(&self) -> Result<(), Error> {
+        self.check()?;
+        if self.holder() != Some(self.node.as_str()) {
+            self.context.out.step("having Pacemaker stop all instances");
+        }
+        Ok(in_cib::hold(&self.context.cluster, &self.node, self.context.options.deadline(10))?)
+    }
+
+    /// Returns the cluster once no instance runs.
+    pub(super) fn stop_all(&self) -> Result<Self, Error> {
+        self.again()?.hold()?;
+        let is_at_rest = || Ok(self.again()?.is_stopped() && change::settled(&self.context).is_ok());
+        course::follow(self.arguments.wait, is_at_rest);
+        let now = self.again().map_err(|why| self.unfinished(why))?;
+        if now.is_stopped() {
+            Ok(now)
+        } else {
+            Err(self.unfinished("not all instances have stopped; see pgbaton status"))
+        }
+    }
+
+    /// Starts that have failed on the old data, or because of the restore, are tried again.
+    pub(super) fn start_all(&self) -> Result<(), Error> {
+        let Context { out, cluster, options, .. } = &self.context;
+        let members = self.again()?.overview.status.members;
+        for member in members.iter().filter(|it| it.is_given_up && it.presence == Presence::Online) {
+            retry::clean_up(cluster, &member.name, options.deadline(30))?;
+        }
+        in_cib::release(cluster, options.deadline(10))?;
+        if is_disabled(&self.context.again()?) {
+            out.command("The resource is disabled. To start it: ", &self.switch("enable", "start"));
+            return Ok(());
+        }
+        out.step("having Pacemaker start the instances");
+        let has_primary = || {
+            let now = self.context.again()?.glance()?;
+            let primary = now.status.promoted().filter(|it| it.doing.is_none());
+            Ok(primary.inspect(|it| out.step(&format!("{} is the primary", it.name))).is_some())
+        };
+        match course::follow(self.arguments.wait, has_primary) {
+            true => Ok(()),
+            false => {
+                Err(Exit::UnderWay.because("the restore has ended, but there is no primary yet; see pgbaton explain"))
+            }
+        }
+    }
+
+    pub(super) fn unfinished(&self, why: impl std::fmt::Display) -> Error {
+        let program = self.context.program();
+        Exit::Attention
+            .because(format!("{why}; the restore is unfinished: try again, or run {program} restore --cancel"))
+    }
+
+    /// The command that enables or disables the resource.
+    pub(super) fn switch(&self, pcs: &str, crm: &str) -> String {
+        format!("pcs resource {pcs} {0}  # or: crm resource {crm} {0}", self.context.definition.clone)
+    }
+
+    pub(super) fn done(&self, outcome: &str, state: Option<&State>) -> Exit {
+        let kept = text(state.and_then(|state| state.kept.as_deref()).map(std::path::Path::display));
+        self.context.json("restore", json!({"outcome": outcome, "kept": kept}));
+        Exit::Done
+    }
+}

@@ -1,0 +1,169 @@
+//! Every command that changes something is interrupted at each of its steps, and repeated.
+//!
+//! A command runs again and again. As soon as it prints a step that no earlier run has printed, it gets Ctrl-C or a hangup,
+//! as from a terminal. It must end by itself and tell the state of the database, and a repetition must finish its work.
+
+use std::time::Duration;
+
+use super::backups::{back_up, set_up};
+use crate::error::{Result, unexpected};
+use crate::harness::Lab;
+use crate::harness::operator::assert_says;
+use crate::harness::sites::Site;
+use crate::scenario::Verdict;
+use crate::scenario::readme_from_bare_machines::PASSWORDS;
+use crate::scenario::setup::{assert_is_well, install_packages};
+
+const LIMIT: Duration = Duration::from_secs(400);
+const SIGNALS: [&str; 2] = ["INT", "HUP"];
+/// Done, unfinished, refused and under way.
+const CODES: [i32; 4] = [0, 1, 107, 124];
+
+/// $0 is the signal and $1 the command. Steps that differ only in numbers count as one.
+const INTERRUPT: &str = r#"touch /run/seen; : >/run/said; set -m; eval "$1 >>/run/said 2>&1 &"
+    while kill -0 $! 2>/dev/null; do
+        step=$(sed -En 's/^[0-9:]{8}\.[0-9]  //; T; s/[0-9A-F]*[0-9][0-9A-F./]*/N/g; p' /run/said | grep -vxFf /run/seen -m1)
+        [ -n "$step" ] && echo "$step" >>/run/seen && kill -$0 -$! && echo "signal at: $step" && break
+        sleep 0.02
+    done
+    wait $!; code=$?; cat /run/said; exit $code"#;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Cluster,
+    Backups,
+    Sites,
+    Bare,
+}
+
+struct Row {
+    stage: Stage,
+    /// Where it is typed.
+    node: &'static str,
+    line: &'static str,
+    /// Succeeds there once the command has done its work.
+    proof: &'static str,
+    /// Restores the state before it, so that its later steps are reached too. Without that, the runs only go on.
+    undo: Option<&'static str>,
+}
+
+const fn row(stage: Stage, node: &'static str, line: &'static str, proof: &'static str, undo: &'static str) -> Row {
+    Row { stage, node, line, proof, undo: if undo.is_empty() { None } else { Some(undo) } }
+}
+
+const CREATE: &str =
+    "pgbaton create srv1 srv2 --sync on --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1 --yes";
+const ADD: &str = "pgbaton node add srv3 --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1";
+const RESTORE: &str = "pgbaton restore --latest --yes";
+
+/// `sql` asks the node's own server.
+#[rustfmt::skip]
+const TABLE: &[Row] = {
+    use Stage::{Backups, Bare, Cluster, Sites};
+    &[
+        row(Cluster, "srv2", "pgbaton switchover --to srv2 --yes", "sql 'not pg_is_in_recovery()'", "pgbaton switchover --to srv1 --yes"),
+        row(Cluster, "srv1", "pgbaton settings set work_mem=7MB --yes", "sql \"current_setting('work_mem') = '7MB'\"", "pgbaton settings unset work_mem --yes"),
+        row(Cluster, "srv1", "pgbaton hba add 'host a b all md5' --yes", "sql \"exists (select from pg_hba_file_rules where user_name = '{b}')\"", "pgbaton hba unset --yes"),
+        row(Cluster, "srv1", "pgbaton reload", "true", "true"),
+        row(Cluster, "srv1", "pgbaton pause", "pgbaton status | grep -i paused", "pgbaton resume"),
+        row(Cluster, "srv1", "pgbaton restart --yes", "pgbaton status", "true"),
+        row(Cluster, "srv2", "pgbaton reinit srv2 --yes", "pgbaton kept list | grep kept", "true"),
+        row(Cluster, "srv2", "pgbaton kept remove $(ls -d /var/lib/postgresql/*/main.kept* | head -1) --yes", "true", ""),
+        row(Backups, "srv1", RESTORE, "sql 'true'", "pgbaton restore --cancel --yes"),
+        row(Backups, "srv1", "pgbaton restore --cancel --yes", "crm_mon -1 | grep Promoted:", RESTORE),
+        row(Backups, "srv1", "pgbaton restore --accept --yes", "crm_mon -1 | grep Promoted:", RESTORE),
+        row(Sites, "b1", "pgbaton site activate --via 'ssh root@192.0.2.11' --yes", "crm_mon -1 | grep Promoted:", "pgbaton site release --yes >/run/told && ssh root@192.0.2.11 pgbaton site activate --yes --token $(sed -n 's/^token: //p' /run/told)"),
+        row(Sites, "a1", "pgbaton site release --yes", "! crm_mon -1 | grep Promoted:", "pgbaton site activate --yes"),
+        row(Bare, "srv1", "pgbaton node prepare --address 192.0.2.100", "sql \"to_regrole('replicator') is not null\"", ""),
+        row(Bare, "srv2", "pgbaton node prepare --from srv1", "ls /var/lib/postgresql/*/main/standby.signal", ""),
+        row(Bare, "srv1", CREATE, "crm_mon -1 | grep Promoted:", ""),
+        row(Bare, "srv3", "pgbaton node prepare --from srv1", "ls /var/lib/postgresql/*/main/standby.signal", ""),
+        row(Bare, "srv1", ADD, "sql '(select count(*) = 2 from pg_stat_replication)'", ""),
+        row(Bare, "srv1", "pgbaton node remove srv3 --yes", "! crm_node -l | grep srv3", ""),
+    ]
+};
+
+pub(crate) fn in_a_cluster(lab: &Lab) -> Verdict {
+    if lab.primary()? != "srv1" {
+        lab.switch_over_to("srv1")?;
+    }
+    take_rows(lab, Stage::Cluster, &|_| lab.wait_for_full_strength())
+}
+
+pub(crate) fn in_a_restore(lab: &Lab) -> Verdict {
+    set_up(lab)?;
+    back_up(lab)?;
+    take_rows(lab, Stage::Backups, &|row| {
+        if row.line == RESTORE { lab.wait_for_full_strength() } else { shell(lab, row.node, RESTORE).map(drop) }
+    })
+}
+
+pub(crate) fn at_two_sites(lab: &Lab) -> Verdict {
+    let (_, standby) = Site::by_role(lab)?;
+    standby.activation_by_ssh()?;
+    take_rows(lab, Stage::Sites, &|_| standby.wait_until_it_follows())
+}
+
+pub(crate) fn on_bare_machines(lab: &Lab) -> Verdict {
+    install_packages(lab, "postgresql pacemaker pcs")?;
+    take_rows(lab, Stage::Bare, &|row| if row.line.contains("remove") { assert_is_well(lab) } else { Ok(()) })
+}
+
+fn shell(lab: &Lab, node: &str, line: &str) -> Result<String> {
+    let sql = r#"sql() { runuser -u postgres -- psql -XAtc "select $1" | grep -x t; }"#;
+    let output = lab.try_run(node, &["bash", "-c", &format!("{PASSWORDS}\n{sql}\n{line}")], LIMIT)?;
+    let said = output.stdout + &output.stderr;
+    if output.code == 0 {
+        Ok(said)
+    } else {
+        unexpected(format!("`{line}` on {node} ended with {}:\n{said}", output.code))
+    }
+}
+
+/// `settle` waits until a row's command can begin.
+fn take_rows(lab: &Lab, stage: Stage, settle: &dyn Fn(&Row) -> Verdict) -> Verdict {
+    for row in TABLE.iter().filter(|row| row.stage == stage) {
+        shell(lab, row.node, "rm -f /run/seen")?;
+        settle(row)?;
+        let mut count = 0;
+        loop {
+            let (was_interrupted, code) = interrupt(lab, row, SIGNALS[count % 2])?;
+            count += usize::from(was_interrupted);
+            match row.undo {
+                None if code == 0 => break,
+                None => {}
+                Some(undo) => {
+                    if code != 0 {
+                        shell(lab, row.node, row.line)?;
+                    }
+                    shell(lab, row.node, row.proof)?;
+                    shell(lab, row.node, undo)?;
+                    settle(row)?;
+                    if !was_interrupted {
+                        break;
+                    }
+                }
+            }
+        }
+        if row.undo.is_none() {
+            shell(lab, row.node, row.proof)?;
+        }
+        lab.remark(format!("{count} in {}", row.line.split(' ').skip(1).take(2).collect::<Vec<_>>().join(" ")));
+    }
+    Ok(())
+}
+
+/// Returns whether there was a new step, and the exit code.
+fn interrupt(lab: &Lab, row: &Row, signal: &str) -> Result<(bool, i32)> {
+    let output =
+        lab.try_run(row.node, &["bash", "-c", &format!("{PASSWORDS}\n{INTERRUPT}"), signal, row.line], LIMIT)?;
+    let was_interrupted = output.stdout.starts_with("signal at: ");
+    if !CODES.contains(&output.code) || (output.code != 0 && !was_interrupted) {
+        return unexpected(format!("`{}` ended with {} (SIG{signal}):\n{}", row.line, output.code, output.stdout));
+    }
+    // Before the resource exists there is no state to tell.
+    if was_interrupted && row.stage != Stage::Bare {
+        assert_says(&output.stdout, &["now: "])?;
+    }
+    Ok((was_interrupted, output.code))
+}
