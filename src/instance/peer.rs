@@ -234,19 +234,12 @@ pub(crate) fn addresses_of(host: &str, deadline: Deadline) -> Vec<String> {
     streams.filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect()
 }
 
-/// The first keyword that the installed libpq refuses. It sees no values, and has no server to reach: `pg_isready` exits
-/// with 3 if it has not even tried.
+/// The first keyword that the installed libpq does not know. It sees no values, and stops at a last keyword that no
+/// version has, so it checks and connects nothing.
 pub(crate) fn unknown_keyword<'a>(instance: &Instance, conninfo: &'a Conninfo, deadline: Deadline) -> Option<&'a str> {
-    let owner = instance.owner().ok()?;
-    let is_refused = |keywords: &[&str]| {
-        let text: Vec<_> = keywords.iter().map(|keyword| format!("{keyword}=''")).collect();
-        let program = Program::new(instance.program("pg_isready")).owned_by(&owner);
-        let output = program.args(["-d", &text.join(" "), "-h", "/dev/null"]).output(deadline);
-        output.is_ok_and(|output| output.status.code() == Some(3))
-    };
     let keywords = conninfo.keywords();
-    if !is_refused(&keywords) {
-        return None;
-    }
-    keywords.into_iter().find(|keyword| is_refused(&[keyword]))
+    let text: Vec<_> = keywords.iter().chain(&["pgbaton_end"]).map(|keyword| format!("{keyword}=''")).collect();
+    let program = Program::new(instance.program("pg_isready")).owned_by(&instance.owner().ok()?);
+    let complaint = program.args(["-d", &text.join(" ")]).output(deadline).ok()?.stderr;
+    keywords.into_iter().find(|keyword| complaint.contains(&format!("\"{keyword}\"")))
 }

@@ -181,8 +181,9 @@ const SHOWS: [&str; 5] = ["SHOW CONFIG", "SHOW DATABASES", "SHOW POOLS", "SHOW S
 /// paused, and the words of that refusal tell both (`admin_cmd_pause` in admin.c).
 ///
 /// A database that `*` has created counts as unused while its only clients are logging in (`do_full_maint` in
-/// janitor.c). `SHOW DATABASES` then omits it until a login or a command names it. `WAIT_CLOSE` changes nothing,
-/// whereas `RECONNECT` would close a login in progress.
+/// janitor.c). `SHOW DATABASES` then omits it until a login or a command names it. `RECONNECT` harms no client
+/// that waits, except in session pooling with `server_fast_close`. `WAIT_CLOSE` would make every later `PAUSE` return at
+/// once, since its flag is never cleared (`per_loop_maint` in janitor.c).
 fn show(instance: &Instance, endpoint: &Endpoint, deadline: Deadline) -> Result<Output, ConsoleError> {
     let after = |first: &[String]| {
         let shows = SHOWS.into_iter().flat_map(|show| [show, "\\echo '\\035'"]);
@@ -190,11 +191,12 @@ fn show(instance: &Instance, endpoint: &Endpoint, deadline: Deadline) -> Result<
         psql(instance, endpoint, first.iter().map(String::as_str).chain(shows), deadline)
     };
     let output = after(&[])?;
-    let [_, databases, _, servers, clients] = tables(&output.stdout);
+    let [config, databases, _, servers, clients] = tables(&output.stdout);
+    let drops = config.iter().any(|it| it.get("key") == "server_fast_close" && it.get("value") == "1");
     let used: BTreeSet<_> = servers.iter().chain(&clients).map(|row| row.get("database")).collect();
     let omitted = used.into_iter().filter(|name| databases.iter().all(|row| row.get("name") != *name));
-    let naming: Vec<_> = omitted.map(|name| command("WAIT_CLOSE", name)).collect();
-    if naming.is_empty() { Ok(output) } else { after(&naming) }
+    let naming: Vec<_> = omitted.map(|name| command("RECONNECT", name)).collect();
+    if naming.is_empty() || drops { Ok(output) } else { after(&naming) }
 }
 
 fn tables(printed: &str) -> [Vec<Row<'_>>; SHOWS.len()] {

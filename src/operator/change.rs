@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::context::Context;
-use super::course::{self, wait_for};
+use super::course::wait_for;
 use super::error::{Error, Exit, refused};
 use super::output::Tone;
 use crate::cluster::cib::Cib;
@@ -69,7 +69,7 @@ pub(super) fn settled(context: &Context) -> Result<Context, Error> {
         if !is_busy {
             return Ok(fresh);
         }
-        if course::is_given_up() || !pace.step(deadline) {
+        if !pace.step(deadline) {
             let why = format!("Pacemaker is busy with {resource}; try again after crm_resource --wait");
             return Err(Exit::Refused.because(why));
         }

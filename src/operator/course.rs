@@ -4,8 +4,8 @@
 //! 2. The command checks, and shows what it would do. An interrupt ends it.
 //! 3. [`begin`] asks, and holds back Ctrl-C, SIGHUP and SIGTERM.
 //! 4. The command acts and verifies. After an interrupt it finishes, takes its change back, or stops where the database
-//!    can stay. It only stops watching what goes on without it ([`follow`]). A second Ctrl-C ends every other wait as if
-//!    its time were up ([`wait_for`]).
+//!    can stay. It only stops watching what goes on without it ([`follow`]). A second Ctrl-C also ends the wait for a
+//!    promotion ([`is_given_up`]), but none that a check or a clean-up needs ([`wait_for`]).
 //! 5. [`take`] says in what state the database is, whatever the outcome.
 
 use std::fs::{self, DirBuilder, File};
@@ -37,13 +37,16 @@ static ACTING: Mutex<Option<Interrupts>> = Mutex::new(None);
 pub(super) enum Repeated {
     /// Nothing more: a second switchover is not what was meant.
     IsDone,
-    /// It runs all the same, since it reads files that may have changed.
+    /// It runs all the same, since it reads files that may have changed, or has a result to print.
     RunsAgain,
 }
 
 /// Runs a command that may change something.
 pub(super) fn take(options: &Options, repeated: Repeated, command: impl FnOnce() -> Outcome) -> Outcome {
     let out = Output::new(options);
+    if std::env::args_os().any(|word| word == "--dry-run") {
+        return command();
+    }
     let turn = loop {
         match await_turn(out) {
             Ok(Awaited::Succeeded) if repeated == Repeated::IsDone => {
@@ -59,8 +62,7 @@ pub(super) fn take(options: &Options, repeated: Repeated, command: impl FnOnce()
         }
     };
     let outcome = command();
-    let has_acted = acting().is_some();
-    if has_acted {
+    if is_acting() {
         conclude(options, &outcome);
     }
     if let Some(turn) = turn {
@@ -96,12 +98,17 @@ pub(super) fn begin_unasked() -> Result<(), Error> {
     Ok(())
 }
 
+/// Whether interrupts are held back.
+pub(super) fn is_acting() -> bool {
+    acting().is_some()
+}
+
 /// Whether the user wants the command to end. The first call that finds so tells them that they were heard.
 pub(super) fn is_interrupted() -> bool {
     static TOLD: Once = Once::new();
     let is_interrupted = interruptions() > 0;
     if is_interrupted {
-        TOLD.call_once(|| complain("interrupted; going on only as far as is safe (Ctrl-C again stops waiting)"));
+        TOLD.call_once(|| complain("interrupted; going on only as far as is safe"));
     }
     is_interrupted
 }
@@ -118,7 +125,7 @@ pub(super) fn refuse_if_interrupted() -> Result<(), Error> {
 
 /// Asks until there is an answer that the command needs, or the time is up. A look that fails is tried again.
 pub(super) fn wait_for(time: Duration, is_so: impl FnMut() -> Result<bool, Error>) -> bool {
-    wait(time, is_so, is_given_up)
+    wait(time, is_so, || false)
 }
 
 /// The same for what goes on without the command, and may take long.

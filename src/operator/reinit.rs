@@ -59,9 +59,12 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
     let seen = context.glance()?;
     let target = named(&seen, &arguments.node)?;
     if target.instance_state().is_some_and(|state| matches!(state.activity(), Activity::Cloning(_))) {
+        if arguments.from.is_some() {
+            return Err(refused(format!("{} is being cloned already; leave out --from to follow that", target.name)));
+        }
+        course::begin_unasked()?;
         context.out.step(&format!("{} is being cloned already; following that", target.name));
-        let source = arguments.from.as_deref().or(seen.leader().map(|primary| primary.name.as_str()));
-        return follow_to_end(&context, &target.name, source, arguments.wait);
+        return follow_to_end(&context, &target.name, None, arguments.wait);
     }
     let first = plan(options, arguments)?;
     let (out, node) = (first.context.out, &first.target.name);

@@ -24,6 +24,11 @@ pub(super) fn earlier(text: &str, zone: Option<&str>) -> Option<ZonedTime> {
     read(text, Direction::Earlier, zone)
 }
 
+/// Whether a time for a restore counts from now.
+pub(super) fn is_relative(text: &str) -> bool {
+    relative(text.trim(), Direction::Earlier).is_some()
+}
+
 fn read(text: &str, direction: Direction, zone: Option<&str>) -> Option<ZonedTime> {
     let text = text.trim();
     if let Some(time) =

@@ -116,6 +116,19 @@ pub(crate) fn makes_commits_wait(instance: &Instance, deadline: Deadline) -> boo
     managed_standby_names(instance, deadline).is_some_and(|value| !unwrapped(&value).is_empty())
 }
 
+/// Gives `synchronous_standby_names` back to the administrator, for a server that cannot be told by SQL.
+pub(crate) fn restore_standby_names(instance: &Instance, deadline: Deadline) -> Result<(), AsOwnerError> {
+    let data = instance.data_directory().to_owned();
+    as_owner::run(instance, move || change(&data, without_names), deadline)
+}
+
+fn without_names(text: &str) -> String {
+    let Some(kept) = last_value(text, OWN_NAMES).map(unwrapped) else { return text.to_owned() };
+    let stays = |line: &&str| [NAMES, OWN_NAMES].iter().all(|name| last_value(line, name).is_none());
+    let own = kept.strip_prefix(KEPT).map(|own| format!("{NAMES} = '{own}'"));
+    text.lines().filter(stays).chain(own.as_deref()).flat_map(|line| [line, "\n"]).collect()
+}
+
 fn write_names_in(data: &Path, names: &str) -> io::Result<bool> {
     let before = read(data)?;
     let after = with_names(&before, names);
@@ -197,6 +210,14 @@ mod tests {
                 (Some(kept), Some("'ANY 1 (\"a\")'"))
             );
             assert_eq!(with_names(&after, "ANY 1 (\"a\")"), after);
+        }
+    }
+
+    #[test]
+    fn the_administrators_value_comes_back() {
+        for text in ["a = 1\n", "a = 1\nsynchronous_standby_names = 'it''s'\n"] {
+            assert_eq!(without_names(&with_names(text, "ANY 1 (x)")), text);
+            assert_eq!(without_names(text), text);
         }
     }
 }

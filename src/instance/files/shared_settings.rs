@@ -61,7 +61,10 @@ pub fn check(instance: &Instance, wanted: &SharedSettings, deadline: Deadline) -
     }
     // The startup process exits if the shell does not find the program, so each standby would at the next failover.
     if let Some(command) = wanted.values().get("restore_command") {
-        shell::refuse_mistyped(instance, command, deadline).map_err(|why| format!("restore_command: {why}"))?;
+        let checked = shell::refuse_mistyped(instance, command, deadline);
+        checked
+            .and_then(|()| shell::refuse_unrunnable(instance, command, deadline))
+            .map_err(|why| format!("restore_command: {why}"))?;
     }
     let program = settings::question(instance, &instance.parameters.pgdata, "port").map_err(|e| e.to_string())?;
     let output = program.args(options).output(deadline).map_err(|e| e.to_string())?;

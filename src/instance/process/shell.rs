@@ -2,6 +2,7 @@
 
 use super::environment;
 use crate::instance::Instance;
+use crate::policy::rejoin::archive::archive_command_for;
 use crate::sys::{Deadline, Program};
 
 /// `/bin/sh`, as the system user and with the server's variables.
@@ -25,4 +26,22 @@ pub(in crate::instance) fn refuse_mistyped(
     let found = program(instance)?.args(["-c", "command -v \"$0\"", first]).run(deadline);
     let user = &instance.parameters.system_user;
     found.map(drop).map_err(|_| format!("{user} finds no program {first}; correct the command"))
+}
+
+/// Refuses a `restore_command` that ends as the shell does for a program that it cannot find or run. The startup process
+/// would exit on that. It is asked for a file that no archive has, and one that is slow to say so passes.
+pub(in crate::instance) fn refuse_unrunnable(
+    instance: &Instance,
+    command: &str,
+    deadline: Deadline,
+) -> Result<(), String> {
+    const MISSING: &str = "00000000.history";
+    let command = archive_command_for(&command.replace("%r", MISSING), "/dev/null", MISSING);
+    let shell = program(instance)?.args(["-c", "cd \"$0\" && exec timeout 2 /bin/sh -c \"$1\""]);
+    match shell.arg(instance.data_directory()).arg(command).output(deadline) {
+        Ok(output) if matches!(output.status.code(), Some(126 | 127)) => {
+            Err(format!("{}; correct the command", output.stderr.lines().last().unwrap_or("it cannot be run")))
+        }
+        _ => Ok(()),
+    }
 }

@@ -53,6 +53,8 @@ pub(super) struct Source {
     own: Conninfo,
     /// The instance had no `primary_conninfo`, so `own` was made up and points to the current primary's node.
     is_made_up: bool,
+    /// The agent names each primary in turn.
+    is_pointed: bool,
     /// The data directory, as configured and without links.
     homes: [PathBuf; 2],
     /// Where the files of the data directory are to be looked for first.
@@ -89,7 +91,7 @@ impl Source {
         let (owner, logins) = (instance.owner().map_err(|e| e.to_string())?, prepared::logins(instance, &present));
         let by = |login: &Conninfo| {
             let own = own_conninfo(&login.with("host", &marker.primary), instance, marker);
-            Source::by(instance, marker, own, marker.host.is_none())
+            Source::by(instance, marker, own, true)
         };
         for login in logins.iter().filter(|_| logins.len() > 1) {
             let source = by(login)?;
@@ -120,8 +122,9 @@ impl Source {
         let database = instance.parameters.pgdatabase.clone();
         let homes = [data.to_owned(), resolve(data)];
         let kept = marker.kept.as_deref().filter(|kept| kept.is_dir()).map(own_files_in);
-        let kept_since = OnceCell::new();
-        let mut source = Source { conninfo, password, secrets, database, own, is_made_up, homes, kept, kept_since };
+        let (kept_since, is_pointed) = (OnceCell::new(), marker.host.is_some());
+        let mut source =
+            Source { conninfo, password, secrets, database, own, is_made_up, is_pointed, homes, kept, kept_since };
         if source.password.is_none() {
             let owner = instance.owner().map_err(|e| e.to_string())?;
             source.password = password_for_replication_only(
@@ -136,19 +139,22 @@ impl Source {
 
     /// Writes `primary_conninfo` to the instance's configuration.
     pub(super) fn name_primary(&self, data: &Path) -> io::Result<()> {
-        if is_for_other_site(&self.own) {
-            // Any slot there is another node's.
-            auto_conf::append(data, "primary_slot_name = ''")?;
-        }
-        append_conninfo(&self.own, data)
+        name_upstream(&self.own, data)
     }
 
     /// The same for a copy that contains the primary's `primary_conninfo`, which is preferred because it also reaches
     /// the next primary.
     pub(super) fn name_primary_as(&self, theirs: Option<&Conninfo>, node: &str, copy: &Path) -> io::Result<()> {
         match theirs.filter(|theirs| self.is_made_up && !theirs.expose().is_empty()) {
-            Some(theirs) => append_conninfo(&theirs.with("application_name", node), copy),
-            None => self.name_primary(copy),
+            Some(theirs) if !self.is_pointed => append_conninfo(&theirs.with("application_name", node), copy),
+            // Its demands for encryption and its timeouts are kept, if this node is known to have its role's password.
+            Some(theirs) if theirs.get("user") == self.own.get("user") => {
+                let own =
+                    |conninfo: Conninfo, key| self.own.get(key).map_or(conninfo.clone(), |it| conninfo.with(key, it));
+                let base = theirs.without(&["hostaddr", "target_session_attrs"]);
+                name_upstream(&["host", "port", "application_name"].into_iter().fold(base, own), copy)
+            }
+            _ => self.name_primary(copy),
         }
     }
 
@@ -312,6 +318,14 @@ impl Source {
     }
 }
 
+fn name_upstream(conninfo: &Conninfo, data: &Path) -> io::Result<()> {
+    if is_for_other_site(conninfo) {
+        // Any slot there is another node's.
+        auto_conf::append(data, "primary_slot_name = ''")?;
+    }
+    append_conninfo(conninfo, data)
+}
+
 fn unreadable(error: SettingsError, place: &Path) -> String {
     format!("{error}; correct the configuration in {}, which the next attempt uses", place.display())
 }
@@ -421,6 +435,7 @@ mod tests {
         let conninfo: Conninfo = text.parse().unwrap();
         Source {
             is_made_up: false,
+            is_pointed: false,
             conninfo: conninfo.clone(),
             password: None,
             secrets: None,

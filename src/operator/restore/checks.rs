@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use super::arguments::Step;
 use super::run::Run;
-use crate::instance::rejoin::restore;
+use crate::instance::rejoin::restore::{self, State, Wish};
 use crate::operator::error::{Error, refused};
 use crate::operator::output::Tone;
 use crate::operator::time;
 use crate::policy::overview::facts::Overview;
-use crate::policy::restore::Target;
+use crate::policy::restore::{Target, missed_end};
 use crate::survey::overview::ask;
 use crate::sys::calendar::is_zone;
 use crate::sys::now;
@@ -40,6 +40,14 @@ fn resolve(run: &Run<'_>, text: &str) -> Result<String, Error> {
             excerpt(text)
         ))
     })?;
+    let is_waiting = run.holder().is_some() && !run.state.as_ref().is_some_and(State::has_reached_target);
+    if is_waiting && time::is_relative(text) {
+        let began = run.state.as_ref().map(|state| format!(" to {}", state.wish.target)).unwrap_or_default();
+        return Err(refused(format!(
+            "a restore{began} is unfinished, and '{text}' now means {}; give the time itself",
+            time.text
+        )));
+    }
     let zone = restore::time_zone(&run.instance).filter(|zone| is_zone(zone));
     let for_server = zone.as_ref().and_then(|zone| time::earlier(text, Some(zone)));
     if let Some((zone, other)) =
@@ -124,6 +132,20 @@ pub(super) fn make_reachable(run: &Run<'_>, target: &Target) {
     if let (Target::Time(_), Some(primary)) = (target, overview.primary()) {
         let commit = ["select set_config('synchronous_commit', 'local', true), txid_current()".to_owned()];
         drop(ask(&overview, &[primary], &commit, run.context.options.deadline(5)));
+    }
+}
+
+/// PostgreSQL takes a gap in the archive, or one failure of `restore_command`, for its end.
+pub(super) fn warn_of_early_end(run: &Run<'_>, wish: &Wish) {
+    let reached = restore::end_of_recovery(&run.instance).filter(|_| wish.target == Target::Latest);
+    let Some((timeline, reached)) = wish.timeline.zip(reached) else { return };
+    if let Some(end) = missed_end(&run.overview.durable, Timeline(timeline), reached) {
+        warn(
+            run,
+            &format!(
+                "recovery has ended at {reached}, and the cluster had reached {end}; the archive lacks WAL, or restore_command has failed"
+            ),
+        );
     }
 }
 

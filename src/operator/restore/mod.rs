@@ -64,6 +64,7 @@ fn recover(run: &Run<'_>, target: Target) -> Outcome {
     if let Recovered::Short { last_commit } = recovered {
         return Err(missed(run, &target, last_commit));
     }
+    checks::warn_of_early_end(&now, &restore.state.wish);
     out.say("The server is read-only, on its local socket. Check the data; then give another target, or:");
     for step in ["accept", "cancel"] {
         out.command("  ", &format!("{} restore --{step}", run.context.program()));
@@ -92,9 +93,11 @@ fn fetch_ahead(run: &Run<'_>, wish: &Wish, command: &str) -> Result<Option<Fetch
 fn missed(run: &Run<'_>, target: &Target, last_commit: Option<String>) -> Error {
     let last = last_commit
         .map_or("nothing was committed since the backup".to_owned(), |time| format!("the last commit is of {time}"));
-    let program = run.context.program();
+    let (program, Arguments { timeline, command, .. }) = (run.context.program(), run.arguments);
+    let timeline = timeline.map(|number| format!(" --timeline {number}")).unwrap_or_default();
+    let command = if command.is_some() { ", with the same --command" } else { "" };
     Exit::Attention.because(format!(
-        "the archive ends before {target}, and {last}; to go on with all of it: {program} restore --latest; or give \
+        "the archive ends before {target}, and {last}; to go on with all of it: {program} restore --latest{timeline}{command}; or give \
          another target, or --cancel"
     ))
 }
@@ -115,6 +118,7 @@ fn accept(run: &Run<'_>) -> Outcome {
     if run.arguments.dry_run {
         return Ok(outline::show(run, &outline::to_accept(run)));
     }
+    checks::warn_of_early_end(run, &state.wish);
     let question = format!("Give up all that was written after {}, on all nodes?", state.wish.target);
     course::begin(run.arguments.yes, &question, node.as_str())?;
 

@@ -5,12 +5,13 @@ use std::path::Path;
 use serde::Deserialize;
 
 use super::server::Server;
+use crate::instance::installation;
 use crate::operator::error::{Error, refused};
 use crate::policy::listening;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::admission::{Admission, Existing, open_lines};
 use crate::policy::setup::configuration::{NEEDS, SLOT_BOUND, unmet};
-use crate::types::hba::{Clients, Rule};
+use crate::types::hba::{self, Clients, Rule};
 use crate::types::{joined, quoted};
 
 const RULES: &str = "SELECT coalesce(json_agg(it), '[]') FROM (SELECT line_number AS line, type AS kind,
@@ -45,7 +46,12 @@ pub(super) fn names() -> Vec<&'static str> {
 impl Found {
     /// For a dry run, which starts no server.
     pub(super) fn in_files(server: &Server) -> Result<Self, Error> {
-        Ok(Found { values: server.settings(&names())?, has_role: false, rules: Vec::new() })
+        let values = server.settings(&[names(), vec!["hba_file"]].concat())?;
+        let file = values.get("hba_file").map(|path| installation::read(&server.instance, Path::new(path)));
+        let text = String::from_utf8_lossy(&file.transpose().map_err(refused)?.unwrap_or_default()).into_owned();
+        let has_option = |rule: &Rule| text.lines().nth(rule.line - 1).is_some_and(|line| line.contains("clientcert="));
+        let existing = |rule: Rule| Existing { demands_certificate: rule.method == "cert" || has_option(&rule), rule };
+        Ok(Found { values, has_role: false, rules: hba::rules(&text).into_iter().map(existing).collect() })
     }
 
     pub(super) fn asked(server: &Server, role: &str) -> Result<Self, Error> {
@@ -94,8 +100,9 @@ impl Found {
         }
         if let Some(line) = admission.overridden {
             let networks = networks.join(", ");
-            widenings
-                .push(format!("{role} is admitted from {networks}, although line {line} of pg_hba.conf rejects it"));
+            widenings.push(format!(
+                "{role} is admitted from {networks}, although line {line} of pg_hba.conf rejects others"
+            ));
         }
         widenings
     }

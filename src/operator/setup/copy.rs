@@ -315,7 +315,7 @@ impl Plan<'_> {
         );
         runner.run(&format!("tell {} that the copy is finished", source.login.host), source.psql().input(&rename))?;
         // It feeds the other copies of its site.
-        if self.wish.site_address.is_some() { server.start(runner) } else { Ok(()) }
+        if self.wish.site_address.is_some() { site::start_leading(runner, server) } else { Ok(()) }
     }
 
     /// Replaces what names the source's node.

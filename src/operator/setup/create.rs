@@ -298,7 +298,7 @@ impl<'a> Plan<'a> {
         layout.address().map_or(Ok(()), |address| machine::check_address(address, server.socket().1))?;
         let mut taken_over = Vec::new();
         match first.other_site() {
-            Some(other) if *follows => taken_over = other.check_is_followed(runner)?,
+            Some(other) if *follows => taken_over = other.check_is_followed()?,
             Some(other) => other.check_takes_no_writes()?,
             None => {}
         }

@@ -126,10 +126,10 @@ impl Server {
             return Ok(());
         }
         Err(refused(format!(
-            "{name} sets {}, which the server would lack under Pacemaker; add each as NAME = 'value' to {}, which only \
-             postgres should be able to read",
+            "{name} sets {}, which the server would lack under Pacemaker; add each as NAME = 'value' to {} on every \
+             node, for only postgres to read",
             joined(lost.iter().map(|(name, _)| name), ", "),
-            self.paths.config.with_file_name("environment").display()
+            environment::file_to_edit(&self.instance).display()
         )))
     }
 

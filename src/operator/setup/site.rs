@@ -3,7 +3,8 @@
 //! The first node of the second site streams from the first site until `create`, and the others copy it. So the data
 //! crosses the link once, and the node with the most WAL has all that the others lack.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, TcpStream};
+use std::time::Duration;
 
 use super::resources::{self, Addition, Layout, site_constraints, ticket_name};
 use super::runner::{Call, Runner, soon};
@@ -33,6 +34,19 @@ pub(super) fn leading_lines(address: IpAddr, slot: &str) -> String {
     setting_line("primary_slot_name", slot) + &setting_line(SITE_ADDRESS, &address.to_string())
 }
 
+/// Starts that node. Its site has no shared rules yet, and the agent would put the first site's former ones back.
+pub(super) fn start_leading(runner: &Runner, server: &Server) -> Result<(), Error> {
+    let values = server.settings(&["archive_mode", "hba_file"])?;
+    if values.get("archive_mode").is_some_and(|mode| mode != "off") {
+        runner.warn("this site has the other's archive_command; give it its own archive, see pgbaton-sites(7)");
+    }
+    if let Some(file) = values.get("hba_file") {
+        let former = [".own", ".previous"].map(|suffix| format!("{file}{suffix}"));
+        runner.run("keep the present rules of pg_hba.conf", Call::by(&server.owner, "rm").arg("-f").args(former))?;
+    }
+    server.start(runner)
+}
+
 /// The other site, reached as this node's standby would.
 pub(super) struct Other<'a> {
     server: &'a Server,
@@ -48,29 +62,33 @@ impl<'a> Other<'a> {
 
     fn reach(&self) -> Result<Source<'_>, Error> {
         let (role, password) = (self.conninfo.get("user").unwrap_or("postgres"), self.conninfo.get("password"));
-        Source::reach(self.server, Login { host: &self.host, port: self.server.socket().1, role, password }, None)
+        Source::as_standby(
+            self.server,
+            Login { host: &self.host, port: self.server.socket().1, role, password },
+            self.conninfo,
+        )
     }
 
     /// For the site that gets the ticket. The other need not exist yet.
     pub(super) fn check_takes_no_writes(&self) -> Result<(), Error> {
-        let host = &self.host;
-        match self.reach().and_then(|source| source.describe()) {
-            Ok(other) if !other.is_standby => Err(refused(format!(
-                "{host} takes writes too; for a second site, begin with: pgbaton node prepare --from {host} --address IP"
-            ))),
-            _ => Ok(()),
+        let (host, place) = (&self.host, (self.address, self.server.socket().1).into());
+        if TcpStream::connect_timeout(&place, Duration::from_secs(5)).is_err() {
+            return Ok(());
+        }
+        let cure = format!("for a second site, begin with: pgbaton node prepare --from {host} --address IP");
+        match self.reach()?.describe() {
+            Ok(other) if other.is_standby => Ok(()),
+            Ok(_) => Err(refused(format!("{host} takes writes too; {cure}"))),
+            Err(error) => Err(refused(format!("a server answers at {host}, and may take writes: {error}; {cure}"))),
         }
     }
 
     /// For the second site. Returns the parameters that it takes over from the first.
-    pub(super) fn check_is_followed(&self, runner: &Runner) -> Result<Vec<(&'static str, String)>, Error> {
+    pub(super) fn check_is_followed(&self) -> Result<Vec<(&'static str, String)>, Error> {
         let (Other { server, host, .. }, other) = (self, self.reach()?.describe()?);
         let system = control::read(&server.instance, soon()).map_err(refused)?.system;
         if other.is_standby || other.system != system.to_string() {
             return Err(refused(format!("{host} is not the primary of this database; correct --other-site")));
-        }
-        if server.settings(&["archive_mode"])?.values().any(|mode| mode != "off") {
-            runner.warn("this site has the other's archive_command; give it its own archive, see pgbaton-sites(7)");
         }
         // The agent would remove them, and a standby with a lower `max_connections` does not start.
         let settings = shared_settings::installed(&server.instance, soon()).map_err(refused)?;

@@ -54,7 +54,7 @@ pub(super) struct Description {
     pub(super) slots: Vec<String>,
     pub(super) offers_files: bool,
     pub(super) bounds_slots: bool,
-    /// That of a second site, if it was prepared as its first node.
+    /// That of a second site, from its preparation as the first node there until `create`.
     pub(super) site_address: Option<IpAddr>,
 }
 
@@ -75,7 +75,8 @@ const DESCRIBE: &str = "SELECT to_json(it) FROM (SELECT
     current_setting('ssl_key_file') AS key,
     ARRAY(SELECT slot_name FROM pg_replication_slots WHERE wal_status <> 'lost') AS slots,
     current_setting('max_slot_wal_keep_size') <> '-1' AS bounds_slots,
-    nullif(current_setting('pgbaton.site_address', true), '') AS site_address,
+    CASE WHEN current_setting('primary_slot_name') ~ '^joining_'
+        THEN nullif(current_setting('pgbaton.site_address', true), '') END AS site_address,
     to_regproc('pgbaton.configuration_files') IS NOT NULL AS offers_files) AS it";
 
 impl<'a> Source<'a> {
@@ -94,6 +95,17 @@ impl<'a> Source<'a> {
         }
         causes.dedup();
         Err(login.failed(&causes.join("; ")))
+    }
+
+    /// With the demands and files of a `primary_conninfo`, for questions only.
+    pub(super) fn as_standby(client: &'a Server, login: Login<'a>, conninfo: &Conninfo) -> Result<Self, Error> {
+        let ours = ["host", "hostaddr", "port", "user", "application_name", "target_session_attrs", "replication"];
+        let (mut session, fixed) =
+            (conninfo.without_secrets().without(&ours), SESSION.parse::<Conninfo>().map_err(refused)?);
+        for key in fixed.keywords() {
+            session = session.with(key, fixed.get(key).unwrap_or_default());
+        }
+        Ok(Source { login, client, session, encryption: Encryption::Optional })
     }
 
     /// The options of PostgreSQL's programs that lead there.

@@ -128,7 +128,11 @@ fn swap(sites: &Sites, prefix: &str, arguments: &Arguments) -> Result<(), Error>
     }
     course::begin(arguments.yes, "Disconnect all clients of the other site, and take writes here?", "yes")?;
     context.out.step("releasing the other site");
-    let swapped = match via.release() {
+    // Without its connection the first may still run, and would undo a resumption. The second waits for it.
+    let released = via
+        .release()
+        .or_else(|error| if error.exit == Exit::Refused { Err(error) } else { via.release().map_err(|_| error) });
+    let swapped = match released {
         Err(error) if error.exit == Exit::Refused => return Err(refused_unchanged(error)),
         Err(error) => Err(error),
         Ok(token) => {
@@ -242,6 +246,11 @@ fn grant(
     let granted = if had_ticket { Ok(()) } else { sites.set_ticket(change) };
     if let Some(result) = granted.is_ok().then(|| await_primary(context, arguments.wait)).flatten() {
         return result;
+    }
+    if granted.is_ok() && course::is_given_up() {
+        let program = context.program();
+        return Err(Exit::UnderWay
+            .because(format!("this site keeps the ticket, and has no primary yet; see {program} explain")));
     }
     let _ = set_intent(None);
     let nobody = |fate| {

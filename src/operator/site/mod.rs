@@ -32,7 +32,7 @@ enum Verb {
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     match &arguments.verb {
         Verb::Activate(arguments) => course::take(options, Repeated::IsDone, || activate::run(options, arguments)),
-        Verb::Release(arguments) => course::take(options, Repeated::IsDone, || release::run(options, arguments)),
+        Verb::Release(arguments) => course::take(options, Repeated::RunsAgain, || release::run(options, arguments)),
         Verb::Ready => ready::run(options),
     }
 }

@@ -6,7 +6,6 @@ use crate::cluster::booth::{Booth, Change};
 use crate::cluster::{parameter, site};
 use crate::instance::other_site::Client;
 use crate::operator::context::Context;
-use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused_unchanged};
 use crate::operator::options::Options;
 use crate::policy::findings::gate::Operation;
@@ -80,7 +79,7 @@ impl Sites {
     pub(super) fn await_demotion(&self, wait: Duration) -> Result<(), Error> {
         let (deadline, mut pace) = (Deadline::after(wait), Pace::up_to(BETWEEN_LOOKS));
         while is_demoted(&self.context) != Ok(true) {
-            if course::is_given_up() || !pace.step(deadline) {
+            if !pace.step(deadline) {
                 return Err(Exit::UnderWay.because(format!(
                     "the ticket is revoked, but the primary or its address has not stopped within {}; do not activate \
                      the other site yet; see pgbaton status, and repeat pgbaton site release",

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::operator::context::Context;
+use crate::operator::course;
 use crate::operator::error::{Error, Exit};
 use crate::policy::site::activation::Token;
 use crate::sys::{Deadline, Pace, Program};
@@ -51,7 +52,9 @@ impl Via {
 
     /// Only [`Exit::Refused`] means that nothing has happened over there.
     fn run(&self, words: &str) -> Result<Value, Error> {
-        let line = format!("{} {words} --yes --wait {}s", self.command, self.wait.as_secs().max(1));
+        // dash unblocks the signals that this command holds back, so the terminal would end ssh halfway.
+        let shield = if course::is_acting() { "trap '' INT HUP; " } else { "" };
+        let line = format!("{shield}{} {words} --yes --wait {}s", self.command, self.wait.as_secs().max(1));
         let failed = |why: &str| Exit::Attention.because(format!("the command of --via failed: {why}"));
         let output = Program::new("sh").args(["-c", &line]).output(Deadline::after(self.wait + MARGIN));
         let output = output.map_err(|error| failed(&error.to_string()))?;

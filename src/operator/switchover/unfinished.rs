@@ -14,10 +14,12 @@ use crate::policy::overview::moves::is_established;
 use crate::sys::now;
 use crate::types::span;
 
-/// Its constraint, unless the user now names another node.
+/// Its constraint, unless the user now names another node. One that has done its work counts only if its node is named:
+/// the user may want the primary to move on.
 pub(super) fn find<'a>(context: &'a Context, to: Option<&str>) -> Option<&'a Move> {
     let mut moves = context.definition.moves.iter().filter(|it| it.is_switchover && !it.has_expired(now().into()));
-    moves.find(|it| to.is_none_or(|to| it.node.as_str() == to))
+    let is_under_way = |left: &Move| context.glance().is_ok_and(|seen| !is_established(&seen, &left.node));
+    moves.find(|it| to.map_or_else(|| is_under_way(it), |to| it.node.as_str() == to))
 }
 
 pub(super) fn finish(context: &Context, left: &Move, wait: Duration) -> Outcome {
@@ -25,7 +27,7 @@ pub(super) fn finish(context: &Context, left: &Move, wait: Duration) -> Outcome 
     course::begin_unasked()?;
     out.step(&format!("a switchover to {to} is unfinished; going on with that one"));
     // Until its first monitor the new primary has the lower score, and needs the constraint.
-    let has_ended = course::wait_for(wait, || {
+    let has_ended = course::follow(wait, || {
         let now = context.again()?;
         let seen = now.glance()?;
         let stays_elsewhere = seen.leader().is_some_and(|it| it.name != *to && it.doing.is_none());

@@ -13,6 +13,7 @@ use crate::types::hba::{Clients, Rule, lists};
 
 /// The databases of the role's rules, by which a second run knows them.
 const OWN_DATABASES: [&str; 3] = ["replication", "replication,postgres", "all,replication"];
+const DATABASES: [&str; 2] = ["postgres", "replication"];
 const KINDS: [&str; 5] = ["host", "hostssl", "hostnossl", "hostgssenc", "hostnogssenc"];
 
 /// A rule that the server has.
@@ -37,7 +38,7 @@ pub(crate) struct Request<'a> {
 pub(crate) struct Admission {
     /// For the top of the file.
     pub(crate) lines: String,
-    /// The line of a rule that has rejected the role so far.
+    /// The line of a rule that rejects the nodes' network, and now comes after the role's.
     pub(crate) overridden: Option<usize>,
     /// The line of a rule whose demand for a client certificate is repeated.
     pub(crate) certificate: Option<usize>,
@@ -48,23 +49,23 @@ pub(crate) fn admit(existing: &[Existing], request: &Request<'_>) -> Admission {
     let is_own = |rule: &Rule| rule.users == [role] && OWN_DATABASES.contains(&rule.databases.join(",").as_str());
     let is_reached = |rule: &Rule| rule.kind != "local" && rule.kind != if has_tls { "hostnossl" } else { "hostssl" };
     let theirs: Vec<_> = existing.iter().filter(|it| is_reached(&it.rule) && !is_own(&it.rule)).collect();
-    let concerns_role = |rule: &Rule| {
-        lists(&rule.users, role) == Some(true)
-            && ["postgres", "replication"].iter().any(|name| lists(&rule.databases, name) == Some(true))
-    };
+    let concerns_role = |rule: &Rule| DATABASES.iter().any(|database| concerns(rule, role, database));
     let (for_nodes, for_others): (Vec<&Existing>, Vec<&Existing>) =
         theirs.iter().filter(|it| concerns_role(&it.rule)).partition(|it| includes(&it.rule.clients, host));
 
-    let admitting: Vec<_> = theirs.iter().filter(|it| admits_other_machines(&it.rule)).collect();
-    let certificate = match for_nodes.iter().find(|it| it.rule.method != "reject") {
-        Some(first) => first.demands_certificate.then_some(first.rule.line),
-        None if admitting.iter().all(|it| it.demands_certificate) => admitting.first().map(|it| it.rule.line),
-        None => None,
+    let first_for = |database: &&str| {
+        for_nodes.iter().find(|it| it.rule.method != "reject" && concerns(&it.rule, role, database)).copied()
     };
+    let mut deciding: Vec<_> = DATABASES.iter().filter_map(first_for).collect();
+    let admitting = || theirs.iter().copied().filter(|it| admits_other_machines(&it.rule));
+    if deciding.is_empty() && admitting().all(|it| it.demands_certificate) {
+        deciding.extend(admitting());
+    }
+    let certificate = deciding.iter().find(|it| it.demands_certificate).map(|it| it.rule.line);
     let rejects = for_others.iter().map(|it| &it.rule).filter(|rule| rule.method == "reject");
     Admission {
         lines: lines(request, rejects, certificate.is_some()),
-        overridden: for_nodes.first().filter(|it| it.rule.method == "reject").map(|it| it.rule.line),
+        overridden: for_nodes.iter().find(|it| it.rule.method == "reject").map(|it| it.rule.line),
         certificate,
     }
 }
@@ -95,6 +96,12 @@ pub(crate) fn own_beginnings(role: &str) -> Vec<String> {
 pub(crate) fn open_lines(existing: &[Existing], role: &str) -> Vec<usize> {
     let rules = existing.iter().map(|it| &it.rule);
     rules.filter(|rule| admits_other_machines(rule) && rule.users != [role]).map(|rule| rule.line).collect()
+}
+
+/// `all` does not include replication.
+fn concerns(rule: &Rule, role: &str, database: &str) -> bool {
+    let has_database = rule.databases.iter().any(|it| it == database || (it == "all" && database != "replication"));
+    has_database && lists(&rule.users, role) == Some(true)
 }
 
 fn includes(clients: &Clients, host: &[String]) -> bool {
@@ -156,7 +163,9 @@ mod tests {
         for (file, has_tls, line) in [
             ("host shop app all md5\nhost all all 0.0.0.0/0 reject", true, Some(2)),
             ("hostnossl all all all reject", false, Some(1)),
-            ("host all all samenet md5\nhost all all all reject", true, None),
+            ("host all all 192.0.2.0/24 md5\nhost all all all reject", true, Some(2)),
+            ("host all all samenet md5\nhost replication all samenet reject", true, Some(2)),
+            ("host shop all all reject", true, None),
         ] {
             assert_eq!(admitted(file, has_tls).overridden, line, "{file}");
         }
@@ -167,6 +176,7 @@ mod tests {
         for (file, line) in [
             ("host all all 127.0.0.1/32 md5\nhostssl all all all cert", Some(2)),
             ("host all all ::1/128 md5\nhostssl shop app all cert", Some(2)),
+            ("host all all samenet md5\nhostssl replication all samenet cert", Some(2)),
             ("hostssl shop app all cert\nhostssl shop report all md5", None),
             ("hostssl all r samenet md5\nhostssl all all all cert", None),
         ] {

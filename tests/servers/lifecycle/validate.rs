@@ -15,7 +15,10 @@ const WRONG_SETTINGS: [(&str, &str); 5] = [
 
 #[test]
 fn a_good_instance_is_accepted() {
-    Cluster::new().node("srv1").call("validate-all").run().expect_code(0);
+    let node = Cluster::new().node("srv1");
+    node.call("validate-all").run().expect_code(0);
+    node.configure("primary_conninfo = 'host=x application_name=srv1 sslmode=require channel_binding=require'");
+    node.call("validate-all").run().expect_code(0);
 }
 
 #[test]

@@ -51,7 +51,7 @@ fn attach(cx: &Context, candidate: &NodeName, patience: Duration) {
     while let Ok(ballots) = cx.records().ballots() {
         let (ours, theirs) = (vote_of(&own, &ballots), vote_of(candidate, &ballots));
         if attaches(&ours, &theirs) {
-            return follow::follow_candidate(cx, candidate);
+            return stream_from(cx, candidate);
         }
         if ours.reach().is_none() || theirs != Vote::Silent {
             return;
@@ -59,10 +59,18 @@ fn attach(cx: &Context, candidate: &NodeName, patience: Duration) {
         if !pace.step(patience) {
             let served = is_notified.then(|| served_by(cx, candidate)).flatten();
             if served.is_some_and(|theirs| attaches(&ours, &Vote::At(theirs.into()))) {
-                follow::follow_candidate(cx, candidate);
+                stream_from(cx, candidate);
             }
             return;
         }
+    }
+}
+
+fn stream_from(cx: &Context, candidate: &NodeName) {
+    follow::follow_candidate(cx, candidate);
+    // Under `sync=on` the candidate does not wait long.
+    if wish(cx).is_some_and(|wish| wish.is_strict) {
+        super::queries::end_for_candidate(cx);
     }
 }
 

@@ -5,7 +5,9 @@ use std::time::Duration;
 use crate::agent::context::Context;
 use crate::agent::steps::follow::{Problem, problem};
 use crate::cluster::claim;
-use crate::instance::process::{processes, progress};
+use crate::instance::files::auto_conf;
+use crate::instance::process::processes;
+use crate::instance::process::progress;
 use crate::instance::server::sync::{self, SetError};
 use crate::instance::{Session, SqlError};
 use crate::policy::sync::checks::PRIVILEGES;
@@ -93,7 +95,14 @@ pub(super) fn set_after(
 /// Puts the administrator's own setting back.
 pub(super) fn restore(cx: &Context, deadline: Deadline) -> Result<(), Problem> {
     forget_checkpointer(cx);
-    sync::restore(cx.instance(), deadline).map_err(with_cure)?;
+    match sync::restore(cx.instance(), deadline) {
+        // The setting from before the launch is in the file even if the agent's role may not change it.
+        Err(SetError::Sql(_)) => {
+            auto_conf::restore_standby_names(cx.instance(), deadline).map_err(problem)?;
+            processes::reload(cx.instance());
+        }
+        result => result.map_err(with_cure)?,
+    }
     log::info!("sync is off: synchronous_standby_names is the administrator's again");
     Ok(())
 }

@@ -1,15 +1,13 @@
 //! Fetching the backup while the old data is still in its place. The cluster is stopped only once the command writes
 //! files, so a repository that cannot be reached, or has no backup for the target, costs no outage.
 //!
-//! The data directory's part goes into `<datadir>.restore-fetch`, and each tablespace's into its location. Nothing is
-//! stored about them: what a command that was killed has left is removed by the next.
+//! It goes into `<datadir>.restore-fetch`. Nothing is stored about that: what a command that was killed has left is removed by the next.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use nix::fcntl::{Flock, FlockArg};
+use nix::fcntl::{FcntlArg, FdFlag, Flock, FlockArg, fcntl};
 
 use super::files::{Wish, is_unfinished, on_disk};
 use super::reporter::Reporter;
@@ -18,26 +16,24 @@ use crate::instance::files::io::{beside, create_directories};
 use crate::instance::files::layout;
 use crate::instance::rejoin::paths::resolve;
 use crate::instance::rejoin::staging::{self, Staging};
-use crate::instance::rejoin::{from_backup, outside, tree};
+use crate::instance::rejoin::{from_backup, tree};
 use crate::policy::restore::{backup_time, expanded};
-use crate::sys::{Deadline, now};
+use crate::sys::now;
 use crate::types::Failure;
-
-/// A command that has neither written nor failed by then is taken to be at work.
-const SILENT: Duration = Duration::from_secs(30);
 
 /// A backup that waits for its place.
 pub(crate) struct Fetched {
     /// The name of its staging directories.
     pub(super) name: String,
-    /// The data directory's part.
     pub(super) copy: PathBuf,
     _lock: Flock<File>,
 }
 
-/// Whether there is old data that a failing command must not put out of service.
+/// Whether there is old data that a failing command must not put out of service. Not with tablespaces: Barman, for one,
+/// would overwrite one that the command does not map.
 pub(crate) fn is_possible(instance: &Instance) -> bool {
-    !is_unfinished(instance) && layout::is_in_use(&resolve(instance.data_directory()))
+    let home = resolve(instance.data_directory());
+    !is_unfinished(instance) && layout::is_in_use(&home) && layout::entries(&home.join("pg_tblspc")).is_empty()
 }
 
 /// Runs the command, and calls `begun` once, as soon as that has written something.
@@ -50,9 +46,9 @@ pub(crate) fn fetch(
 ) -> Result<Fetched, Failure> {
     let fetched = on_disk(instance, prepare)?;
     let command = expanded(command, &fetched.copy, &backup_time(Some(&wish.target), now()));
-    let (silence, mut has_begun, mut reporter) = (Deadline::after(SILENT), false, Reporter::begin(say));
+    let (mut has_begun, mut reporter) = (false, Reporter::begin(say));
     let meanwhile = || {
-        if !has_begun && (silence.has_passed() || !layout::entries(&fetched.copy).is_empty()) {
+        if !has_begun && !layout::entries(&fetched.copy).is_empty() {
             has_begun = true;
             begun()?;
         }
@@ -79,11 +75,6 @@ pub(crate) fn remove_leftovers(instance: &Instance) -> Result<(), Failure> {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
             lock => lock?,
         };
-        // The staging directories of a restore that has begun are its own to remove.
-        if !super::files::path(data).exists() {
-            let places = outside::find(&home).unwrap_or_default().0.into_iter().map(|it| it.place).collect();
-            Staging { name: String::new(), places }.remove()?;
-        }
         tree::remove(&directory(&home))
     })
 }
@@ -100,7 +91,10 @@ fn prepare(data: &Path) -> io::Result<Fetched> {
     let (directory, name) = (directory(&resolve(data)), staging::new_name()?);
     let copy = directory.join(&name);
     create_directories(&copy)?;
-    Ok(Fetched { name, copy, _lock: lock(&directory)? })
+    let lock = lock(&directory)?;
+    // The backup program outlives a command that is killed, and then keeps the next one away.
+    fcntl(&*lock, FcntlArg::F_SETFD(FdFlag::empty()))?;
+    Ok(Fetched { name, copy, _lock: lock })
 }
 
 /// Not the lock of a rejoin, whose holders the agent's `stop` ends.

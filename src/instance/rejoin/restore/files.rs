@@ -138,16 +138,9 @@ impl State {
         self.stage_as(staging::new_name()?)
     }
 
-    /// Stages a backup that was fetched into `copy` before the old directories were moved. Its tablespaces have moved
-    /// with those.
+    /// Stages a backup that was fetched into `copy` before the old directories were moved.
     pub(super) fn stage_fetched(&mut self, name: &str, copy: &Path) -> io::Result<()> {
         self.stage_as(name.to_owned())?;
-        for outside in &self.moved.0 {
-            let part = self.moving(|it| it.aside(outside)).map(|aside| aside.join(name));
-            if let Some(part) = part.filter(|part| part.is_dir()) {
-                fs::rename(part, self.staging().of(&outside.place))?;
-            }
-        }
         auto_conf::write(copy, &without_recovery(&auto_conf::read(copy)?, copy, &self.data))?;
         fs::rename(copy, self.copy())?;
         selinux::restore_labels_below(&self.copy());

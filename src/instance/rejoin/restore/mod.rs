@@ -23,10 +23,11 @@ use super::{from_backup, obstacles, outside, restored, source, tablespaces, tree
 use crate::instance::Instance;
 use crate::instance::files::{control, data_directory, layout, promise, settings, signal_file, volume};
 use crate::instance::process::{processes, shell};
+use crate::instance::server::connect;
 use crate::instance::wal::{archive, unarchived};
 use crate::policy::restore::{Target, backup_time, expanded, unusable};
 use crate::sys::{Deadline, Pace, interruptions, now};
-use crate::types::{Conninfo, Failure, NodeName, Record, Timeline};
+use crate::types::{Conninfo, Failure, Lsn, NodeName, Record, Timeline};
 
 pub(crate) fn state(instance: &Instance) -> Result<Option<State>, Failure> {
     on_disk(instance, |data| State::read(data)?.map(|state| state.refuse_another().map(|()| state)).transpose())
@@ -48,6 +49,11 @@ pub(crate) fn check(instance: &Instance, target: &Target, command: &str) -> Resu
     refuse_rejoin(instance)?;
     data_directory::refuse_another(instance, soon()).map_err(Failure::generic)?;
     on_disk(instance, |data| refuse_directories(&resolve(data)).map_err(io::Error::other))
+}
+
+/// Where the running server has ended its recovery.
+pub(crate) fn end_of_recovery(instance: &Instance) -> Option<Lsn> {
+    connect::connect(instance, soon()).ok()?.value("select pg_last_wal_replay_lsn()::text", soon()).ok()??.parse().ok()
 }
 
 /// The server's setting `timezone`, if its configuration can be read.

@@ -23,7 +23,7 @@ const LIMIT: Duration = Duration::from_secs(120);
 const MONITORS: Duration = Duration::from_secs(15);
 
 /// Its unit has another data directory than the package's, and a secret.
-const USED_SERVER: &str = r#"install -d -o postgres /srv/pg /srv/space /etc/systemd/system/postgresql-$V.service.d
+const USED_SERVER: &str = r#"install -d -o postgres /srv/pg /srv/spaces /srv/spaces/one /etc/systemd/system/postgresql-$V.service.d
     printf '%s\n' [Service] Environment=PGDATA=/srv/pg/data 'Environment="ARCHIVE_KEY=a s3cret"' \
         >/etc/systemd/system/postgresql-$V.service.d/own.conf
     runuser -u postgres -- /usr/pgsql-$V/bin/initdb --no-sync /srv/pg/data
@@ -33,7 +33,7 @@ const USED_SERVER: &str = r#"install -d -o postgres /srv/pg /srv/space /etc/syst
     systemctl enable --now postgresql-$V
     runuser -u postgres -- psql -c "alter system set listen_addresses = 'localhost'" \
         -c "alter system set log_statement = 'ddl'" -c "create role taken" \
-        -c "create tablespace space location '/srv/space'" \
+        -c "create tablespace space location '/srv/spaces/one'" \
         -c "create table old tablespace space as select generate_series(1, 1000)""#;
 /// The image's host key serves as root's on every node.
 const SSH: &str = r#"install -D -m 600 /etc/ssh/ssh_host_rsa_key /root/.ssh/id_rsa
@@ -182,14 +182,14 @@ pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
 
     let (first, all) = ("pgbaton node prepare --address", "pgbaton create srv1 srv2 srv3 --yes");
     says(lab, "srv1", all, 107, &["not prepared"])?;
-    says(lab, "srv1", &format!("{first} 192.0.2.100"), 107, &["sets ARCHIVE_KEY", "/srv/pg/data/environment"])?;
     says(
         lab,
         "srv1",
-        "echo \"ARCHIVE_KEY = 'a s3cret'\" | install -o postgres -m 600 /dev/stdin /srv/pg/data/environment",
-        0,
-        &[],
+        &format!("{first} 192.0.2.100"),
+        107,
+        &["sets ARCHIVE_KEY", "/etc/postgresql-common/environment"],
     )?;
+    everywhere(lab, "install -D -o postgres -m 600 <(echo ARCHIVE_KEY=s3cret) /etc/postgresql-common/environment")?;
     says(lab, "srv1", &format!("{first} 192.0.2.11"), 107, &["is in use"])?;
     // The machine answers only ARP, as behind a firewall.
     says(lab, "srv3", "ip address add 192.0.2.99/24 dev eth0; ip rule add from 192.0.2.99 prohibit", 0, &[])?;
@@ -210,8 +210,8 @@ pub(super) fn create_adopts_a_server(lab: &Lab) -> Verdict {
         &["replicator 198.51.100.0/24 reject host replication,postgres"],
     )?;
     everywhere(&only(lab, &FIVE[1..3]), "install -d -o postgres /srv/pg")?;
-    says(lab, "srv2", copy, 107, &["the copy needs /srv/space"])?;
-    everywhere(&only(lab, &FIVE[1..3]), "install -d -o postgres /srv/space")?;
+    says(lab, "srv2", copy, 107, &["the copy needs /srv/spaces/one"])?;
+    everywhere(&only(lab, &FIVE[1..3]), "install -d -o postgres /srv/spaces")?;
     type_in(lab, prepare, "")?;
     says(lab, "srv1", "pgbaton node prepare --from srv1 --yes", 107, &["is this machine"])?;
     says(lab, "srv3", "pgbaton node prepare --from srv1 >/tmp/said && ! grep 'copy srv1' /tmp/said", 0, &[])?;
