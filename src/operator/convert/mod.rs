@@ -176,8 +176,9 @@ const PREVIEW: &str = "echo 'Made from a saved CIB, only to be read; run pgbaton
 /// from the CIB is quoted or in a comment.
 fn script(resource: &Resource<'_>, running: Option<&[NodeName]>) -> String {
     let nodes: String = running.into_iter().flatten().map(|node| format!(" {}", for_shell(node.as_str()))).collect();
+    // Pacemaker's tools ignore the locale, and without `CHARSET` GLib refuses arguments beyond ASCII.
     let variables = format!(
-        "set -eu\nresource={}\nclone={}\nprimary_score={}\n",
+        "set -eu\nexport CHARSET=UTF-8\nresource={}\nclone={}\nprimary_score={}\n",
         for_shell(&resource.definition.resource),
         for_shell(&resource.definition.clone),
         Score::PRIMARY

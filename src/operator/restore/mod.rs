@@ -86,6 +86,7 @@ fn fetch_ahead(run: &Run<'_>, wish: &Wish, command: &str) -> Result<Option<Fetch
     match ahead::fetch(&run.instance, wish, command, &|text| run.context.out.step(text), &mut hold) {
         Ok(fetched) => Ok(Some(fetched)),
         Err(why) if is_held => Err(run.unfinished(why)),
+        Err(why) if course::is_interrupted() => Err(refused_unchanged(why)),
         Err(why) => Err(refused_unchanged(format!("{why}; check the target, or choose a backup with --command"))),
     }
 }

@@ -30,3 +30,14 @@ fn the_script_redefines_the_resource_whatever_its_values_are_and_may_be_repeated
     let orders = cib.root.all("rsc_order").into_iter().map(|it| [it.get("kind"), it.get("score")].concat());
     assert_eq!(orders.collect::<Vec<_>>(), ["Optional", "0", "Mandatory"]);
 }
+
+#[test]
+fn a_path_with_an_accent_is_converted() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, CIB.replace("-c a='$(exit 9) `b`' &quot;\\", "-c config_file=/données/postgresql.conf")).unwrap();
+    let script = run(Command::new(env!("CARGO_BIN_EXE_pgbaton")).args(["convert", "--cib"]).arg(file.path()));
+    let redefine = format!("{}redefine", script.split_once("case ${1-}").unwrap().0);
+    run(Command::new("sh").args(["-c", &redefine]).env("CIB_file", file.path()));
+    let definition = Cib::parse(&fs::read_to_string(&file).unwrap()).unwrap().definition("db").unwrap();
+    assert_eq!(definition.values["start_opts"], "-c config_file=/données/postgresql.conf");
+}

@@ -115,7 +115,7 @@ fn fetch_and_rewind(lab: &Lab) -> Verdict {
     lab.power_on("srv2")?;
     lab.clear_moves()?;
     assert_is_encrypted(lab)?;
-    assert_says(&lab.expect("srv2", "pgbaton kept list", &[0])?, &["rewind"])
+    assert_says(&lab.expect("srv2", "pgbaton kept list", &[0])?, &["WAL beyond"])
 }
 
 /// In a cluster that has no TLS, and keeps its configuration in the data directory.

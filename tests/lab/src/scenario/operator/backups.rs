@@ -145,7 +145,7 @@ pub(crate) fn restore_at_a_terminal(lab: &Lab) -> Verdict {
             (: </dev/tty) 2>/dev/null || echo no controlling terminal
             ls -l /proc/$$/fd | grep -q /dev/pts || echo no descriptor
             sleep 200'
-        { until pgrep -fx 'sleep 200' >/dev/null; do sleep 0.2; done; printf '\003'; sleep 3; } |
+        { until cibadmin -Q | grep -q pgbaton-restore-on; do sleep 0.2; done; printf '\003'; sleep 3; } |
             script -qc 'exec 7<&0; exec pgbaton restore --name x --command "$FETCH" --yes' /dev/null
         pgrep -fx 'sleep 200' || echo no process is left
         cat /tmp/told"#;

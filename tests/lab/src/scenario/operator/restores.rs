@@ -5,7 +5,7 @@ use super::monitoring::configure_pgbackrest;
 use crate::error::Result;
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
-use crate::harness::sites::{Site, eventually};
+use crate::harness::sites::{Site, demand, eventually};
 use crate::scenario::Verdict;
 
 const SPACE: &str = "/var/lib/postgresql/fast";
@@ -145,10 +145,7 @@ pub(crate) fn with_barman(lab: &Lab) -> Verdict {
     lab.expect(host, "barman switch-wal --force --archive main >&2 && barman backup --wait main >&2", &[0])?;
     lab.sql(here, "insert into orders values (2)")?;
     confirmed(lab, here, &format!("pgbaton reinit {host}"), 0)?;
-    assert_says(
-        &lab.expect(host, &format!("ls -A {}", lab.plan.pgdata().display()), &[0])?,
-        &[".barman-recover.info"],
-    )?;
+    demand(!lab.syslog(host)?.contains("using pg_basebackup instead"), "the clone should come from Barman")?;
 
     lab.expect(here, "pcs resource disable pgsql-clone --wait=120", &[0])?;
     lab.nodes().iter().try_for_each(|node| lab.empty_data_directory(node))?;
