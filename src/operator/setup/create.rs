@@ -21,7 +21,7 @@ use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::sys::Program;
-use crate::types::{Conninfo, NodeName, is_true, listed};
+use crate::types::{Conninfo, NodeName, SharedSettings, is_true, listed};
 
 /// Make a cluster of prepared nodes; run it on the first, which becomes the primary
 #[derive(Debug, clap::Args)]
@@ -224,12 +224,25 @@ fn go_on(
     }
 }
 
-fn parameters(server: &Server, sync: &str) -> Vec<(&'static str, String)> {
+fn parameters(
+    First { server, layout, .. }: &First,
+    sync: &str,
+    mut settings: SharedSettings,
+) -> Result<Vec<(&'static str, String)>, Error> {
+    // Without an address to lose, a server that restarts by itself would show commits that no standby has.
+    if sync != "off" && !matches!(layout, Layout::Address(_)) {
+        settings.set("restart_after_crash=off").map_err(refused)?;
+    }
     let (host, port) = server.socket();
-    let others = [("pghost", host, SOCKETS), ("pgport", port.to_string(), "5432"), ("sync", sync.to_owned(), "off")];
+    let others = [
+        ("pghost", host, SOCKETS),
+        ("pgport", port.to_string(), "5432"),
+        ("sync", sync.to_owned(), "off"),
+        ("settings", settings.stored(""), ""),
+    ];
     let others =
         others.into_iter().filter(|(_, value, default)| value != default).map(|(name, value, _)| (name, value));
-    server.paths.parameters().into_iter().chain(others).collect()
+    Ok(server.paths.parameters().into_iter().chain(others).chain(layout.parameters()).collect())
 }
 
 /// Asks the agent, while a mistake costs no outage.
@@ -296,16 +309,16 @@ impl<'a> Plan<'a> {
         let all = [&members[..], &new].concat();
         let devices = arguments.fence.check(runner, &cib, &all, all.len())?;
         layout.address().map_or(Ok(()), |address| machine::check_address(address, server.socket().1))?;
-        let mut taken_over = Vec::new();
+        let mut settings = SharedSettings::default();
         match first.other_site() {
-            Some(other) if *follows => taken_over = other.check_is_followed()?,
+            Some(other) if *follows => settings = other.check_is_followed()?,
             Some(other) => other.check_takes_no_writes()?,
             None => {}
         }
         if !server.runs() {
             server.start(runner)?;
         }
-        let parameters = [parameters(server, &arguments.sync), layout.parameters(), taken_over].concat();
+        let parameters = parameters(first, &arguments.sync, settings)?;
         let others = || nodes.iter().filter(|node| *node != here);
         if server.runs() {
             others().try_for_each(|node| check_copy(server, here, node))?;

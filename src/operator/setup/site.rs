@@ -20,7 +20,7 @@ use crate::operator::error::{Error, refused};
 use crate::operator::options::Options;
 use crate::policy::setup::configuration::{joining_slot, setting_line, without_lines};
 use crate::policy::setup::membership::permit_change;
-use crate::types::{Conninfo, NodeName};
+use crate::types::{Conninfo, NodeName, SharedSettings};
 
 /// It marks the first node of a second site, whose `primary_conninfo` names the other site until `create`.
 const SITE_ADDRESS: &str = "pgbaton.site_address";
@@ -83,16 +83,15 @@ impl<'a> Other<'a> {
         }
     }
 
-    /// For the second site. Returns the parameters that it takes over from the first.
-    pub(super) fn check_is_followed(&self) -> Result<Vec<(&'static str, String)>, Error> {
+    /// For the second site. Returns the settings that it takes over from the first.
+    pub(super) fn check_is_followed(&self) -> Result<SharedSettings, Error> {
         let (Other { server, host, .. }, other) = (self, self.reach()?.describe()?);
         let system = control::read(&server.instance, soon()).map_err(refused)?.system;
         if other.is_standby || other.system != system.to_string() {
             return Err(refused(format!("{host} is not the primary of this database; correct --other-site")));
         }
         // The agent would remove them, and a standby with a lower `max_connections` does not start.
-        let settings = shared_settings::installed(&server.instance, soon()).map_err(refused)?;
-        Ok(if settings.values().is_empty() { Vec::new() } else { vec![("settings", settings.stored(""))] })
+        shared_settings::installed(&server.instance, soon()).map_err(refused)
     }
 
     /// The site has its own slot there by now.
