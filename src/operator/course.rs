@@ -157,8 +157,9 @@ fn conclude(options: &Options, outcome: &Outcome) {
         };
         let command = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
         let command: Vec<_> = command.take_while(|word| !word.contains('=')).take(4).collect();
-        let state = state.map(|state| format!("; now: {state}")).unwrap_or_default();
-        log_for_absent_user(&format!("'{}' was interrupted: {end}{state}", command.join(" ")));
+        // The log hides whatever follows the word "command", which could be a shell's.
+        log_for_absent_user(&format!("'{}' was interrupted: {}", command.join(" "), end.replace("the command", "it")));
+        state.iter().for_each(|state| log_for_absent_user(&format!("now: {state}")));
     }
 }
 

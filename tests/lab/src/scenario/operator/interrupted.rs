@@ -64,7 +64,7 @@ const TABLE: &[Row] = {
         row(Cluster, "srv2", "pgbaton switchover --to srv2 --yes", "sql 'not pg_is_in_recovery()'", "pgbaton switchover --to srv1 --yes"),
         row(Cluster, "srv1", "pgbaton settings set work_mem=7MB --yes", "sql \"current_setting('work_mem') = '7MB'\"", "pgbaton settings unset work_mem --yes"),
         row(Cluster, "srv1", "pgbaton hba add 'host a b all md5' --yes", "sql \"exists (select from pg_hba_file_rules where user_name = '{b}')\"", "pgbaton hba unset --yes"),
-        row(Cluster, "srv1", "pgbaton reload", "true", "true"),
+        row(Cluster, "srv1", "pgbaton reload", "pgbaton status", "true"),
         row(Cluster, "srv1", "pgbaton pause", "pgbaton status | grep -i paused", "pgbaton resume"),
         row(Cluster, "srv1", "pgbaton restart --yes", "pgbaton status", "true"),
         row(Cluster, "srv2", "pgbaton reinit srv2 --yes", "pgbaton kept list | grep kept", "true"),
@@ -134,7 +134,9 @@ fn take_rows(lab: &Lab, stage: Stage, settle: &dyn Fn(&Row) -> Verdict) -> Verdi
                 None => {}
                 Some(undo) => {
                     if code != 0 {
-                        shell(lab, row.node, row.line)?;
+                        // A command whose work is done may refuse.
+                        let is_done = shell(lab, row.node, row.proof).is_ok();
+                        shell(lab, row.node, &format!("{} || {{ [ $? = 107 ] && {is_done}; }}", row.line))?;
                     }
                     shell(lab, row.node, row.proof)?;
                     shell(lab, row.node, undo)?;
