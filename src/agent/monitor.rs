@@ -188,7 +188,7 @@ fn look_after_standby(cx: &Context, session: &Session) -> Option<Condition> {
         None if cx.has_other_site() && site::upstream::leads(cx, session) => return standby::look_after(cx, session),
         None => {}
     }
-    sync::copies::attach_late(cx);
+    sync::copies::attach_late(cx, session);
     follow::unless_streaming(cx, session);
     let condition = standby::look_after(cx, session);
     slots::maintain(cx, Role::Standby, session);

@@ -46,6 +46,11 @@ impl HbaFiles {
         rules_in(&self.present)
     }
 
+    /// The same, if an agent has written them.
+    pub(crate) fn shared_rules(&self) -> Option<SharedHba> {
+        is_shared(&self.present).then(|| self.rules())
+    }
+
     /// Whether the agent has yet to log in after a change.
     pub(crate) fn is_on_trial(&self) -> bool {
         self.previous.is_some()

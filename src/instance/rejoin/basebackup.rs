@@ -378,8 +378,8 @@ impl Clone<'_> {
     /// Adds what the node needs to follow the primary to the copy's configuration.
     fn name_primary(&self, marker: &Marker, copy: &Path) -> Result<(), String> {
         let named = match (&marker.host, &marker.kept) {
-            (Some(_), _) => self.source.name_primary(copy),
-            (None, None) => self.make_conninfo_own(&marker.node, copy),
+            (Some(_), Some(_)) => self.source.name_primary(copy),
+            (_, None) => self.make_conninfo_own(marker, copy),
             (None, Some(_)) => Ok(()),
         };
         named.map_err(|e| format!("cannot write primary_conninfo: {e}"))
@@ -387,11 +387,11 @@ impl Clone<'_> {
 
     /// Writes this node's `primary_conninfo`, unless the copied configuration, with the files that it includes here,
     /// already has it.
-    fn make_conninfo_own(&self, node: &str, copy: &Path) -> io::Result<()> {
+    fn make_conninfo_own(&self, Marker { node, host, .. }: &Marker, copy: &Path) -> io::Result<()> {
         let settings = settings::read_for(self.instance, copy, &["primary_conninfo"], Deadline::after(SHORT));
         let theirs =
             settings.unwrap_or_default().get("primary_conninfo").and_then(|text| text.parse::<Conninfo>().ok());
-        match theirs.as_ref().is_some_and(|theirs| theirs.get("application_name") == Some(node)) {
+        match host.is_none() && theirs.as_ref().is_some_and(|theirs| theirs.get("application_name") == Some(node)) {
             true => Ok(()),
             false => self.source.name_primary_as(theirs.as_ref(), node, copy),
         }

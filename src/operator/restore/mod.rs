@@ -193,7 +193,10 @@ fn cancel(run: &Run<'_>) -> Outcome {
         restore.cancel().map_err(|why| run.unfinished(why))?;
         out.step("the old data is in its place again");
     }
-    ahead::remove_leftovers(&run.instance).map_err(|why| run.unfinished(why))?;
+    // The old data needs nothing from there.
+    if let Err(why) = ahead::remove_leftovers(&run.instance) {
+        out.labelled(Tone::Warning, "warn  ", &format!("{why}; then cancel again, to remove what it has fetched"));
+    }
     if starts {
         run.start_all()?;
     }

@@ -11,7 +11,7 @@ use super::machine::{self, Belonging, plain_name};
 use super::resources::{self, Addition, Layout, joining_ban};
 use super::runner::{Call, Consent, Runner, soon};
 use super::server::{Location, SOCKETS, Server};
-use super::site::{self, Other};
+use super::site::{self, Other, Shared};
 use super::stack::{self, Choice, Stack};
 use super::standbys;
 use crate::cluster::cib::Cib;
@@ -21,7 +21,7 @@ use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::sys::Program;
-use crate::types::{Conninfo, NodeName, SharedSettings, is_true, listed};
+use crate::types::{Conninfo, NodeName, is_true, listed};
 
 /// Make a cluster of prepared nodes; run it on the first, which becomes the primary
 #[derive(Debug, clap::Args)]
@@ -227,7 +227,7 @@ fn go_on(
 fn parameters(
     First { server, layout, .. }: &First,
     sync: &str,
-    mut settings: SharedSettings,
+    Shared { mut settings, hba }: Shared,
 ) -> Result<Vec<(&'static str, String)>, Error> {
     // Without an address to lose, a server that restarts by itself would show commits that no standby has.
     if sync != "off" && !matches!(layout, Layout::Address(_)) {
@@ -239,6 +239,7 @@ fn parameters(
         ("pgport", port.to_string(), "5432"),
         ("sync", sync.to_owned(), "off"),
         ("settings", settings.stored(""), ""),
+        ("hba", hba, ""),
     ];
     let others =
         others.into_iter().filter(|(_, value, default)| value != default).map(|(name, value, _)| (name, value));
@@ -309,16 +310,16 @@ impl<'a> Plan<'a> {
         let all = [&members[..], &new].concat();
         let devices = arguments.fence.check(runner, &cib, &all, all.len())?;
         layout.address().map_or(Ok(()), |address| machine::check_address(address, server.socket().1))?;
-        let mut settings = SharedSettings::default();
+        let mut shared = Shared::default();
         match first.other_site() {
-            Some(other) if *follows => settings = other.check_is_followed()?,
+            Some(other) if *follows => shared = other.check_is_followed()?,
             Some(other) => other.check_takes_no_writes()?,
             None => {}
         }
         if !server.runs() {
             server.start(runner)?;
         }
-        let parameters = parameters(first, &arguments.sync, settings)?;
+        let parameters = parameters(first, &arguments.sync, shared)?;
         let others = || nodes.iter().filter(|node| *node != here);
         if server.runs() {
             others().try_for_each(|node| check_copy(server, here, node))?;

@@ -36,7 +36,7 @@ pub struct Arguments {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    Prepare(prepare::Arguments),
+    Prepare(Box<prepare::Arguments>),
     Add(add::Arguments),
     Remove(remove::Arguments),
 }

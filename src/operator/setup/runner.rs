@@ -297,7 +297,9 @@ impl Runner {
         limit: Duration,
         mut missing: impl FnMut() -> Result<Option<String>, Error>,
     ) -> Result<(), Error> {
-        self.announce(&format!("wait until {what}"), None, "");
+        let title = format!("wait until {what}");
+        self.may_go_on(&title)?;
+        self.announce(&title, None, "");
         let (end, mut report, mut shown) = (Deadline::after(limit), Deadline::after(BETWEEN_REPORTS), String::new());
         while !self.is_dry() {
             let state = match missing() {

@@ -4,6 +4,7 @@
 //! crosses the link once, and the node with the most WAL has all that the others lack.
 
 use std::net::{IpAddr, TcpStream};
+use std::path::Path;
 use std::time::Duration;
 
 use super::resources::{self, Addition, Layout, site_constraints, ticket_name};
@@ -13,6 +14,7 @@ use super::source::{Login, Source, dropping};
 use crate::cluster::parameter::Change;
 use crate::cluster::site;
 use crate::cluster::xml::Element;
+use crate::instance::files::shared_hba::HbaFiles;
 use crate::instance::files::{control, settings, shared_settings};
 use crate::operator::change;
 use crate::operator::context::Context;
@@ -34,17 +36,20 @@ pub(super) fn leading_lines(address: IpAddr, slot: &str) -> String {
     setting_line("primary_slot_name", slot) + &setting_line(SITE_ADDRESS, &address.to_string())
 }
 
-/// Starts that node. Its site has no shared rules yet, and the agent would put the first site's former ones back.
+/// Starts that node.
 pub(super) fn start_leading(runner: &Runner, server: &Server) -> Result<(), Error> {
-    let values = server.settings(&["archive_mode", "hba_file"])?;
-    if values.get("archive_mode").is_some_and(|mode| mode != "off") {
+    if server.settings(&["archive_mode"])?.values().any(|mode| mode != "off") {
         runner.warn("this site has the other's archive_command; give it its own archive, see pgbaton-sites(7)");
     }
-    if let Some(file) = values.get("hba_file") {
-        let former = [".own", ".previous"].map(|suffix| format!("{file}{suffix}"));
-        runner.run("keep the present rules of pg_hba.conf", Call::by(&server.owner, "rm").arg("-f").args(former))?;
-    }
     server.start(runner)
+}
+
+/// What the agents of the first site have written into the copy. Without these parameters, those of the second would
+/// put the former `pg_hba.conf` back, and remove settings such as a `max_connections` that a standby needs.
+#[derive(Default)]
+pub(super) struct Shared {
+    pub(super) settings: SharedSettings,
+    pub(super) hba: String,
 }
 
 /// The other site, reached as this node's standby would.
@@ -83,15 +88,17 @@ impl<'a> Other<'a> {
         }
     }
 
-    /// For the second site. Returns the settings that it takes over from the first.
-    pub(super) fn check_is_followed(&self) -> Result<SharedSettings, Error> {
+    /// For the second site. Returns what it takes over from the first.
+    pub(super) fn check_is_followed(&self) -> Result<Shared, Error> {
         let (Other { server, host, .. }, other) = (self, self.reach()?.describe()?);
         let system = control::read(&server.instance, soon()).map_err(refused)?.system;
         if other.is_standby || other.system != system.to_string() {
             return Err(refused(format!("{host} is not the primary of this database; correct --other-site")));
         }
-        // The agent would remove them, and a standby with a lower `max_connections` does not start.
-        shared_settings::installed(&server.instance, soon()).map_err(refused)
+        let file = server.settings(&["hba_file"])?.into_values().next().unwrap_or_default();
+        let rules = HbaFiles::read(&server.instance, Path::new(&file), soon()).map_err(refused)?.shared_rules();
+        let settings = shared_settings::installed(&server.instance, soon()).map_err(refused)?;
+        Ok(Shared { settings, hba: rules.map(|rules| rules.stored()).unwrap_or_default() })
     }
 
     /// The site has its own slot there by now.

@@ -247,14 +247,10 @@ fn grant(
     if let Some(result) = granted.is_ok().then(|| await_primary(context, arguments.wait)).flatten() {
         return result;
     }
-    if granted.is_ok() && course::is_given_up() {
-        let program = context.program();
-        return Err(Exit::UnderWay
-            .because(format!("this site keeps the ticket, and has no primary yet; see {program} explain")));
-    }
     let _ = set_intent(None);
     let nobody = |fate| {
-        format!("nobody was promoted within {}, {fate}; see {} explain", span(arguments.wait), context.program())
+        let when = if course::is_given_up() { "so far".to_owned() } else { format!("within {}", span(arguments.wait)) };
+        format!("nobody was promoted {when}, {fate}; see {} explain", context.program())
     };
     if had_ticket {
         return Err(Exit::UnderWay.because(nobody("and this site keeps the ticket that it had")));

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::queries;
 use super::zones;
 use crate::agent::context::Context;
 use crate::agent::steps::follow;
@@ -34,24 +35,30 @@ fn wish(cx: &Context) -> Option<Wish> {
 /// After its vote, makes this standby stream from the candidate.
 pub(crate) fn attach_to_candidate(cx: &Context) {
     if let [candidate] = cx.request.notification.promote.as_slice() {
-        attach(cx, candidate, CANDIDATES_VOTE);
+        attach(cx, None, candidate, CANDIDATES_VOTE);
     }
 }
 
 /// For a monitor during an election: does that again. It may have failed, or the candidate have voted too late.
-pub(crate) fn attach_late(cx: &Context) {
+pub(crate) fn attach_late(cx: &Context, session: &Session) {
     let candidate = cx.notes.load().election.picked.and_then(|name| name.parse().ok());
-    candidate.iter().for_each(|candidate| attach(cx, candidate, Duration::ZERO));
+    candidate.iter().for_each(|candidate| attach(cx, Some(session), candidate, Duration::ZERO));
 }
 
-fn attach(cx: &Context, candidate: &NodeName, patience: Duration) {
+fn attach(cx: &Context, session: Option<&Session>, candidate: &NodeName, patience: Duration) {
     let Some(own) = wish(cx).and_then(|_| cx.node.name().ok()).filter(|own| own != candidate) else { return };
     let is_notified = cx.request.notification.promote.contains(candidate);
     let (mut pace, patience) = (Pace::up_to(Duration::from_millis(50)), cx.deadline().at_most(patience));
     while let Ok(ballots) = cx.records().ballots() {
         let (ours, theirs) = (vote_of(&own, &ballots), vote_of(candidate, &ballots));
         if attaches(&ours, &theirs) {
-            return stream_from(cx, candidate);
+            follow::follow_candidate(cx, candidate);
+            let has_all = |vote: &Vote| vote.reach().map(|it| it.position) >= theirs.reach().map(|it| it.position);
+            // Only under `sync=strict` does the candidate wait for long.
+            if !has_all(&ours) && wish(cx).is_some_and(|wish| wish.is_strict) && queries::is_held_up(cx) {
+                queries::end_unless_others_serve(cx, session, candidate, |node| has_all(&vote_of(node, &ballots)));
+            }
+            return;
         }
         if ours.reach().is_none() || theirs != Vote::Silent {
             return;
@@ -59,18 +66,10 @@ fn attach(cx: &Context, candidate: &NodeName, patience: Duration) {
         if !pace.step(patience) {
             let served = is_notified.then(|| served_by(cx, candidate)).flatten();
             if served.is_some_and(|theirs| attaches(&ours, &Vote::At(theirs.into()))) {
-                stream_from(cx, candidate);
+                follow::follow_candidate(cx, candidate);
             }
             return;
         }
-    }
-}
-
-fn stream_from(cx: &Context, candidate: &NodeName) {
-    follow::follow_candidate(cx, candidate);
-    // Under `sync=on` the candidate does not wait long.
-    if wish(cx).is_some_and(|wish| wish.is_strict) {
-        super::queries::end_for_candidate(cx);
     }
 }
 

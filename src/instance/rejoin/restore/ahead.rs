@@ -99,6 +99,11 @@ fn prepare(data: &Path) -> io::Result<Fetched> {
 
 /// Not the lock of a rejoin, whose holders the agent's `stop` ends.
 fn lock(directory: &Path) -> io::Result<Flock<File>> {
-    let busy = |_| io::Error::other("another pgbaton restore is fetching a backup here; wait for it, or end it");
+    let busy = |_| {
+        io::Error::other(format!(
+            "a backup is being fetched here; wait, or end what 'fuser {}' names",
+            directory.display()
+        ))
+    };
     Flock::lock(File::open(directory)?, FlockArg::LockExclusiveNonblock).map_err(busy)
 }

@@ -54,6 +54,8 @@ const fn row(stage: Stage, node: &'static str, line: &'static str, proof: &'stat
 const CREATE: &str =
     "pgbaton create srv1 srv2 --sync on --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1 --yes";
 const ADD: &str = "pgbaton node add srv3 --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1";
+/// A command that has stopped watching leaves the rest to Pacemaker.
+const PROMOTED: &str = "timeout 60 sh -c 'until crm_mon -1 | grep Promoted:; do sleep 1; done'";
 const RESTORE: &str = "pgbaton restore --latest --yes";
 
 /// `sql` asks the node's own server.
@@ -70,13 +72,13 @@ const TABLE: &[Row] = {
         row(Cluster, "srv2", "pgbaton reinit srv2 --yes", "pgbaton kept list | grep kept", "true"),
         row(Cluster, "srv2", "pgbaton kept remove $(ls -d /var/lib/postgresql/*/main.kept* | head -1) --yes", "true", ""),
         row(Backups, "srv1", RESTORE, "sql 'true'", "pgbaton restore --cancel --yes"),
-        row(Backups, "srv1", "pgbaton restore --cancel --yes", "crm_mon -1 | grep Promoted:", RESTORE),
-        row(Backups, "srv1", "pgbaton restore --accept --yes", "crm_mon -1 | grep Promoted:", RESTORE),
-        row(Sites, "b1", "pgbaton site activate --via 'ssh root@192.0.2.11' --yes", "crm_mon -1 | grep Promoted:", "pgbaton site release --yes >/run/told && ssh root@192.0.2.11 pgbaton site activate --yes --token $(sed -n 's/^token: //p' /run/told)"),
+        row(Backups, "srv1", "pgbaton restore --cancel --yes", PROMOTED, RESTORE),
+        row(Backups, "srv1", "pgbaton restore --accept --yes", PROMOTED, RESTORE),
+        row(Sites, "b1", "pgbaton site activate --via 'ssh root@192.0.2.11' --yes", PROMOTED, "pgbaton site release --yes >/run/told && ssh root@192.0.2.11 pgbaton site activate --yes --token $(sed -n 's/^token: //p' /run/told)"),
         row(Sites, "a1", "pgbaton site release --yes", "! crm_mon -1 | grep Promoted:", "pgbaton site activate --yes"),
         row(Bare, "srv1", "pgbaton node prepare --address 192.0.2.100", "sql \"to_regrole('replicator') is not null\"", ""),
         row(Bare, "srv2", "pgbaton node prepare --from srv1", "ls /var/lib/postgresql/*/main/standby.signal", ""),
-        row(Bare, "srv1", CREATE, "crm_mon -1 | grep Promoted:", ""),
+        row(Bare, "srv1", CREATE, PROMOTED, ""),
         row(Bare, "srv3", "pgbaton node prepare --from srv1", "ls /var/lib/postgresql/*/main/standby.signal", ""),
         row(Bare, "srv1", ADD, "sql '(select count(*) = 2 from pg_stat_replication)'", ""),
         row(Bare, "srv1", "pgbaton node remove srv3 --yes", "! crm_node -l | grep srv3", ""),
