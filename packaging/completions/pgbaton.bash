@@ -218,7 +218,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__create)
-            opts="-y -r -h --fence --sync --empty-unlogged --cluster --tool --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --fence --sync --other-site --empty-unlogged --cluster --tool --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -230,6 +230,10 @@ _pgbaton() {
                     ;;
                 --sync)
                     COMPREPLY=($(compgen -W "off on strict" -- "${cur}"))
+                    return 0
+                    ;;
+                --other-site)
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --cluster)
@@ -740,7 +744,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node__subcmd__prepare)
-            opts="-y -r -h --address --from --port --waldir --network --role --name --pgdata --bindir --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --address --no-address --from --port --waldir --network --role --name --tls-cert --tls-key --tls-ca --pgdata --bindir --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -771,6 +775,18 @@ _pgbaton() {
                     return 0
                     ;;
                 --name)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --tls-cert)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --tls-key)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --tls-ca)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1046,7 +1062,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__restore)
-            opts="-y -r -h --time --lsn --name --accept --cancel --command --timeline --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --time --latest --lsn --name --accept --cancel --command --timeline --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

@@ -217,6 +217,7 @@ always\t''
 never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l latest -d 'The same, to the end of the archive'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l accept -d 'Start the cluster with the restored data'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l cancel -d 'Start the cluster with the old data'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand restore" -l dry-run -d 'Check, and outline the steps as ordinary commands'
@@ -354,6 +355,7 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l fence -d 'A f
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits' -r -f -a "off\t''
 on\t''
 strict\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l other-site -d 'Make this one of two sites; the other has this address' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l cluster -d 'The name of a new Pacemaker cluster' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l tool -d 'By default pcs, if it is installed' -r -f -a "pcs\t''
 crmsh\t''"
@@ -384,13 +386,16 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_see
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -f -a "prepare" -d 'Set up PostgreSQL and systemd on this machine, for pgbaton create or pgbaton node add'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -f -a "add" -d 'Add a prepared machine as a standby; run it on a node of the cluster'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -f -a "remove" -d 'Remove nodes, alive or dead; their data directories stay'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l address -d 'On the first node: the free address that will follow the primary' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l address -d 'On the first node of a cluster or site: the free address that will follow the primary' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l from -d 'On the others: the primary to copy, with its paths and configuration' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l port -d 'That primary\'s port' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l waldir -d 'Put the copy\'s WAL into this directory' -r -F
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l network -d 'Admit replication from here [default: the server\'s own networks]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l network -d 'Admit replication from here; may be repeated [default: the server\'s own networks]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l role -d 'The replication role' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l name -d 'This node\'s name in the cluster [default: the host name]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l tls-cert -d 'This node\'s certificate, for its name and the virtual address' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l tls-key -d 'Its key, without a passphrase' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l tls-ca -d 'The authority by which the nodes verify each other' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l pgdata -d 'The data directory, if there are several or no package knows it' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l bindir -d 'PostgreSQL\'s programs [default: those of the packages]' -r -F
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -399,6 +404,7 @@ always\t''
 never\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l timeout -d 'How long one look at the cluster may take' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l no-address -d 'Instead of --address: clients name all nodes, as in a cloud'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l dry-run -d 'Check, and print the commands instead of running them'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -s y -l yes -d 'Do not ask'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l json -d 'Print one JSON object'
