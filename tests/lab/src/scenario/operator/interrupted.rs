@@ -19,10 +19,12 @@ const SIGNALS: [&str; 2] = ["INT", "HUP"];
 /// Done, unfinished, refused and under way.
 const CODES: [i32; 4] = [0, 1, 107, 124];
 
-/// $0 is the signal and $1 the command. Steps that differ only in numbers count as one.
+/// $0 is the signal and $1 the command. Steps that differ only in numbers count as one. Not every command
+/// prints its first, which begins when it holds back the signals.
 const INTERRUPT: &str = r#"touch /run/seen; : >/run/said; set -m; eval "$1 >>/run/said 2>&1 &"
     while kill -0 $! 2>/dev/null; do
         step=$(sed -En 's/^[0-9:]{8}\.[0-9]  //; T; s/[0-9A-F]*[0-9][0-9A-F./]*/N/g; p' /run/said | grep -vxFf /run/seen -m1)
+        grep -qs '^SigBlk.*4003' /proc/$!/status && ! grep -qx beginning /run/seen && step=beginning
         [ -n "$step" ] && echo "$step" >>/run/seen && kill -$0 -$! && echo "signal at: $step" && break
         sleep 0.02
     done
@@ -67,7 +69,8 @@ const TABLE: &[Row] = {
         row(Cluster, "srv1", "pgbaton settings set work_mem=7MB --yes", "sql \"current_setting('work_mem') = '7MB'\"", "pgbaton settings unset work_mem --yes"),
         row(Cluster, "srv1", "pgbaton hba add 'host a b all md5' --yes", "sql \"exists (select from pg_hba_file_rules where user_name = '{b}')\"", "pgbaton hba unset --yes"),
         row(Cluster, "srv1", "pgbaton reload", "pgbaton status", "true"),
-        row(Cluster, "srv1", "pgbaton pause", "pgbaton status | grep -i paused", "pgbaton resume"),
+        row(Cluster, "srv1", "pgbaton pause --yes", "pgbaton status | grep -i paused", "pgbaton resume"),
+        row(Cluster, "srv1", "pgbaton resume", "! pgbaton status | grep -i paused", "pgbaton pause --yes"),
         row(Cluster, "srv1", "pgbaton restart --yes", "pgbaton status", "true"),
         row(Cluster, "srv2", "pgbaton reinit srv2 --yes", "pgbaton kept list | grep kept", "true"),
         row(Cluster, "srv2", "pgbaton kept remove $(ls -d /var/lib/postgresql/*/main.kept* | head -1) --yes", "true", ""),
@@ -89,7 +92,11 @@ pub(crate) fn in_a_cluster(lab: &Lab) -> Verdict {
     if lab.primary()? != "srv1" {
         lab.switch_over_to("srv1")?;
     }
-    take_rows(lab, Stage::Cluster, &|_| lab.wait_for_full_strength())
+    take_rows(lab, Stage::Cluster, &|row| {
+        let is_resumed = row.line == "pgbaton resume";
+        lab.type_in(row.node, if is_resumed { "pgbaton pause --yes" } else { "pgbaton resume" })?;
+        if is_resumed { Ok(()) } else { lab.wait_for_full_strength() }
+    })
 }
 
 pub(crate) fn in_a_restore(lab: &Lab) -> Verdict {

@@ -50,7 +50,7 @@ fn switchovers(lab: &Lab, count: usize) -> Verdict {
 
 /// Paused as a whole and by name, with and without `min_pool_size`. The example's other clients all wait already.
 pub(crate) fn arrivals(lab: &Lab) -> Verdict {
-    const MINIMUM: &str = "[pgbouncer]\nmin_pool_size = 5";
+    const MINIMUM: &str = "min_pool_size = 5";
     let nodes @ [_, _, here] = &lab.cast()?;
     let by_name = format!("{MINIMUM}\n{SHARED}");
     let poolers = lab.pgbouncers(here, ["", MINIMUM, SHARED, &by_name])?;
