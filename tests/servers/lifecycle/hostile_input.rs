@@ -519,9 +519,10 @@ fn the_meta_data_needs_no_privilege_and_no_environment() {
 #[test]
 fn an_unknown_action_exits_with_3() {
     let long = "x".repeat(10_000);
-    for action in ["", "reload", "migrate_to", "migrate_from", "Start", "start ", "$(id)", "--help", "*", "a\nb", &long]
+    for action in ["", "reload", "migrate_to", "migrate_from", "Start", "start ", "$(id)", "--yes", "*", "a\nb", &long]
     {
         let answer = Call::new(action).run().expect_code(3).expect_reason("is not known");
         expect_short_lines(&answer);
     }
+    assert!(Call::new("--help").run().expect_code(0).stdout.contains("Usage: "));
 }

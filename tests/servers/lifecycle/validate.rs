@@ -5,11 +5,10 @@ use crate::support::cluster::Cluster;
 use crate::support::node::Seen;
 
 /// A setting that is wrong, and what the reason has to say about it.
-const WRONG_SETTINGS: [(&str, &str); 5] = [
+const WRONG_SETTINGS: [(&str, &str); 4] = [
     ("primary_conninfo = 'host=x application_name=srv10'", "application_name=srv1"),
     ("primary_conninfo = ''", "primary_conninfo is empty"),
     ("recovery_target_timeline = 'current'", "set it to 'latest'"),
-    ("primary_conninfo = 'host=x application_name=srv1 keepalive_idle=10'", "keyword 'keepalive_idle'"),
     ("hot_standby = off", "hot_standby is 'off'"),
 ];
 
@@ -228,4 +227,11 @@ fn an_option_of_pg_ctl_in_start_opts_is_named_as_the_cause() {
     let node = Cluster::new().node("srv1");
     let answer = node.call("validate-all").parameter("start_opts", "-w").run();
     assert!(answer.code != 0 && answer.reason().contains("invalid option"), "{answer:#?}");
+}
+
+#[test]
+fn a_mistyped_keyword_of_primary_conninfo_is_named() {
+    let node = Cluster::new().node("srv1");
+    node.configure("primary_conninfo = 'host=x application_name=srv1 sslmode=prefer keepalive_idle=10'");
+    node.call("validate-all").run().expect_code(5).expect_reason("keyword 'keepalive_idle'");
 }
