@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::support::node::Node;
-use crate::support::processes::{await_titled, signal};
+use crate::support::processes::{await_titled, servers_in, signal};
 use crate::support::synchronous::{Trio, setting, waiting_commit};
 use crate::support::wait_until;
 use nix::sys::signal::Signal;
@@ -136,11 +136,14 @@ fn a_query_that_keeps_a_standby_from_streaming_is_ended_only_if_commits_need_tha
     let trio = Trio::in_sync();
     trio.srv2.sql("alter system set max_standby_streaming_delay = -1");
     trio.srv2.sql("select pg_reload_conf()");
-    trio.call(&trio.srv3, "monitor").run().expect_code(0);
+    // A state is shown once two monitors have seen it.
+    for _ in 0..2 {
+        trio.call(&trio.srv3, "monitor").run().expect_code(0);
+    }
     let mut report = trio.srv2.connect().unwrap();
     report.batch_execute("begin isolation level repeatable read; select from rows").unwrap();
     trio.srv1.sql("truncate rows");
-    await_titled(&trio.srv2.data, "waiting");
+    wait_until("the conflict", || servers_in(&trio.srv2.data).iter().any(|it| it.title.contains(" waiting")));
     signal(await_titled(&trio.srv2.data, "postgres: walreceiver"), Signal::SIGTERM);
     wait_until("the receiver's end", || trio.srv2.sql("select count(*) from pg_stat_wal_receiver") == "0");
 

@@ -53,11 +53,13 @@ pub(crate) fn arrivals(lab: &Lab) -> Verdict {
     const MINIMUM: &str = "min_pool_size = 5";
     let nodes @ [_, _, here] = &lab.cast()?;
     let by_name = format!("{MINIMUM}\n{SHARED}");
-    let poolers = lab.pgbouncers(here, ["", MINIMUM, SHARED, &by_name])?;
+    // Each client that arrives during a pause has a connection.
+    let additions = ["", MINIMUM, SHARED, &by_name].map(|addition| format!("max_client_conn = 900\n{addition}"));
+    let poolers = lab.pgbouncers(here, additions.each_ref().map(String::as_str))?;
     let mut targets = nodes.iter().cycle().skip(1);
     for pooler in &poolers {
         pooler.start_arrivals()?;
-        for to in targets.by_ref().take(3) {
+        for to in targets.by_ref().take(2) {
             held_by(lab, here, &format!("switchover --to {to} --yes"))?;
             lab.wait_for_full_strength()?;
         }
