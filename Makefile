@@ -8,7 +8,7 @@
 #   make dist             the sources with all libraries, in target/portable/dist; make test-dist builds deb and rpm of them
 #   make cross            binaries for arm64, ppc64le and s390x, tried under an emulator
 #   make test-matrix      that deb on other versions of Debian, Pacemaker and PostgreSQL (needs micromamba); ROWS picks some
-#   make test             real servers for every subject, a real cluster for every promise of the README (root, Debian): 30 minutes
+#   make test             real servers for every subject, a real cluster for every promise of the README (root, Debian): about half an hour
 #   make test-long        all tests and scenarios, upgrades from each release, random faults (needs micromamba): some hours
 #   make test-agent       only the tests that need no cluster; tests/agent.mk has the options
 #   make lint             formatting, lints, rustdoc; licences and advisories where cargo-deny is installed; a build with the oldest
