@@ -119,7 +119,8 @@ fn edit(context: &Context, files: &HbaFiles, present: &SharedHba) -> Result<Shar
 }
 
 fn warn_of_unreachable(context: &Context, present: &SharedHba, next: &SharedHba) {
-    for (line, earlier) in unreachable(next).into_iter().filter(|pair| !unreachable(present).contains(pair)) {
+    let known = unreachable(present);
+    for (line, earlier) in unreachable(next).into_iter().filter(|pair| !known.contains(pair)) {
         let text = format!("'{line}' can never match, because '{earlier}' comes before it; add it with --first");
         context.out.labelled(Tone::Warning, "warn  ", &text);
     }

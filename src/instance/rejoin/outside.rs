@@ -249,7 +249,7 @@ impl Move<'_> {
         self.kept.filter(|kept| is_there(kept)).unwrap_or(self.data)
     }
 
-    pub(super) fn aside(&self, outside: &Outside) -> Option<PathBuf> {
+    fn aside(&self, outside: &Outside) -> Option<PathBuf> {
         Some(beside(&outside.place, &suffix(self.data, self.kept?)?))
     }
 

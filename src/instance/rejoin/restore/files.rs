@@ -248,7 +248,7 @@ const LONG: Duration = Duration::from_secs(24 * 3600);
 /// Works on the data directory as the system user.
 pub(super) fn on_disk<T: Send + 'static>(
     instance: &Instance,
-    work: impl FnOnce(&std::path::Path) -> io::Result<T> + Send + 'static,
+    work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
 ) -> Result<T, Failure> {
     let data = instance.data_directory().to_owned();
     as_owner::run(instance, move || work(&data), Deadline::after(LONG)).map_err(Failure::of)
