@@ -17,7 +17,7 @@ use crate::types::NodeName;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  pgbaton node prepare --address 192.0.2.100\n  pgbaton node prepare --from srv1")]
 pub(super) struct Arguments {
-    /// On the first node of a cluster or site: the free address that will follow the primary
+    /// On the first node: the free address that will follow the primary
     #[arg(long, value_name = "IP")]
     address: Option<IpAddr>,
     /// Instead of --address: clients name all nodes, as in a cloud
@@ -32,7 +32,7 @@ pub(super) struct Arguments {
     /// Put the copy's WAL into this directory
     #[arg(long, value_name = "DIR", value_parser = absolute, requires = "from")]
     waldir: Option<PathBuf>,
-    /// Admit replication from here; may be repeated [default: the server's own networks]
+    /// Admit replication from here; may be repeated [default: its own networks]
     #[arg(long, value_name = "CIDR", value_parser = network)]
     network: Vec<String>,
     /// The replication role
