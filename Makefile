@@ -105,8 +105,8 @@ release-deps: has-cargo lab-deps
 # Programs that the lab needs on the machine itself. None of them brings a service.
 APT_INSTALL = apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends
 lab-deps: lab-check
-	@(command -v mmdebstrap && command -v ip && command -v dh && apt-get indextargets | grep '^Origin: Debian') >/dev/null || \
-		{ $(APT_INSTALL) mmdebstrap iproute2 debhelper debian-archive-keyring; }
+	@(command -v mmdebstrap && command -v ip && command -v dh && command -v mkfs.ext4 && command -v xfs_io && apt-get indextargets | grep '^Origin: Debian') >/dev/null || \
+		{ $(APT_INSTALL) mmdebstrap iproute2 e2fsprogs xfsprogs debhelper debian-archive-keyring; }
 
 lab-build: has-cargo
 	$(RELEASE_BUILD) --package pgbaton-lab
@@ -195,13 +195,14 @@ lab-earlier:
 # AGENT=pgbaton, pgsqlms or pgsql. What the cluster is like: PROFILE=drawn (by the seed), plain, or choices like
 # slots=yes,rejoin=clone; NODES=2, 3 or 5 and SYNCHRONOUS=1 override it. WITHOUT=load,slips,sequences makes rounds easier.
 # SYNC=on or strict has the agent manage synchronous commits, with SYNC_STANDBYS=1 to 4 and SYNC_METHOD=any or first.
+# SBD=1 fences three nodes by watchdogs. LAB_DISKS=xfs gives the nodes another file system than ext4.
 # Ends with an error when something is found.
 AGENT ?= pgbaton
 PROFILE ?= drawn
 CAMPAIGN_OPTIONS = --agent $(AGENT) --profile $(PROFILE) $(if $(NODES),--nodes $(NODES)) $(if $(SEED),--seed $(SEED)) \
 	$(if $(FAULTS),--faults $(FAULTS)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SYNCHRONOUS),--synchronous) \
 	$(if $(WITHOUT),--without $(WITHOUT)) $(if $(SYNC),--sync $(SYNC)) \
-	$(if $(SYNC_STANDBYS),--sync-standbys $(SYNC_STANDBYS)) $(if $(SYNC_METHOD),--sync-method $(SYNC_METHOD))
+	$(if $(SYNC_STANDBYS),--sync-standbys $(SYNC_STANDBYS)) $(if $(SYNC_METHOD),--sync-method $(SYNC_METHOD)) $(if $(SBD),--sbd)
 
 .PHONY: campaign
 campaign: lab-ready

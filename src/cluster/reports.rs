@@ -141,6 +141,22 @@ pub(crate) fn read_hba(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap
     Ok(all.filter_map(|(node, (hba, _))| Some((node, hba?))).collect())
 }
 
+/// Adds the field by which a drill knows that the machine was reset.
+pub(crate) fn with_boot(about: String, id: &str) -> String {
+    if id.is_empty() { about } else { format!("{about}|boot={}", plain(id)) }
+}
+
+/// That field of an [`about_text`].
+pub(crate) fn parse_boot(about: &str) -> Option<String> {
+    about.split('|').find_map(|field| field.strip_prefix("boot=")).map(plain)
+}
+
+/// That field of each node that has it.
+pub(crate) fn read_boots(cluster: &Cluster, deadline: Deadline) -> Result<BTreeMap<NodeName, String>, ClusterError> {
+    let entries = attributes::texts(cluster, &ABOUT, deadline)?.into_iter();
+    Ok(entries.filter_map(|entry| Some((entry.node, parse_boot(&entry.value)?))).collect())
+}
+
 /// What each node tells about its files: that field, and those of [`next_start`].
 pub(crate) fn read_about_files(
     cluster: &Cluster,

@@ -33,6 +33,19 @@ pub struct Arguments {
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    examine(options, arguments, |account, asked| match account.context.out.is_json {
+        true => account.context.json("explain", account.json()),
+        false => account.print(asked),
+    })
+}
+
+/// Whether there is sure to be a primary if this node is lost. At a standby site, that is once it gets the ticket.
+pub(super) fn leaves_a_primary(options: &Options, lost: &NodeName) -> Result<bool, Error> {
+    let arguments = Arguments { node: None, if_lost: vec![lost.to_string()] };
+    Ok(examine(options, &arguments, |_, _| ())? == Exit::Done)
+}
+
+fn examine(options: &Options, arguments: &Arguments, tell: impl FnOnce(&Account<'_>, Option<&Member>)) -> Outcome {
     let deadline = options.deadline(5);
     let context = &mut Context::to_look(options, deadline)?.running()?;
     let sooner = deadline.at_most(deadline.remaining() * 3 / 5);
@@ -50,10 +63,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let mut doubts = outlook::doubts(overview, &election, stays.is_none(), quorum);
     doubts.extend(published.unread.iter().map(|why| format!("the ballots are not known: {why}")));
     let account = Account { context, overview, election, lost, quorum, stays, forecast, doubts, sites };
-    match context.out.is_json {
-        true => context.json("explain", account.json()),
-        false => account.print(asked),
-    }
+    tell(&account, asked);
     Ok(account.exit())
 }
 

@@ -6,6 +6,7 @@ pub mod context;
 pub mod convert;
 mod course;
 pub mod doctor;
+mod drill;
 mod editor;
 pub mod error;
 pub mod explain;
@@ -137,12 +138,14 @@ impl Command {
 #[derive(Debug, Subcommand)]
 enum NewerCommand {
     Reload(reload::Arguments),
+    Drill(drill::Arguments),
 }
 
 impl NewerCommand {
     fn run(&self, options: &Options) -> Outcome {
         match self {
             NewerCommand::Reload(arguments) => reload::run(options, arguments),
+            NewerCommand::Drill(arguments) => drill::run(options, arguments),
         }
     }
 }

@@ -6,6 +6,7 @@ pub mod condition;
 pub(crate) mod constraints;
 pub mod convert;
 pub mod doctor;
+pub(crate) mod drill;
 pub mod election;
 pub(crate) mod findings;
 pub mod follow;

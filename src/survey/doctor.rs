@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use super::node::{Node, ONE_LOOK};
 use super::overview::{self, Way, ask_by};
 use super::requirements::{self, Advice};
+use super::sbd::{self, variables};
 use crate::cluster::corosync;
 use crate::instance::checkup;
 use crate::instance::peer::{PHYSICAL, Route, SQL};
@@ -38,7 +39,8 @@ pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
     };
     let ((servers, (streaming, rewinding)), (corosync, systemd)) = concurrently(of_servers, of_machine);
     let local = local.wait(deadline).flatten();
-    facts.sbd = here().and_then(|()| sbd());
+    facts.sbd = here().and_then(|()| sbd::configuration());
+    facts.has_softdog = facts.sbd.as_ref().is_ok_and(|it| sbd::is_software(sbd::watchdog(it)));
     facts.local = local.unwrap_or_else(|| Err("this node's instance cannot be examined in time".to_owned()));
     facts.servers = servers;
     facts.streaming = streaming;
@@ -201,19 +203,6 @@ fn created_at_boot() -> Vec<String> {
     let lines =
         texts.values().flat_map(|text| text.lines()).filter(|line| line.trim_start().starts_with(['d', 'D', 'L']));
     lines.filter_map(|line| line.split_whitespace().nth(1)).map(str::to_owned).collect()
-}
-
-fn sbd() -> Known<Pairs> {
-    let text = read_text("/etc/sysconfig/sbd").or_else(|_| read_text("/etc/default/sbd"));
-    text.map(|text| variables(&text)).map_err(|error| format!("cannot read SBD's configuration: {error}"))
-}
-
-/// Lines like `NAME="value"`, as in an `EnvironmentFile` of systemd. Only a whole line is a comment there.
-fn variables(text: &str) -> Pairs {
-    let lines = text.lines().filter(|line| !line.trim_start().starts_with(['#', ';']));
-    let text = lines.collect::<Vec<_>>().join("\n").replace("\\\n", "");
-    let pairs = text.lines().filter_map(|line| line.split_once('='));
-    pairs.map(|(name, value)| (name.trim().to_owned(), value.trim().trim_matches(['"', '\'']).to_owned())).collect()
 }
 
 fn entries(directory: &Path) -> Vec<PathBuf> {

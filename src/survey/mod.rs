@@ -21,6 +21,7 @@ pub mod primary;
 pub mod records;
 pub mod rejoin;
 pub mod requirements;
+pub(crate) mod sbd;
 pub mod server;
 pub(crate) mod site;
 pub mod snapshot;

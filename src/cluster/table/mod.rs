@@ -19,6 +19,7 @@ use row::Name::{Around, Fixed, Suffix, SuffixAndTime};
 use row::{IfNewer, attributes};
 use values::InModule;
 
+use crate::policy::drill::DRILLED;
 use crate::policy::overview::definition::{ACCEPTED_ON, RESTORED_ON};
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::pgbouncer::Pause;
@@ -303,6 +304,14 @@ attributes! {
     /// The administrator's address for a node.
     ADDRESS: String {
         name: Suffix("address"),
+        place: Permanent,
+        if_newer: Accepted,
+        effect: "None: the value has no format of pgbaton's.",
+    }
+
+    /// The day of a node's last drill. With the usual hyphen it would be the ballot of a resource `drilled`.
+    DRILL: String {
+        name: Fixed(DRILLED),
         place: Permanent,
         if_newer: Accepted,
         effect: "None: the value has no format of pgbaton's.",

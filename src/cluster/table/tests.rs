@@ -66,6 +66,7 @@ impl Released {
         self.name(&KEPT, "pgbaton-pgsql-kept", Permanent);
         self.name(&RANK, "pgbaton-pgsql-sync", Permanent);
         self.texts(&ADDRESS, "pgbaton-pgsql-address", Permanent, &["192.0.2.1"]);
+        self.texts(&DRILL, "pgbaton_drilled", Permanent, &["2026-12-30"]);
         self.texts(&SCORE, "master-pgsql", Transient, &["1001", "-1000000"]);
         self.texts(&STATE, "pgsql-state", Transient, &["primary"]);
         self.texts(&PAUSE_MAINTENANCE, "maintenance", PauseSet, &["true"]);

@@ -8,10 +8,8 @@ use crate::operator::options::duration;
 
 /// Take the whole cluster back to a point in time, from a backup
 #[derive(Debug, clap::Args)]
-#[command(
-    override_usage = "pgbaton restore [OPTIONS] <--time <TIME>|--latest|--lsn <LSN>|--name <NAME>>\n       \
-                      pgbaton restore [OPTIONS] <--accept|--cancel>"
-)]
+#[command(override_usage = "pgbaton restore [OPTIONS] <--time <TIME>|--latest|--lsn <LSN>|--name <NAME>>\n       \
+                      pgbaton restore [OPTIONS] <--accept|--cancel>")]
 #[command(after_help = "Examples:\n  pgbaton restore --time '2026-03-14 09:25:00+01'\n  pgbaton restore --latest")]
 pub struct Arguments {
     #[command(flatten)]

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use super::fencing::Fence;
+use super::fencing::{Circumstances, Fence};
+use super::foundation::{self, Equipment};
 use super::machine::{self, plain_name};
 use super::resources::{self, Addition, joining_ban};
 use super::runner::{Call, Consent, Runner};
 use super::stack::{self, Choice};
-use super::standbys;
+use super::{sbd, standbys};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Outcome, refused};
 use crate::operator::options::{Options, duration};
@@ -57,15 +58,23 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         if attribute.is_empty() == arguments.zone.is_some() {
             return Err(refused("give --zone if the resource has sync_zone, and only then"));
         }
+        let (cib, size) = (&context.snapshot.cib, members.len() + usize::from(!members.contains(node)));
+        let sbd = sbd::Devices::in_use(cib);
+        let equipment = Equipment { sbd: sbd.as_ref(), has_quorum_device: machine::has_quorum_device() };
+        let circumstances = Circumstances::as_in(cib, size == 2 && !equipment.has_quorum_device, equipment.sbd);
         if !members.contains(node) {
             check_new(&overview, node)?;
-            let devices = arguments.fence.check(runner, &context.snapshot.cib, nodes, members.len() + 1)?;
+            if equipment.has_quorum_device {
+                check_votes(runner, size)?;
+            }
+            let devices = arguments.fence.check(runner, cib, nodes, circumstances)?;
             let stack = arguments.tool.check(here, nodes)?;
             stack.check_ssh()?;
+            stack.check_equipment(nodes, equipment)?;
             devices.create(runner)?;
             let ban = Addition { constraints: vec![ban], ..Addition::default() };
             runner.run(&format!("keep {node} from promotion for now"), resources::add().input(&ban.xml()))?;
-            stack.join(runner, node)?;
+            stack.join(runner, node, equipment)?;
         } else if online.is_none() {
             // A new machine must not vote with what is on record about the old one.
             if !context.definition.moves.iter().any(|it| it.id == ban.get("id")) {
@@ -73,10 +82,10 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
                     "{node} is a node already; start it, or to replace it first: pgbaton node remove {node}"
                 )));
             }
-            arguments.tool.check(here, &[])?.start(runner, nodes)?;
+            arguments.tool.check(here, &[])?.start(runner, nodes, equipment)?;
         } else {
             // The administrator may have had it join.
-            arguments.fence.check(runner, &context.snapshot.cib, nodes, members.len())?.create(runner)?;
+            arguments.fence.check(runner, cib, nodes, circumstances)?.create(runner)?;
         }
         if let Some(zone) = &arguments.zone {
             let set = ["--node", node.as_str(), "--name", &attribute, "--update", zone];
@@ -85,6 +94,14 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         standbys::admit(runner, &context.options, clone, (nodes, false), arguments.wait)?;
         Ok(format!("{node} streams. Next, on that node: {} doctor", context.program()))
     })
+}
+
+/// The new node's vote is expected before it runs, so the others need the quorum device's.
+fn check_votes(runner: &Runner, size: usize) -> Result<(), Error> {
+    if size % 2 == 1 {
+        runner.warn(foundation::ODD);
+    }
+    foundation::missing_vote().map_or(Ok(()), |why| Err(refused(why)))
 }
 
 fn check_new(overview: &Overview, node: &NodeName) -> Result<(), Error> {

@@ -79,6 +79,7 @@ pub(super) fn prepare(
         }
     }
 
+    copy.outside().chain([copy.primary.data.as_path()]).for_each(|place| runner.writes_in(place));
     machine.prepare(runner)?;
     old.retire(runner)?;
     if old.paths != copy.server.paths {

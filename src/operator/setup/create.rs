@@ -6,27 +6,29 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::fencing::{Fence, NewDevices};
+use super::fencing::{Circumstances, Fence, NewDevices};
+use super::foundation::{Equipment, Foundation, Foundations};
 use super::machine::{self, Belonging, plain_name};
 use super::resources::{self, Addition, Layout, joining_ban};
-use super::runner::{Call, Consent, Runner, soon};
+use super::runner::{Consent, Runner, soon};
 use super::server::{Location, SOCKETS, Server};
 use super::site::{self, Other, Shared};
 use super::stack::{self, Choice, Stack};
-use super::standbys;
+use super::{existing, sbd, standbys};
 use crate::cluster::cib::Cib;
+use crate::cluster::own_name;
 use crate::cluster::xml::Element;
-use crate::cluster::{own_name, preference};
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
 use crate::sys::Program;
-use crate::types::{Conninfo, NodeName, is_true, listed};
+use crate::types::{Conninfo, NodeName, listed};
 
 /// Make a cluster of prepared nodes; run it on the first, which becomes the primary
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  pgbaton create srv1 srv2 srv3 --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1"
+    after_help = "Examples:\n  pgbaton create srv1 srv2 srv3 --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1\n  \
+                  pgbaton create srv1 srv2 srv3 --sbd watchdog"
 )]
 pub struct Arguments {
     /// The nodes that run PostgreSQL, this one included
@@ -34,6 +36,8 @@ pub struct Arguments {
     nodes: Vec<NodeName>,
     #[command(flatten)]
     fence: Fence,
+    #[command(flatten)]
+    foundations: Box<Foundations>,
     /// Synchronous commits
     #[arg(long, value_name = "MODE", default_value = "off", value_parser = ["off", "on", "strict"])]
     sync: String,
@@ -43,9 +47,9 @@ pub struct Arguments {
     /// Accept that unlogged tables lose their rows
     #[arg(long)]
     empty_unlogged: bool,
-    /// The name of a new Pacemaker cluster
-    #[arg(long, value_name = "NAME", default_value = "pgcluster", value_parser = plain_name)]
-    cluster: NodeName,
+    /// The name of a new Pacemaker cluster [default: pgcluster; with --qdevice, pg-NODE]
+    #[arg(long, value_name = "NAME", value_parser = plain_name)]
+    cluster: Option<NodeName>,
     #[command(flatten)]
     tool: Choice,
     #[command(flatten)]
@@ -71,6 +75,7 @@ struct First {
 struct Plan<'a> {
     arguments: &'a Arguments,
     first: &'a First,
+    foundation: &'a Foundation,
     /// Empty without a cluster.
     cib: Cib,
     members: Vec<NodeName>,
@@ -98,10 +103,22 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
                 "this node was prepared as {here}; name it so, or prepare it again with --name"
             )));
         }
-        let cib = running_cluster(runner, arguments, &first.name)?;
+        let members = machine::members();
+        let all = [&members[..], &new_among(nodes, &members)].concat();
+        let foundation = &arguments.foundations.check(runner, &all, arguments.fence.is_given())?;
+        let cib = existing::running_cluster(runner, &arguments.tool, &first.name, foundation)?;
         match cib.as_ref().filter(|cib| cib.resources().contains(&resource.as_str())) {
-            Some(cib) => go_on(runner, options, arguments, (cib, &resource), first)?,
-            None => Plan::check(runner, arguments, &resource, first, cib)?.carry_out(runner, &resource)?,
+            Some(cib) => {
+                go_on(runner, options, arguments, (cib, &resource), first)?;
+                if !foundation.is_empty() {
+                    let devices = arguments.fence.check(runner, cib, &all, circumstances(foundation))?;
+                    existing::complete(runner, &arguments.tool.check(&first.name, &[])?, cib, &members, foundation)?;
+                    devices.create(runner)?;
+                }
+            }
+            None => {
+                Plan::check(runner, arguments, &resource, (first, foundation), cib)?.carry_out(runner, &resource)?
+            }
         }
         let awaited: Vec<_> = nodes.iter().filter(|node| first.follows || **node != first.name).cloned().collect();
         standbys::admit(runner, options, &format!("{resource}-clone"), (&awaited, first.follows), arguments.wait)?;
@@ -170,23 +187,12 @@ impl First {
     }
 }
 
-/// The CIB, if there is a cluster. One without resources is started: this command may have been interrupted there.
-fn running_cluster(runner: &Runner, arguments: &Arguments, here: &NodeName) -> Result<Option<Cib>, Error> {
-    if machine::belonging() == Belonging::None {
-        return Ok(None);
-    }
-    let is_unused = machine::saved_cib().is_none_or(|cib| cib.root.all("primitive").is_empty());
-    if is_unused && !runner.is_dry() {
-        if Cib::query(soon()).is_err() {
-            runner.run("start the cluster here", Call::of("systemctl start pacemaker"))?;
-        }
-        let members = stack::configured()?;
-        if !Cib::query(soon()).is_ok_and(|cib| stack::absent(&cib, &members).is_ok_and(|it| it.is_empty())) {
-            arguments.tool.check(here, &[])?.start(runner, &members)?;
-        }
-    }
-    let down = |_| Exit::NoCluster.because("this node has a cluster, which does not run; start it on all nodes");
-    Cib::query(soon()).map(Some).map_err(down)
+fn new_among(nodes: &[NodeName], members: &[NodeName]) -> Vec<NodeName> {
+    nodes.iter().filter(|node| !members.contains(node)).cloned().collect()
+}
+
+fn circumstances(foundation: &Foundation) -> Circumstances<'_> {
+    Circumstances { races: foundation.means.races(), sbd: foundation.equipment().sbd, has_levels: true }
 }
 
 /// A second run finishes the first, or gives the cluster another site.
@@ -296,7 +302,7 @@ impl<'a> Plan<'a> {
         runner: &Runner,
         arguments: &'a Arguments,
         resource: &str,
-        first: &'a First,
+        (first, foundation): (&'a First, &'a Foundation),
         cib: Option<Cib>,
     ) -> Result<Self, Error> {
         let (nodes, First { server, name: here, layout, follows, .. }) = (&arguments.nodes, first);
@@ -304,11 +310,11 @@ impl<'a> Plan<'a> {
         server.check_fit()?;
         server.check_unit()?;
         nodes.iter().try_for_each(machine::check_name)?;
-        let members = cib.as_ref().map(|cib| check_cluster(cib, here)).transpose()?.unwrap_or_default();
+        let members = cib.as_ref().map(|cib| existing::check(cib, here)).transpose()?.unwrap_or_default();
         let cib = cib.unwrap_or_else(|| Cib { root: Element::new("cib", &[]) });
-        let new: Vec<_> = nodes.iter().filter(|node| !members.contains(node)).cloned().collect();
+        let new = new_among(nodes, &members);
         let all = [&members[..], &new].concat();
-        let devices = arguments.fence.check(runner, &cib, &all, all.len())?;
+        let devices = arguments.fence.check(runner, &cib, &all, circumstances(foundation))?;
         layout.address().map_or(Ok(()), |address| machine::check_address(address, server.socket().1))?;
         let mut shared = Shared::default();
         match first.other_site() {
@@ -327,6 +333,7 @@ impl<'a> Plan<'a> {
         }
         validate(here, &parameters)?;
         let stack = arguments.tool.check(here, &new)?;
+        stack.check_equipment(&new, foundation.equipment())?;
         // Remote nodes are only in the status.
         let known = cib.root.at("status/node_state").into_iter().filter_map(|it| it.get("uname").parse().ok());
         let outsiders: Vec<_> = known.filter(|node| !nodes.contains(node)).collect();
@@ -336,25 +343,30 @@ impl<'a> Plan<'a> {
         if server.paths.has_user_data() && !follows {
             runner.confirm("Stop the server, for Pacemaker to start it? Its clients lose their connections.")?;
         }
-        Ok(Plan { arguments, first, cib, members, stack, devices, database })
+        Ok(Plan { arguments, first, foundation, cib, members, stack, devices, database })
     }
 
     fn carry_out(mut self, runner: &Runner, resource: &str) -> Result<(), Error> {
         let (Arguments { nodes, cluster, .. }, server) = (self.arguments, &self.first.server);
         if self.members.is_empty() {
-            self.stack.form(runner, cluster.as_str(), nodes)?;
+            // A quorum device tells clusters apart by their names, those of two sites too.
+            let default = match self.foundation.quorum_device {
+                Some(_) => format!("pg-{}", self.first.name),
+                None => "pgcluster".to_owned(),
+            };
+            self.stack.form(runner, cluster.as_ref().map_or(&default, NodeName::as_str), nodes)?;
+            self.stack.equip(runner, nodes, self.foundation)?;
+            self.stack.start(runner, nodes, self.foundation.equipment())?;
             self.members.clone_from(nodes);
         }
+        existing::complete(runner, &self.stack, &self.cib, &self.members, self.foundation)?;
         self.devices.create(runner)?;
-        for node in nodes.iter().filter(|node| !self.members.contains(node)) {
-            self.stack.join(runner, node)?;
+        let sbd = sbd::Devices::in_use(&self.cib);
+        for node in new_among(nodes, &self.members) {
+            self.stack.join(runner, &node, Equipment { sbd: sbd.as_ref(), ..self.foundation.equipment() })?;
         }
-        // Pacemaker 3.0.2 has renamed the property.
-        let fencing =
-            if self.cib.property("fencing-enabled").is_some() { "fencing-enabled" } else { "stonith-enabled" };
-        for (name, value) in [(fencing, "true"), ("start-failure-is-fatal", "false")] {
-            let set = Call::of("crm_attribute --type crm_config").args(["--name", name, "--update", value]);
-            runner.run(&format!("set {name}={value}"), set)?;
+        for (name, value) in [("stonith-enabled", "true"), ("start-failure-is-fatal", "false")] {
+            resources::set_property(runner, &self.cib, name, value)?;
         }
         runner.run("shorten the shutdown by a checkpoint", server.psql().args(["-c", "CHECKPOINT"]))?;
         runner.may_go_on("stop the server")?;
@@ -381,29 +393,4 @@ impl<'a> Plan<'a> {
         }
         runner.run(&format!("create {resource} and what belongs to it"), resources::add().input(&self.database.xml()))
     }
-}
-
-/// Returns its nodes. The server is about to be stopped, so the cluster must be able to start it.
-fn check_cluster(cib: &Cib, here: &NodeName) -> Result<Vec<NodeName>, Error> {
-    let (members, name) = (stack::configured()?, own_name(None, soon())?);
-    let absent = stack::absent(cib, &members)?;
-    let obstacles = [("maintenance-mode", true), ("stop-all-resources", true), ("symmetric-cluster", false)];
-    let obstacle = obstacles.iter().find(|(name, bad)| cib.property(name).is_some_and(|it| is_true(&it) == *bad));
-    let rests = cib.node_attributes().iter().any(|(node, attributes)| {
-        *node == here.as_str()
-            && ["standby", "maintenance"].iter().any(|name| attributes.get(*name).is_some_and(|it| is_true(it)))
-    });
-    Err(refused(match obstacle {
-        _ if name != *here => format!("the cluster calls this node {name}, not {here}; prepare it again"),
-        _ if !absent.is_empty() => format!("not online: {}; start the cluster there", listed(&absent, ", ")),
-        _ if preference::promoted(cib) != "Promoted" => {
-            format!("the CIB has the old schema {}; first: cibadmin --upgrade --force", cib.root.get("validate-with"))
-        }
-        _ if rests => format!("{here} is in standby or maintenance mode; end that first"),
-        Some((name, value)) => format!("with {name}={value} Pacemaker would not start the server; change that first"),
-        None if cib.property("no-quorum-policy").is_some_and(|it| it == "ignore") => {
-            "with no-quorum-policy=ignore two primaries could take writes; set it to stop".to_owned()
-        }
-        None => return Ok(members),
-    }))
 }

@@ -3,13 +3,16 @@
 use super::machine::has_program;
 use super::resources::{self, Addition, RECOVERY, ban, monitored, set};
 use super::runner::{Call, Runner, soon};
-use super::secrets;
+use super::{sbd, secrets};
 use crate::cluster::cib::Cib;
 use crate::cluster::xml::Element;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::overview::definition::Pairs;
+use crate::policy::setup::sbd::{Level, RACE_DELAY, SBD_DEVICES, are_same_disks, missing_levels};
 use crate::sys::Program;
-use crate::types::{NodeName, excerpt, is_true, listed};
+use crate::types::{NodeName, excerpt, is_true, joined, listed};
+
+const SBD_AGENT: &str = "fence_sbd";
 
 // clap would show a doc comment as the command's description.
 #[derive(Debug, clap::Args)]
@@ -25,6 +28,8 @@ pub(super) struct Device {
     /// Empty if only the device itself knows them.
     pub(super) hosts: Vec<String>,
     is_usable: bool,
+    /// Whether it writes to SBD's disks.
+    is_sbd: bool,
 }
 
 impl Device {
@@ -43,7 +48,8 @@ pub(super) fn devices(cib: &Cib) -> Vec<Device> {
         let hosts = value("pcmk_host_list").split([' ', '\t', ',', ';']).chain(mapped).filter(|it| !it.is_empty());
         let is_stopped = found.meta.get("target-role").is_some_and(|role| role.eq_ignore_ascii_case("stopped"));
         let is_usable = !is_stopped && agent.get("type") != "fence_watchdog";
-        Some(Device { id: found.resource.clone(), hosts: hosts.map(str::to_owned).collect(), is_usable })
+        let is_sbd = [SBD_AGENT, "external/sbd"].contains(&agent.get("type"));
+        Some(Device { id: found.resource.clone(), hosts: hosts.map(str::to_owned).collect(), is_usable, is_sbd })
     };
     cib.root.all("primitive").into_iter().filter_map(device).collect()
 }
@@ -54,24 +60,77 @@ fn has_watchdog_fencing(cib: &Cib) -> bool {
         && timeout.is_some_and(|it| it.contains(|c| matches!(c, '1'..='9')))
 }
 
-/// The devices to create, each of which has answered.
+/// What else decides on the devices of new nodes.
+#[derive(Clone, Copy)]
+pub(super) struct Circumstances<'a> {
+    /// Whether the nodes would fence each other at once when they are cut apart.
+    pub(super) races: bool,
+    /// SBD, if it is to fence these nodes.
+    pub(super) sbd: Option<&'a sbd::Devices>,
+    /// Whether it is to come after a node's own device.
+    pub(super) has_levels: bool,
+}
+
+impl<'a> Circumstances<'a> {
+    /// For a node that is to be fenced like the others.
+    pub(super) fn as_in(cib: &Cib, races: bool, sbd: Option<&'a sbd::Devices>) -> Self {
+        let has_device = devices(cib).iter().any(|it| it.is_sbd && it.is_usable);
+        let fences = |sbd: &&sbd::Devices| if sbd.disks.is_empty() { has_watchdog_fencing(cib) } else { has_device };
+        Circumstances { races, sbd: sbd.filter(fences), has_levels: !cib.root.all("fencing-level").is_empty() }
+    }
+}
+
+/// The devices to create. Those of `--fence` have answered.
 #[derive(Default)]
 pub(super) struct NewDevices {
     agent: String,
     options: Vec<(NodeName, Pairs)>,
     password: Option<String>,
+    of_sbd: Addition,
 }
 
 impl Fence {
-    /// `size` is the number of nodes that the cluster will have.
+    pub(super) fn is_given(&self) -> bool {
+        !self.fence.is_empty()
+    }
+
     pub(super) fn check(
         &self,
         runner: &Runner,
         cib: &Cib,
         nodes: &[NodeName],
-        size: usize,
+        circumstances: Circumstances<'_>,
     ) -> Result<NewDevices, Error> {
-        let known: Vec<_> = devices(cib).into_iter().filter(|device| device.is_usable).collect();
+        let usable = devices(cib).into_iter().filter(|device| device.is_usable);
+        let (of_sbd, own): (Vec<_>, Vec<_>) = usable.partition(|it| it.is_sbd && circumstances.sbd.is_some());
+        let mut new = self.own_devices(runner, cib, nodes, &own, circumstances)?;
+        let Some(sbd) = circumstances.sbd else { return Ok(new) };
+        for node in nodes {
+            let second = match of_sbd.iter().find(|device| device.hosts.is_empty() || device.lists(node)) {
+                _ if sbd.disks.is_empty() => "watchdog".to_owned(),
+                Some(device) => device.id.clone(),
+                None => add_sbd_device(&mut new.of_sbd, node, &sbd.disks, circumstances.races),
+            };
+            let created = new.options.iter().any(|(it, _)| it == node).then(|| format!("fence_{node}"));
+            let first: Vec<_> = own.iter().filter(|it| it.lists(node)).map(|it| it.id.clone()).chain(created).collect();
+            if first.is_empty() && !own.is_empty() {
+                runner.warn(&format!("without --fence, only SBD fences {node}"));
+            }
+            if circumstances.has_levels {
+                new.of_sbd.levels.extend(levels(runner, cib, node, &first, &second));
+            }
+        }
+        new.of_sbd.check_ids(cib).map(|()| new)
+    }
+
+    fn own_devices(
+        &self,
+        runner: &Runner,
+        cib: &Cib,
+        nodes: &[NodeName],
+        known: &[Device],
+        circumstances: Circumstances<'_>,
+    ) -> Result<NewDevices, Error> {
         let unlisted: Vec<_> = nodes.iter().filter(|node| !known.iter().any(|device| device.lists(node))).collect();
         if unlisted.is_empty() {
             if !self.fence.is_empty() {
@@ -82,13 +141,13 @@ impl Fence {
         let Some((agent, words)) = self.fence.split_first() else {
             let names = listed(unlisted, ", ");
             match known.iter().find(|device| device.hosts.is_empty()) {
-                _ if has_watchdog_fencing(cib) => {}
+                _ if circumstances.sbd.is_some() || has_watchdog_fencing(cib) => {}
                 Some(Device { id, .. }) => {
                     runner.warn(&format!("{id} lists no hosts; make sure that it fences {names}"))
                 }
                 None => {
                     return Err(refused(format!(
-                        "nothing fences {names}, so two primaries could take writes; give --fence"
+                        "nothing fences {names}, so two primaries could take writes; give --fence, or see pgbaton-fencing(7)"
                     )));
                 }
             }
@@ -101,9 +160,8 @@ impl Fence {
         let mut new = NewDevices { agent: agent.clone(), ..NewDevices::default() };
         for node in unlisted {
             let mut options = options_of(node, words, nodes).map_err(|why| Exit::Usage.because(why))?;
-            // Two nodes that are cut apart would fence each other at once.
-            if size == 2 && !words.iter().any(|word| word.contains("delay")) {
-                options.insert("pcmk_delay_max".to_owned(), "10s".to_owned());
+            if circumstances.races && !words.iter().any(|word| word.contains("delay")) {
+                options.insert("pcmk_delay_max".to_owned(), format!("{RACE_DELAY}s"));
             }
             new.options.push((node.clone(), options));
         }
@@ -121,6 +179,62 @@ impl Fence {
         new.try_out(runner)?;
         Ok(new)
     }
+}
+
+fn add_device(addition: &mut Addition, id: &str, agent: &str, node: &NodeName, parameters: &[(&str, &str)]) {
+    let device = Element::new("primitive", &[("id", id), ("class", "stonith"), ("type", agent)])
+        .with(set(id, "instance_attributes", parameters))
+        .with(set(id, "meta_attributes", &RECOVERY))
+        .with(monitored(id, 60));
+    addition.resources.push(device);
+    addition.constraints.push(ban(id, node));
+}
+
+/// One for each node, so that it comes and goes with the node like any other. Returns its id.
+fn add_sbd_device(addition: &mut Addition, node: &NodeName, disks: &[String], races: bool) -> String {
+    let (id, disks, delay) = (format!("{SBD_DEVICES}{node}"), disks.join(","), format!("{RACE_DELAY}s"));
+    let mut parameters = vec![("devices", disks.as_str()), ("pcmk_host_list", node.as_str())];
+    parameters.extend(races.then_some(("pcmk_delay_max", delay.as_str())));
+    add_device(addition, &id, SBD_AGENT, node, &parameters);
+    id
+}
+
+/// Pacemaker tries a level only if those before it have failed.
+fn levels(runner: &Runner, cib: &Cib, node: &NodeName, own: &[String], sbd: &str) -> Vec<Element> {
+    let all = cib.root.all("fencing-level");
+    let read =
+        |it: &&Element| Level { index: it.get("index").parse().unwrap_or(0), devices: it.get("devices").to_owned() };
+    let present: Vec<_> = all.iter().filter(|it| it.get("target") == node.as_str()).map(read).collect();
+    let Some(missing) = missing_levels(&present, all.iter().any(|it| it.get("target").is_empty()), own, sbd) else {
+        runner.warn(&format!("{node} has several devices, or levels by a rule; make {sbd} its last level yourself"));
+        return Vec::new();
+    };
+    let element = |Level { index, devices }: &Level| {
+        let (id, index) = (format!("fl-{node}-{index}"), index.to_string());
+        Element::new(
+            "fencing-level",
+            &[("id", &id), ("target", node.as_str()), ("index", &index), ("devices", devices)],
+        )
+    };
+    missing.iter().map(element).collect()
+}
+
+/// A device that writes to a disk which SBD no longer reads would report success, and reset nothing.
+pub(super) fn check_no_other_disks(cib: &Cib, disks: &[String]) -> Result<(), Error> {
+    for device in devices(cib).iter().filter(|device| device.is_sbd) {
+        let values = cib.definition(&device.id).unwrap_or_default().values;
+        let theirs = values.get("devices").or(values.get("sbd_device"));
+        if disks.is_empty() || theirs.is_some_and(|theirs| !are_same_disks(theirs, &disks.join(","))) {
+            return Err(refused(format!(
+                "{} uses other disks than --sbd names; name those, or first delete all such devices by pcs stonith delete",
+                device.id
+            )));
+        }
+    }
+    if !disks.is_empty() && cib.root.all("fencing-level").iter().any(|level| level.get("devices") == "watchdog") {
+        return Err(refused("a fencing level counts on watchdogs alone; first delete it by pcs stonith level"));
+    }
+    Ok(())
 }
 
 /// The mark of `fence_scsi` and `fence_mpath`.
@@ -206,24 +320,20 @@ impl NewDevices {
     }
 
     fn addition(&self, password: &str) -> Addition {
-        let mut addition = Addition::default();
+        let mut addition = self.of_sbd.clone();
         for (node, options) in &self.options {
-            let id = format!("fence_{node}");
-            let device = Element::new("primitive", &[("id", &id), ("class", "stonith"), ("type", &self.agent)])
-                .with(set(&id, "instance_attributes", &self.parameters(options, password)))
-                .with(set(&id, "meta_attributes", &RECOVERY))
-                .with(monitored(&id, 60));
-            addition.resources.push(device);
-            addition.constraints.push(ban(&id, node));
+            add_device(&mut addition, &format!("fence_{node}"), &self.agent, node, &self.parameters(options, password));
         }
         addition
     }
 
     pub(super) fn create(&self, runner: &Runner) -> Result<(), Error> {
-        if self.options.is_empty() {
-            return Ok(());
-        }
-        let title = format!("create a fence device for {}", listed(self.options.iter().map(|(node, _)| node), ", "));
+        let Addition { resources, levels, .. } = self.addition("");
+        let title = match resources.len() {
+            0 if levels.is_empty() => return Ok(()),
+            0 => "make SBD the second fencing level".to_owned(),
+            _ => format!("create {}", joined(resources.iter().map(|device| device.get("id")), ", ")),
+        };
         runner.run(&title, resources::add().secret_input(self.password.as_deref(), |it| self.addition(it).xml()))
     }
 }

@@ -31,6 +31,7 @@ pub(super) struct Wish<'a> {
 pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Error> {
     check(machine, server, wish)?;
     let was_running = server.runs();
+    runner.writes_in(&server.paths.data);
     if !server.paths.exists() {
         runner.run("create a database", initdb(server))?;
         machine::restore_labels(runner, &server.paths.data)?;

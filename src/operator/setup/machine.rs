@@ -10,6 +10,7 @@ use super::secrets;
 use crate::cluster::cib::{self, Cib};
 use crate::cluster::own_name;
 use crate::operator::error::{Error, refused};
+use crate::policy::setup::corosync;
 use crate::sys::{Deadline, Pace, Program, read_text, selinux};
 use crate::types::NodeName;
 
@@ -82,6 +83,20 @@ pub(super) fn restore_labels(runner: &Runner, directory: &Path) -> Result<(), Er
 /// The configuration as Pacemaker has last saved it here.
 pub(super) fn saved_cib() -> Option<Cib> {
     Cib::parse(&std::fs::read_to_string(cib::ON_DISK).ok()?)
+}
+
+/// Empty without a cluster.
+pub(super) fn corosync_conf() -> String {
+    std::fs::read_to_string(COROSYNC_CONF).unwrap_or_default()
+}
+
+/// The nodes in that file, whether they run or not.
+pub(super) fn members() -> Vec<NodeName> {
+    corosync::nodes(&corosync_conf())
+}
+
+pub(super) fn has_quorum_device() -> bool {
+    corosync::has_device(&corosync_conf())
 }
 
 /// The cluster that this machine belongs to.

@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 
-use super::runner::Call;
+use super::runner::{Call, Runner};
 use crate::cluster::Cluster;
 use crate::cluster::cib::Cib;
 use crate::cluster::scores::score_name;
@@ -49,10 +49,11 @@ impl Layout {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Addition {
     pub(super) resources: Vec<Element>,
     pub(super) constraints: Vec<Element>,
+    pub(super) levels: Vec<Element>,
 }
 
 impl Addition {
@@ -67,7 +68,10 @@ impl Addition {
 
     pub(super) fn xml(&self) -> String {
         let section = |tag, children: &[Element]| children.iter().cloned().fold(Element::new(tag, &[]), Element::with);
-        let sections = [section("resources", &self.resources), section("constraints", &self.constraints)];
+        let mut sections = vec![section("resources", &self.resources), section("constraints", &self.constraints)];
+        if !self.levels.is_empty() {
+            sections.push(section("fencing-topology", &self.levels));
+        }
         indented(&section("cib", &[section("configuration", &sections)]), "")
     }
 }
@@ -88,6 +92,18 @@ pub(super) fn add() -> Call {
 
 pub(super) fn delete(path: &str) -> Call {
     Call::of("cibadmin --delete-all --force --xpath").arg(path)
+}
+
+/// Pacemaker 3.0.2 has renamed `stonith-*` to `fencing-*`. The new name wins where it is set.
+pub(super) fn name_in_use(cib: &Cib, name: &str) -> String {
+    let renamed = name.replace("stonith-", "fencing-");
+    if cib.property(&renamed).is_some() { renamed } else { name.to_owned() }
+}
+
+pub(super) fn set_property(runner: &Runner, cib: &Cib, name: &str, value: &str) -> Result<(), Error> {
+    let name = &name_in_use(cib, name);
+    let set = Call::of("crm_attribute --type crm_config").args(["--name", name, "--update", value]);
+    runner.run(&format!("set {name}={value}"), set)
 }
 
 /// With the ids that pcs would give.
@@ -162,7 +178,7 @@ pub(super) fn database(name: &str, parameters: &[(&str, String)], layout: Layout
         ban.set("resource-discovery", "never");
         constraints.push(ban);
     }
-    Addition { resources, constraints }
+    Addition { resources, constraints, ..Addition::default() }
 }
 
 fn with_primary(clone: &str, vip: &str, score: &str) -> Element {

@@ -5,6 +5,7 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::Options;
 use crate::operator::output::{Output, Tone};
 use crate::survey::snapshot::is_root;
-use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress};
+use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress, sync_filesystem_of};
 use crate::types::for_shell;
 
 const LOCK: &str = "/run/pgbaton-setup.lock";
@@ -171,6 +172,8 @@ pub(super) struct Runner {
     consent: Consent,
     steps: RefCell<Vec<Value>>,
     is_in_one_piece: Cell<bool>,
+    /// Where the steps write.
+    places: RefCell<Vec<PathBuf>>,
 }
 
 impl Runner {
@@ -200,8 +203,7 @@ impl Runner {
         let lock = lock.map_err(|error| refused(format!("cannot open {LOCK}: {error}")))?;
         let _held = Flock::lock(lock, FlockArg::LockExclusiveNonblock)
             .map_err(|_| refused("another pgbaton create or pgbaton node runs on this machine; wait for it"))?;
-        let runner =
-            Runner { out: Output::new(options), consent, steps: RefCell::default(), is_in_one_piece: Cell::new(false) };
+        let runner = Runner::new(Output::new(options), consent);
         let last = steps(&runner).map_err(|error| match error.exit {
             // That code promises that nothing was changed.
             Exit::Refused if !runner.is_dry() && !runner.steps.borrow().is_empty() => {
@@ -212,6 +214,29 @@ impl Runner {
         runner.out.say(if runner.is_dry() { "# This was a dry run; nothing was changed." } else { &last });
         runner.out.json(name, json!({"dry_run": runner.is_dry(), "steps": runner.steps.take()}));
         Ok(Exit::Done)
+    }
+
+    fn new(out: Output, consent: Consent) -> Self {
+        let places = RefCell::new(["/etc", "/var/lib"].map(PathBuf::from).to_vec());
+        Runner { out, consent, steps: RefCell::default(), is_in_one_piece: Cell::new(false), places }
+    }
+
+    /// One that prints the steps for the user to take.
+    pub(super) fn dry(&self) -> Self {
+        Runner::new(self.out, Consent { dry_run: true, yes: true })
+    }
+
+    /// Says that the steps also write there.
+    pub(super) fn writes_in(&self, place: &Path) {
+        self.places.borrow_mut().push(place.to_owned());
+    }
+
+    /// Few of the programs flush what they write, and the next step may tell another machine that it is done.
+    fn flush(&self) -> Result<(), String> {
+        for place in self.places.borrow().iter().filter_map(|place| place.ancestors().find(|it| it.exists())) {
+            sync_filesystem_of(place).map_err(|error| format!("cannot flush {}: {error}", place.display()))?;
+        }
+        Ok(())
     }
 
     pub(super) fn is_dry(&self) -> bool {
@@ -287,7 +312,9 @@ impl Runner {
         if self.is_dry() {
             return Ok(());
         }
-        work().map_err(|why| Exit::Attention.because(format!("cannot {title}: {why}; {AGAIN}")))
+        work()
+            .and_then(|()| self.flush())
+            .map_err(|why| Exit::Attention.because(format!("cannot {title}: {why}; {AGAIN}")))
     }
 
     /// Waits until `missing` has nothing to tell, and prints what it tells meanwhile.

@@ -156,6 +156,7 @@ pub(super) fn convert(runner: &Runner, options: &Options, address: IpAddr, other
         }
     }
     let addition = Addition {
+        levels: Vec::new(),
         resources: vec![Element::new("clone", &[("id", clone)]).with(primitive)],
         constraints: site_constraints(name, clone, &vip, &site::placement(cib, definition, &vip)),
     };

@@ -2,16 +2,21 @@
 
 use std::time::Duration;
 
+use super::foundation::{Equipment, Foundation};
 use super::machine::has_program;
 use super::runner::{Call, Runner, soon};
+use super::sbd::Devices;
 use super::{crmsh, secrets};
 use crate::cluster::cib::Cib;
 use crate::cluster::{corosync, scheduler};
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::corosync::TOKEN;
+use crate::sys::Program;
 use crate::types::{NodeName, listed};
 
 const JOINING: Duration = Duration::from_secs(180);
+const NO_START: &str = "journalctl on that node tells why; with SBD, it needs the watchdog and the disks; to do without \
+                        SBD, begin with pcs cluster destroy --all";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Tool {
@@ -81,6 +86,13 @@ fn names(nodes: &[NodeName]) -> impl Iterator<Item = &str> {
     nodes.iter().map(NodeName::as_str)
 }
 
+/// pcs would check the watchdog by `sbd query-watchdog`, which resets a machine whose driver cannot be disarmed.
+fn for_pcs(devices: &Devices) -> Vec<String> {
+    let mut words = vec!["--no-watchdog-validation".to_owned(), format!("watchdog={}", devices.watchdog)];
+    words.extend(devices.disks.iter().map(|disk| format!("device={disk}")));
+    words
+}
+
 impl Stack {
     /// crmsh needs ssh to every node that is online.
     pub(super) fn check_ssh(&self) -> Result<(), Error> {
@@ -97,46 +109,96 @@ impl Stack {
             "if a node rejects the password, give it this one by passwd hacluster; if it cannot be reached, open its \
              port 2224",
         );
-        runner.run("log in to pcsd", auth.secret_input(self.password.as_deref(), |it| format!("{it}\n")))
+        // A second run may have only the quorum device left to log in to. Typed by hand, pcs asks by itself.
+        let password = match &self.password {
+            Some(password) => password.clone(),
+            None if runner.is_dry() => return runner.run("log in to pcsd", auth),
+            None => secrets::CLUSTER.read()?,
+        };
+        runner.run("log in to pcsd", auth.secret_input(Some(&password), |it| format!("{it}\n")))
     }
 
-    /// Forms and starts a cluster.
-    pub(super) fn form(&self, runner: &Runner, name: &str, nodes: &[NodeName]) -> Result<(), Error> {
-        match self.tool {
-            Tool::Pcs => {
-                self.authenticate(runner, nodes)?;
-                let setup = Call::of("pcs cluster setup --enable --start").arg(name).args(names(nodes));
-                runner.run("form the cluster", setup.args(["totem", &format!("token={TOKEN}")]))?;
-            }
-            Tool::Crmsh => crmsh::form(runner, name, &self.here, nodes)?,
-        }
-        wait_until_online(runner, nodes)
+    /// Whether these nodes have what SBD and a quorum device need. pcsd can tell that of a watchdog only by arming it.
+    pub(super) fn check_equipment(&self, nodes: &[NodeName], equipment: Equipment<'_>) -> Result<(), Error> {
+        let others = self.others(nodes, &[]).into_iter().filter(|_| self.tool == Tool::Crmsh);
+        others.into_iter().try_for_each(|node| crmsh::check_equipment(node, equipment))
     }
 
-    pub(super) fn join(&self, runner: &Runner, node: &NodeName) -> Result<(), Error> {
-        let nodes = std::slice::from_ref(node);
+    /// Those of the nodes that do not run SBD.
+    pub(super) fn without_sbd<'a>(&self, nodes: &'a [NodeName]) -> Result<Vec<&'a NodeName>, Error> {
         if self.tool == Tool::Crmsh {
-            crmsh::add(runner, node, &self.others(&configured()?, nodes))?;
-            return self.start(runner, nodes);
+            return Ok(nodes.iter().filter(|node| !crmsh::runs_sbd(node, &self.here)).collect());
+        }
+        // The columns are: installed, enabled, running.
+        let status = Program::in_path("pcs").args(["stonith", "sbd", "status"]).run(soon()).map_err(refused)?;
+        Ok(nodes.iter().filter(|node| !status.lines().any(|line| line == format!("{node}: YES | YES | YES"))).collect())
+    }
+
+    /// Forms a cluster, and does not start it.
+    pub(super) fn form(&self, runner: &Runner, name: &str, nodes: &[NodeName]) -> Result<(), Error> {
+        if self.tool == Tool::Crmsh {
+            return crmsh::form(runner, name, &self.here, nodes);
         }
         self.authenticate(runner, nodes)?;
-        let add = Call::of("pcs cluster node add --enable --start").arg(node.as_str());
-        runner.run(&format!("add {node} to the cluster"), add)?;
-        wait_until_online(runner, nodes)
+        let setup = Call::of("pcs cluster setup").arg(name).args(names(nodes));
+        runner.run("form the cluster", setup.args(["totem", &format!("token={TOKEN}")]))
+    }
+
+    /// Gives a stopped cluster its quorum device and SBD, which starts only with Corosync.
+    pub(super) fn equip(&self, runner: &Runner, nodes: &[NodeName], foundation: &Foundation) -> Result<(), Error> {
+        if foundation.is_empty() {
+            return Ok(());
+        }
+        foundation.sbd.iter().try_for_each(|sbd| sbd.initialize_disks(runner, nodes))?;
+        if self.tool == Tool::Crmsh {
+            return crmsh::equip(runner, &self.here, nodes, foundation);
+        }
+        if let Some(host) = foundation.new_quorum_device() {
+            self.authenticate(runner, std::slice::from_ref(host))?;
+            let add = Call::of("pcs quorum device add model net algorithm=ffsplit").arg(format!("host={host}"));
+            runner.run(&format!("add the quorum device on {host}"), add)?;
+        }
+        if foundation.means.needs_tie_breaker() {
+            runner.run("break ties by node ID", Call::of("pcs quorum update auto_tie_breaker=1"))?;
+        }
+        let Some(sbd) = &foundation.sbd else { return Ok(()) };
+        let enable = Call::of("pcs stonith sbd enable").args(for_pcs(&sbd.devices)).args(sbd.variables());
+        runner.run("enable SBD", enable)
+    }
+
+    pub(super) fn join(&self, runner: &Runner, node: &NodeName, equipment: Equipment<'_>) -> Result<(), Error> {
+        let (nodes, sbd) = (std::slice::from_ref(node), equipment.sbd);
+        if self.tool == Tool::Crmsh {
+            crmsh::add(runner, node, &self.others(&configured()?, nodes))?;
+        } else {
+            self.authenticate(runner, nodes)?;
+            let add = Call::of("pcs cluster node add").arg(node.as_str()).args(sbd.into_iter().flat_map(for_pcs));
+            runner.run(&format!("add {node} to the cluster"), add)?;
+        }
+        self.start(runner, nodes, equipment)
     }
 
     /// Starts nodes that are in the configuration.
-    pub(super) fn start(&self, runner: &Runner, nodes: &[NodeName]) -> Result<(), Error> {
+    pub(super) fn start(&self, runner: &Runner, nodes: &[NodeName], equipment: Equipment<'_>) -> Result<(), Error> {
         match self.tool {
             Tool::Pcs => {
-                for verb in ["enable", "start"] {
-                    let title = format!("{verb} the cluster on {}", listed(nodes, ", "));
-                    runner.run(&title, Call::of("pcs cluster").arg(verb).args(names(nodes)))?;
-                }
+                let all = listed(nodes, ", ");
+                runner
+                    .run(&format!("enable the cluster on {all}"), Call::of("pcs cluster enable").args(names(nodes)))?;
+                // SBD may delay the start for longer than pcs would wait.
+                let start = Call::of("pcs cluster start --request-timeout=180").args(names(nodes)).cured_by(NO_START);
+                runner.run(&format!("start the cluster on {all}"), start)?;
             }
-            Tool::Crmsh => crmsh::start(runner, &self.here, nodes)?,
+            Tool::Crmsh => crmsh::start(runner, &self.here, nodes, equipment)?,
         }
         wait_until_online(runner, nodes)
+    }
+
+    pub(super) fn stop(&self, runner: &Runner, nodes: &[NodeName]) -> Result<(), Error> {
+        match self.tool {
+            Tool::Pcs => runner.run("stop the cluster", Call::of("pcs cluster stop --all")),
+            Tool::Crmsh => crmsh::stop(runner, &self.here, nodes),
+        }
     }
 
     pub(super) fn remove(&self, runner: &Runner, nodes: &[NodeName]) -> Result<(), Error> {

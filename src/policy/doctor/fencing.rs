@@ -3,17 +3,22 @@
 use std::time::Duration;
 
 use super::facts::{Device, get};
+use crate::policy::drill::DRILLED;
 use crate::policy::findings::cures::{add_operation, clean_up, set_property};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
 use crate::policy::overview::pacemaker::FailedAction;
-use crate::types::{is_true, pacemaker_timeout, span};
+use crate::policy::setup::sbd::{SBD_DEVICES, are_same_disks};
+use crate::types::{is_true, listed, pacemaker_timeout, span};
 
 /// The default of `SBD_WATCHDOG_TIMEOUT`.
 const WATCHDOG: Duration = Duration::from_secs(5);
 
 /// The default of `quorum.device.sync_timeout`.
 const DEVICE_SYNC: Duration = Duration::from_secs(30);
+
+pub(crate) const SOFTDOG: &str =
+    "the watchdog is softdog, which resets nothing if the kernel hangs; prefer the hardware's or the hypervisor's";
 
 pub(crate) fn enabled(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let name = name_in_use(facts, "fencing-enabled", "stonith-enabled");
@@ -88,6 +93,19 @@ pub(crate) fn monitors(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+/// A device that answers its monitor may still be wired to another machine.
+pub(crate) fn drills(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    only_if(facts.overview.status.has_fencing)?;
+    facts.require_status()?;
+    let members = facts.overview.status.members.iter().filter(|it| it.role.is_some() && !it.is_remote);
+    let never: Vec<_> = members.filter(|it| !it.attributes.contains_key(DRILLED)).map(|it| &it.name).collect();
+    if !never.is_empty() {
+        let (names, drill) = (listed(never, ", "), facts.own("drill NODE"));
+        sheet.note(format!("no drill has shown that fencing resets {names}; at a quiet time, run {drill} for each"));
+    }
+    Ok(())
+}
+
 /// Pacemaker takes a lost node for dead after `stonith-watchdog-timeout`, so its watchdog must have fired by then.
 pub(crate) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (name, timeout) = (watchdog_property(facts), watchdog_timeout(facts));
@@ -99,6 +117,23 @@ pub(crate) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
         return Ok(());
     }
     let sbd = facts.sbd.as_ref()?;
+    if get(sbd, "SBD_WATCHDOG_DEV") == "/dev/null" {
+        sheet.error(
+            "SBD_WATCHDOG_DEV=/dev/null turns the watchdog off, so a node that hangs counts as fenced and may go on; \
+             name a watchdog, and restart the cluster on this node",
+        );
+    } else if facts.has_softdog {
+        sheet.note(SOFTDOG);
+    }
+    let is_elsewhere = |device: &&Device| {
+        device.id.starts_with(SBD_DEVICES) && !are_same_disks(get(&device.values, "devices"), get(sbd, "SBD_DEVICE"))
+    };
+    for Device { id, .. } in facts.configuration.devices.iter().filter(is_elsewhere) {
+        sheet.error(format!(
+            "{id} writes to other disks than SBD reads here, so it reports success and resets nothing; make its devices \
+             and SBD_DEVICE the same"
+        ));
+    }
     if get(sbd, "SBD_DEVICE").is_empty() && get(&facts.corosync.as_ref()?.keys, "runtime.votequorum.two_node") == "1" {
         sheet.add(
             if timeout.is_some() { Grade::Error } else { Grade::Warning },

@@ -41,6 +41,9 @@ pub(crate) fn healthy() -> Facts {
         op("monitor", Some(Role::Standby), 10, "timeout=10s"),
         op("stop", None, 0, "timeout=60s"),
     ];
+    for member in &mut overview.status.members {
+        member.attributes.insert(crate::policy::drill::DRILLED.to_owned(), "2026-01-01".to_owned());
+    }
     overview.status.others.push(("fence".to_owned(), Some(node("srv1"))));
     let settings = SIZES.map(|name| format!("{name}=100 ")).concat()
         + "version=17.2 archive_mode=on unarchived= data_checksums=off wal_log_hints=on full_page_writes=on \
@@ -214,6 +217,9 @@ const FAULTS: &[Case] = &[
     ("srv3 without score", |it| it.overview.status.members[2].score = None),
     ("promoted by hand", |it| it.overview.status.members[0].role = Some(Role::Standby)),
     ("fence_watchdog", |it| it.configuration.devices[0].is_watchdog = true),
+    ("made by create", |it| it.configuration.devices[0].id = "sbd_srv1".to_owned()),
+    ("softdog", |it| it.has_softdog = true),
+    ("srv2 never drilled", |it| it.overview.status.members[1].attributes.clear()),
     ("failure", |it| fail(&mut it.overview, "no space")),
     ("of the device", |it| it.overview.status.failures[0].resource = "fence".to_owned()),
     ("cluster in maintenance", |it| it.overview.status.in_maintenance = true),

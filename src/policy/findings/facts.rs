@@ -69,6 +69,8 @@ pub(crate) struct Facts {
     pub(crate) systemd: Known<Systemd>,
     /// The variables in this node's configuration of SBD.
     pub(crate) sbd: Known<Pairs>,
+    /// Whether the watchdog that it names is the kernel's own.
+    pub(crate) has_softdog: bool,
     /// `None` without the parameter `pgbouncer`.
     pub(crate) poolers: Option<Poolers>,
 }
@@ -119,6 +121,7 @@ impl Facts {
             corosync: Err(unknown()),
             systemd: Err(unknown()),
             sbd: Err(unknown()),
+            has_softdog: false,
             poolers: None,
         }
     }

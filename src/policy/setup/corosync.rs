@@ -21,14 +21,57 @@ pub(crate) fn new(cluster: &str, transport: &str, nodes: &[NodeName]) -> String 
     nodes.iter().fold(empty, |text, node| with(&text, node))
 }
 
-/// Whether a name is all that a new node needs: one link by unicast, and no quorum device.
+/// Whether a name is all that a new node needs: one link by unicast.
 pub(crate) fn is_plain(file: &str) -> bool {
     let is_special = |line| {
-        opens(line, "device")
-            || value(line, "ring1_addr").is_some()
-            || value(line, "transport").is_some_and(|it| it != "knet" && it != "udpu")
+        value(line, "ring1_addr").is_some() || value(line, "transport").is_some_and(|it| it != "knet" && it != "udpu")
     };
     !file.lines().any(is_special)
+}
+
+pub(crate) fn name(file: &str) -> &str {
+    file.lines().find_map(|line| value(line, "cluster_name")).unwrap_or_default()
+}
+
+pub(crate) fn nodes(file: &str) -> Vec<NodeName> {
+    parts(file).iter().filter_map(|part| node_of(part)?.parse().ok()).collect()
+}
+
+/// Corosync's default from version 3.1 on, where it is not set.
+pub(crate) fn token(file: &str) -> u32 {
+    find(file, "token").and_then(|token| token.parse().ok()).unwrap_or(3000)
+}
+
+pub(crate) fn has_tie_breaker(file: &str) -> bool {
+    file.lines().any(breaks_ties)
+}
+
+pub(crate) fn has_device(file: &str) -> bool {
+    file.lines().any(|line| opens(line, "device"))
+}
+
+/// With a quorum device on this host, which gives its vote to exactly one half of a split.
+pub(crate) fn with_device(file: &str, host: &NodeName) -> String {
+    let device = format!(
+        "    device {{\n        model: net\n        votes: 1\n        net {{\n            host: {host}\n            \
+         algorithm: ffsplit\n        }}\n    }}"
+    );
+    with_in_quorum(file, &device)
+}
+
+pub(crate) fn with_tie_breaker(file: &str) -> String {
+    if has_tie_breaker(file) { file.to_owned() } else { with_in_quorum(file, "    auto_tie_breaker: 1") }
+}
+
+fn breaks_ties(line: &str) -> bool {
+    value(line, "auto_tie_breaker") == Some("1")
+}
+
+/// Either of the two takes the place of the other, and of `two_node`.
+fn with_in_quorum(file: &str, addition: &str) -> String {
+    let stays = |line: &&str| value(line, "two_node").or(value(line, "auto_tie_breaker")).is_none();
+    let ending = |line| if opens(line, "quorum") { format!("\n{addition}\n") } else { "\n".to_owned() };
+    file.lines().filter(stays).map(|line| line.to_owned() + &ending(line)).collect()
 }
 
 /// The node comes last, with the next id.
@@ -56,27 +99,37 @@ fn value<'a>(line: &'a str, key: &str) -> Option<&'a str> {
     line.split_once(':').filter(|(name, _)| name.trim() == key).map(|(_, value)| value.trim())
 }
 
-/// The sections of the other nodes, and all other lines but those that depend on the number of nodes.
-fn parts_without(file: &str, node: &NodeName) -> Vec<String> {
+/// The section of each node, and each other line.
+fn parts(file: &str) -> Vec<String> {
     let (mut parts, mut lines) = (Vec::new(), file.lines());
     while let Some(line) = lines.next() {
         let mut part = vec![line];
         while opens(line, "node") && part.last().is_some_and(|last| last.trim() != "}") {
             part.push(lines.next().unwrap_or("}"));
         }
-        let find = |key| part.iter().find_map(|line| value(line, key));
-        let is_its_own = opens(line, "node") && find("name").or(find("ring0_addr")) == Some(node.as_str());
-        if !is_its_own && find("two_node").or(find("expected_votes")).is_none() {
-            parts.push(part.join("\n"));
-        }
+        parts.push(part.join("\n"));
     }
     parts
+}
+
+fn find<'a>(part: &'a str, key: &str) -> Option<&'a str> {
+    part.lines().find_map(|line| value(line, key))
+}
+
+fn node_of(part: &str) -> Option<&str> {
+    find(part, "name").or(find(part, "ring0_addr")).filter(|_| opens(part, "node"))
+}
+
+/// Also without the lines that depend on the number of nodes.
+fn parts_without(file: &str, node: &NodeName) -> Vec<String> {
+    let depends = |part: &str| find(part, "two_node").or(find(part, "expected_votes")).is_some();
+    parts(file).into_iter().filter(|part| node_of(part) != Some(node.as_str()) && !depends(part)).collect()
 }
 
 /// Without `expected_votes`, Corosync counts the nodes.
 fn joined(parts: &[String]) -> String {
     let count = |section| parts.iter().filter(|part| opens(part, section)).count();
-    let has_two = count("node") == 2 && count("device") == 0;
+    let has_two = count("node") == 2 && count("device") == 0 && !parts.iter().any(|part| breaks_ties(part));
     let ending = |part| if has_two && opens(part, "quorum") { "\n    two_node: 1\n" } else { "\n" };
     parts.iter().flat_map(|part| [part.as_str(), ending(part)]).collect()
 }
@@ -90,13 +143,14 @@ mod tests {
         let nodes: [NodeName; 3] = ["a1", "b", "a"].map(|name| name.parse().unwrap());
         let (two, three) = (new("a", "knet", &nodes[..2]), new("a", "knet", &nodes));
         assert!(two.contains("two_node: 1") && !three.contains("two_node"));
+        assert_eq!(super::nodes(&three), nodes);
         assert_eq!(without(&three, &nodes[2]), two);
         assert_eq!(with(&three, &nodes[2]), three);
         assert!(with(&without(&three, &nodes[0]), &nodes[0]).contains("nodeid: 4"));
         let with_device = three.replace("quorum {", "quorum {\nexpected_votes: 4\ndevice {\n}");
         let rest = without(&with_device, &nodes[0]);
         assert!(!rest.contains("two_node") && !rest.contains("expected_votes"));
-        assert!(is_plain(&three) && !is_plain(&with_device));
+        assert!(is_plain(&three) && !is_plain(&three.replace("nodeid", "ring1_addr")));
     }
 
     #[test]
@@ -104,5 +158,15 @@ mod tests {
         assert_eq!(transport("Corosync Cluster Engine, version '3.1.7'\nCopyright (c) 2006-2021"), "knet");
         let file = new("a", transport("Corosync Cluster Engine, version '2.4.6'"), &[]);
         assert!(file.contains("transport: udpu") && is_plain(&file));
+    }
+
+    #[test]
+    fn a_quorum_device_or_a_tie_breaker_replaces_two_node() {
+        let nodes: [NodeName; 3] = ["a", "b", "c"].map(|name| name.parse().unwrap());
+        let (two, three) = (new("a", "knet", &nodes[..2]), with_tie_breaker(&new("a", "knet", &nodes)));
+        let beside_device = with_device(&two, &nodes[2]);
+        assert!(has_device(&beside_device) && !has_device(&two) && !beside_device.contains("two_node"));
+        assert_eq!(with_tie_breaker(&three), three);
+        assert_eq!(without(&three, &nodes[2]), with_tie_breaker(&two));
     }
 }

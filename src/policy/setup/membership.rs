@@ -47,12 +47,7 @@ pub(crate) fn permit_removal(
     }
     let parameters = overview.definition.parameters();
     let standbys = || staying.iter().filter(|it| overview.streams(it));
-    let zone = |member: &Member| member.attributes.get(&parameters.sync_zone).cloned();
-    let is_apart = |it: &Member| {
-        parameters.sync_zone.is_empty() || (zone(it).is_some() && zone(it) != overview.leader().and_then(zone))
-    };
-    let left = standbys().filter(|it| overview.holds_commits(&it.name) && is_apart(it)).count();
-    let needed = parameters.sync_standbys().unwrap_or(1);
+    let (left, needed) = synchronous_standbys(overview, overview.leader(), &staying);
     if parameters.sync() == Ok(SyncMode::Strict) && left < needed {
         return Err(format!(
             "with sync=strict all commits would wait: sync_standbys is {needed}, and {left} would be left; add a node \
@@ -70,7 +65,21 @@ pub(crate) fn permit_removal(
     Ok(warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect())
 }
 
-fn is_named_by_hand(overview: &Overview, node: &NodeName) -> bool {
+/// How many of these standbys can confirm a commit of that primary, and how many must.
+pub(crate) fn synchronous_standbys(overview: &Overview, primary: Option<&Member>, nodes: &[&Member]) -> (usize, usize) {
+    let parameters = overview.definition.parameters();
+    let zone = |member: &Member| member.attributes.get(&parameters.sync_zone).cloned();
+    let is_apart =
+        |it: &Member| parameters.sync_zone.is_empty() || (zone(it).is_some() && zone(it) != primary.and_then(zone));
+    // The record leaves out those in the present primary's zone.
+    let is_left_out = |it: &Member| zone(it).is_some() && zone(it) == overview.leader().and_then(zone);
+    let is_fit = |it: &Member| overview.holds_commits(&it.name) || is_left_out(it);
+    let counting =
+        nodes.iter().filter(|it| Some(**it) != primary && overview.streams(it) && is_fit(it) && is_apart(it));
+    (counting.count(), parameters.sync_standbys().unwrap_or(1))
+}
+
+pub(crate) fn is_named_by_hand(overview: &Overview, node: &NodeName) -> bool {
     let names = overview.leader().and_then(|primary| overview.server(&primary.name)?.standby_names.as_deref());
     let mut words = names.unwrap_or_default().split([' ', ',', '(', ')', '"']);
     overview.definition.parameters().sync() == Ok(SyncMode::Off)

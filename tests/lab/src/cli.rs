@@ -12,6 +12,7 @@ use crate::cluster::sites;
 use crate::error::Result;
 use crate::harness::{self, Lab};
 use crate::lock::Lock;
+use crate::node::power_cut::Disks;
 use crate::plan::Plan;
 use crate::profile::Profile;
 use crate::{bench, campaign, demo, node, package, paths, sandbox, scenario, switch};
@@ -44,6 +45,9 @@ pub(crate) struct WishArgs {
     /// Boot the nodes with systemd
     #[arg(long)]
     systemd: bool,
+    /// Fence by SBD, with watchdogs alone
+    #[arg(long)]
+    sbd: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -304,6 +308,8 @@ impl TryFrom<WishArgs> for Wish {
             checksums: true,
             clocks: false,
             systemd: args.systemd,
+            sbd: args.sbd,
+            disks: Disks::chosen(),
             profile: args.profile,
         })
     }

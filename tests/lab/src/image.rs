@@ -42,9 +42,11 @@ const PACKAGES: &[&str] = &[
     "procps",
     "prometheus",
     "python3-etcd",
+    "python3-pexpect",
     "resource-agents",
     "resource-agents-paf",
     "rsync",
+    "sbd",
     "systemd",
     "systemd-sysv",
     "xinetd",
@@ -59,6 +61,14 @@ const NEXT_POSTGRESQL: &str =
 /// Its package conflicts with that of a full node.
 const REMOTE_DAEMON: &str = "--customize-hook=cd \"$1/tmp\" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get download pacemaker-remote && \
      dpkg-deb --fsys-tarfile pacemaker-remote_*.deb | tar -xC .. ./usr/sbin/pacemaker-remoted";
+/// The package makes Corosync start it. It may start only through `stand-ins/sbd`, which the nodes that need it get.
+const HIDDEN_SBD: &str = "--customize-hook=cd \"$1\" && rm -rf etc/systemd/system/*.requires/sbd* etc/rc?.d/*sbd && \
+     mkdir -p usr/libexec/lab && mv usr/sbin/sbd usr/libexec/lab/";
+/// Its package depends on the libraries of all clouds, and is split up from Debian 13 on.
+const FENCE_SBD: &str = "--customize-hook=cd \"$1/tmp\" && export APT_CONFIG=$MMDEBSTRAP_APT_CONFIG && \
+     { apt-get download fence-agents-sbd fence-agents-common || apt-get download fence-agents; } && \
+     for deb in fence-agents*.deb; do dpkg-deb --extract $deb agents; done && \
+     cp -r agents/usr/share/fence ../usr/share/ && cp agents/usr/sbin/fence_sbd ../usr/sbin/";
 const STAMP: &str = ".lab-image";
 const QUERY_LIMIT: Duration = Duration::from_secs(30);
 const REMOVE_LIMIT: Duration = Duration::from_secs(120);
@@ -100,7 +110,7 @@ fn build(suite: &str, image: &Path) -> Result<()> {
         .args(["man", "doc", "locale"].map(|dir| format!("--dpkgopt=path-exclude=/usr/share/{dir}/*")))
         .arg(format!("--dpkgopt=path-include=/usr/share/doc/{}*", package::NAME))
         .arg("--dpkgopt=force-unsafe-io")
-        .arg(REMOTE_DAEMON)
+        .args([REMOTE_DAEMON, HIDDEN_SBD, FENCE_SBD])
         .args((suite == UNSTABLE).then_some(NEXT_POSTGRESQL))
         .arg(format!("--include={}", PACKAGES.join(",")))
         .arg(format!("--essential-hook={NO_MAIN_CLUSTER}"))

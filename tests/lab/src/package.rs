@@ -6,6 +6,7 @@ use std::process::Command;
 use crate::cluster::node_shell::{COMMAND_LIMIT, check_on, replace_on};
 use crate::error::Result;
 use crate::node::mounts::make_dir;
+use crate::node::power_cut;
 use crate::{paths, run};
 
 pub(crate) const NAME: &str = "resource-agents-pgbaton";
@@ -14,7 +15,10 @@ pub(crate) const BINARY: &str = "usr/sbin/pgbaton";
 
 /// Installs it on a node that runs, over whatever version is there.
 pub(crate) fn install(node: &str, deb: &Path) -> Result<()> {
-    check_on(node, &["dpkg", "--install", &bring(node, deb)?]).map(drop)
+    check_on(node, &["dpkg", "--install", &bring(node, deb)?])?;
+    // The image has dpkg flush nothing.
+    power_cut::flush(node);
+    Ok(())
 }
 
 /// Copies it into root's home, and gives back its path there.

@@ -48,7 +48,11 @@ pub(crate) fn image(suite: &str) -> PathBuf {
 
 /// The node's volume for PostgreSQL, on disk. The data directory lies in it, and whatever is made beside that.
 pub(crate) fn volume(node: &str) -> PathBuf {
-    lab().join("data").join(node)
+    volumes().join(node)
+}
+
+pub(crate) fn volumes() -> PathBuf {
+    lab().join("data")
 }
 
 /// The node's data directory, as the machine sees it.
@@ -65,7 +69,7 @@ pub(crate) fn wal_of(node: &str, data: &Path) -> PathBuf {
 
 /// What all nodes have in common, on disk: the place for archived WAL.
 pub(crate) fn archive() -> PathBuf {
-    lab().join("data/archive")
+    volumes().join("archive")
 }
 
 pub(crate) fn failures() -> PathBuf {
@@ -85,7 +89,27 @@ pub(crate) fn node(name: &str) -> PathBuf {
     run().join("nodes").join(name)
 }
 
-/// The node's private layer over the root image; it survives the loss of power, as a disk does.
+/// The file system of the node's private layer over the root image.
+pub(crate) fn layer(name: &str) -> PathBuf {
+    node(name).join("layer")
+}
+
+/// The files of that layer.
 pub(crate) fn upper(name: &str) -> PathBuf {
-    node(name).join("upper")
+    layer(name).join("upper")
+}
+
+/// The layer over `/var/log`, which no power cut takes anything from.
+pub(crate) fn logs(name: &str) -> PathBuf {
+    node(name).join("logs")
+}
+
+/// A file of the node's `/var/log`.
+pub(crate) fn log(name: &str, file: &str) -> PathBuf {
+    logs(name).join("upper").join(file)
+}
+
+/// The named pipe that is the node's `/dev/watchdog`.
+pub(crate) fn watchdog(name: &str) -> PathBuf {
+    node(name).join("watchdog")
 }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::database::Database;
 use crate::error::{Doing, Error, Result, unexpected};
+use crate::node::power_cut::Disks;
 use crate::paths;
 use crate::postgresql::Postgresql;
 use crate::profile::{Layout, Profile};
@@ -63,6 +64,9 @@ pub(crate) struct Plan {
     pub clocks: bool,
     /// Whether PID 1 of the cluster's nodes is systemd.
     pub systemd: bool,
+    /// Whether the lab has set up SBD with watchdogs, in the place of its fence devices.
+    pub sbd: bool,
+    pub disks: Disks,
     pub profile: Profile,
 }
 
@@ -87,6 +91,8 @@ impl Plan {
             checksums: true,
             clocks: false,
             systemd: false,
+            sbd: false,
+            disks: Disks::Directories,
             profile: Profile::default(),
         })
     }
@@ -151,6 +157,10 @@ impl Plan {
     /// Whether the lab has left the database and the cluster to the scenario.
     pub(crate) fn is_bare(&self) -> bool {
         self.example == BARE
+    }
+
+    pub(crate) fn has_watchdogs(&self) -> bool {
+        self.sbd || self.is_bare()
     }
 
     pub(crate) fn runs_systemd(&self, node: &Node) -> bool {
@@ -298,6 +308,8 @@ mod tests {
             checksums: true,
             clocks: false,
             systemd: false,
+            sbd: false,
+            disks: Disks::Directories,
             profile,
         }
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Doing, Error, Result};
+use crate::node::power_cut;
 use crate::{image, paths, run};
 
 /// Where Debian has each major version, below a root.
@@ -49,7 +50,9 @@ impl Postgresql {
     pub(crate) fn install_on(&self, node: &str) -> Result<()> {
         let Some(layer) = &self.layer else { return Ok(()) };
         let pipe = r#"set -o pipefail; tar -cC "$0" "$2" | /proc/$PPID/exe exec "$1" -- tar -xC /"#;
-        run::check(Command::new("bash").args(["-c", pipe]).arg(layer).args([node, VERSIONS]), LIMIT).map(drop)
+        run::check(Command::new("bash").args(["-c", pipe]).arg(layer).args([node, VERSIONS]), LIMIT)?;
+        power_cut::flush(node);
+        Ok(())
     }
 }
 

@@ -13,7 +13,13 @@ const AGENT: &str = env!("CARGO_PKG_VERSION");
 pub(crate) fn is_up_to_date(notes: &Notes, timeline: Option<Timeline>, is_upgraded: bool) -> bool {
     let about = reports::parse_about(&notes.about.text).unwrap_or_default();
     let tells_upgrade = about.pending.iter().any(|it| it.name == UPGRADE);
-    notes.about.published && about.timeline == timeline && about.agent == AGENT && tells_upgrade == is_upgraded
+    // Builds that have the same version may lack that field.
+    let is_own = about.agent == AGENT && (reports::parse_boot(&notes.about.text).is_some() || boot_id().is_empty());
+    notes.about.published && about.timeline == timeline && is_own && tells_upgrade == is_upgraded
+}
+
+fn boot_id() -> String {
+    std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().to_owned()
 }
 
 /// What is published, or is about to be.
@@ -25,7 +31,7 @@ pub(crate) fn noted(cx: &Context) -> About {
 pub(crate) fn note(cx: &Context, about: About) {
     let text = reports::about_text(&About { agent: AGENT.to_owned(), ..about });
     let notes = cx.notes.load();
-    let text = reports::with_hba(text, &notes.hba.report) + &notes.next_start.fields;
+    let text = reports::with_hba(reports::with_boot(text, &boot_id()), &notes.hba.report) + &notes.next_start.fields;
     cx.notes.change(|notes| {
         notes.about.published &= notes.about.text == text;
         notes.about.text = text;

@@ -6,6 +6,7 @@ use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::build::{STATEFUL, USUAL_EXAMPLE, Wish};
+use crate::node::power_cut::Disks;
 use crate::profile::Profile;
 
 const NODES: [&str; 3] = ["srv1", "srv2", "srv3"];
@@ -156,6 +157,9 @@ impl Contender {
             checksums: true,
             clocks: false,
             systemd: false,
+            sbd: false,
+            // A loop device would add to the cost of each flush.
+            disks: Disks::Directories,
             profile: Profile::default(),
             version: None,
         }

@@ -19,7 +19,7 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub(super) fn actions(lab: &Lab, since: SystemTime) -> Result<Vec<Action>> {
     let mut text = String::new();
     for node in lab.nodes() {
-        let path = paths::upper(&node).join("var/log/pacemaker/pacemaker.log");
+        let path = paths::log(&node, "pacemaker/pacemaker.log");
         text += &String::from_utf8_lossy(&fs::read(&path).doing(|| format!("read {}", path.display()))?);
     }
     Ok(parse_actions(&text, since, SystemTime::now()))

@@ -89,6 +89,7 @@ pub(crate) enum Measure {
     Throughput,
     MonitorAtRest,
     // In labs of their own.
+    NodeLossUnderSbd,
     SevenNodes,
     SiteSwap,
 }
@@ -108,6 +109,7 @@ impl Measure {
             Self::ColdStart => "cold start",
             Self::Crash => "crash",
             Self::NodeLoss => "node loss",
+            Self::NodeLossUnderSbd => "node loss under SBD",
             Self::Status => "status",
             Self::Move => "move",
             Self::Rewind => "rewind",
@@ -138,7 +140,9 @@ impl Measure {
             (Self::Monitor, Contender::Pgbaton) if asked > 3 && !args.goals => 2,
             (Self::Monitor, _) => 1,
             (Self::ColdStart, Contender::Shell) => asked.min(3),
-            (Self::NodeLoss, _) => args.losses.unwrap_or(if args.goals { asked.min(3) } else { asked }),
+            (Self::NodeLoss | Self::NodeLossUnderSbd, _) => {
+                args.losses.unwrap_or(if args.goals { asked.min(3) } else { asked })
+            }
             _ if args.goals && (contender.is_patroni() || Self::VARIANTS.contains(&self)) => asked.min(3),
             _ => asked,
         }
@@ -172,7 +176,8 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
         }
         for &measure in measures.iter().filter(|measure| measure.applies_to(contender)) {
             let rounds = measure.rounds(contender, args);
-            if Measure::OF_ALL_AGENTS.contains(&measure) {
+            stage.fence_by_sbd(measure == Measure::NodeLossUnderSbd);
+            if Measure::OF_ALL_AGENTS.contains(&measure) || measure == Measure::NodeLossUnderSbd {
                 measure_in_turn(&mut stage, &mut versions, measure, rounds, &mut table)?;
             } else if Measure::VARIANTS.contains(&measure) {
                 if measure == Measure::SevenNodes {
@@ -255,7 +260,7 @@ fn measure_one(stage: &mut Stage, measure: Measure, (round, rounds): (usize, usi
         Measure::PgbenchLarge => outage::switchover_under_pgbench(stage, 10 * SCALE),
         Measure::ColdStart => outage::cold_start(stage),
         Measure::Crash => outage::crash(stage, fraction(round, rounds)),
-        Measure::NodeLoss => outage::node_loss(stage),
+        Measure::NodeLoss | Measure::NodeLossUnderSbd => outage::node_loss(stage),
         other => unexpected(format!("{} is no outage", other.title())),
     });
     if let Some(outcome) = outcome {

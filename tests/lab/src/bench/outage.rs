@@ -91,6 +91,10 @@ pub(super) fn node_loss(stage: &mut Stage) -> Result<Outcome> {
 
     let end = client.wait_for_handover()?.gap.end;
     let (whole, missing) = (client.outage_ms()?, missing_rows(&lab, stage.contender, client)?);
+    if lab.plan.sbd {
+        // Pacemaker only waits, so the power switch has no request to count from.
+        return Ok(Outcome { whole, missing, ..Outcome::default() });
+    }
     let after_fencing = Span { begin: logs::fencing(&primary, off)?, end };
     let part = Some(after_fencing.ms()?);
     let phases = Some(Phases::of(after_fencing, &logs::actions(&lab, off)?)?);

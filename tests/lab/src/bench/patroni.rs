@@ -98,7 +98,7 @@ pub(super) fn node_loss(lab: &Lab, contender: Contender, phase: f64) -> Result<O
     let old = primary(lab)?;
     let client = client(lab)?;
     // The leader logs a line whenever it has renewed the lease.
-    let log = paths::upper(&old).join("var/log/patroni.log");
+    let log = paths::log(&old, "patroni.log");
     let renewed = fs::metadata(&log).and_then(|file| file.modified()).doing(|| format!("look at {}", log.display()))?;
     let (age, loop_wait) = (renewed.elapsed().unwrap_or_default(), f64::from(contender.promoted_interval()));
     thread::sleep(Duration::from_secs_f64((phase * loop_wait - age.as_secs_f64()).rem_euclid(loop_wait)));

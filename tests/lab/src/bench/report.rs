@@ -69,6 +69,7 @@ const ROWS: &[Row] = &[
     ("SIGKILL of all of the primary's processes, ms", |_, found| outage(found, Measure::Crash)),
     ("power loss of the primary's node, ms", |_, found| outage(found, Measure::NodeLoss)),
     ("... of which after the fencing request", |_, found| part(found, Measure::NodeLoss)),
+    ("the same loss under SBD with watchdogs alone, ms", |_, found| outage(found, Measure::NodeLossUnderSbd)),
     ("cold start: power on to first write, ms", |_, found| outage(found, Measure::ColdStart)),
     ("... of which after all nodes are online", |_, found| part(found, Measure::ColdStart)),
     ("acknowledged rows missing, all rounds", |_, found| match found.missing_rows.is_empty() {

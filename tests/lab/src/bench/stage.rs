@@ -89,6 +89,14 @@ impl Stage {
         self.spoil();
     }
 
+    /// Goes on in a cluster that is fenced by watchdogs, or by devices.
+    pub(super) fn fence_by_sbd(&mut self, sbd: bool) {
+        if self.wish.sbd != sbd {
+            self.wish.sbd = sbd;
+            self.spoil();
+        }
+    }
+
     fn mended_or_new(&mut self) -> Result<Lab> {
         if let Some(lab) = &self.lab {
             match self.mend(lab) {

@@ -19,6 +19,7 @@ use crate::bench::contender::Contender;
 use crate::cluster::build::Wish;
 use crate::error::{Doing, Result, unexpected};
 use crate::harness::{Lab, full_strength};
+use crate::node::power_cut::Disks;
 use crate::profile::{Commits, Nodes, Profile, SyncMethod, SyncMode, SyncStandbys};
 use crate::{package, paths, run};
 
@@ -74,6 +75,9 @@ pub(crate) struct CampaignArgs {
     /// Which ones: any of them, or the first
     #[arg(long, value_enum, requires = "sync")]
     sync_method: Option<SyncMethod>,
+    /// SBD fences, with watchdogs alone; three nodes
+    #[arg(long, conflicts_with = "nodes")]
+    sbd: bool,
     /// What rounds do without, parted by commas
     #[arg(long, value_enum, value_delimiter = ',')]
     without: Vec<Extra>,
@@ -206,6 +210,9 @@ fn profile(args: &CampaignArgs, seed: u64) -> Result<Profile> {
             NodeCount::Five => Nodes::Five,
         };
     }
+    if args.sbd {
+        profile.nodes = Nodes::Three;
+    }
     if args.synchronous {
         profile.commits = Commits::Any;
     }
@@ -227,7 +234,7 @@ fn with_sync(args: &CampaignArgs, mut profile: Profile) -> Profile {
     if args.profile != Wanted::Drawn || !profile.has_sync() {
         return profile;
     }
-    if args.nodes.is_none() {
+    if args.nodes.is_none() && !args.sbd {
         profile.nodes = profile.enough_nodes();
     }
     profile.fitted_to_sync()
@@ -249,7 +256,7 @@ fn wish(args: &CampaignArgs, profile: Profile) -> Result<Wish> {
     if profile.nodes == Nodes::Two {
         TWO_NODES.clone_into(&mut wish.example);
     }
-    wish.profile = profile;
+    (wish.profile, wish.sbd, wish.disks) = (profile, args.sbd, Disks::chosen());
     Ok(wish)
 }
 

@@ -15,7 +15,8 @@ use super::database::Database;
 use super::node_shell::{check_on, run_on};
 use super::{claim, instances, state::State};
 use crate::error::{Doing, Error, Result, unexpected};
-use crate::node::{clock, disk, mounts};
+use crate::node::power_cut::{self, Disks};
+use crate::node::{clock, disk, mounts, sbd};
 use crate::plan::{BARE, Plan, VIP};
 use crate::postgresql::Postgresql;
 use crate::profile::Profile;
@@ -36,6 +37,8 @@ pub(crate) const STATEFUL: &str = "ocf:pacemaker:Stateful";
 const CACHED: [&str; 3] = [USUAL_EXAMPLE, "paf", "shell-agent"];
 /// The definition of the second database cluster.
 const NEIGHBOUR: &str = "neighbour";
+/// The definition that replaces the fence devices.
+const SBD: &str = "sbd";
 
 /// What is asked of a new lab.
 #[derive(Debug, Clone)]
@@ -50,6 +53,9 @@ pub(crate) struct Wish {
     pub clocks: bool,
     /// Whether PID 1 of the cluster's nodes is systemd.
     pub systemd: bool,
+    /// Whether SBD fences, with watchdogs alone.
+    pub sbd: bool,
+    pub disks: Disks,
     pub profile: Profile,
     /// The version of PostgreSQL, if it has to be a certain one.
     pub version: Option<&'static str>,
@@ -58,6 +64,11 @@ pub(crate) struct Wish {
 impl Wish {
     pub(crate) fn postgresql(&self) -> Result<Postgresql> {
         Postgresql::ensure(&plan::suite()?, self.version)
+    }
+
+    /// SBD's unit ties it to Corosync.
+    pub(crate) fn needs_systemd(&self) -> bool {
+        self.systemd || self.sbd
     }
 }
 
@@ -77,6 +88,10 @@ pub(crate) fn up(wish: &Wish) -> Result<Plan> {
     if plan.profile.has_neighbour() {
         add_neighbour(&plan)?;
     }
+    if plan.sbd {
+        run_definition(&plan, SBD, &[])?;
+    }
+    plan.nodes.iter().for_each(|node| power_cut::flush(&node.name));
     Ok(plan)
 }
 
@@ -98,7 +113,9 @@ fn prepare(wish: &Wish) -> Result<Plan> {
     plan.install = wish.install.clone();
     plan.checksums = wish.checksums;
     plan.clocks = wish.clocks;
-    plan.systemd = wish.systemd;
+    plan.systemd = wish.needs_systemd();
+    plan.sbd = wish.sbd;
+    plan.disks = wish.disks.or_directories();
     plan.profile = wish.profile;
     prepare_disks(&plan)?;
     start_switch()?;
@@ -112,11 +129,14 @@ pub(crate) fn up_bare(wish: &Wish) -> Result<()> {
     let mut plan = Plan::new(&wish.nodes, BARE, &wish.agent, wish.postgresql()?)?;
     plan.install = wish.install.clone();
     plan.systemd = true;
+    plan.disks = wish.disks.or_directories();
     prepare_run_directory(&plan)?;
     prepare_archive(&plan)?;
     plan.nodes.iter().try_for_each(|node| disk::prepare_bare(&plan, node))?;
     start_switch()?;
-    boot_all(&plan)
+    boot_all(&plan)?;
+    plan.nodes.iter().for_each(|node| power_cut::flush(&node.name));
+    Ok(())
 }
 
 /// Waits until systemd has finished the boot.
@@ -137,11 +157,13 @@ pub(crate) fn wait_for_address(node: &plan::Node) -> Result<()> {
 /// Removes every trace of a lab except the root image.
 pub(crate) fn down() -> Result<()> {
     cgroup::sweep()?;
+    sbd::detach_shared_disks()?;
+    power_cut::unmount_volumes();
     let run_dir = &paths::run();
     // Detached: a shell that stands in the directory must not keep the lab up. Not mounted is as good.
     let _ = umount2(run_dir, MntFlags::MNT_DETACH);
     remove_tree(run_dir)?;
-    remove_tree(&paths::lab().join("data"))
+    remove_tree(&paths::volumes())
 }
 
 fn remove_tree(path: &Path) -> Result<()> {
@@ -163,13 +185,15 @@ pub(crate) fn refuse_ordinary_users() -> Result<()> {
 pub(super) fn prepare_run_directory(plan: &Plan) -> Result<()> {
     let run_dir = &paths::run();
     mounts::make_dir(run_dir)?;
-    mounts::tmpfs(run_dir, "mode=755,size=2g")?;
+    mounts::tmpfs(run_dir, "mode=755,size=4g")?;
+    if plan.has_watchdogs() {
+        sbd::prepare_lab(plan)?;
+    }
     plan.save()
 }
 
 fn prepare_disks(plan: &Plan) -> Result<()> {
     let example = example(plan)?;
-    let neighbour = definition(NEIGHBOUR)?;
     prepare_run_directory(plan)?;
     let mut authkey = vec![0; AUTHKEY_BYTES];
     File::open("/dev/urandom")
@@ -178,13 +202,15 @@ fn prepare_disks(plan: &Plan) -> Result<()> {
     prepare_archive(plan)?;
     let clock = plan.clocks.then(clock::build).transpose()?;
     for node in &plan.nodes {
+        disk::prepare(plan, node, &authkey)?;
         if let Some(library) = &clock {
             clock::install(&node.name, library)?;
         }
-        disk::prepare(plan, node, &authkey)?;
         let home = paths::upper(&node.name).join("root");
         disk::write(&home.join(format!("{}.sh", plan.example)), &example)?;
-        disk::write(&home.join(format!("{NEIGHBOUR}.sh")), &neighbour)?;
+        for name in [NEIGHBOUR, SBD] {
+            disk::write(&home.join(format!("{name}.sh")), definition(name)?)?;
+        }
     }
     Ok(())
 }

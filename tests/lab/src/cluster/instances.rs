@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::database::Database;
 use super::node_shell::{check_on, run_on};
 use crate::error::{Error, Result};
-use crate::node::disk;
+use crate::node::{disk, power_cut};
 use crate::plan::{Plan, VIP};
 use crate::profile::{Guard, Layout, MONITOR_ROLE, PASSWORD, Role};
 use crate::{paths, run};
@@ -193,6 +193,7 @@ pub(crate) fn rebuild(plan: &Plan, node: &str, keeps: bool) -> Result<()> {
          touch {pgdata}/standby.signal\n"
     );
     let output = run_on(node, &["runuser", "-u", "postgres", "--", "bash", "-c", &script], BASEBACKUP_LIMIT)?;
+    power_cut::flush(node);
     match output.code {
         0 => Ok(()),
         code => Err(Error::Program {

@@ -11,7 +11,7 @@ use super::instances;
 use super::node_shell::check_on;
 use crate::error::{Doing, Result, unexpected};
 use crate::net::NODES_OF_A_SITE;
-use crate::node::disk;
+use crate::node::{disk, power_cut};
 use crate::plan::{NETWORK_CIDR, Node, Plan, VIP};
 use crate::profile::{Layout, Profile};
 use crate::{package, paths, switch};
@@ -77,7 +77,7 @@ pub(crate) fn boot(asked: &Wish, clusters: &[Place]) -> Result<Plan> {
     build::down()?;
     let wish = wish(asked);
     let mut plan = Plan::new(&wish.nodes, EXAMPLE, &wish.agent, wish.postgresql()?)?;
-    (plan.install, plan.profile) = (wish.install, wish.profile);
+    (plan.install, plan.profile, plan.disks) = (wish.install, wish.profile, wish.disks.or_directories());
     for node in &mut plan.nodes {
         node.id += place_of(node).map_or(0, |place| place.number * NODES_OF_A_SITE);
     }
@@ -95,6 +95,7 @@ pub(crate) fn boot(asked: &Wish, clusters: &[Place]) -> Result<Plan> {
         plan.nodes.iter().try_for_each(|node| package::install(&node.name, deb))?;
     }
     clusters.iter().try_for_each(|place| build::wait_until_all_online(&place.part_of(&plan)))?;
+    plan.nodes.iter().for_each(|node| power_cut::flush(&node.name));
     Ok(plan)
 }
 

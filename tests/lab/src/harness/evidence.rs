@@ -12,7 +12,7 @@ use crate::error::{Doing, Result};
 use crate::{paths, run};
 
 const LIMIT: Duration = Duration::from_secs(20);
-const LOGS: [&str; 3] = ["var/log/syslog", "var/log/pacemaker/pacemaker.log", "var/log/corosync/corosync.log"];
+const LOGS: [&str; 3] = ["syslog", "pacemaker/pacemaker.log", "corosync/corosync.log"];
 
 /// Writes the evidence, and says where it is. What cannot be had is left out: the rest is worth the more.
 pub(crate) fn keep(lab: &Lab, scenario: &str, reason: &str) -> Result<PathBuf> {
@@ -34,7 +34,7 @@ pub(crate) fn keep_in(lab: &Lab, dir: &Path, reason: &str) -> Result<()> {
         let target = dir.join(&node);
         fs::create_dir_all(&target).doing(|| format!("make {}", target.display()))?;
         for log in LOGS {
-            let log = paths::upper(&node).join(log);
+            let log = paths::log(&node, log);
             copy(&log, &target.join(log.file_name().unwrap_or_default()));
         }
         copy(&paths::data(&node).join("log/postgresql.log"), &target.join("postgresql.log"));

@@ -44,7 +44,9 @@ pub(super) fn is_as_wished(lab: &Lab, wish: &Wish) -> bool {
         && wish.postgresql().is_ok_and(|wanted| lab.plan.postgresql == wanted)
         && lab.plan.checksums == wish.checksums
         && lab.plan.clocks == wish.clocks
-        && lab.plan.systemd == wish.systemd
+        && lab.plan.systemd == wish.needs_systemd()
+        && lab.plan.sbd == wish.sbd
+        && lab.plan.disks == wish.disks.or_directories()
         && lab.plan.profile == wish.profile
         && lab.nodes() == wish.nodes
         && lab.nodes().iter().all(is_installed)
@@ -190,6 +192,7 @@ fn promotable(database: Database, state: &State) -> usize {
 
 fn mend(lab: &Lab) -> Result<()> {
     undo_what_scenarios_do(lab)?;
+    lab.flush_disks();
     bring_nodes_back(lab)?;
     let had_sync = lab.has_switched_sync()?;
     undo_in_the_cluster(lab)?;

@@ -12,7 +12,7 @@ use super::history::History;
 use crate::cluster::node_shell::{COMMAND_LIMIT, check_on, check_on_within, run_on, sql_on, sql_on_within};
 use crate::cluster::state::{RESOURCE, Roles, State};
 use crate::error::{Doing, Error, Result, unexpected};
-use crate::node::clock;
+use crate::node::{clock, power_cut};
 use crate::paths;
 use crate::plan::Plan;
 use crate::run::Output;
@@ -110,7 +110,7 @@ impl Lab {
 
     /// What the node's programs have sent to syslog, the agent among them.
     pub(crate) fn syslog(&self, node: &str) -> Result<String> {
-        let path = paths::upper(node).join("var/log/syslog");
+        let path = paths::log(node, "syslog");
         let text = fs::read(&path).doing(|| format!("read {}", path.display()))?;
         Ok(String::from_utf8_lossy(&text).into_owned())
     }
@@ -256,6 +256,11 @@ impl Lab {
         clock::set(node, seconds)
     }
 
+    /// What a test has set up is older than what it then does, so no power cut may take it.
+    pub(crate) fn flush_disks(&self) {
+        self.plan.nodes.iter().for_each(|node| power_cut::flush(&node.name));
+    }
+
     pub(crate) fn has_power(&self, node: &str) -> Result<bool> {
         Ok(switch::order(&format!("status {node}"))? == "on")
     }
@@ -269,7 +274,12 @@ impl Lab {
             wait::until_true(&format!("end of Pacemaker on {node}"), SERVICES_STOP_LIMIT, || {
                 Ok(!self.runs_services(node)?)
             })?;
-            run_on(node, &["pkill", "-TERM", "-x", "corosync-qdevic|corosync"], SERVICES_STOP_LIMIT)?;
+            // SBD ends with Corosync's unit, and would otherwise reset the node.
+            let stop: &[&str] = match self.plan.sbd {
+                true => &["systemctl", "stop", "corosync"],
+                false => &["pkill", "-TERM", "-x", "corosync-qdevic|corosync"],
+            };
+            run_on(node, stop, SERVICES_STOP_LIMIT)?;
         }
         nodes.iter().try_for_each(|node| {
             wait::until_true(&format!("end of corosync on {node}"), SERVICES_STOP_LIMIT, || {
@@ -351,6 +361,7 @@ impl Lab {
     pub(crate) fn configure(&self, node: &str, settings: &str) -> Result<()> {
         let script = format!("printf '%s\\n' \"$1\" > {SCENARIO_CONF}");
         check_on(node, &["bash", "-c", &script, "configure", settings])?;
+        power_cut::flush(node);
         self.reload(node)
     }
 
@@ -359,6 +370,7 @@ impl Lab {
         self.nodes().iter().try_for_each(|node| {
             let script = format!("printf '%s\\n' \"$1\" > {WAL_CONF}");
             check_on(node, &["bash", "-c", &script, "keep-wal", KEEP_MUCH_WAL])?;
+            power_cut::flush(node);
             self.reload(node)
         })
     }

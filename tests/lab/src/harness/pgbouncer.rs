@@ -41,6 +41,7 @@ impl Lab {
         for node in self.nodes() {
             self.run(&node, &["runuser", "-u", "postgres", "--", "sh", "-c", PASSWORD])?;
         }
+        self.flush_disks();
         let mut all = Vec::new();
         for addition in additions {
             let machine = Machine::start(&["sh", "-c", START, "pgbouncer", addition])?;

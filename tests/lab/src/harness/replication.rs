@@ -8,6 +8,7 @@ use super::lab::{Lab, SCENARIO_CONF, brief};
 use crate::cluster::node_shell::{check_on, sql_on};
 use crate::cluster::state::RESOURCE;
 use crate::error::{Doing, Error, Result, unexpected};
+use crate::node::power_cut;
 use crate::paths;
 use crate::wait::{self, Seen};
 
@@ -106,6 +107,7 @@ impl Lab {
         let nowhere = format!("primary_conninfo = '{present} {NOWHERE}'");
         let script = format!("printf '%s\\n' \"$1\" >> {SCENARIO_CONF}");
         check_on(node, &["bash", "-c", &script, "stop_receiving", &nowhere])?;
+        power_cut::flush(node);
         self.reload(node)?;
         wait::until_true(&format!("end of the WAL receiver on {node}"), NOTICE_LIMIT, || {
             Ok(sql_on(node, "select count(*) from pg_stat_wal_receiver where status = 'streaming'")? == "0")
@@ -119,6 +121,7 @@ impl Lab {
 
     pub(crate) fn receive_again(&self, node: &str) -> Result<()> {
         check_on(node, &["sed", "-i", "/^primary_conninfo/d", SCENARIO_CONF])?;
+        power_cut::flush(node);
         self.reload(node)
     }
 

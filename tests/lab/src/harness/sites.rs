@@ -223,6 +223,7 @@ impl Site {
         let host_key = self.run(&there.name, &["cat", "/etc/ssh/ssh_host_ed25519_key.pub"])?;
         let key = self.run(self.console(), &["bash", "-ec", CLIENT, &there.address, &host_key])?;
         self.run(&there.name, &["bash", "-ec", SERVER, &key])?;
+        self.whole.flush_disks();
         eventually("sshd", || self.run(&there.name, &["test", "-e", "/run/sshd.pid"]))?;
         Ok(format!("activate --via 'ssh root@{}'", there.address))
     }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use super::cib::Record;
 use super::lab::{Lab, SCENARIO_CONF, brief, is_reachable};
 use crate::error::{Doing, Result, unexpected};
+use crate::node::power_cut;
 use crate::paths;
 use crate::wait::{self, Seen};
 
@@ -78,6 +79,7 @@ impl Lab {
         let script = format!("printf '%s\\n' \"$1\" >> {SCENARIO_CONF}");
         self.nodes().iter().try_for_each(|node| {
             self.run(node, &["bash", "-c", &script, "retry-soon", RETRY_SOON])?;
+            power_cut::flush(node);
             self.have_files_read(node)
         })
     }

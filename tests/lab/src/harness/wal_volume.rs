@@ -61,7 +61,7 @@ impl Lab {
     pub(crate) fn take_wal_volume_back(&self, node: &str) -> Result<()> {
         let wal = self.plan.pgdata().join("pg_wal").display().to_string();
         match run_on(node, &["mountpoint", "--quiet", &wal], COMMAND_LIMIT)?.code {
-            0 => self.while_stopped(node, |lab| lab.in_data_directory(node, MOVE_BACK)),
+            0 => self.while_stopped(node, |lab| lab.in_data_directory(node, MOVE_BACK).map(|()| lab.flush_disks())),
             _ => Ok(()),
         }
     }

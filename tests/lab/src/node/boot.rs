@@ -7,6 +7,7 @@ use std::process::{Command, ExitCode};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::Signal;
 
+use super::power_cut;
 use crate::cgroup::Group;
 use crate::error::{Doing, Result};
 use crate::plan::Plan;
@@ -32,6 +33,8 @@ pub(crate) fn boot(name: &str, services: bool) -> Result<ExitCode> {
     fs::write(&path, format!("{}\n", init.id())).doing(|| format!("write {}", path.display()))?;
     let status = init.wait().doing(|| format!("wait for PID 1 of node '{name}'"))?;
     eprintln!("node '{name}' has ended: {status}");
+    // In a container, a clean shutdown leaves that to the machine.
+    power_cut::flush(name);
     // So the kernel reports a reboot in a PID namespace (reboot(2)).
     if status.signal() == Some(Signal::SIGHUP as i32) && Plan::load()?.systemd {
         switch::order(&format!("reboot {name}"))?;

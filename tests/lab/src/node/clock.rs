@@ -4,45 +4,24 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::Duration;
 
-use super::{disk, mounts};
-use crate::error::{Doing, Error, Result};
-use crate::{paths, run};
+use super::{disk, mounts, preload};
+use crate::error::{Doing, Result};
+use crate::paths;
 
 const SOURCE: &str = include_str!("clock.c");
 /// As a node sees them.
 const LIBRARY: &str = "/usr/lib/pgbaton-lab-clock.so";
 const SHIFT: &str = "/etc/clock-shift";
 const PRELOAD: &str = "/etc/ld.so.preload";
-const BUILD_LIMIT: Duration = Duration::from_secs(30);
 
-/// Builds the library once for all nodes, with the linker's driver that Rust needs as well.
+/// Builds the library once for all nodes.
 pub(crate) fn build() -> Result<PathBuf> {
     build_in(&paths::run(), SHIFT)
 }
 
-/// It is bound to no version of the C library (`-nostdlib`): the nodes' may be older than the machine's.
 fn build_in(directory: &Path, shift: &str) -> Result<PathBuf> {
-    let (source, library) = (directory.join("clock.c"), directory.join("clock.so"));
-    disk::write(&source, SOURCE)?;
-    let mut compile = Command::new("cc");
-    compile.args([
-        "-O2",
-        "-Wall",
-        "-Werror",
-        "-shared",
-        "-fPIC",
-        "-nostdlib",
-        &format!("-DCLOCK_FILE=\"{shift}\""),
-        "-o",
-    ]);
-    let built = run::check(compile.args([&library, &source]), BUILD_LIMIT);
-    built.map_err(|error| {
-        Error::Missing(format!("the nodes' clock cannot be built: {error}; it needs gcc and libc6-dev"))
-    })?;
-    Ok(library)
+    preload::build(directory, "clock", SOURCE, &[format!("-DCLOCK_FILE=\"{shift}\"")])
 }
 
 /// Before the node's first boot.
@@ -63,16 +42,20 @@ pub(crate) fn set(node: &str, seconds: i64) -> Result<()> {
 /// In place: programs that run have the file mapped.
 fn write(path: &Path, seconds: i64) -> Result<()> {
     let file = File::options().write(true).open(path);
-    file.and_then(|mut file| file.write_all(&seconds.to_ne_bytes())).doing(|| format!("write {}", path.display()))
+    let written = file.and_then(|mut file| file.write_all(&seconds.to_ne_bytes()).and_then(|()| file.sync_data()));
+    written.doing(|| format!("write {}", path.display()))
 }
 
 #[cfg(test)]
 mod tests {
     use std::io::{BufRead, BufReader};
-    use std::process::Stdio;
+    use std::process::{Command, Stdio};
+    use std::time::Duration;
 
     use super::*;
+    use crate::run;
 
+    const BUILD_LIMIT: Duration = Duration::from_secs(30);
     const YEARS: i64 = 3 * 31_556_952;
     /// Tells its clocks, waits for a word, and tells them again. The last numbers are what waits of a second took.
     const PROGRAM: &str = r#"

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use super::mounts;
+use super::{mounts, power_cut, sbd};
 use crate::cluster::database::Database;
 use crate::error::{Doing, Result, unexpected};
 use crate::plan::{Duty, NETWORK_CIDR, Node, Plan, VIP};
@@ -30,7 +30,7 @@ const CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
 /// Fills the upper layer of a node, and makes its empty data directory.
 pub(crate) fn prepare(plan: &Plan, node: &Node, authkey: &[u8]) -> Result<()> {
     let upper = paths::upper(&node.name);
-    write_names(plan, node)?;
+    make_machine(plan, node)?;
     if node.duty == Duty::Witness {
         return Ok(());
     }
@@ -60,7 +60,7 @@ pub(crate) fn prepare(plan: &Plan, node: &Node, authkey: &[u8]) -> Result<()> {
 /// Only what a fresh machine has: names, an empty volume, and stand-ins for what a node lacks.
 pub(crate) fn prepare_bare(plan: &Plan, node: &Node) -> Result<()> {
     let upper = paths::upper(&node.name);
-    write_names(plan, node)?;
+    make_machine(plan, node)?;
     install_fence_agent(&upper)?;
     name_psql(plan, &upper)?;
     mounts::make_dir(&upper.join("root/stand-ins"))?;
@@ -71,7 +71,6 @@ pub(crate) fn prepare_bare(plan: &Plan, node: &Node) -> Result<()> {
         symlink(format!("/root/stand-ins/{installer}"), &name).doing(|| format!("make {}", name.display()))?;
     }
     let (image, volume) = (paths::image(&plan.suite), paths::volume(&node.name));
-    mounts::make_dir(&volume)?;
     chown(&volume, Some(user_id(&image, "postgres")?), Some(group_id(&image, "postgres")?))
         .doing(|| format!("give {} its owner", volume.display()))
 }
@@ -82,7 +81,12 @@ fn repair_shell_functions(plan: &Plan, upper: &Path) -> Result<()> {
     write(&upper.join(SHELL_FUNCTIONS), text.replace(BROKEN_CALL, REPAIRED_CALL))
 }
 
-fn write_names(plan: &Plan, node: &Node) -> Result<()> {
+/// Its disks, its watchdog and its names.
+fn make_machine(plan: &Plan, node: &Node) -> Result<()> {
+    power_cut::make_disks(&node.name, plan.disks)?;
+    if plan.has_watchdogs() {
+        sbd::prepare_node(plan, &node.name)?;
+    }
     let upper = paths::upper(&node.name);
     write(&upper.join("etc/hostname"), format!("{}\n", node.name))?;
     write(&upper.join("etc/hosts"), hosts(plan))
@@ -133,9 +137,6 @@ fn empty_data_directory(plan: &Plan, node: &Node) -> Result<()> {
     let image = paths::image(&plan.suite);
     let (user, group) = (user_id(&image, "postgres")?, group_id(&image, "postgres")?);
     let (volume, data) = (paths::volume(&node.name), paths::data(&node.name));
-    if volume.exists() {
-        fs::remove_dir_all(&volume).doing(|| format!("remove {}", volume.display()))?;
-    }
     mounts::make_dir(&data)?;
     let configuration = plan.configuration();
     let configuration = paths::upper(&node.name).join(configuration.strip_prefix("/").unwrap_or(&configuration));

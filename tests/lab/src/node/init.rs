@@ -10,7 +10,7 @@ use nix::errno::Errno;
 use nix::sys::wait::wait;
 use nix::unistd::{Gid, Uid, sethostname};
 
-use super::{disk, mounts, syslog, systemd};
+use super::{disk, mounts, sbd, syslog, systemd};
 use crate::error::{Doing, Result};
 use crate::plan::{Duty, Node, Plan};
 use crate::profile::ARCHIVE;
@@ -31,6 +31,7 @@ pub(crate) fn init(name: &str, services: bool) -> Result<ExitCode> {
     if !plan.runs_systemd(node) {
         syslog::listen(Path::new("/var/log/syslog"))?;
         make_run_directories()?;
+        mounts::draw_boot_id()?;
     }
     wait_for_cable()?;
     net::address_eth0(&node.address)?;
@@ -73,10 +74,15 @@ fn start(command: &mut Command) -> Result<()> {
 
 fn build_root(plan: &Plan, node: &Node) -> Result<()> {
     mounts::make_private()?;
-    let dir = paths::node(&node.name);
+    let (dir, logs) = (paths::layer(&node.name), paths::logs(&node.name));
     mounts::overlay(&plan.postgresql.layers(&plan.suite), &dir)?;
     let root = dir.join("root");
+    mounts::overlay(&[paths::image(&plan.suite).join("var/log")], &logs)?;
+    mounts::bind(&logs.join("root"), &root.join("var/log"))?;
     mounts::system(&root)?;
+    if plan.has_watchdogs() {
+        sbd::attach_devices(&node.name, &root)?;
+    }
     mounts::bind(&paths::power_socket(), &root.join(paths::SWITCH_IN_NODE.trim_start_matches('/')))?;
     if node.duty == Duty::Cluster {
         let volume = plan.volume();

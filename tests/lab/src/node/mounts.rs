@@ -56,6 +56,13 @@ fn defuse_kernel_switches(root: &Path) -> Result<()> {
     Ok(())
 }
 
+/// The kernel has one for all nodes. Runs inside the node.
+pub(crate) fn draw_boot_id() -> Result<()> {
+    let (own, random) = (Path::new("/run/boot-id"), Path::new("/proc/sys/kernel/random"));
+    fs::read(random.join("uuid")).and_then(|id| fs::write(own, id)).doing(|| "draw a boot ID".to_owned())?;
+    bind(own, &random.join("boot_id"))
+}
+
 fn devices(dev: &Path) -> Result<()> {
     for name in ["null", "zero", "full", "random", "urandom", "tty"] {
         let device = dev.join(name);

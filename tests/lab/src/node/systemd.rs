@@ -1,7 +1,8 @@
 //! Nodes whose PID 1 is systemd.
 //!
 //! They share the machine's kernel, and must not change it. So systemd is told that it runs in a container, `/sys` and
-//! `/proc/sys` are read-only, `/dev` has no watchdog and no disk, and only the node's own control groups are in sight.
+//! `/proc/sys` are read-only, `/dev` has neither its watchdog nor its disks, and only the node's own control groups are in
+//! sight.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -77,6 +78,7 @@ pub(super) fn confined(program: &str) -> Command {
 /// Replaces this process, which is PID 1 and has entered the node's root.
 pub(super) fn exec(plan: &Plan, node: &Node, services: bool) -> Result<ExitCode> {
     protect_the_machine()?;
+    mounts::draw_boot_id()?;
     if !Path::new(UNITS).join(MASKED[0]).is_symlink() {
         prepare_first_boot(node)?;
     }

@@ -69,6 +69,7 @@ pub(super) fn from_the_start(lab: &Lab) -> Verdict {
     let served = "openssl s_client -starttls postgres -connect srv1:5432 </dev/null 2>/dev/null | openssl x509";
     says(lab, "srv1", &format!("diff <({served}) srv1.crt"), 0, &[])?;
     type_in(lab, password, "another\nanother")?;
+    lab.flush_disks();
     client.wait_for_rows(50)?;
     if errors() != before {
         return unexpected(format!("a commit has failed: {}", client.look(|history| history.last_error().to_owned())));

@@ -12,10 +12,12 @@ mod degraded_is_told;
 mod directory_of_another_cluster;
 mod empty_data_directory;
 mod encrypted;
+mod fencing;
 mod layouts;
 mod names_that_are_prefixes;
 mod node_in_maintenance;
 mod operator;
+mod power_cuts;
 mod power_loss_of_a_standbys_node;
 mod power_loss_of_all_after_a_failover;
 mod power_loss_of_the_primarys_node;
@@ -69,6 +71,7 @@ use crate::bench::contender::Contender;
 use crate::cluster::build::Wish;
 use crate::error::Result;
 use crate::harness::{self, Lab};
+use crate::node::power_cut::Disks;
 
 pub(crate) use runner::{list, run};
 
@@ -90,6 +93,10 @@ pub(crate) struct Scenario {
     clocks: bool,
     /// Whether PID 1 of its nodes is systemd. That of bare nodes always is.
     systemd: bool,
+    /// Whether SBD fences its nodes, with watchdogs alone.
+    sbd: bool,
+    /// What its nodes' files lie on, when that matters.
+    disks: Option<Disks>,
     /// Whether it needs a new cluster, with nothing left of other scenarios.
     fresh: bool,
     /// Whether it begins with nodes that have neither a database nor a cluster.
@@ -122,6 +129,8 @@ const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
         checksums: true,
         clocks: false,
         systemd: false,
+        sbd: false,
+        disks: None,
         fresh: false,
         bare: false,
         upgrades: false,
@@ -144,11 +153,23 @@ const fn on_bare_machines(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scen
     Scenario { bare: true, ..scenario(name, tell) }
 }
 
+const fn under_sbd(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
+    Scenario { sbd: true, ..scenario(name, tell) }
+}
+
+const fn on_these_machines(name: &'static str, tell: fn(&Lab) -> Verdict, nodes: &'static [&'static str]) -> Scenario {
+    Scenario { nodes: Some(nodes), ..on_bare_machines(name, tell) }
+}
+
+const fn on_xfs(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
+    Scenario { disks: Some(Disks::Xfs), ..scenario(name, tell) }
+}
+
 const fn at_two_sites(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
     Scenario { prepare: Some(harness::sites::reach), ..scenario(name, tell) }
 }
 
-/// What `--short` runs, in this order: the promises of the README. All but the last four share one cluster.
+/// What `--short` runs, in this order: the promises of the README. All but the last five share one cluster.
 const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
     "doctor_accepts_the_example",
@@ -165,6 +186,7 @@ const SHORT: &[&str] = &[
     "primarys_node_cut_from_the_network",
     "primarys_node_frozen",
     "power_loss_of_a_standbys_node",
+    "power_cut_loses_what_was_not_flushed",
     "both_standbys_nodes_lost",
     "cold_start_after_power_loss_of_all",
     "sync_strict_waits",
@@ -172,6 +194,7 @@ const SHORT: &[&str] = &[
     "sync_degraded_primary_lost",
     "sync_saved_configuration_pushed",
     "restore_everything",
+    "sbd_primary_cut_off",
     "sites_swap",
     "sites_disaster",
     "readme_from_bare_machines",
@@ -303,6 +326,10 @@ pub(crate) const ALL: &[Scenario] = &[
         empty_data_directory::empty_data_directory_and_no_clone_is_wanted,
     ),
     scenario("directory_of_another_cluster", directory_of_another_cluster::directory_of_another_cluster),
+    // Power cuts just after a write.
+    scenario("power_cut_loses_what_was_not_flushed", power_cuts::loses_what_was_not_flushed),
+    scenario("power_cuts_in_a_rewind", power_cuts::in_a_rewind),
+    scenario("power_cuts_in_a_clone", power_cuts::in_a_clone),
     // Replication slots.
     scenario("slot_keeps_wal_within_the_bound", slots_and_their_bound::slot_keeps_wal_within_the_bound),
     scenario("slot_keeps_no_wal_beyond_the_bound", slots_and_their_bound::slot_keeps_no_wal_beyond_the_bound),
@@ -407,6 +434,11 @@ pub(crate) const ALL: &[Scenario] = &[
     spoiling("interrupted_restores", operator::interrupted::in_a_restore, Version::AtLeast("13")),
     spoiling("interrupted_commands", operator::interrupted::in_a_cluster, Version::AtLeast("13")),
     scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
+    spoiling("power_cuts_in_a_restore", power_cuts::in_a_restore, Version::AtLeast("13")),
+    // Drills.
+    spoiling("drill_of_each_node", fencing::drill::of_each_node, Version::AtLeast("13")),
+    spoiling("drill_with_two_plugs_swapped", fencing::drill::with_two_plugs_swapped, Version::AtLeast("13")),
+    spoiling("drill_with_a_dead_device", fencing::drill::with_a_dead_device, Version::AtLeast("13")),
     // Two sites.
     at_two_sites("sites_are_described", sites::commands::describe_both),
     at_two_sites("sites_without_a_writer", sites::commands::without_a_writer),
@@ -429,6 +461,7 @@ pub(crate) const ALL: &[Scenario] = &[
         prepare: Some(harness::sites::build_anew),
         ..scenario("interrupted_swaps", operator::interrupted::at_two_sites)
     },
+    Scenario { spoils: true, ..at_two_sites("power_cuts_in_an_activation", power_cuts::in_an_activation) },
     Scenario { spoils: true, ..at_two_sites("sites_swap_with_sync", sites::swap::with_sync) },
     Scenario { spoils: true, ..at_two_sites("sites_on_the_dashboard", sites::dashboard::shows_both) },
     Scenario {
@@ -446,6 +479,14 @@ pub(crate) const ALL: &[Scenario] = &[
         checksums: false,
         ..scenario("rewind_impossible_is_cloned", rewind_impossible::rewind_impossible_is_cloned)
     },
+    on_xfs("xfs_loses_what_was_not_flushed", power_cuts::loses_what_was_not_flushed),
+    on_xfs("xfs_power_cuts_in_a_rewind", power_cuts::in_a_rewind),
+    on_xfs("xfs_power_cuts_in_a_clone", power_cuts::in_a_clone),
+    // SBD.
+    under_sbd("sbd_primary_cut_off", fencing::sbd::primary_cut_off),
+    under_sbd("sbd_primary_frozen", fencing::sbd::primary_frozen),
+    under_sbd("sbd_primary_fails_to_stop", fencing::sbd::primary_fails_to_stop),
+    under_sbd("sbd_two_of_three_lost", fencing::sbd::two_of_three_lost),
     // Nodes with systemd.
     with_systemd("broken_two_nodes_away", operator::broken::two_nodes_away),
     with_systemd("doctor_cures_systemd", operator::doctor::doctor_cures_systemd),
@@ -531,6 +572,16 @@ pub(crate) const ALL: &[Scenario] = &[
     on_bare_machines("layout_of_red_hat", layouts::red_hat),
     on_bare_machines("layout_of_pgdg", layouts::pgdg),
     on_bare_machines("interrupted_setup", operator::interrupted::on_bare_machines),
+    on_these_machines("power_cuts_in_prepare_and_create", power_cuts::in_prepare_and_create, fencing::create::TWO),
+    on_these_machines("create_with_watchdogs", fencing::create::with_watchdogs, fencing::create::FOUR),
+    on_these_machines("create_with_a_shared_disk", fencing::create::with_a_shared_disk, fencing::create::TWO),
+    on_these_machines(
+        "create_with_a_quorum_device",
+        fencing::create::with_a_quorum_device,
+        fencing::create::WITH_WITNESS,
+    ),
+    on_bare_machines("create_with_two_levels", fencing::create::with_two_levels),
+    on_these_machines("create_sbd_with_crmsh", fencing::create::with_crmsh, fencing::create::THREE_WITH_WITNESS),
     Scenario { nodes: Some(layouts::SITES), ..on_bare_machines("create_two_sites", layouts::two_sites) },
     Scenario { nodes: Some(layouts::SITES), ..on_bare_machines("create_a_site_later", layouts::second_site_later) },
     Scenario { nodes: Some(setup::FIVE), ..on_bare_machines("nodes_come_and_go", setup::nodes_come_and_go) },

@@ -63,7 +63,9 @@ pub(super) fn install(lab: &Lab) -> Result<()> {
     lab.nodes().iter().try_for_each(|node| {
         package::bring(node, deb)?;
         lab.run(node, &["bash", "-c", &format!("cd /root && {line}")]).map(drop)
-    })
+    })?;
+    lab.flush_disks();
+    Ok(())
 }
 
 pub(super) fn readme() -> Result<String> {
@@ -118,6 +120,7 @@ pub(super) fn let_the_client_in(lab: &Lab) -> Result<()> {
         lab.run(&node, &["bash", "-c", &rule])?;
         lab.sql(&node, "select pg_reload_conf()")?;
     }
+    lab.flush_disks();
     let table = "create role client login; create schema lab authorization client; set role client; \
                  create table lab.rows (client integer not null, n bigint not null)";
     lab.sql("srv1", table).map(drop)

@@ -66,6 +66,8 @@ fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<
     wish.checksums = scenario.checksums;
     wish.clocks = scenario.clocks;
     wish.systemd |= scenario.systemd;
+    wish.sbd |= scenario.sbd;
+    wish.disks = scenario.disks.unwrap_or(wish.disks);
     wish.version = match scenario.version {
         Version::AtLeast(major) if major.parse().ok() <= Some(wish.postgresql()?.major) => None,
         Version::AtLeast(version) | Version::Exactly(version) => Some(version),
@@ -86,6 +88,7 @@ fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<
     if scenario.upgrades {
         instances::tidy(&lab.plan)?;
     }
+    lab.flush_disks();
     let prepared = start.elapsed();
     let verdict = catch_unwind(AssertUnwindSafe(|| (scenario.tell)(&lab)))
         .unwrap_or_else(|_| unexpected("the scenario has panicked, see above"));

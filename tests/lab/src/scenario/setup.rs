@@ -1,18 +1,17 @@
 //! `pgbaton create` and `pgbaton node`, typed from their pages into bare machines.
 
-use std::fs;
 use std::time::Duration;
 
 use super::Verdict;
 use super::readme_from_bare_machines::{PASSWORDS, install, let_the_client_in, set_up, type_in};
 use crate::cluster::build;
-use crate::error::{Doing, Result, unexpected};
+use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::doctor::DOCTOR;
 use crate::harness::operator::assert_says;
 use crate::harness::sync::Rule;
 use crate::node::disk;
-use crate::{paths, wait};
+use crate::wait;
 
 pub(super) const FIVE: &[&str] = &["srv1", "srv2", "srv3", "srv4", "srv5"];
 pub(super) const CREATE: &str = include_str!("../../../../docs/create.md");
@@ -36,9 +35,9 @@ const USED_SERVER: &str = r#"install -d -o postgres /srv/pg /srv/spaces /srv/spa
         -c "create tablespace space location '/srv/spaces/one'" \
         -c "create table old tablespace space as select generate_series(1, 1000)""#;
 /// The image's host key serves as root's on every node.
-const SSH: &str = r#"install -D -m 600 /etc/ssh/ssh_host_rsa_key /root/.ssh/id_rsa
+pub(super) const SSH: &str = r#"install -D -m 600 /etc/ssh/ssh_host_rsa_key /root/.ssh/id_rsa
     tee /root/.ssh/{id_rsa.pub,authorized_keys} </etc/ssh/ssh_host_rsa_key.pub
-    sed 's/^/srv* /' /etc/ssh/ssh_host_*.pub >/etc/ssh/ssh_known_hosts
+    sed 's/^/* /' /etc/ssh/ssh_host_*.pub >/etc/ssh/ssh_known_hosts
     systemctl enable --now ssh"#;
 
 /// The examples below a heading.
@@ -56,7 +55,9 @@ pub(super) fn only(lab: &Lab, nodes: &[&str]) -> Lab {
 }
 
 pub(super) fn everywhere(lab: &Lab, commands: &str) -> Verdict {
-    type_in(lab, &format!("# On {}:\nV={}\n{commands}", lab.nodes().join(", "), lab.plan.postgresql.major), "")
+    type_in(lab, &format!("# On {}:\nV={}\n{commands}", lab.nodes().join(", "), lab.plan.postgresql.major), "")?;
+    lab.flush_disks();
+    Ok(())
 }
 
 pub(super) fn install_packages(lab: &Lab, packages: &str) -> Verdict {
@@ -73,7 +74,7 @@ pub(super) fn says(lab: &Lab, node: &str, line: &str, code: i32, phrases: &[&str
 }
 
 /// Sends SIGKILL to the command and its programs as soon as it has printed these words.
-fn kill_at(lab: &Lab, node: &str, line: &str, words: &str) -> Verdict {
+pub(super) fn kill_at(lab: &Lab, node: &str, line: &str, words: &str) -> Verdict {
     let script = format!(
         ": >/tmp/said; set -m; {line} >>/tmp/said 2>&1 &
         while ! grep -q '{words}' /tmp/said && kill -0 $!; do sleep 0.05; done; kill -KILL -$!; cat /tmp/said; wait $!"
@@ -82,6 +83,8 @@ fn kill_at(lab: &Lab, node: &str, line: &str, words: &str) -> Verdict {
 }
 
 pub(super) fn assert_is_well(lab: &Lab) -> Verdict {
+    // pcs leaves that to the machines.
+    lab.flush_disks();
     lab.wait_for_full_strength()?;
     let (primary, count) = (lab.primary()?, lab.nodes().len());
     let slots = "select count(*), count(*) filter (where active) from pg_replication_slots";
@@ -114,9 +117,6 @@ fn lose_for_good(lab: &Lab, node: &str) -> Verdict {
 }
 
 fn boot_a_new_machine(lab: &Lab, node: &str) -> Verdict {
-    for directory in [paths::node(node), paths::volume(node)] {
-        fs::remove_dir_all(&directory).doing(|| format!("remove {}", directory.display()))?;
-    }
     disk::prepare_bare(&lab.plan, lab.plan.node(node)?)?;
     lab.boots_after_fencing(node)?;
     lab.power_on(node)?;

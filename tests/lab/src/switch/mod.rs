@@ -5,6 +5,7 @@
 
 mod power;
 mod serve;
+mod watchdog;
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;

@@ -10,6 +10,7 @@ use super::serve::log_file;
 use crate::cgroup::Group;
 use crate::error::{Doing, Result, unexpected};
 use crate::net::{self, Leak};
+use crate::node::power_cut::{self, Disks};
 use crate::paths;
 use crate::plan::{Node, Plan};
 use crate::wait::{self, Seen};
@@ -20,6 +21,8 @@ const BOOT_LIMIT: Duration = Duration::from_secs(10);
 const SELF_TEST: Duration = Duration::from_millis(8500);
 /// The same with a quorum device, for whose vote the others may wait before they look at who is lost (seen: 13 s).
 const SELF_TEST_BESIDE_DEVICE: Duration = Duration::from_secs(20);
+/// After a reset by SBD the node is back as soon as a virtual machine, which `SBD_DELAY_START` has to make up for.
+const QUICK_SELF_TEST: Duration = Duration::from_secs(2);
 
 /// What becomes of a node that was fenced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,6 +84,7 @@ impl Board {
         let node = self.plan.node(name)?;
         let mut outlet = self.outlet(name)?;
         if !outlet.has_power() {
+            power_cut::ensure_mounted(name, self.plan.disks)?;
             outlet.boot = Some(boot(node, services)?);
             outlet.switched += 1;
         }
@@ -90,14 +94,21 @@ impl Board {
     /// Takes the power and answers; the node boots after [`SELF_TEST`], as real machines do. One that the others have
     /// lost already boots at once.
     pub(super) fn reboot(self: &Arc<Self>, name: &str) -> Result<String> {
+        self.off_for(name, if self.plan.witness().is_some() { SELF_TEST_BESIDE_DEVICE } else { SELF_TEST })
+    }
+
+    /// What a watchdog does.
+    pub(super) fn reset(self: &Arc<Self>, name: &str) -> Result<String> {
+        self.off_for(name, QUICK_SELF_TEST)
+    }
+
+    fn off_for(self: &Arc<Self>, name: &str, self_test: Duration) -> Result<String> {
         let was_on = self.outlet(name)?.has_power();
         self.off(name)?;
         if !was_on {
             return self.on_after_fencing(name);
         }
         let (board, name, switched) = (Arc::clone(self), name.to_owned(), self.outlet(name)?.switched);
-        let has_device = self.plan.witness().is_some();
-        let self_test = if has_device { SELF_TEST_BESIDE_DEVICE } else { SELF_TEST };
         std::thread::spawn(move || {
             std::thread::sleep(self_test);
             let untouched = board.outlet(&name).is_ok_and(|outlet| outlet.switched == switched);
@@ -118,12 +129,15 @@ impl Board {
         }
     }
 
-    /// The cable first: otherwise the peers would see connections being closed, which a loss of power never shows.
+    /// The cable before the processes: otherwise the peers would see connections being closed, which a loss of power never shows.
     pub(super) fn off(&self, name: &str) -> Result<String> {
         let node = self.plan.node(name)?;
         let mut outlet = self.outlet(name)?;
+        let (group, had_power) = (group(name)?, outlet.has_power());
+        // One that ends by itself at this moment has no group to freeze.
+        let disks = if had_power && group.freeze().is_ok() { self.plan.disks } else { Disks::Directories };
         net::unplug(&node.port())?;
-        group(name)?.kill_and_remove()?;
+        power_cut::cut(name, disks, || group.kill_and_remove())?;
         outlet.switched += 1;
         if let Some(mut boot) = outlet.boot.take() {
             boot.wait().doing(|| format!("wait for the end of node '{name}'"))?;

@@ -10,6 +10,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::unistd::close;
 
 use super::power::Board;
+use super::watchdog;
 use crate::cgroup::Group;
 use crate::error::{Doing, Result, unexpected};
 use crate::plan::Plan;
@@ -22,9 +23,14 @@ pub(crate) fn serve() -> Result<()> {
     close_what_was_inherited()?;
     // Node 'switch' cannot collide with a real one: those have 'node-' before their names.
     Group::make("switch")?.join()?;
-    let board = Arc::new(Board::new(Plan::load()?));
+    let plan = Plan::load()?;
+    let board = Arc::new(Board::new(plan.clone()));
     unshare(CloneFlags::CLONE_NEWNET).doing(|| "make the switch's network namespace".to_owned())?;
     net::make_bridge()?;
+    // Only threads that begin now are in that namespace.
+    for node in plan.nodes.iter().filter(|_| plan.has_watchdogs()) {
+        watchdog::start(&board, &node.name)?;
+    }
     let socket = paths::power_socket();
     let listener = UnixListener::bind(&socket).doing(|| format!("listen at {}", socket.display()))?;
     for stream in listener.incoming() {
@@ -60,7 +66,7 @@ fn answer(board: &Arc<Board>, mut stream: &UnixStream) -> Result<()> {
         Err(error) => format!("error {error}"),
     };
     if !["status", "pid", "list", "is-cut"].iter().any(|question| line.starts_with(question)) {
-        eprintln!("{} {}: {answer}", epoch_seconds(), line.trim());
+        log(&format!("{}: {answer}", line.trim()));
     }
     writeln!(stream, "{answer}").doing(|| "answer the caller".to_owned())
 }
@@ -89,10 +95,10 @@ fn obey(board: &Arc<Board>, line: &str) -> Result<String> {
     }
 }
 
-/// A stamp for the log that can be compared with the nodes' own logs.
-fn epoch_seconds() -> String {
+/// With a stamp that can be compared with the nodes' own logs.
+pub(super) fn log(text: &str) {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    format!("{}.{:03}", now.as_secs(), now.subsec_millis())
+    eprintln!("{}.{:03} {text}", now.as_secs(), now.subsec_millis());
 }
 
 /// The power switch's own log.

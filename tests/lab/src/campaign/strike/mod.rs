@@ -27,10 +27,12 @@ use std::thread;
 use std::time::Duration;
 
 use super::Clock;
+use super::draw::is_slip;
 use super::fault::{Fault, Kind, Victim};
 use super::record::{Micros, Strike};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
+use crate::node::power_cut;
 use crate::wait::{self, Seen};
 
 /// How often and how long the end of a fault is tried: an order to Pacemaker may find it at work on something else.
@@ -220,14 +222,31 @@ impl<'a> Scene<'a> {
         end: impl Fn(&str) -> Result<()>,
     ) -> Result<Made> {
         let began = self.clock.now();
-        let made = self.nodes.iter().try_for_each(|node| begin(node));
+        let made = self.nodes.iter().try_for_each(|node| begin(node).map(|()| self.keep_slip(node)));
         if made.is_ok() {
             wait(Duration::from_millis(self.fault.lasts_ms));
         }
         // When it could not be begun everywhere, its end may have nothing to do on some.
-        self.nodes.iter().for_each(|node| until_done(self.fault.kind, || end(node)));
+        self.nodes.iter().for_each(|node| until_done(self.fault.kind, || self.end_on(node, &end)));
         made?;
         Ok(Made { nodes: self.nodes.clone(), began, ended: self.clock.now() })
+    }
+
+    fn end_on(&self, node: &str, end: impl Fn(&str) -> Result<()>) -> Result<()> {
+        let boots = self.lab.boots();
+        end(node)?;
+        self.keep_slip(node);
+        if is_slip(self.fault.kind) && has_lost_power(self.lab, node, &boots) {
+            return unexpected(format!("{node} has lost its power during the repair"));
+        }
+        Ok(())
+    }
+
+    /// A power cut that took back an administrator's repair would leave the cluster broken for good.
+    fn keep_slip(&self, node: &str) {
+        if is_slip(self.fault.kind) {
+            power_cut::flush(node);
+        }
     }
 }
 

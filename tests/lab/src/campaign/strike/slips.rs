@@ -165,13 +165,14 @@ pub(super) fn restored_backup(scene: &Scene<'_>) -> Result<Made> {
 pub(super) fn directory_put_back(scene: &Scene<'_>) -> Result<Made> {
     let is_copied = || Ok(scene.nodes.iter().any(|node| scene.lab.is_being_copied(node)));
     scene.lasting_until(
-        |node| scene.lab.while_stopped(node, |lab| lab.move_files_aside(node)),
+        |node| scene.lab.while_stopped(node, |lab| lab.move_files_aside(node).map(|()| scene.keep_slip(node))),
         |time| match scene.fault.choice % 2 {
             0 => drop(wait::until_true("copy", time, is_copied)),
             _ => thread::sleep(time),
         },
         |node| {
             if scene.lab.put_files_back(node)? {
+                scene.keep_slip(node);
                 scene.lab.restart_instance(node)?;
             }
             scene.lab.forget_files_aside(node)

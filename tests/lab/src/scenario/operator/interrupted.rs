@@ -72,6 +72,7 @@ const TABLE: &[Row] = {
         row(Cluster, "srv1", "pgbaton pause --yes", "pgbaton status | grep -i paused", "pgbaton resume"),
         row(Cluster, "srv1", "pgbaton resume", "! pgbaton status | grep -i paused", "pgbaton pause --yes"),
         row(Cluster, "srv1", "pgbaton restart --yes", "pgbaton status", "true"),
+        row(Cluster, "srv1", "pgbaton drill srv3 --yes", "crm_attribute -t nodes -N srv3 -n pgbaton_drilled -G", "crm_attribute -t nodes -N srv3 -n pgbaton_drilled -D"),
         row(Cluster, "srv2", "pgbaton reinit srv2 --yes", "pgbaton kept list | grep kept", "true"),
         row(Cluster, "srv2", "pgbaton kept remove $(ls -d /var/lib/postgresql/*/main.kept* | head -1) --yes", "true", ""),
         row(Backups, "srv1", RESTORE, "sql 'true'", "pgbaton restore --cancel --yes"),
@@ -143,6 +144,11 @@ fn take_rows(lab: &Lab, stage: Stage, settle: &dyn Fn(&Row) -> Verdict) -> Verdi
                 None => {}
                 Some(undo) => {
                     if code != 0 {
+                        // A drill is repeated once its node is back.
+                        if row.line.contains("drill") {
+                            settle(row)?;
+                            lab.wait_until_all_is_well(row.node)?;
+                        }
                         // A command whose work is done may refuse.
                         let is_done = shell(lab, row.node, row.proof).is_ok();
                         shell(lab, row.node, &format!("{} || {{ [ $? = 107 ] && {is_done}; }}", row.line))?;

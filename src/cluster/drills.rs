@@ -1,0 +1,31 @@
+//! Fencing a node on purpose, and the record of that.
+
+use std::time::Duration;
+
+use super::cib::Cib;
+use super::safety_records::write_permanent;
+use super::table::DRILL;
+use super::{ClusterError, complete};
+use crate::sys::{Deadline, Program};
+use crate::types::{NodeName, pacemaker_timeout};
+
+/// The default of `stonith-timeout`.
+const FENCING: Duration = Duration::from_secs(60);
+
+/// Returns when a device has reported success. Each gets as long as it would for a lost node.
+pub(crate) fn fence(cib: &Cib, node: &NodeName) -> Result<(), ClusterError> {
+    let time = |name: &str| {
+        let value = cib.property(&format!("fencing-{name}")).or_else(|| cib.property(&format!("stonith-{name}")));
+        value.as_deref().and_then(pacemaker_timeout)
+    };
+    let limit = time("timeout").unwrap_or(FENCING).max(time("watchdog-timeout").unwrap_or_default() * 6 / 5);
+    let order = ["--reboot", node.as_str(), "--timeout", &limit.as_secs().to_string()];
+    // Pacemaker adds up the times of all levels, and ends the tool itself.
+    Program::new("stonith_admin").args(order).run(Deadline::after(limit * 10))?;
+    Ok(())
+}
+
+/// Sets the day of a node's last drill, or removes it.
+pub(crate) fn note(node: &NodeName, day: Option<&str>, deadline: Deadline) -> Result<(), ClusterError> {
+    complete(write_permanent(&DRILL.name(""), node, day), deadline)
+}

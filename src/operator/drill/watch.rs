@@ -1,0 +1,178 @@
+//! The fencing of a drill, and what follows it.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use super::silence::Silence;
+use crate::cluster::{drills, reports};
+use crate::operator::context::Context;
+use crate::operator::course;
+use crate::operator::error::{Error, Exit, refused};
+use crate::policy::drill::{MAY_ANSWER, Progress, Situation, may_have_reset_itself};
+use crate::types::{NodeName, is_true, listed};
+
+/// What a drill measures the time until.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Mark {
+    Fenced,
+    Promoted,
+    Address,
+    Returned,
+    Counts,
+}
+
+impl Mark {
+    pub(super) const ALL: [Mark; 5] = [Mark::Fenced, Mark::Promoted, Mark::Address, Mark::Returned, Mark::Counts];
+
+    pub(super) fn field(self) -> &'static str {
+        match self {
+            Mark::Fenced => "fenced",
+            Mark::Promoted => "promoted",
+            Mark::Address => "address",
+            Mark::Returned => "returned",
+            Mark::Counts => "counts",
+        }
+    }
+
+    pub(super) fn title(self) -> &'static str {
+        match self {
+            Mark::Fenced => "the node was reported as fenced",
+            Mark::Promoted => "another node was promoted",
+            Mark::Address => "the address had followed",
+            Mark::Returned => "the node was back with a new boot ID",
+            Mark::Counts => "it streamed and counted again",
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Times {
+    since_order: BTreeMap<Mark, Duration>,
+}
+
+impl Times {
+    pub(super) fn of(&self, mark: Mark) -> Option<Duration> {
+        self.since_order.get(&mark).copied()
+    }
+
+    pub(super) fn seconds(&self, mark: Mark) -> Option<f64> {
+        self.of(mark).map(|time| (time.as_secs_f64() * 10.0).round() / 10.0)
+    }
+}
+
+struct Watch<'a> {
+    context: &'a Context,
+    before: &'a Situation,
+    node: &'a NodeName,
+    silence: Silence,
+    ordered: Instant,
+    times: Times,
+}
+
+/// Fences the node, and follows it until it counts again.
+pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait: Duration) -> Result<Times, Error> {
+    let address = before.overview.status.member(node.as_str()).map_or(node.as_str(), |member| &member.address);
+    let port = context.definition.parameters().pgport().unwrap_or(5432);
+    let silence = Silence::await_of(address, port).ok_or_else(|| {
+        refused(format!("{address} does not answer on port {port}, so its reset could not be seen; see pgbaton doctor"))
+    })?;
+    context.out.step(&format!("have Pacemaker fence {node}; if this terminal dies now, the device has hit this node"));
+    let mut watch = Watch { context, before, node, silence, ordered: Instant::now(), times: Times::default() };
+    match drills::fence(&context.snapshot.cib, node) {
+        Ok(()) => watch.reach(Mark::Fenced),
+        Err(_) if course::is_interrupted() => return Err(watch.unfinished("may have been fenced")),
+        Err(error) => {
+            return Err(Exit::Attention.because(format!(
+                "the fencing of {node} has failed, so nothing would be recovered if it were lost: {error}; the logs of \
+                 pacemaker-fenced tell why"
+            )));
+        }
+    }
+    let mut progress = Progress::Away;
+    let has_ended = |progress: &Progress| !matches!(progress, Progress::Away | Progress::Booted);
+    // No interrupt may hide that the node still runs.
+    course::wait_for(2 * MAY_ANSWER, || {
+        progress = watch.look()?;
+        Ok(has_ended(&progress) || watch.silence.since().is_some())
+    });
+    if !has_ended(&progress) {
+        course::follow(wait, || {
+            progress = watch.look()?;
+            Ok(has_ended(&progress))
+        });
+    }
+    watch.conclude(progress)
+}
+
+impl Watch<'_> {
+    fn reach(&mut self, mark: Mark) {
+        if self.times.of(mark).is_none() {
+            self.times.since_order.insert(mark, self.ordered.elapsed());
+            self.context.out.step(mark.title());
+        }
+    }
+
+    fn fenced_at(&self) -> Instant {
+        self.ordered + self.times.of(Mark::Fenced).unwrap_or_default()
+    }
+
+    fn look(&mut self) -> Result<Progress, Error> {
+        let context = self.context.again()?;
+        let boots = reports::read_boots(&context.cluster, context.options.deadline(5))?;
+        let overview = context.overview(context.options.deadline(5))?;
+        let primary = overview.leader().map(|primary| &primary.name);
+        if self.before.is_primary(self.node) && primary.is_some_and(|primary| primary != self.node) {
+            self.reach(Mark::Promoted);
+            let followers = &overview.definition.followers;
+            if !followers.is_empty() && followers.iter().all(|id| overview.dependents().contains(&(id, primary))) {
+                self.reach(Mark::Address);
+            }
+        }
+        let answers_for = self.silence.since().is_none().then(|| self.fenced_at().elapsed());
+        let progress = self.before.progress(self.node, (&overview, &boots), answers_for);
+        if matches!(progress, Progress::Booted | Progress::Counts) {
+            self.reach(Mark::Returned);
+        }
+        Ok(progress)
+    }
+
+    fn conclude(mut self, progress: Progress) -> Result<Times, Error> {
+        let node = self.node;
+        let still_runs = format!("Pacemaker takes {node} for dead, so reset it by hand now");
+        match progress {
+            Progress::Counts => self.reach(Mark::Counts),
+            Progress::Booted => return Err(self.unfinished("has booted, but does not count yet")),
+            Progress::Away => {
+                return Err(self.unfinished("has not returned; it must boot and start Pacemaker by itself"));
+            }
+            Progress::StillRuns => {
+                return Err(Exit::Attention.because(format!(
+                    "the device has reported success, but {node} still runs; {still_runs}, and correct the device"
+                )));
+            }
+            Progress::OthersHit(others) => {
+                let also = if self.silence.since().is_none() { format!("; {still_runs}") } else { String::new() };
+                return Err(Exit::Attention.because(format!(
+                    "the fencing of {node} has hit {}; correct the devices' plugs or addresses{also}",
+                    listed(&others, ", ")
+                )));
+            }
+        }
+        let cib = &self.context.snapshot.cib;
+        let panics =
+            ["fence-reaction", "fencing-reaction"].iter().any(|it| cib.property(it).is_some_and(|it| it == "panic"));
+        let has_sbd = cib.property("have-watchdog").is_some_and(|it| is_true(&it));
+        if may_have_reset_itself(panics, has_sbd, self.fenced_at(), self.silence.since()) {
+            return Err(Exit::CannotTell.because(format!(
+                "{node} is back, but answered until the device reported success, so it may have reset itself on hearing \
+                 of that; check the device's log, or repeat the drill with fence-reaction=stop"
+            )));
+        }
+        Ok(self.times)
+    }
+
+    fn unfinished(&self, state: &str) -> Error {
+        Exit::UnderWay
+            .because(format!("{} {state}; see pgbaton status, and repeat the drill once all is well", self.node))
+    }
+}

@@ -1,0 +1,246 @@
+//! May a node be fenced on purpose, and what has that shown?
+//!
+//! A device that reports success proves nothing. The node must fall silent and come back with another boot ID, while
+//! all other nodes stay.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use super::overview::facts::Overview;
+use super::overview::pacemaker::{Member, Presence};
+use super::setup::membership::{is_named_by_hand, synchronous_standbys};
+use crate::types::{NodeName, Score, SyncMode};
+
+/// The permanent attribute with the day of a node's last drill. Only `doctor` reads it.
+pub(crate) const DRILLED: &str = "pgbaton_drilled";
+/// How long after its fencing a node may still answer. By then Corosync has also missed any node that was hit instead.
+pub(crate) const MAY_ANSWER: Duration = Duration::from_secs(20);
+
+/// The boot IDs that the agents have published.
+pub(crate) type Boots = BTreeMap<NodeName, String>;
+
+/// What a drill rests on.
+#[derive(Debug)]
+pub(crate) struct Situation {
+    pub(crate) overview: Overview,
+    pub(crate) boots: Boots,
+    /// The first that `status` has.
+    pub(crate) issue: Option<String>,
+    /// Whether `explain` finds a primary without the node.
+    pub(crate) can_be_spared: bool,
+}
+
+/// What happens if the node is a resource's primary.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IfPrimary {
+    SwitchOver,
+    FailOver,
+    /// The resource is not the one that the command is about.
+    Refuse,
+}
+
+/// Whether a node may have reset itself on hearing of its fencing, so that its new boot ID says nothing of the device.
+/// With `fence-reaction=panic` it does so at once. Otherwise Pacemaker ends there, which takes SBD seconds to notice.
+pub(crate) fn may_have_reset_itself(panics: bool, has_sbd: bool, fenced: Instant, silent: Option<Instant>) -> bool {
+    match silent {
+        _ if !panics && !has_sbd => false,
+        Some(silent) if panics => silent + Duration::from_millis(500) > fenced,
+        Some(silent) => silent > fenced + Duration::from_secs(1),
+        None => true,
+    }
+}
+
+/// How far the fenced node has come.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// These nodes have left or rebooted, which they should not have.
+    OthersHit(Vec<NodeName>),
+    StillRuns,
+    Away,
+    Booted,
+    /// It streams, and counts for commits and elections as it did before.
+    Counts,
+}
+
+impl Situation {
+    pub(crate) fn is_primary(&self, node: &NodeName) -> bool {
+        self.overview.leader().is_some_and(|primary| primary.name == *node)
+    }
+
+    /// Whether a drill can prove anything about this node.
+    pub(crate) fn can_prove(&self, member: &Member) -> Result<(), String> {
+        let node = &member.name;
+        Err(if self.overview.here.as_ref() == Some(node) {
+            format!("{node} is this node; run the drill on another")
+        } else if !self.overview.status.has_fencing {
+            "fencing is switched off; see pgbaton doctor".to_owned()
+        } else if member.role.is_none() {
+            format!("{node} runs no instance, so no agent tells its boot ID; see pgbaton status")
+        } else if !self.boots.contains_key(node) {
+            format!("the agent on {node} does not tell its boot ID; upgrade pgbaton there, and wait for a monitor")
+        } else {
+            return Ok(());
+        })
+    }
+
+    /// Whether this resource can bear the loss of the node. Returns the warnings.
+    pub(crate) fn permit(&self, member: &Member, primary: IfPrimary) -> Result<Vec<String>, String> {
+        let (node, overview) = (&member.name, &self.overview);
+        let (resource, sync) = (&overview.definition.resource, overview.definition.parameters().sync());
+        let lacks_standbys = overview.leader().is_some() && self.lacks_standbys_without(node);
+        if let Some(issue) = &self.issue {
+            return Err(format!("{resource} is not well: {issue}; see pgbaton status"));
+        } else if primary == IfPrimary::Refuse && self.is_primary(node) {
+            return Err(format!("{node} is the primary of {resource} too; first: pgbaton -r {resource} switchover"));
+        } else if !self.can_be_spared {
+            return Err(format!(
+                "without {node}, {resource} might have no primary; see pgbaton explain --if-lost {node}"
+            ));
+        } else if sync == Ok(SyncMode::Strict) && lacks_standbys {
+            return Err(format!(
+                "with sync=strict, commits of {resource} would wait for {node}; set sync=on meanwhile"
+            ));
+        }
+        let fails_over = primary == IfPrimary::FailOver && self.is_primary(node);
+        let warnings = [
+            (fails_over && sync == Ok(SyncMode::Off), "with sync=off, the failover can lose acknowledged commits"),
+            (
+                fails_over && !member.attributes.contains_key(DRILLED),
+                "if the device misses the primary, two servers take writes; it is safer to drill without --failover first",
+            ),
+            (
+                sync == Ok(SyncMode::On) && lacks_standbys,
+                "commits will wait for some seconds, and then have fewer copies until the node is back",
+            ),
+            (is_named_by_hand(overview, node), "your synchronous_standby_names has this node, so commits may wait"),
+        ];
+        Ok(warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect())
+    }
+
+    /// Any standby may succeed a primary.
+    fn lacks_standbys_without(&self, node: &NodeName) -> bool {
+        let overview = &self.overview;
+        let staying: Vec<_> = overview.status.members.iter().filter(|it| it.name != *node).collect();
+        let lacks = |primary: &Member| {
+            let (left, needed) = synchronous_standbys(overview, Some(primary), &staying);
+            left < needed
+        };
+        if self.is_primary(node) {
+            staying.iter().any(|it| it.score.is_some_and(Score::allows_promotion) && lacks(it))
+        } else {
+            overview.leader().is_some_and(lacks)
+        }
+    }
+
+    /// Compares the present with this situation. `answers_for` is the time since the fencing, if the node has answered
+    /// all the while.
+    pub(crate) fn progress(
+        &self,
+        node: &NodeName,
+        now: (&Overview, &Boots),
+        answers_for: Option<Duration>,
+    ) -> Progress {
+        let (overview, boots) = now;
+        let has_rebooted = |node: &NodeName| boots.get(node).zip(self.boots.get(node)).is_some_and(|(a, b)| a != b);
+        let is_online = |node: &NodeName| overview.status.member(node.as_str()).is_some_and(is_online);
+        let others = self.overview.status.members.iter().filter(|it| it.name != *node && !it.is_remote);
+        let others = others.filter(|it| it.presence == Presence::Online).map(|it| &it.name);
+        let hit: Vec<_> = others.filter(|other| !is_online(other) || has_rebooted(other)).cloned().collect();
+        if !hit.is_empty() {
+            Progress::OthersHit(hit)
+        } else if has_rebooted(node) {
+            if self.counts_again(node, overview) { Progress::Counts } else { Progress::Booted }
+        } else if answers_for.is_some_and(|time| time > MAY_ANSWER) {
+            Progress::StillRuns
+        } else {
+            Progress::Away
+        }
+    }
+
+    fn counts_again(&self, node: &NodeName, now: &Overview) -> bool {
+        let copies = |overview: &Overview| overview.durable.claim.claim().map_or(0, |claim| claim.nodes.len());
+        let candidates = |overview: &Overview| {
+            overview.status.members.iter().filter(|it| it.score.is_some_and(Score::allows_promotion)).count()
+        };
+        let Some(member) = now.status.member(node.as_str()) else { return false };
+        (now.streams(member) || now.leader() == Some(member))
+            // Under a primary in another zone, the record may stay shorter.
+            && (copies(now) >= copies(&self.overview) || (self.is_primary(node) && now.holds_commits(node)))
+            && candidates(now) >= candidates(&self.overview)
+    }
+}
+
+fn is_online(member: &Member) -> bool {
+    member.presence == Presence::Online
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::policy::overview::sample::{Change, changed, node, stop};
+
+    fn situation(changes: &[Change]) -> Situation {
+        let boots = ["srv1", "srv2", "srv3"].map(|name| (node(name), "first".to_owned())).into();
+        Situation { overview: changed(changes), boots, issue: None, can_be_spared: true }
+    }
+
+    #[test]
+    fn refusals_and_warnings() {
+        type Spoil = fn(&mut Situation);
+        let rows: [(usize, Spoil, &str); 8] = [
+            (1, |_| (), "Ok([])"),
+            (0, |_| (), "can lose acknowledged commits, if the device misses"),
+            (2, |_| (), "Err(srv3 is this node"),
+            (1, |it| it.issue = Some("srv3 lags".to_owned()), "not well: srv3 lags"),
+            (1, |it| it.can_be_spared = false, "Err(without srv2"),
+            (1, |it| it.boots.clear(), "upgrade pgbaton"),
+            (1, |it| it.overview.status.has_fencing = false, "switched off"),
+            (0, |it| drop(it.overview.definition.values.insert("sync".into(), "strict".into())), "Err(with sync"),
+        ];
+        for (index, spoil, expected) in rows {
+            let mut situation = situation(&[|it| it.here = Some(node("srv3"))]);
+            spoil(&mut situation);
+            let member = &situation.overview.status.members[index];
+            let verdict = situation.can_prove(member).and_then(|()| situation.permit(member, IfPrimary::FailOver));
+            let verdict = format!("{verdict:?}");
+            assert!(verdict.replace('"', "").contains(expected), "{verdict}, not {expected}");
+        }
+    }
+
+    #[test]
+    fn only_a_new_boot_of_that_node_alone_passes() {
+        let after = |change: Change, rebooted: &[&str], answers_for: Option<u64>| {
+            let mut now = situation(&[change]);
+            now.boots.extend(rebooted.iter().map(|name| (node(name), "second".to_owned())));
+            situation(&[]).progress(&node("srv2"), (&now.overview, &now.boots), answers_for.map(Duration::from_secs))
+        };
+        let srv3 = Progress::OthersHit(vec![node("srv3")]);
+        assert_eq!(after(|_| (), &[], None), Progress::Away);
+        assert_eq!(after(|_| (), &[], Some(3)), Progress::Away);
+        assert_eq!(after(|_| (), &[], Some(30)), Progress::StillRuns);
+        assert_eq!(after(|it| _ = stop(it, 1), &["srv2"], None), Progress::Booted);
+        assert_eq!(after(|it| it.status.members[1].score = None, &["srv2"], None), Progress::Booted);
+        assert_eq!(after(|_| (), &["srv2"], None), Progress::Counts);
+        assert_eq!(after(|_| (), &["srv2", "srv3"], None), srv3);
+        assert_eq!(after(|it| stop(it, 2).presence = Presence::Unclean, &[], Some(3)), srv3);
+    }
+
+    #[test]
+    fn the_primary_of_another_resource_is_not_fenced() {
+        let situation = situation(&[]);
+        let permit = |index: usize| situation.permit(&situation.overview.status.members[index], IfPrimary::Refuse);
+        assert!(permit(0).unwrap_err().contains("-r pgsql switchover") && permit(1).is_ok());
+    }
+
+    #[test]
+    fn a_node_that_may_reset_itself_must_fall_silent_before_it_can_hear_of_its_fencing() {
+        let (start, second) = (Instant::now(), Duration::from_secs(1));
+        let doubts = |panics, has_sbd| {
+            let silences = [Some(start), Some(start + 5 * second), Some(start + 9 * second), None];
+            silences.map(|silent| may_have_reset_itself(panics, has_sbd, start + 5 * second, silent))
+        };
+        assert_eq!(doubts(true, false), [false, true, true, true]);
+        assert_eq!(doubts(false, true), [false, false, true, true]);
+        assert_eq!(doubts(false, false), [false; 4]);
+    }
+}

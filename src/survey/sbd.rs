@@ -1,0 +1,44 @@
+//! SBD's configuration on this node, and its watchdog. Opening a watchdog arms it, so only sysfs is asked.
+
+use std::path::Path;
+
+use crate::policy::doctor::facts::{Known, get};
+use crate::policy::overview::definition::Pairs;
+use crate::sys::read_text;
+
+pub(crate) const DEFAULT_WATCHDOG: &str = "/dev/watchdog";
+
+/// Debian's is not in `/etc/sysconfig`.
+pub(crate) fn file() -> &'static str {
+    let (usual, debians) = ("/etc/sysconfig/sbd", "/etc/default/sbd");
+    if Path::new(usual).exists() || !Path::new(debians).exists() { usual } else { debians }
+}
+
+pub(crate) fn configuration() -> Known<Pairs> {
+    let text = read_text(file());
+    text.map(|text| variables(&text)).map_err(|error| format!("cannot read SBD's configuration: {error}"))
+}
+
+/// Lines like `NAME="value"`, as in an `EnvironmentFile` of systemd. Only a whole line is a comment there.
+pub(super) fn variables(text: &str) -> Pairs {
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with(['#', ';']));
+    let text = lines.collect::<Vec<_>>().join("\n").replace("\\\n", "");
+    let pairs = text.lines().filter_map(|line| line.split_once('='));
+    pairs.map(|(name, value)| (name.trim().to_owned(), value.trim().trim_matches(['"', '\'']).to_owned())).collect()
+}
+
+pub(crate) fn watchdog(configuration: &Pairs) -> &str {
+    Some(get(configuration, "SBD_WATCHDOG_DEV")).filter(|it| !it.is_empty()).unwrap_or(DEFAULT_WATCHDOG)
+}
+
+pub(crate) fn disks(configuration: &Pairs) -> Vec<String> {
+    get(configuration, "SBD_DEVICE").split(';').map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+}
+
+/// Whether this watchdog is the kernel's `softdog`. `/dev/watchdog` is another name of the first.
+pub(crate) fn is_software(watchdog: &str) -> bool {
+    let device = Path::new(watchdog).canonicalize().unwrap_or_default();
+    let name = device.file_name().unwrap_or_default().to_string_lossy();
+    let name = if name == "watchdog" { "watchdog0" } else { &name };
+    read_text(format!("/sys/class/watchdog/{name}/identity")).is_ok_and(|it| it.trim() == "Software Watchdog")
+}

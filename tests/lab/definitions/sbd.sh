@@ -1,0 +1,6 @@
+#!/bin/bash
+# Watchdogs in the place of the example's fence devices, with the timeout of `pgbaton create --sbd watchdog`.
+set -euo pipefail
+
+crm_attribute --name stonith-watchdog-timeout --update 10
+cibadmin --delete-all --force --xpath "//primitive[@class='stonith'] | //rsc_location[starts-with(@rsc, 'fence_')]"
