@@ -21,7 +21,7 @@
 #   make lab-scenarios    every scenario of tests/lab (SHORT=1: those of make test)
 #   make lab-upgrades     upgrades a running cluster from each release, and downgrades it again
 #   make lab-faults       20 random faults of a fixed seed: a short campaign
-#   make campaign         random faults with clients and a checker: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC
+#   make campaign         random faults with clients and a checker: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC, SBD
 #   make campaign-sites   random faults, cuts, swaps and activations of two sites: SEED, FAULTS
 #   make bench            this agent beside two others, Patroni and Pacemaker's floor; EARLIER=COMMIT: and beside that version
 #                         (SYNC=on: and with sync=on; GOALS=1: only the goals and charts of docs/benchmarks.md)
@@ -140,6 +140,7 @@ test-long: lab-ready
 	@$(MAKE) --no-print-directory lab-faults
 	@$(MAKE) --no-print-directory campaign-sites SEED=1 FAULTS=30
 	@for nodes in 2 3 5; do $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=drawn NODES=$$nodes SEED=4$$nodes FAULTS=40 MINUTES= || exit 1; done
+	@LAB_DISKS=xfs $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=plain NODES= SBD=1 SYNC=on SEED=46 FAULTS=20 MINUTES=
 
 .PHONY: test-matrix
 test-matrix: packages lab-build deb

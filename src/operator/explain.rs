@@ -42,7 +42,10 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 /// Whether there is sure to be a primary if this node is lost. At a standby site, that is once it gets the ticket.
 pub(super) fn leaves_a_primary(options: &Options, lost: &NodeName) -> Result<bool, Error> {
     let arguments = Arguments { node: None, if_lost: vec![lost.to_string()] };
-    Ok(examine(options, &arguments, |_, _| ())? == Exit::Done)
+    // Who wins a tie is not known.
+    let mut keeps_quorum = false;
+    let exit = examine(options, &arguments, |account, _| keeps_quorum = account.quorum == Some(true))?;
+    Ok(exit == Exit::Done && keeps_quorum)
 }
 
 fn examine(options: &Options, arguments: &Arguments, tell: impl FnOnce(&Account<'_>, Option<&Member>)) -> Outcome {

@@ -4,15 +4,14 @@
 //! all other nodes stay.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use super::overview::definition::DRILLED;
 use super::overview::facts::Overview;
 use super::overview::pacemaker::{Member, Presence};
 use super::setup::membership::{is_named_by_hand, synchronous_standbys};
 use crate::types::{NodeName, Score, SyncMode};
 
-/// The permanent attribute with the day of a node's last drill. Only `doctor` reads it.
-pub(crate) const DRILLED: &str = "pgbaton_drilled";
 /// How long after its fencing a node may still answer. By then Corosync has also missed any node that was hit instead.
 pub(crate) const MAY_ANSWER: Duration = Duration::from_secs(20);
 
@@ -41,7 +40,8 @@ pub(crate) enum IfPrimary {
 
 /// Whether a node may have reset itself on hearing of its fencing, so that its new boot ID says nothing of the device.
 /// With `fence-reaction=panic` it does so at once. Otherwise Pacemaker ends there, which takes SBD seconds to notice.
-pub(crate) fn may_have_reset_itself(panics: bool, has_sbd: bool, fenced: Instant, silent: Option<Instant>) -> bool {
+/// The times are since the order.
+pub(crate) fn may_have_reset_itself(panics: bool, has_sbd: bool, fenced: Duration, silent: Option<Duration>) -> bool {
     match silent {
         _ if !panics && !has_sbd => false,
         Some(silent) if panics => silent + Duration::from_millis(500) > fenced,
@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn a_node_that_may_reset_itself_must_fall_silent_before_it_can_hear_of_its_fencing() {
-        let (start, second) = (Instant::now(), Duration::from_secs(1));
+        let (start, second) = (Duration::ZERO, Duration::from_secs(1));
         let doubts = |panics, has_sbd| {
             let silences = [Some(start), Some(start + 5 * second), Some(start + 9 * second), None];
             silences.map(|silent| may_have_reset_itself(panics, has_sbd, start + 5 * second, silent))

@@ -79,7 +79,7 @@ fn device<'a>(index: &Index<'a>, primitive: &'a Element) -> Option<Device> {
     let [mut values, meta] = ["instance_attributes", "meta_attributes"].map(|tag| index.attributes(primitive, tag));
     let (id, operations) = (primitive.get("id").to_owned(), index.operations(primitive));
     // The others hold passwords.
-    values.retain(|name, _| name.starts_with("pcmk_") || name == "delay");
+    values.retain(|name, _| name.starts_with("pcmk_") || name == "delay" || name == "devices");
     let is_enabled = !meta.get("target-role").is_some_and(|role| role.eq_ignore_ascii_case("stopped"));
     is_enabled.then(|| Device {
         id,

@@ -19,8 +19,7 @@ use row::Name::{Around, Fixed, Suffix, SuffixAndTime};
 use row::{IfNewer, attributes};
 use values::InModule;
 
-use crate::policy::drill::DRILLED;
-use crate::policy::overview::definition::{ACCEPTED_ON, RESTORED_ON};
+use crate::policy::overview::definition::{ACCEPTED_ON, DRILLED, RESTORED_ON};
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::pgbouncer::Pause;
 use crate::policy::site::facts::Heard;

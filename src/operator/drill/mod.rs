@@ -96,6 +96,7 @@ fn check(options: &Options, arguments: &Arguments) -> Result<Permitted, Error> {
     situation.can_prove(&member).map_err(refused)?;
     let mut warnings = vec![MISWIRED.to_owned()];
     warnings.extend(situation.permit(&member, unless_failover(IfPrimary::SwitchOver)).map_err(refused)?);
+    watch::address(&situation, &member.name)?;
     for other in context.snapshot.cib.resources().into_iter().filter(|id| *id != context.definition.resource) {
         let options = Options { resource: Some(other.to_owned()), ..options.clone() };
         let (_, situation, member) = examine(&options, &arguments.node)?;

@@ -14,9 +14,7 @@ const PATIENCE: Duration = Duration::from_millis(1500);
 pub(super) struct Silence(Arc<OnceLock<Instant>>);
 
 impl Silence {
-    /// `None` if it does not answer now.
-    pub(super) fn await_of(host: &str, port: u16) -> Option<Self> {
-        let address = (host, port).to_socket_addrs().ok()?.find(answers)?;
+    pub(super) fn await_of(address: SocketAddr) -> Self {
         let since = Arc::new(OnceLock::new());
         let wanted = Arc::downgrade(&since);
         thread::spawn(move || {
@@ -28,13 +26,18 @@ impl Silence {
                 thread::sleep(BETWEEN_TRIES);
             }
         });
-        Some(Silence(since))
+        Silence(since)
     }
 
     /// When the first try began that got no answer.
     pub(super) fn since(&self) -> Option<Instant> {
         self.0.get().copied()
     }
+}
+
+/// An address of that host which answers now.
+pub(super) fn answering(host: &str, port: u16) -> Option<SocketAddr> {
+    (host, port).to_socket_addrs().ok()?.find(answers)
 }
 
 fn answers(address: &SocketAddr) -> bool {

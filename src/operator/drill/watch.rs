@@ -1,9 +1,10 @@
 //! The fencing of a drill, and what follows it.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use super::silence::Silence;
+use super::silence::{self, Silence};
 use crate::cluster::{drills, reports};
 use crate::operator::context::Context;
 use crate::operator::course;
@@ -69,13 +70,19 @@ struct Watch<'a> {
     times: Times,
 }
 
+/// Where the node's silence will show.
+pub(super) fn address(situation: &Situation, node: &NodeName) -> Result<SocketAddr, Error> {
+    let overview = &situation.overview;
+    let address = overview.status.member(node.as_str()).map_or(node.as_str(), |member| &member.address);
+    let port = overview.definition.parameters().pgport().unwrap_or(5432);
+    silence::answering(address, port).ok_or_else(|| {
+        refused(format!("{address} does not answer on port {port}, so its reset could not be seen; see pgbaton doctor"))
+    })
+}
+
 /// Fences the node, and follows it until it counts again.
 pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait: Duration) -> Result<Times, Error> {
-    let address = before.overview.status.member(node.as_str()).map_or(node.as_str(), |member| &member.address);
-    let port = context.definition.parameters().pgport().unwrap_or(5432);
-    let silence = Silence::await_of(address, port).ok_or_else(|| {
-        refused(format!("{address} does not answer on port {port}, so its reset could not be seen; see pgbaton doctor"))
-    })?;
+    let silence = Silence::await_of(address(before, node)?);
     context.out.step(&format!("have Pacemaker fence {node}; if this terminal dies now, the device has hit this node"));
     let mut watch = Watch { context, before, node, silence, ordered: Instant::now(), times: Times::default() };
     match drills::fence(&context.snapshot.cib, node) {
@@ -162,7 +169,8 @@ impl Watch<'_> {
         let panics =
             ["fence-reaction", "fencing-reaction"].iter().any(|it| cib.property(it).is_some_and(|it| it == "panic"));
         let has_sbd = cib.property("have-watchdog").is_some_and(|it| is_true(&it));
-        if may_have_reset_itself(panics, has_sbd, self.fenced_at(), self.silence.since()) {
+        let silent = self.silence.since().map(|since| since.saturating_duration_since(self.ordered));
+        if may_have_reset_itself(panics, has_sbd, self.fenced_at() - self.ordered, silent) {
             return Err(Exit::CannotTell.because(format!(
                 "{node} is back, but answered until the device reported success, so it may have reset itself on hearing \
                  of that; check the device's log, or repeat the drill with fence-reaction=stop"

@@ -47,7 +47,7 @@ pub struct Arguments {
     /// Accept that unlogged tables lose their rows
     #[arg(long)]
     empty_unlogged: bool,
-    /// The name of a new Pacemaker cluster [default: pgcluster; with --qdevice, pg-NODE]
+    /// A new cluster's name [default: pgcluster, or pg-NODE with --qdevice]
     #[arg(long, value_name = "NAME", value_parser = plain_name)]
     cluster: Option<NodeName>,
     #[command(flatten)]
@@ -111,9 +111,7 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
             Some(cib) => {
                 go_on(runner, options, arguments, (cib, &resource), first)?;
                 if !foundation.is_empty() {
-                    let devices = arguments.fence.check(runner, cib, &all, circumstances(foundation))?;
-                    existing::complete(runner, &arguments.tool.check(&first.name, &[])?, cib, &members, foundation)?;
-                    devices.create(runner)?;
+                    add_fencing(runner, arguments, cib, &first.name, foundation)?;
                 }
             }
             None => {
@@ -193,6 +191,21 @@ fn new_among(nodes: &[NodeName], members: &[NodeName]) -> Vec<NodeName> {
 
 fn circumstances(foundation: &Foundation) -> Circumstances<'_> {
     Circumstances { races: foundation.means.races(), sbd: foundation.equipment().sbd, has_levels: true }
+}
+
+/// For a cluster that has its database already, and may have run without any fencing.
+fn add_fencing(
+    runner: &Runner,
+    arguments: &Arguments,
+    cib: &Cib,
+    here: &NodeName,
+    foundation: &Foundation,
+) -> Result<(), Error> {
+    let members = existing::check(cib, here)?;
+    let devices = arguments.fence.check(runner, cib, &members, circumstances(foundation))?;
+    existing::complete(runner, &arguments.tool.check(here, &[])?, cib, &members, foundation)?;
+    devices.create(runner)?;
+    resources::set_property(runner, cib, "stonith-enabled", "true")
 }
 
 /// A second run finishes the first, or gives the cluster another site.

@@ -27,7 +27,10 @@ pub(super) fn running_cluster(
     if is_unused && !runner.is_dry() && !is_whole() {
         let stack = tool.check(here, &[])?;
         // The start may have failed for the options of an earlier run.
-        if !foundation.is_empty() && stack::configured().is_ok() {
+        if !foundation.is_empty() {
+            stack.check_equipment(&members, foundation.equipment())?;
+            let all = listed(&members, ", ");
+            runner.confirm(&format!("This node knows of no resources. Stop the cluster on {all}, to set it up?"))?;
             stack.stop(runner, &members)?;
         }
         stack.equip(runner, &members, foundation)?;
@@ -37,6 +40,7 @@ pub(super) fn running_cluster(
     let cib = Cib::query(soon()).map_err(down)?;
     if !foundation.is_under(&cib)? {
         let (stack, by_hand) = (tool.check(here, &[])?, &runner.dry());
+        stack.check_equipment(&members, foundation.equipment())?;
         let timeout = resources::name_in_use(&cib, WATCHDOG_TIMEOUT);
         if foundation.sbd.is_some() && cib.property(&timeout).is_some() {
             let delete = Call::of("crm_attribute --delete --name").arg(&timeout);

@@ -15,7 +15,15 @@ use crate::sys::{Deadline, Pace, Program, read_text, selinux};
 use crate::types::NodeName;
 
 pub(super) const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
-const DROP_IN: &str = "/etc/systemd/system/pacemaker.service.d/pgbaton.conf";
+/// For each unit: the text of its drop-in, and what that is for.
+const DROP_INS: [(&str, &str, &str); 2] = [
+    (
+        "pacemaker",
+        "[Unit]\nAfter=remote-fs.target\n[Service]\nOOMPolicy=continue\n",
+        "let Pacemaker outlive a backend that is killed for memory",
+    ),
+    ("corosync", include_str!("corosync.service.conf"), "let Corosync wait for SBD, if that is ever used"),
+];
 
 /// Parses a name that becomes part of ids, connection strings and commands on other nodes.
 pub(super) fn plain_name(text: &str) -> Result<NodeName, &'static str> {
@@ -166,10 +174,11 @@ impl Machine {
             runner.run("let hacluster log in", Call::of("chage --expiredate -1 hacluster"))?;
             runner.run("start pcsd", Call::of("systemctl enable --now pcsd"))?;
         }
-        if read_text(DROP_IN).unwrap_or_default().is_empty() {
-            let text = "[Unit]\nAfter=remote-fs.target\n[Service]\nOOMPolicy=continue\n";
-            let install = Call::of("install -D -m 644 /dev/stdin").arg(DROP_IN).input(text);
-            runner.run("let Pacemaker outlive a backend that is killed for memory", install)?;
+        for (unit, text, title) in DROP_INS {
+            let path = format!("/etc/systemd/system/{unit}.service.d/pgbaton.conf");
+            if read_text(&path).unwrap_or_default().is_empty() {
+                runner.run(title, Call::of("install -D -m 644 /dev/stdin").arg(&path).input(text))?;
+            }
         }
         runner.run("reload systemd", Call::of("systemctl daemon-reload"))
     }

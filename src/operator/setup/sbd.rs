@@ -139,10 +139,13 @@ impl Sbd {
     /// Refuses a disk that holds anything, but for this cluster's header.
     fn empty_disks(&self, nodes: &[NodeName]) -> Result<Vec<&String>, Error> {
         let (mut empty, mut seen) = (Vec::new(), Vec::new());
-        // They may have the slots of nodes that were removed.
         let in_use = local::configuration().map(|it| local::disks(&it)).unwrap_or_default();
         let in_use = if Path::new(PID_FILE).exists() { in_use } else { Vec::new() };
-        for disk in self.devices.disks.iter().filter(|disk| !in_use.contains(disk)) {
+        for disk in &self.devices.disks {
+            if in_use.contains(disk) {
+                self.check_in_use(disk)?;
+                continue;
+            }
             let found = Path::new(disk).metadata().ok().filter(|it| it.file_type().is_block_device());
             let number =
                 found.ok_or_else(|| refused(format!("{disk} is no disk here; see ls /dev/disk/by-id")))?.rdev();
@@ -158,6 +161,15 @@ impl Sbd {
             empty.extend(is_empty.then_some(disk));
         }
         Ok(empty)
+    }
+
+    /// It may have the slots of nodes that were removed, and nobody must be advised to erase it.
+    fn check_in_use(&self, disk: &str) -> Result<(), Error> {
+        let (watchdog, wait) = header(disk)?;
+        if (watchdog, wait) == (self.timeouts.watchdog, self.timeouts.wait) {
+            return Ok(());
+        }
+        Err(refused(format!("SBD uses {disk} with timeouts of its own, {watchdog} s and {wait} s; leave out --sbd")))
     }
 
     /// Looks again, since the checks may be some time ago.
@@ -220,12 +232,8 @@ fn content(disk: &str) -> Result<Content, Error> {
     let read = file.and_then(|file| file.take(OVERWRITTEN).read_to_end(&mut start));
     read.map_err(|error| refused(format!("cannot use {disk}: {error}; SBD needs a disk of its own")))?;
     if start.starts_with(MAGIC) {
-        let header = ask(disk, "dump")?;
-        let seconds = |name: &str| {
-            let line = header.lines().find(|line| line.starts_with(&format!("Timeout ({name})")));
-            line.and_then(|line| line.split_once(':')?.1.trim().parse().ok()).unwrap_or(0)
-        };
-        return Ok(Content::Sbd { watchdog: seconds("watchdog"), wait: seconds("msgwait"), nodes: slots(disk)? });
+        let (watchdog, wait) = header(disk)?;
+        return Ok(Content::Sbd { watchdog, wait, nodes: slots(disk)? });
     }
     // Some are at the end of the disk.
     let list = Program::in_path("wipefs").args(["--no-act", "--noheadings", "--output=TYPE", disk]);
@@ -234,6 +242,16 @@ fn content(disk: &str) -> Result<Content, Error> {
         None if start.iter().all(|byte| *byte == 0) => Content::Nothing,
         None => Content::Unknown,
     })
+}
+
+/// The seconds of the watchdog, and `msgwait`.
+fn header(disk: &str) -> Result<(u64, u64), Error> {
+    let header = ask(disk, "dump")?;
+    let seconds = |name: &str| {
+        let line = header.lines().find(|line| line.starts_with(&format!("Timeout ({name})")));
+        line.and_then(|line| line.split_once(':')?.1.trim().parse().ok()).unwrap_or(0)
+    };
+    Ok((seconds("watchdog"), seconds("msgwait")))
 }
 
 /// The lines are like `0 srv1 clear`.

@@ -72,7 +72,7 @@ pub struct Address {
 pub struct Device {
     /// Its id.
     pub id: String,
-    /// Its parameters that begin with `pcmk_`, and `delay`.
+    /// Its parameters that begin with `pcmk_`, `delay` and `devices`.
     pub values: Pairs,
     /// Whether it is `fence_watchdog`, which only tells the nodes that have a watchdog.
     pub is_watchdog: bool,

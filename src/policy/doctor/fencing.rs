@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::facts::{Device, get};
-use crate::policy::drill::DRILLED;
 use crate::policy::findings::cures::{add_operation, clean_up, set_property};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
+use crate::policy::overview::definition::DRILLED;
 use crate::policy::overview::pacemaker::FailedAction;
 use crate::policy::setup::sbd::{SBD_DEVICES, are_same_disks};
 use crate::types::{is_true, listed, pacemaker_timeout, span};
@@ -126,7 +126,8 @@ pub(crate) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
         sheet.note(SOFTDOG);
     }
     let is_elsewhere = |device: &&Device| {
-        device.id.starts_with(SBD_DEVICES) && !are_same_disks(get(&device.values, "devices"), get(sbd, "SBD_DEVICE"))
+        let disks = device.values.get("devices").filter(|_| device.id.starts_with(SBD_DEVICES));
+        disks.is_some_and(|disks| !are_same_disks(disks, get(sbd, "SBD_DEVICE")))
     };
     for Device { id, .. } in facts.configuration.devices.iter().filter(is_elsewhere) {
         sheet.error(format!(

@@ -42,7 +42,7 @@ pub(crate) fn healthy() -> Facts {
         op("stop", None, 0, "timeout=60s"),
     ];
     for member in &mut overview.status.members {
-        member.attributes.insert(crate::policy::drill::DRILLED.to_owned(), "2026-01-01".to_owned());
+        member.attributes.insert(crate::policy::overview::definition::DRILLED.to_owned(), "2026-01-01".to_owned());
     }
     overview.status.others.push(("fence".to_owned(), Some(node("srv1"))));
     let settings = SIZES.map(|name| format!("{name}=100 ")).concat()

@@ -33,6 +33,8 @@ pub struct Definition {
     pub pause: Option<Pause>,
 }
 
+/// The permanent attribute with the day of a node's last drill. No decision rests on it.
+pub(crate) const DRILLED: &str = "pgbaton_drilled";
 /// The meta attribute that names the node of an unfinished `pgbaton restore`.
 pub(crate) const RESTORED_ON: &str = "pgbaton-restore-on";
 

@@ -57,10 +57,7 @@ pub(crate) fn permit_removal(
     let warnings = [
         (standbys().count() == 0, "no standby that stays is streaming, so nobody can replace the primary"),
         (parameters.sync() == Ok(SyncMode::On) && left < needed, "commits will have fewer copies than sync_standbys"),
-        (
-            voters == 2,
-            "two nodes stay, which need a quorum device or a fencing delay; add a node, or run pgbaton doctor",
-        ),
+        (voters == 2, "two nodes stay, and may not survive the loss of either; add a node, or run pgbaton doctor"),
     ];
     Ok(warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect())
 }

@@ -4,3 +4,5 @@ set -euo pipefail
 
 crm_attribute --name stonith-watchdog-timeout --update 10
 cibadmin --delete-all --force --xpath "//primitive[@class='stonith'] | //rsc_location[starts-with(@rsc, 'fence_')]"
+# Until they have stopped, crm_verify warns of them.
+crm_resource --wait --timeout 120

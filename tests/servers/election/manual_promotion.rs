@@ -525,6 +525,19 @@ fn a_promotion_that_was_not_on_record_yet_is_not_taken_for_one_by_hand() {
 }
 
 #[test]
+fn nor_by_a_standby_that_lost_its_power_before_it_was_told() {
+    let (cluster, second, third) = all_lost_right_after_a_promotion();
+    fs::remove_file(promise(&third)).unwrap();
+    third.call("start").run().expect_code(0);
+    second.call("start").run().expect_code(0);
+    let promotion = Promotion::new(&second, &["srv2", "srv3"]);
+    promotion.announce(&[&second, &third]);
+    let vote = cluster.attributes.paper("srv3");
+    assert!(vote.starts_with("vote srv2,srv3 2 0/"), "{vote}");
+    promotion.promote().expect_code(0);
+}
+
+#[test]
 #[ignore = "long"]
 fn neither_is_one_whose_primary_does_not_come_back() {
     for has_note in [true, false] {

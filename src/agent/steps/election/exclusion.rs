@@ -96,6 +96,9 @@ pub(crate) fn settle_objection(
         return Ok(found);
     }
     let timeline = cx.timelines().own_timeline(deadline).known();
+    if let Some(timeline) = timeline {
+        lineage::reserve_unrecorded(cx, own, timeline, durable, deadline);
+    }
     let mut on_record = cx.records().on_record_for(durable, timeline.into_iter()).map_err(Failure::of)?;
     let is_judged = !on_record.lacks.contains_key(own) || lapses_at(own, durable).is_some();
     if is_judged && may_have_been_passed_over(cx, own, durable, &on_record, deadline)? {

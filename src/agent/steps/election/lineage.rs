@@ -1,5 +1,6 @@
 //! Which timelines the cluster created. This is noted beside the data directory, where it survives a reboot.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::agent::context::Context;
@@ -11,7 +12,8 @@ use crate::instance::rejoin::restored::is_noted;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::origin::{Descent, Evidence, TimelineFacts, descent};
 use crate::survey::timeline::QUESTIONS;
-use crate::types::{Failure, History, Position, Record, Timeline, Vote};
+use crate::sys::Deadline;
+use crate::types::{Failure, History, NodeName, Position, Record, Timeline, Vote};
 
 /// The time limit for a disk write during a notification; the service address moves only after that has ended.
 const NOTIFIED: Duration = Duration::from_secs(2);
@@ -83,6 +85,30 @@ pub(crate) fn promise_what_is_reserved(cx: &Context) -> Result<Option<Timeline>,
         promise(cx, timeline, NOTIFIED);
     }
     Ok(reserved)
+}
+
+/// Reserves the timeline again that this node's promotion has made, if that is not on record. All nodes may have lost
+/// power before the others noted it, and they would take what they have received of it for an administrator's.
+pub(crate) fn reserve_unrecorded(
+    cx: &Context,
+    own: &NodeName,
+    timeline: Timeline,
+    durable: &Durable,
+    deadline: Deadline,
+) {
+    let is_unrecorded = durable.record.as_ref().is_some_and(|record| record.history.last().timeline < timeline);
+    let is_by_hand = || promise::timeline_by_hand(cx.instance()).is_some_and(|noted| noted.timeline == timeline);
+    if !is_unrecorded || promise::own_timeline(cx.instance()) != Some(timeline) || is_by_hand() {
+        return;
+    }
+    // A higher number shows that this node has taken part in a later promotion.
+    let reserve = |all: BTreeMap<NodeName, Timeline>| match all.get(own) < Some(&timeline) {
+        true => reserved::publish(cx.cluster(), timeline, std::slice::from_ref(own), deadline),
+        false => Ok(()),
+    };
+    if let Err(error) = reserved::by_node(cx.cluster(), deadline).and_then(reserve) {
+        log::warn!("cannot tell the other nodes that timeline {timeline} is the cluster's: {error}");
+    }
 }
 
 /// For a streaming standby: notes the timeline that the primary publishes as one of the cluster's. This covers a

@@ -19,6 +19,8 @@ const DISK_BYTES: u64 = 8 << 20;
 const GUARD: &str = include_str!("../../stand-ins/sbd");
 /// A file by which the guard knows that it is not in that namespace.
 const NAMESPACE: &str = "machines-pid-namespace";
+/// What `pgbaton node prepare` installs.
+const DROP_IN: &str = include_str!("../../../../src/operator/setup/corosync.service.conf");
 const LIBRARY: &str = "sbd.so";
 /// What `pgbaton create --sbd watchdog` writes for three nodes.
 const CONFIGURATION: &str = "SBD_DELAY_START=14\nSBD_PACEMAKER=yes\nSBD_STARTMODE=always\nSBD_WATCHDOG_DEV=/dev/watchdog\n\
@@ -54,6 +56,7 @@ pub(crate) fn prepare_node(plan: &Plan, node: &str) -> Result<()> {
     disk::write(&upper.join("usr/sbin/sbd"), GUARD)?;
     mounts::set_mode(&upper.join("usr/sbin/sbd"), 0o755)?;
     disk::write(&upper.join("etc/default/sbd"), CONFIGURATION)?;
+    disk::write(&upper.join("etc/systemd/system/corosync.service.d/pgbaton.conf"), DROP_IN)?;
     for unit in ["corosync", "pacemaker"] {
         let directory = upper.join(format!("etc/systemd/system/{unit}.service.requires"));
         mounts::make_dir(&directory)?;

@@ -123,7 +123,7 @@ pub(super) fn let_the_client_in(lab: &Lab) -> Result<()> {
     lab.flush_disks();
     let table = "create role client login; create schema lab authorization client; set role client; \
                  create table lab.rows (client integer not null, n bigint not null)";
-    lab.sql("srv1", table).map(drop)
+    lab.sql(&lab.primary()?, table).map(drop)
 }
 
 /// A switchover needs no rewind, so it shows nothing of the role's login and rights.

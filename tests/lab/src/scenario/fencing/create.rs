@@ -87,7 +87,8 @@ pub(crate) fn with_a_shared_disk(lab: &Lab) -> Verdict {
     }
     says(lab, "srv1", &with(&format!("{disk} --dry-run")), 0, &["will cost at least 12 s", "pcs stonith sbd enable"])?;
     kill_at(lab, "srv1", &with(disk), "enable SBD")?;
-    type_in(lab, create, "")?;
+    says(lab, "srv1", &with(disk), 64, &["add --yes"])?;
+    type_in(lab, &format!("{create} --yes"), "")?;
     begin_to_serve(lab)?;
 
     says(lab, "srv1", &format!("blkdiscard -fz {used}; {}", with(used)), 107, &["sbd_srv1 uses other disks"])?;
@@ -108,7 +109,9 @@ pub(crate) fn with_a_quorum_device(all: &Lab) -> Verdict {
     all.flush_disks();
     begin_to_serve(two)?;
     sbd::lose_the_quorum_device(two, "witness")?;
-    sbd::cut_off_the_primary(two)
+    let old = two.primary()?;
+    sbd::cut_off_the_primary(two)?;
+    sbd::assert_corosync_has_waited(two, &old)
 }
 
 /// A cluster that has only BMCs gets watchdogs later, and they take over from one that is dead.
@@ -121,6 +124,7 @@ pub(crate) fn with_two_levels(lab: &Lab) -> Verdict {
     says(lab, "srv1", &format!("{line} >/run/told"), 107, &["run the commands above"])?;
     everywhere(&only(lab, &["srv1"]), "grep -v '^note\\|^warn\\|^      ' /run/told | bash -e")?;
     lab.wait_for_full_strength()?;
+    says(lab, "srv1", "crm_attribute --name stonith-enabled --update false", 0, &[])?;
     type_in(lab, create, "")?;
     begin_to_serve(lab)?;
     fall_back_on_sbd(lab)

@@ -91,6 +91,14 @@ fn lose_the_primary(lab: &Lab, fail: impl Fn(&str) -> Verdict) -> Verdict {
     lab.assert_only_fenced(&old, &boots)
 }
 
+/// Its Corosync has waited as long as its SBD. Without Pacemaker it would have kept the address from starting.
+pub(super) fn assert_corosync_has_waited(lab: &Lab, node: &str) -> Verdict {
+    let show = |unit| lab.run(node, &["systemctl", "show", "--value", "-p", "ActiveEnterTimestampMonotonic", unit]);
+    let seconds = |unit| show(unit).map(|micros| micros.trim().parse::<i64>().unwrap_or(0) / 1_000_000);
+    let lead = seconds("pacemaker")? - seconds("corosync")?;
+    demand(lead < 30, format!("{node} has run Corosync for {lead} s without Pacemaker"))
+}
+
 /// A whole cluster goes on without the disk, and `status` tells that it cannot fence.
 pub(super) fn lose_the_disk(lab: &Lab, disk: &str) -> Verdict {
     let (primary, boots, client) = (lab.primary()?, lab.boots(), busy_client(lab)?);
