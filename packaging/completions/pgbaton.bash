@@ -28,6 +28,9 @@ _pgbaton() {
             pgbaton,doctor)
                 cmd="pgbaton__subcmd__doctor"
                 ;;
+            pgbaton,drill)
+                cmd="pgbaton__subcmd__drill"
+                ;;
             pgbaton,explain)
                 cmd="pgbaton__subcmd__explain"
                 ;;
@@ -116,7 +119,7 @@ _pgbaton() {
 
     case "${cmd}" in
         pgbaton)
-            opts="-r -h -V --resource --json --color --timeout --cib --debug --help --version status explain doctor switchover site pause resume history reinit restore kept settings hba restart abandon health metrics convert create node reload ocf"
+            opts="-r -h -V --resource --json --color --timeout --cib --debug --help --version status explain doctor switchover site pause resume history reinit restore kept settings hba restart abandon health metrics convert create node reload drill ocf"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -218,13 +221,25 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__create)
-            opts="-y -r -h --fence --sync --other-site --empty-unlogged --cluster --tool --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            opts="-y -r -h --fence --sbd --watchdog --qdevice --sync --other-site --empty-unlogged --cluster --tool --pgdata --bindir --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --fence)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --sbd)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --watchdog)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --qdevice)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -291,6 +306,44 @@ _pgbaton() {
             fi
             case "${prev}" in
                 --ignore)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --resource)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -r)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cib)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        pgbaton__subcmd__drill)
+            opts="-y -r -h --failover --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --wait)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -55,6 +55,7 @@ complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "convert" -d 'Print 
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "create" -d 'Make a cluster of prepared nodes; run it on the first, which becomes the primary'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "node" -d 'Prepare, add or remove a node'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "reload" -d 'Have servers read their configuration files and certificates again'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "drill" -d 'Prove that fencing resets a node and no other, and that the node returns'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "ocf" -d 'Run an action of the resource agent, as Pacemaker does'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s w -l watch -d 'Show it again and again, until Ctrl-C [default: every 2s]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -352,11 +353,14 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l json -d 'Pri
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand convert" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l fence -d 'A fence agent and its NAME=VALUE options; %n is the node\'s name' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sbd -d 'Fence by SBD: the word watchdog, or one to three shared disks' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l watchdog -d 'The watchdog of every node [default: /dev/watchdog]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l qdevice -d 'A further machine with corosync-qnetd, which decides between two halves' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l sync -d 'Synchronous commits' -r -f -a "off\t''
 on\t''
 strict\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l other-site -d 'Make this one of two sites; the other has this address' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l cluster -d 'The name of a new Pacemaker cluster' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l cluster -d 'A new cluster\'s name [default: pgcluster, or pg-NODE with --qdevice]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l tool -d 'By default pcs, if it is installed' -r -f -a "pcs\t''
 crmsh\t''"
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l pgdata -d 'The data directory, if there are several or no package knows it' -r -F
@@ -451,6 +455,19 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -s y -l yes -d '
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l wait -d 'How long to wait for the node\'s return' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l failover -d 'Fence the primary\'s node as it is, without a switchover'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l dry-run -d 'Check, but change nothing'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -s y -l yes -d 'Do not ask'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
