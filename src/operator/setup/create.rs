@@ -113,6 +113,7 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
                 if !foundation.is_empty() {
                     add_fencing(runner, arguments, cib, &first.name, foundation)?;
                 }
+                standbys::await_server(runner, options, &first.name, arguments.wait)?;
             }
             None => {
                 Plan::check(runner, arguments, &resource, (first, foundation), cib)?.carry_out(runner, &resource)?

@@ -8,6 +8,7 @@ use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit};
 use crate::operator::options::Options;
 use crate::policy::overview::facts::Overview;
+use crate::policy::overview::pacemaker::Member;
 use crate::policy::setup::configuration::joining_slot;
 use crate::survey::overview::{Way, ask_by};
 use crate::sys::{Deadline, Pace};
@@ -51,6 +52,16 @@ pub(super) fn admit(
         })?;
     }
     Ok(())
+}
+
+/// Waits for a node's server, if Pacemaker is about to start it. The slots of the copies can be dropped only while it runs.
+pub(super) fn await_server(runner: &Runner, options: &Options, node: &NodeName, limit: Duration) -> Result<(), Error> {
+    runner.wait(&format!("the server on {node} runs"), limit, || {
+        let overview = look(options)?;
+        let is_due = |it: &&Member| !it.in_standby_mode && !it.is_given_up && it.banned_by.is_none();
+        let member = overview.status.member(node.as_str()).filter(is_due);
+        Ok(member.filter(|it| !it.holds_its_port()).map(|_| format!("no server runs on {node} yet")))
+    })
 }
 
 fn lack(overview: &Overview, node: &NodeName, is_standby_site: bool) -> Option<String> {

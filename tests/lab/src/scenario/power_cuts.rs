@@ -12,6 +12,7 @@ use crate::cluster::build::wait_for_systemd;
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::sites::{Site, demand};
+use crate::harness::sync::Rule;
 use crate::node::power_cut::Disks;
 use crate::wait::{self, Seen};
 use crate::{paths, switch};
@@ -94,7 +95,9 @@ pub(super) fn in_prepare_and_create(lab: &Lab) -> Verdict {
     cut_at_every_step(lab, "srv2", "pgbaton node prepare --from srv1", never)?;
     cut_at_every_step(lab, here, &format!("pgbaton create srv1 srv2 --sync on {FENCE} --yes"), never)?;
     lab.wait_for_full_strength_within(LIMIT)?;
+    lab.wait_until_all_in_sync(Rule::Any(1))?;
     lab.clean_up_failures()?;
+    lab.wait_until_all_is_well(here)?;
     assert_is_well(lab)?;
     assert_orders(lab, &lab.nodes(), 1)
 }
