@@ -215,8 +215,9 @@ impl Site {
 
     /// Lets root log in to the other site by ssh, and returns the arguments that swap the sites in one command.
     pub(crate) fn activation_by_ssh(&self) -> Result<String> {
+        // ssh would rewrite `known_hosts` without a flush.
         const CLIENT: &str = "test -e ~/.ssh/id_ed25519 || ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-            echo \"$0 $1\" >~/.ssh/known_hosts; cat ~/.ssh/id_ed25519.pub";
+            echo 'UpdateHostKeys no' >~/.ssh/config; echo \"$0 $1\" >~/.ssh/known_hosts; cat ~/.ssh/id_ed25519.pub";
         const SERVER: &str = "mkdir -p ~/.ssh /run/sshd; echo \"$0\" >~/.ssh/authorized_keys
             test -e /run/sshd.pid || /usr/sbin/sshd -o UsePAM=no";
         let there = self.whole.plan.node(self.other().console())?;
