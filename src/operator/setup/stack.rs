@@ -15,8 +15,7 @@ use crate::sys::Program;
 use crate::types::{NodeName, listed};
 
 const JOINING: Duration = Duration::from_secs(180);
-const NO_START: &str = "journalctl on that node tells why; with SBD, it needs the watchdog and the disks; to do without \
-                        SBD, begin with pcs cluster destroy --all";
+const NO_START: &str = "journalctl on that node tells why; with SBD, it needs the watchdog and the disks";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Tool {
