@@ -42,14 +42,19 @@ impl Configured {
     }
 }
 
-/// The configuration without what the agent may have written already: the nodes' attributes, and its own set of properties.
+/// The configuration without what the agent may have written already: the nodes' attributes, and its own set of
+/// properties. `have-watchdog` is left out too, since the DC sets it by whether `sbd` runs in that lab.
 fn administrators_part(xml: &str) -> Result<String> {
     let Ok(document) = Document::parse(xml) else { return unexpected(format!("cibadmin printed no XML: '{xml}'")) };
-    let is_agents = |part: &Node<'_, '_>| match part.tag_name().name() {
+    let is_written = |part: &Node<'_, '_>| match part.tag_name().name() {
         "cluster_property_set" => part.attribute("id") != Some("cib-bootstrap-options"),
+        "nvpair" => part.attribute("name") == Some("have-watchdog"),
         name => name == "nodes",
     };
-    Ok(document.descendants().filter(is_agents).fold(xml.to_owned(), |rest, part| rest.replace(&xml[part.range()], "")))
+    Ok(document
+        .descendants()
+        .filter(is_written)
+        .fold(xml.to_owned(), |rest, part| rest.replace(&xml[part.range()], "")))
 }
 
 #[cfg(test)]
@@ -65,5 +70,14 @@ mod tests {
         let whole =
             with("<cluster_property_set id='pgbaton-pgsql'><nvpair/></cluster_property_set>", "<nodes><node/></nodes>");
         assert_eq!(administrators_part(&whole).unwrap(), with("", ""));
+    }
+
+    #[test]
+    fn no_lab_inherits_whether_another_has_watchdogs() {
+        let with =
+            |pairs: &str| format!("<cluster_property_set id='cib-bootstrap-options'>{pairs}</cluster_property_set>");
+        let own = "<nvpair name='stonith-enabled' value='true'/>";
+        let whole = with(&format!("<nvpair name='have-watchdog' value='false'/>{own}"));
+        assert_eq!(administrators_part(&whole).unwrap(), with(own));
     }
 }
