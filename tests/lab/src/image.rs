@@ -13,6 +13,7 @@ use crate::error::{Doing, Error, Result, unexpected};
 use crate::{package, paths, plan, run};
 
 const PACKAGES: &[&str] = &[
+    "ansible-core",
     "barman",
     "barman-cli",
     "booth",
