@@ -11,6 +11,7 @@ use super::steps::server::{startup, stopping};
 use super::steps::{slots, sync};
 use crate::instance::files::signal_file;
 use crate::instance::process::{progress, shutdown};
+use crate::instance::rejoin::upgrade::aside::is_stopping_for_upgrade;
 use crate::instance::server::observe;
 use crate::instance::{Ending, Session};
 use crate::policy::lifecycle::demote::{
@@ -159,7 +160,8 @@ fn start_after(cx: &Context, ending: Ending, launching: Launching, withdrawing: 
         log::warn!("demoted by force; the next election compares positions before promoting");
     }
     let left = final_position::record_checkpoint(cx, ending);
-    let started = startup::launch_standby(cx, Check::Nothing, launching);
+    let stays_down = cx.notes.load().transition.stop_planned == Some(true) && is_stopping_for_upgrade(cx.instance());
+    let started = if stays_down { Ok(()) } else { startup::launch_standby(cx, Check::Nothing, launching) };
     final_position::finish_publishing(cx, left);
     publication::finish_withdrawing(cx, withdrawing.published);
     slots::finish_withdrawing_hold(cx, withdrawing.hold);

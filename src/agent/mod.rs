@@ -16,6 +16,7 @@ mod validate;
 use std::time::Duration;
 
 use crate::instance::process::mandate;
+use crate::instance::rejoin::upgrade::marker::awaits_database;
 use crate::instance::{Instance, reconnection};
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
 use crate::sys::Timing;
@@ -41,7 +42,7 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     let request = Request::read(environment);
     let request = request.map_err(|e| Failure::new(ExitCode::Arguments, format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     start_log(&request, word);
-    let cx = Context::new(request);
+    let cx = Context::new(with_clone_after_upgrade(request, action));
     let timing = Timing::begin(|| format!("action {word} with {:?}", cx.request.meta));
     let outcome = pgbouncer::around(&cx, action, || act(action, &cx));
     timing.end(|| format!("{outcome:?}"));
@@ -49,6 +50,14 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
         publish_mandate(&cx);
     }
     outcome
+}
+
+/// A standby's directory for a new major version is filled once, whatever `rejoin` says.
+fn with_clone_after_upgrade(mut request: Request, action: Action) -> Request {
+    if matches!(action, Action::Start | Action::Monitor) && awaits_database(request.parameters.data_directory()) {
+        request.parameters.allow_clone();
+    }
+    request
 }
 
 /// Lets `pgbaton health` know the server that has been promoted, adopted or restarted as the primary.

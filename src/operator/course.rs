@@ -72,6 +72,21 @@ pub(super) fn take(options: &Options, repeated: Repeated, command: impl FnOnce()
     outcome
 }
 
+/// The right to run this command for this resource, with whatever arguments.
+pub(super) fn alone(command: &str, resource: &str) -> Result<Flock<File>, Error> {
+    let path = Path::new(RUNNING).join(format!("{command}-{resource}"));
+    let file =
+        open_turn(&path).map_err(|error| refused_unchanged(format!("cannot open {}: {error}", path.display())))?;
+    Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|_| {
+        refused_unchanged(format!("another {command} is running on this node; wait for it, or interrupt it"))
+    })
+}
+
+fn open_turn(path: &Path) -> io::Result<File> {
+    DirBuilder::new().recursive(true).mode(0o700).create(RUNNING)?;
+    File::options().read(true).append(true).create(true).open(path)
+}
+
 /// Asks the user to type `word` unless `--yes` was given, and then begins to act.
 pub(super) fn begin(yes: bool, question: &str, word: &str) -> Result<(), Error> {
     if !yes {
@@ -187,9 +202,7 @@ fn await_turn(out: Output) -> io::Result<Awaited> {
     let words: Vec<_> = std::env::args_os().skip(1).collect();
     let line = format!("{words:?} {:?}", std::env::var_os("PGBATON_RESOURCE"));
     let path = Path::new(RUNNING).join(format!("{:016x}", stable_hash(&line)));
-    DirBuilder::new().recursive(true).mode(0o700).create(RUNNING)?;
-    let file = File::options().read(true).append(true).create(true).open(&path)?;
-    let mut file = match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
+    let mut file = match Flock::lock(open_turn(&path)?, FlockArg::LockExclusiveNonblock) {
         Ok(file) => file,
         Err((file, _)) => {
             out.step("the same command is still running on this node; waiting for it");

@@ -12,6 +12,7 @@ pub mod error;
 pub mod explain;
 pub mod hba;
 pub mod health;
+mod held;
 pub mod history;
 pub mod kept;
 pub mod layout;
@@ -31,6 +32,7 @@ pub mod site;
 pub mod status;
 pub mod switchover;
 mod time;
+mod upgrade;
 mod usage;
 
 use clap::error::ErrorKind;
@@ -139,6 +141,7 @@ impl Command {
 enum NewerCommand {
     Reload(reload::Arguments),
     Drill(drill::Arguments),
+    Upgrade(upgrade::Arguments),
 }
 
 impl NewerCommand {
@@ -146,6 +149,7 @@ impl NewerCommand {
         match self {
             NewerCommand::Reload(arguments) => reload::run(options, arguments),
             NewerCommand::Drill(arguments) => drill::run(options, arguments),
+            NewerCommand::Upgrade(arguments) => upgrade::run(options, arguments),
         }
     }
 }

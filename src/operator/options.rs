@@ -1,6 +1,6 @@
 //! The options that all commands share.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, Args, ValueEnum};
@@ -72,4 +72,9 @@ impl Options {
 pub fn duration(text: &str) -> Result<Duration, &'static str> {
     let is_sensible = |time: &Duration| !time.is_zero() && time.as_secs() <= 366 * 86_400;
     parse_span(text).filter(is_sensible).ok_or("give a time like 90s, 30min or 2h")
+}
+
+pub(super) fn absolute(text: &str) -> Result<PathBuf, &'static str> {
+    let path: PathBuf = Path::new(text).components().collect();
+    Some(path).filter(|it| it.is_absolute() && it.file_name().is_some()).ok_or("give an absolute path")
 }

@@ -437,6 +437,10 @@ impl Parameters {
         self.given_config_file().unwrap_or_else(|| self.pgdata.join("postgresql.conf"))
     }
 
+    pub(crate) fn allow_clone(&mut self) {
+        "clone".clone_into(&mut self.rejoin);
+    }
+
     fn given_config_file(&self) -> Option<PathBuf> {
         start_option(&self.start_opts, "config_file").map(PathBuf::from)
     }

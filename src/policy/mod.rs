@@ -29,6 +29,7 @@ pub mod slots;
 pub mod stream;
 pub mod succession;
 pub mod sync;
+pub(crate) mod upgrade;
 pub mod wal_end;
 pub(crate) mod warnings;
 

@@ -12,7 +12,7 @@ use crate::instance::files::settings;
 use crate::instance::files::shared_hba::rules_in;
 use crate::instance::files::{control, data_directory, promise};
 use crate::instance::other_site::Client;
-use crate::instance::peer::SQL;
+use crate::instance::peer::{PHYSICAL, SQL};
 use crate::instance::{Instance, checkup};
 use crate::policy::change::hba::for_clients_only_in;
 use crate::policy::doctor::facts::Sites;
@@ -23,7 +23,7 @@ use crate::policy::overview::pacemaker::Member;
 use crate::policy::site::adoption::{Known, is_second_writer, judge};
 use crate::policy::site::facts::{Judged, Other, Site, StandbySite, View, complaint, several_primaries, spokesman};
 use crate::sys::{Deadline, in_time};
-use crate::types::{Score, SharedHba, from_hex};
+use crate::types::{Score, SharedHba, SystemId, from_hex};
 
 /// How long a monitor waits for the other site: two logins over a long distance.
 const ANSWER: Duration = Duration::from_secs(3);
@@ -100,6 +100,16 @@ pub(crate) fn second_writer(node: &Node, durable: &Durable, patience: Duration) 
     let answers = client.and_then(|client| client.identify_all(node.deadline.at_most(patience)));
     let answers = answers.map_err(|why| Unknown(format!("the other site does not answer: {why}")))?;
     Ok(answers.into_iter().find(|other| is_second_writer(&Known::of(durable), &other.server)))
+}
+
+/// The system identifier and the major version of the server that answers for the other site.
+pub(crate) fn other_sites_database(instance: &Instance, deadline: Deadline) -> Result<(SystemId, u32), String> {
+    let client = Client::new(instance, deadline)?;
+    let answers = client.identify_all(deadline.at_most(deadline.remaining() / 2))?;
+    let other = spokesman(&answers).ok_or("no host is named")?;
+    let answer = client.ask(&other.endpoint, PHYSICAL, &["SHOW server_version_num"], deadline)?;
+    let version: u32 = answer.get("server_version_num").ok_or("its server names no version")?;
+    Ok((other.server.system, version / 10_000))
 }
 
 /// For a command: both sites, if there are two. It returns in time even if this node's disk hangs.

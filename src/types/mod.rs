@@ -34,7 +34,7 @@ pub use lsn::{Lsn, ParsePositionError, Position, Timeline};
 pub use moment::{Moment, ParseMomentError};
 pub use node::{NodeName, ParseNodeNameError};
 pub(crate) use notation::{INFINITY, pacemaker_interval, pacemaker_score, pacemaker_timeout};
-pub(crate) use order::{NodeOrder, NodeTask};
+pub(crate) use order::{NodeOrder, NodeTask, UpgradeStep};
 pub use order::{Order, Reply, Task};
 pub use priorities::Priorities;
 pub use record::{Newer, Record, Stored, Versioned};

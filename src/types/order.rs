@@ -50,7 +50,7 @@ impl fmt::Display for Order {
     }
 }
 
-/// Any value of the parameter `request`: an [`Order`], or `TIME reload NODE`.
+/// Any value of the parameter `request`: an [`Order`], `TIME reload NODE`, or `TIME upgrade NODE STEP PLAN`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NodeOrder {
     pub time: u64,
@@ -68,6 +68,29 @@ pub(crate) enum NodeTask {
     Release(NodeName),
     /// Have the server read its configuration files and certificates again.
     Reload,
+    /// Take a step of the major upgrade whose plan has this digest.
+    Upgrade(UpgradeStep, u64),
+}
+
+/// What a node does for a major upgrade while its old server runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum UpgradeStep {
+    /// Try the new version out, and leave nothing.
+    Check,
+    Prepare,
+    Cancel,
+}
+
+impl UpgradeStep {
+    const ALL: [UpgradeStep; 3] = [UpgradeStep::Check, UpgradeStep::Prepare, UpgradeStep::Cancel];
+
+    fn word(self) -> &'static str {
+        match self {
+            UpgradeStep::Check => "check",
+            UpgradeStep::Prepare => "prepare",
+            UpgradeStep::Cancel => "cancel",
+        }
+    }
 }
 
 impl NodeOrder {
@@ -81,6 +104,9 @@ impl NodeOrder {
             ("clone", [source]) => NodeTask::Clone(Some(source.parse().ok()?)),
             ("release", [standby]) => NodeTask::Release(standby.parse().ok()?),
             ("reload", []) => NodeTask::Reload,
+            ("upgrade", [step, plan]) => {
+                NodeTask::Upgrade(UpgradeStep::ALL.into_iter().find(|it| it.word() == *step)?, plan.parse().ok()?)
+            }
             _ => return None,
         };
         Some(NodeOrder { time: time.parse().ok()?, node: node.parse().ok()?, task })
@@ -98,7 +124,7 @@ impl NodeOrder {
             NodeTask::RestartInPlace => Task::RestartInPlace,
             NodeTask::Clone(source) => Task::Clone(source),
             NodeTask::Release(standby) => Task::Release(standby),
-            NodeTask::Reload => return None,
+            NodeTask::Reload | NodeTask::Upgrade(..) => return None,
         };
         Some(Order { time: self.time, node: self.node.clone(), task })
     }
@@ -126,6 +152,7 @@ impl fmt::Display for NodeOrder {
             NodeTask::Clone(Some(source)) => write!(f, "{time} clone {node} {source}"),
             NodeTask::Release(standby) => write!(f, "{time} release {node} {standby}"),
             NodeTask::Reload => write!(f, "{time} reload {node}"),
+            NodeTask::Upgrade(step, plan) => write!(f, "{time} upgrade {node} {} {plan}", step.word()),
         }
     }
 }

@@ -23,6 +23,8 @@ use crate::policy::overview::definition::{ACCEPTED_ON, DRILLED, RESTORED_ON};
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::pgbouncer::Pause;
 use crate::policy::site::facts::Heard;
+use crate::policy::upgrade::plan::Plan;
+use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
 use crate::types::{Ballot, Hold, Intent, Lsn, Order, Record, Score, Timeline};
 
 attributes! {
@@ -196,6 +198,14 @@ attributes! {
         effect: "It counts as missing.",
     }
 
+    /// The node and the version of a major upgrade, and whether it is committed.
+    UNFINISHED_UPGRADE: Unfinished {
+        name: Fixed(UPGRADE),
+        place: UpgradeSet,
+        if_newer: Ignored,
+        effect: "It counts as missing.",
+    }
+
     /// Whether a refusal has counted the node's vote.
     TALLY: Mark {
         name: Suffix("tally"),
@@ -250,6 +260,15 @@ attributes! {
         place: Permanent,
         if_newer: Ignored,
         effect: "It is not shown. Its node replaces it.",
+    }
+
+    /// What a major upgrade changes, while the nodes are asked to check it or to prepare for it. With the usual name it
+    /// would replace the ballots of a resource `<resource>-upgrade`, which earlier releases accept.
+    UPGRADE_PLAN: Plan {
+        name: Around("pgbaton_upgrade-", ""),
+        place: Private,
+        if_newer: Ignored,
+        effect: "The node refuses the upgrade.",
     }
 
     /// An order for an instance that cannot start.
@@ -352,6 +371,14 @@ attributes! {
     RESTORE_ACCEPTED_ON: String {
         name: Fixed(ACCEPTED_ON),
         place: RestoreSet,
+        if_newer: Accepted,
+        effect: "None: the value has no format of pgbaton's.",
+    }
+
+    /// Pacemaker's switch that stops all instances for a major upgrade.
+    UPGRADE_TARGET_ROLE: String {
+        name: Fixed("target-role"),
+        place: UpgradeSet,
         if_newer: Accepted,
         effect: "None: the value has no format of pgbaton's.",
     }

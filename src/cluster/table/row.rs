@@ -51,6 +51,8 @@ pub(crate) enum Place {
     PauseSet,
     /// A meta attribute of the primitive, in the set `pgbaton-<resource>-restore`.
     RestoreSet,
+    /// A meta attribute of the primitive, in the set `pgbaton-<resource>-upgrade`.
+    UpgradeSet,
 }
 
 impl Place {
@@ -62,6 +64,11 @@ impl Place {
     /// The id of the set of meta attributes for a restore.
     pub(crate) fn restore_set(resource: &str) -> String {
         format!("pgbaton-{resource}-restore")
+    }
+
+    /// The id of the set of meta attributes for a major upgrade.
+    pub(crate) fn upgrade_set(resource: &str) -> String {
+        format!("pgbaton-{resource}-upgrade")
     }
 
     /// The id of the resource's set of cluster properties.

@@ -60,7 +60,7 @@ impl Released {
     }
 
     fn attributes_in_the_cib(&mut self) {
-        use Place::{PauseSet, Permanent, RestoreSet, Transient};
+        use Place::{PauseSet, Permanent, RestoreSet, Transient, UpgradeSet};
         self.name(&FINAL_POSITION, "pgbaton-pgsql-left", Permanent);
         self.name(&DISQUALIFICATION, "pgbaton-pgsql-lacks", Permanent);
         self.name(&KEPT, "pgbaton-pgsql-kept", Permanent);
@@ -74,6 +74,8 @@ impl Released {
         self.texts(&RESTORE_TARGET_ROLE, "target-role", RestoreSet, &["Stopped"]);
         self.texts(&RESTORE_ON, "pgbaton-restore-on", RestoreSet, &["srv1"]);
         self.texts(&RESTORE_ACCEPTED_ON, "pgbaton-restore-accepted-on", RestoreSet, &["srv1"]);
+        self.texts(&UPGRADE_TARGET_ROLE, "target-role", UpgradeSet, &["Stopped"]);
+        self.texts(&UNFINISHED_UPGRADE, "pgbaton-upgrade", UpgradeSet, &["srv1 17 begun", "srv1 17 committed"]);
     }
 
     fn private_attributes(&mut self) {
@@ -104,6 +106,10 @@ impl Released {
         self.texts(&HANDOVER, "pgbaton-pgsql-handover", Private, &["8 1795489931123"]);
         self.texts(&INTENT, "pgbaton-pgsql-intent", Private, &["8 2026-11-24T03:22:09Z root@srv3 kernel update"]);
         self.texts(&REQUEST, "pgbaton-pgsql-request", Private, &["1795489931 clone srv1 srv2"]);
+        let layout = r#"{"major":15,"bindir":"/b","pgdata":"/d","datadir":null,"start_opts":"","settings":""}"#;
+        let plan = format!(r#"{{"old":{layout},"new":{layout},"primary":"srv1","linker":null,"given":[["a","b"]]}}"#);
+        let plan: String = plan.bytes().map(|byte| format!("{byte:02x}")).collect();
+        self.texts(&UPGRADE_PLAN, "pgbaton_upgrade-pgsql", Private, &[&plan]);
         self.name(&REASON, "pgbaton-pgsql-reason", Private);
         self.name(&LAG, "pgbaton-pgsql-lag", Private);
         self.name(&ABOUT, "pgbaton-pgsql-about", Private);
@@ -223,6 +229,7 @@ fn place_in_the_manual(place: Place) -> &'static str {
         Place::Private => "Private",
         Place::PauseSet => "Meta attributes of the clone, in the set `-pause`",
         Place::RestoreSet => "Meta attributes of the primitive, in the set `-restore`",
+        Place::UpgradeSet => "Meta attributes of the primitive, in the set `-upgrade`",
     }
 }
 

@@ -79,6 +79,12 @@ pub(super) fn question(instance: &Instance, pgdata: &Path, name: &str) -> Result
     Ok(program.args(["-C", name, "-D"]).arg(pgdata).args(&options))
 }
 
+/// What the server says about its configuration files as it reads them.
+pub(in crate::instance) fn complaints(instance: &Instance, deadline: Deadline) -> Result<String, SettingsError> {
+    let output = question(instance, &instance.parameters.pgdata, "port")?.output(deadline);
+    output.map(|output| output.stderr).map_err(|cause| SettingsError::Read { name: "port".to_owned(), cause })
+}
+
 fn read_in(
     instance: &Instance,
     pgdata: &Path,

@@ -22,6 +22,8 @@ use super::paths::{self, resolve};
 use super::source::Source;
 use super::staging::{self, Staging};
 use super::tree::size_of;
+use super::upgrade::link;
+use super::upgrade::marker::Upgrade;
 use super::{from_backup, own_files, restored, tablespaces};
 use crate::instance::Instance;
 use crate::instance::files::io::sync_directory;
@@ -29,6 +31,7 @@ use crate::instance::files::{control, layout, settings, signal_file, volume};
 use crate::instance::wal::unarchived;
 use crate::policy::rejoin::placing::{NewSite, Next, refusal_of_new};
 use crate::policy::restore::{backup_time, expanded, unusable};
+use crate::policy::upgrade::plan::Method;
 use crate::sys::{Deadline, Owner, now};
 use crate::types::{Conninfo, Lsn, Timeline};
 
@@ -154,13 +157,12 @@ impl Clone<'_> {
         let spaces = self.tablespaces();
         self.claim_new_places(&spaces, marker)?;
         let (mut staging, mut hold) = (self.stage(marker)?, None);
-        let has_command = !self.instance.parameters.clone_command.trim().is_empty() && marker.from.is_none();
-        let by_command = has_command.then(|| self.copy_by_command(marker, &staging));
-        if let Some(Err(why)) = &by_command {
-            log::warn!("clone_command: {why}; using pg_basebackup instead");
+        let otherwise = self.copy_otherwise(marker, &staging);
+        if let Some(Err(why)) = &otherwise {
+            log::warn!("{why}; using pg_basebackup instead");
             staging = self.stage(marker)?;
         }
-        if by_command != Some(Ok(())) {
+        if otherwise != Some(Ok(())) {
             hold = self.copy(marker, &staging, &spaces)?;
             restored::remove(data).map_err(|e| format!("cannot remove the note of an earlier restore: {e}"))?;
         }
@@ -171,6 +173,23 @@ impl Clone<'_> {
         sync_directory(&copy).map_err(|e| format!("cannot sync {}: {e}", copy.display()))?;
         marker.whole = true;
         marker.save(data).map(|()| hold)
+    }
+
+    /// Tries what spares the source, if there is such a way. Right after an upgrade no backup has the new version.
+    fn copy_otherwise(&self, marker: &mut Marker, staging: &Staging) -> Option<Result<(), String>> {
+        let Clone { instance, owner, source, .. } = self;
+        match Upgrade::to_directory(instance.data_directory()).ok().flatten() {
+            Some(upgrade) if upgrade.method == Method::Link && marker.from.is_none() => {
+                let linked = link::fill(&link::Primary { instance, owner, source }, &upgrade, marker, staging);
+                if linked.is_ok() {
+                    log::info!("linked this node's own tables and indexes into the new data directory");
+                }
+                Some(linked.map_err(|why| format!("this node does not link its old files: {why}")))
+            }
+            Some(_) => None,
+            None if instance.parameters.clone_command.trim().is_empty() || marker.from.is_some() => None,
+            None => Some(self.copy_by_command(marker, staging).map_err(|why| format!("clone_command: {why}"))),
+        }
     }
 
     /// Creates empty staging directories under a new name.
@@ -363,7 +382,10 @@ impl Clone<'_> {
     /// a replication connection lists none, and SQL shows neither links nor modes.
     fn put_back(&self, marker: &mut Marker) -> io::Result<()> {
         let (data, home) = (self.instance.data_directory(), self.home());
-        let Some(kept) = marker.kept.clone().filter(|kept| kept.is_dir() && !marker.touched) else { return Ok(()) };
+        let Some(kept) = marker.kept.clone().filter(|kept| kept.is_dir() && !marker.touched && !marker.was_empty)
+        else {
+            return Ok(());
+        };
         self.staging(marker).remove()?;
         self.moving(marker, &home, "").vacate()?;
         marker.outside.0.retain(|outside| kept.join(&outside.link).is_symlink());

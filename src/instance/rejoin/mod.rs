@@ -30,6 +30,7 @@ pub mod supervisor;
 mod tablespaces;
 pub mod target_archive;
 mod tree;
+pub(crate) mod upgrade;
 pub mod worker;
 
 pub use marker::{Found, Marker, Phase, Task};

@@ -1,5 +1,6 @@
 //! The worker: the process that rewinds or clones, as the instance's system user, for as long as it takes.
 
+use std::path::Path;
 use std::time::Duration;
 
 use super::basebackup::Clone;
@@ -11,6 +12,7 @@ use super::obstacles::refuse_shared_volume;
 use super::rewind::{self, Rewind};
 use super::source::Source;
 use super::target_archive;
+use super::upgrade::marker::Upgrade;
 use crate::instance::Instance;
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
@@ -98,8 +100,21 @@ fn attempt(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Opti
         marker.save(instance.data_directory())?;
     }
     put_configuration_back(instance, marker)?;
+    take_over_from_upgrade(instance.data_directory(), marker)?;
     let (owner, source) = tools(instance, marker)?;
     Clone { instance, owner, source, lock }.run(marker)
+}
+
+/// The empty directory of a new version gets the node's own files and places, as if those had just been kept aside.
+fn take_over_from_upgrade(data: &Path, marker: &mut Marker) -> Result<(), String> {
+    if marker.phase != Phase::Planned || !marker.was_empty {
+        return Ok(());
+    }
+    let Some(upgrade) = Upgrade::to_directory(data)?.filter(|it| it.own_files().is_dir()) else { return Ok(()) };
+    marker.kept = Some(upgrade.own_files());
+    marker.outside = upgrade.new_places();
+    marker.phase = Phase::Kept;
+    marker.save(data)
 }
 
 fn try_rewind(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Option<Hold>, RewindError> {

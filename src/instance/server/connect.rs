@@ -25,6 +25,15 @@ pub fn connect(instance: &Instance, deadline: Deadline) -> Result<Session, SqlEr
         .map(|(session, _)| session)
 }
 
+/// The same, to another database than `pgdatabase`.
+pub(in crate::instance) fn to_database(
+    instance: &Instance,
+    name: &str,
+    deadline: Deadline,
+) -> Result<Session, SqlError> {
+    connect_by(instance, pidfile::read(instance).as_ref(), name, deadline).map(|(session, _)| session)
+}
+
 /// Like [`connect`], with a `postmaster.pid` that was already read, and to the given database. Also returns the
 /// server's role.
 pub(super) fn connect_by(

@@ -68,7 +68,7 @@ impl Row {
     }
 
     /// The text of the only column.
-    pub(super) fn into_value(self) -> Option<String> {
+    pub(in crate::instance) fn into_value(self) -> Option<String> {
         self.0.into_iter().next()?.1
     }
 }

@@ -15,7 +15,7 @@ use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused, refused_unchanged};
 use super::options::Options;
 use super::output::Tone;
-use crate::cluster::{promotion_history, restore as in_cib};
+use crate::cluster::{held, promotion_history};
 use crate::instance::rejoin::restore::ahead::{self, Fetched};
 use crate::instance::rejoin::restore::{self, Recovered, Restore, Sources, Wish};
 use crate::policy::restore::Target;
@@ -131,7 +131,7 @@ fn accept(run: &Run<'_>) -> Outcome {
     let now = run.again()?;
     now.refuse_if_it_ran()?;
     let record = now.accepted().map_or_else(|| now.commit(&mut restore), Ok).map_err(|why| run.unfinished(why))?;
-    in_cib::sweep(cluster, options.deadline(10)).map_err(|why| run.unfinished(why))?;
+    held::sweep(cluster, options.deadline(10)).map_err(|why| run.unfinished(why))?;
     enter_in_history(run, &record, &state.wish.target);
     restore.finish(&record).map_err(|why| run.unfinished(why))?;
     if !restore::archive_new_timeline(&run.instance, &run.context.definition.resource) {

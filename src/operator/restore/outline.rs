@@ -6,6 +6,7 @@ use super::run::Run;
 use crate::cluster::restore as in_cib;
 use crate::instance::files::data_directory;
 use crate::operator::error::Exit;
+use crate::operator::held;
 use crate::policy::restore::{Target, backup_time, expanded};
 use crate::sys::now;
 use crate::types::for_shell;
@@ -23,7 +24,7 @@ pub(super) fn to_recover(run: &Run<'_>, target: &Target, command: &str) -> Vec<S
     let options = target.options(run.timeline(), data_directory::major_version(&run.instance).unwrap_or_default());
     let options: Vec<_> = options.iter().map(|word| for_shell(word)).collect();
     let mut commands = vec![
-        run.switch("disable", "stop"),
+        held::switch(&run.context, "disable", "stop"),
         format!("mv {data} {data}.kept-TIME"),
         expanded(command, run.instance.data_directory(), &backup_time(Some(target), now())),
         format!("touch {data}/recovery.signal"),
@@ -54,7 +55,7 @@ pub(super) fn to_cancel(run: &Run<'_>) -> Vec<String> {
 }
 
 pub(super) fn to_start(run: &Run<'_>) -> String {
-    run.switch("enable", "start")
+    held::switch(&run.context, "enable", "start")
 }
 
 fn pg_ctl(run: &Run<'_>, verb: &str) -> String {

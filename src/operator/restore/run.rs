@@ -3,23 +3,22 @@
 use serde_json::json;
 
 use super::arguments::Arguments;
-use crate::cluster::{reserved, restore as in_cib, retry, site};
+use crate::cluster::{reserved, restore as in_cib, site};
 use crate::instance::Instance;
 use crate::instance::files::promise;
 use crate::instance::rejoin::restore::{self, Restore, State, Wish};
-use crate::operator::change;
 use crate::operator::context::Context;
 use crate::operator::course::{self};
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::options::Options;
 use crate::operator::output::text;
+use crate::operator::{change, held};
 use crate::policy::findings::gate::Operation;
 use crate::policy::overview::definition::{ACCEPTED_ON, RESTORED_ON};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::restore::Target;
-use crate::policy::sync::target;
-use crate::types::{NodeName, Record, Recorded, Timeline, stable_hash};
+use crate::types::{NodeName, Record, Timeline, stable_hash};
 
 /// The cluster and this node, as the command has found them.
 pub(super) struct Run<'a> {
@@ -29,10 +28,6 @@ pub(super) struct Run<'a> {
     pub(super) instance: Instance,
     pub(super) node: NodeName,
     pub(super) state: Option<State>,
-}
-
-fn is_disabled(context: &Context) -> bool {
-    context.definition.meta.get("target-role").is_some_and(|role| role.eq_ignore_ascii_case("stopped"))
 }
 
 /// The highest timeline that any node is known to have created or reserved.
@@ -121,25 +116,20 @@ impl<'a> Run<'a> {
         if !now.is_stopped() || now.overview.durable.record != durable.record {
             return Err(refused("the resource was started meanwhile"));
         }
-        in_cib::replace_records(
-            cluster,
-            &now.context.snapshot.cib,
-            &record,
-            now.is_synchronous(),
-            options.deadline(10),
-        )?;
+        in_cib::accept(cluster, &now.context.snapshot.cib, &record, now.is_synchronous(), options.deadline(10))?;
         let last = record.history.last();
         out.step(&format!("the records are replaced: timeline {} begins at {}", last.timeline, last.begin));
         Ok(record)
     }
 
     pub(super) fn is_synchronous(&self) -> bool {
-        target::Wish::is_on(&self.context.definition.parameters()) || self.overview.durable.claim != Recorded::Absent
+        held::is_synchronous(&self.context, &self.overview)
     }
 
     pub(super) fn is_stopped(&self) -> bool {
-        let is_down = self.overview.status.members.iter().all(|it| it.role.is_none() && it.doing.is_none());
-        is_down && is_disabled(&self.context) && self.holder() == Some(self.node.as_str()) && self.check().is_ok()
+        held::is_stopped(&self.context, &self.overview)
+            && self.holder() == Some(self.node.as_str())
+            && self.check().is_ok()
     }
 
     /// Has Pacemaker stop all instances.
@@ -164,41 +154,16 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Starts that have failed on the old data, or because of the restore, are tried again.
     pub(super) fn start_all(&self) -> Result<(), Error> {
-        let Context { out, cluster, options, .. } = &self.context;
-        let members = self.again()?.overview.status.members;
-        for member in members.iter().filter(|it| it.is_given_up && it.presence == Presence::Online) {
-            retry::clean_up(cluster, &member.name, options.deadline(30))?;
-        }
-        in_cib::release(cluster, options.deadline(10))?;
-        if is_disabled(&self.context.again()?) {
-            out.command("The resource is disabled. To start it: ", &self.switch("enable", "start"));
-            return Ok(());
-        }
-        out.step("having Pacemaker start the instances");
-        let has_primary = || {
-            let now = self.context.again()?.glance()?;
-            let primary = now.status.promoted().filter(|it| it.doing.is_none());
-            Ok(primary.inspect(|it| out.step(&format!("{} is the primary", it.name))).is_some())
-        };
-        match course::follow(self.arguments.wait, has_primary) {
-            true => Ok(()),
-            false => {
-                Err(Exit::UnderWay.because("the restore has ended, but there is no primary yet; see pgbaton explain"))
-            }
-        }
+        let release = || in_cib::release(&self.context.cluster, self.context.options.deadline(10));
+        let started = held::start_all(&self.context, &self.again()?.overview, release, self.arguments.wait)?;
+        started.or_under_way("the restore has ended")
     }
 
     pub(super) fn unfinished(&self, why: impl std::fmt::Display) -> Error {
         let program = self.context.program();
         Exit::Attention
             .because(format!("{why}; the restore is unfinished: try again, or run {program} restore --cancel"))
-    }
-
-    /// The command that enables or disables the resource.
-    pub(super) fn switch(&self, pcs: &str, crm: &str) -> String {
-        format!("pcs resource {pcs} {0}  # or: crm resource {crm} {0}", self.context.definition.clone)
     }
 
     pub(super) fn done(&self, outcome: &str, state: Option<&State>) -> Exit {

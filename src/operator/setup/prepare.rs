@@ -5,12 +5,13 @@ use std::path::PathBuf;
 
 use super::machine::{Machine, plain_name};
 use super::runner::{Consent, Runner};
-use super::server::{Location, Server, absolute};
+use super::server::{Location, Server};
 use super::source::{Login, Source};
 use super::{copy, first, secrets, tls};
 use crate::instance::installation::not_installed;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::Options;
+use crate::operator::options::absolute;
 use crate::types::NodeName;
 
 /// Set up PostgreSQL and systemd on this machine, for pgbaton create or pgbaton node add

@@ -11,6 +11,7 @@ use crate::instance::installation::{self, Paths};
 use crate::instance::process::{environment, processes};
 use crate::instance::{Instance, unit};
 use crate::operator::error::{Error, refused};
+use crate::operator::options::absolute;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::configuration::{has_secrets, without_lines};
 use crate::sys::{Owner, Program, read_text};
@@ -32,11 +33,6 @@ pub(super) struct Location {
     /// PostgreSQL's programs [default: those of the packages]
     #[arg(long, value_name = "DIR", value_parser = absolute)]
     bindir: Option<PathBuf>,
-}
-
-pub(super) fn absolute(text: &str) -> Result<PathBuf, &'static str> {
-    let path: PathBuf = Path::new(text).components().collect();
-    Some(path).filter(|it| it.is_absolute() && it.file_name().is_some()).ok_or("give an absolute path")
 }
 
 impl Location {

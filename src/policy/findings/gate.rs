@@ -28,6 +28,10 @@ pub(crate) enum Operation<'a> {
     /// Any other request to this node's agent, or without a node to all that run an instance.
     Change(Option<&'a NodeName>),
     Restore(&'a NodeName),
+    /// A major upgrade on this node, for which all nodes prepare.
+    Upgrade(&'a NodeName),
+    /// The part of it in which no instance may run.
+    StopAll,
     /// Adding or removing these nodes.
     Membership(&'a [NodeName]),
 }
@@ -56,6 +60,14 @@ fn steps<'a>(operation: Operation<'a>, overview: &'a Overview) -> Steps<'a> {
         Operation::Change(Some(node)) => vec![(Step::Change, Some(node))],
         Operation::Change(None) => on_running(Step::Change).collect(),
         Operation::Restore(node) => on_all(Step::Stop).chain([(Step::Restore, Some(node))]).collect(),
+        Operation::Upgrade(node) => {
+            let prepared = members().filter(|it| overview.is_expected(it)).map(|it| (Step::Change, Some(&it.name)));
+            on_all(Step::Stop)
+                .chain(prepared)
+                .chain([(Step::Restore, Some(node)), (Step::Promote, Some(node))])
+                .collect()
+        }
+        Operation::StopAll => on_all(Step::Stop).collect(),
         Operation::Membership(nodes) => {
             let staying = members().filter(|it| !nodes.contains(&it.name) && !it.is_remote);
             // The records about a node that goes are updated by the monitors, its own included.

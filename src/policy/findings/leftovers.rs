@@ -2,14 +2,45 @@
 
 use super::cures;
 use super::facts::Facts;
-use super::sheet::{Checked, Finding, Grade, Sheet};
+use super::sheet::{Checked, Finding, Grade, Sheet, only_if};
 use crate::policy::change::orders::VALID_FOR;
 use crate::policy::overview::definition::{ACCEPTED_ON, Move, RESTORED_ON};
 use crate::policy::overview::moves::{clear_command, is_spent, joining_ban_id};
 use crate::policy::overview::pacemaker::Presence;
+use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
 use crate::types::{Role, for_shell, joined, span};
 
+/// Once the instances run again, only statistics and a clean-up are left, which forbid nothing.
+pub(super) fn upgrade(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let Some(Unfinished { node, to, is_committed }) = Unfinished::parse(facts.meta(UPGRADE)) else { return Ok(()) };
+    let is_present = facts.overview.status.member(node.as_str()).is_some_and(|it| it.presence != Presence::Offline);
+    let (go_on, cancel) = (facts.own(&format!("upgrade --to {to}")), facts.own("upgrade --cancel"));
+    let upgrade = format!("an upgrade to PostgreSQL {to} on {node}");
+    let finding = if !facts.meta("target-role").eq_ignore_ascii_case("stopped") {
+        sheet.warn(format!("{upgrade} is being finished, or its command was killed"))
+    } else if is_committed {
+        sheet.error(format!("{upgrade} is committed, and has yet to start the instances")).about_all_nodes()
+    } else if is_present {
+        let cause =
+            format!("{upgrade} has stopped the instances; if its command was killed, repeat it or run {cancel}");
+        sheet.error(cause).about_all_nodes()
+    } else {
+        let cause = format!("{upgrade} is unfinished, and that node is away; start it, or go on with the old version");
+        sheet.error(cause).about_all_nodes()
+    };
+    if is_present {
+        finding.on(&node).cure(go_on);
+    } else if is_committed {
+        finding.see("man pgbaton-upgrades");
+    } else {
+        finding.cure(cancel);
+    }
+    Ok(())
+}
+
 pub(super) fn restore_or_target_role(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    // Its target-role is no administrator's.
+    only_if(facts.meta(UPGRADE).is_empty())?;
     let role = facts.meta("target-role");
     if !facts.meta(RESTORED_ON).is_empty() {
         restore(facts, sheet);

@@ -49,9 +49,9 @@ pub(crate) enum Step {
     Clone,
     /// Its agent applies a change.
     Change,
-    /// Its instance is stopped for a restore.
+    /// Its instance is stopped for a restore or a major upgrade.
     Stop,
-    /// A backup is restored there, to become the primary.
+    /// A backup is restored there, or its database is upgraded, to become the primary.
     Restore,
     /// Its Corosync gets a new list of nodes.
     Reconfigure,

@@ -60,6 +60,16 @@ pub(crate) static TABLE: &[Row] = &[
     issue_under(MAINTENANCE, "node-maintenance", maintenance::of_nodes).forbids(ANY_STEP),
     issue_under(QUORUM, "no-quorum", cluster::quorum).with(Urgent),
     // What somebody has asked of Pacemaker, or a command has left behind.
+    issue("unfinished-upgrade", leftovers::upgrade, "no unfinished major upgrade").forbids(&[
+        TakeOver,
+        Promote,
+        Demote,
+        Restart,
+        Clone,
+        Change,
+        Restore,
+        Reconfigure,
+    ]),
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
         .forbids(&[TakeOver, Promote]),
     issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote]),

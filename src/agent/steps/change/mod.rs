@@ -7,3 +7,4 @@ pub(crate) mod next_start;
 mod reload;
 pub(crate) mod requests;
 pub(crate) mod restart;
+mod upgrade;

@@ -1,6 +1,6 @@
 //! Obeys the parameter `request`, by the rules of [`crate::policy::change::orders`].
 
-use super::{about, reload, restart};
+use super::{about, reload, restart, upgrade};
 use crate::agent::context::Context;
 use crate::agent::steps::rejoin;
 use crate::policy::change::orders::{REMEMBERED, Verdict, verdict_on};
@@ -30,9 +30,10 @@ fn carry_out(cx: &Context, order: &NodeOrder) -> bool {
         NodeTask::Clone(source) => rejoin::requested::begin(cx, source.as_ref()),
         NodeTask::Release(standby) => release(cx, standby),
         NodeTask::Reload => reload::run(cx),
+        NodeTask::Upgrade(step, plan) => upgrade::run(cx, *step, *plan),
     };
     note_reply(cx, order, reply.clone());
-    reply == Reply::Done && !matches!(order.task, NodeTask::Release(_) | NodeTask::Reload)
+    reply == Reply::Done && !matches!(order.task, NodeTask::Release(_) | NodeTask::Reload | NodeTask::Upgrade(..))
 }
 
 /// The next monitors change the setting and the record.

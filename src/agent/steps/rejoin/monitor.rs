@@ -6,6 +6,7 @@
 //! appears. `stop` ends the wait by removing the marker, and the next `start` begins again.
 
 use super::plan::{self, Completed};
+use super::worker::Awaited;
 use super::{marker, repair, worker};
 use crate::agent::context::Context;
 use crate::agent::fallback::Fallback;
@@ -16,6 +17,7 @@ use crate::instance::files::data_directory;
 use crate::instance::process::processes;
 use crate::instance::rejoin::marker::{Found, find};
 use crate::instance::rejoin::supervisor;
+use crate::instance::rejoin::upgrade::marker::Upgrade;
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
 use crate::policy::rejoin::attempt::Attempt;
@@ -23,6 +25,7 @@ use crate::policy::rejoin::marker::{AtMonitor, at_monitor, is_due, started_by_ha
 use crate::policy::rejoin::plan::Plan;
 use crate::policy::rejoin::shown::condition_of;
 use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
+use crate::policy::upgrade::plan::Method;
 use crate::survey::directory::change_of;
 use crate::types::{ExitCode, Failure, State};
 
@@ -164,7 +167,12 @@ fn clone_or_keep_waiting(cx: &Context, plan: &Plan) -> Result<ExitCode, Failure>
     match (verdict, primary) {
         (Prospect::Clone, Some(primary)) => {
             let clone = plan::repair(cx, &Trouble::Empty, &primary, None)?;
-            worker::start(cx, &clone)?;
+            // Linking takes a moment, and the cluster has no other standby until the next monitor.
+            if !is_to_link(cx) {
+                worker::start(cx, &clone)?;
+            } else if worker::run(cx, &clone)? == Awaited::Finished {
+                return rejoin_done(cx);
+            }
             Ok(report_progress(cx, &clone))
         }
         (Prospect::Clone | Prospect::Wait, _) => {
@@ -180,6 +188,10 @@ fn clone_or_keep_waiting(cx: &Context, plan: &Plan) -> Result<ExitCode, Failure>
         }
         (Prospect::Filled, _) => Ok(report_filled(cx)),
     }
+}
+
+fn is_to_link(cx: &Context) -> bool {
+    Upgrade::to_directory(cx.instance().data_directory()).is_ok_and(|it| it.is_some_and(|it| it.method == Method::Link))
 }
 
 /// Reports that somebody has put an instance where the clone was to go.

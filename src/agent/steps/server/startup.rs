@@ -13,7 +13,7 @@ use crate::agent::steps::{checks, rejoin, restored, sync};
 use crate::instance::ControlData;
 use crate::instance::files::{control, data_directory, signal_file};
 use crate::instance::process::{launch, progress, shutdown};
-use crate::instance::rejoin::restore;
+use crate::instance::rejoin::{restore, upgrade};
 use crate::instance::server::{loaded, observe};
 use crate::instance::wal::{first_segment, history_files};
 use crate::policy::lifecycle::overrides::Archive;
@@ -32,6 +32,7 @@ pub(crate) fn become_standby(cx: &Context, check: Check) -> Result<(), Failure> 
 /// Like [`become_standby`], with the given launch options.
 pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching) -> Result<(), Failure> {
     refuse_during_restore(cx)?;
+    upgrade::aside::before_start(cx.instance()).map_err(Failure::generic)?;
     launched.stays_standby = true;
     let mut pace = Pace::up_to(Duration::from_millis(10));
     let begin = Instant::now();
@@ -158,6 +159,8 @@ fn launch_once(cx: &Context, check: Check, launched: &mut Launching) -> Result<S
         checks::refuse_bad_environment(cx)?;
     }
     rejoin::entry::refuse_half_made(cx)?;
+    // This action may have filled the directory since it began.
+    upgrade::aside::before_start(cx.instance()).map_err(Failure::generic)?;
     // A primary loses the archive status of its WAL only in a power failure.
     let was_primary = check == Check::Configuration && !signal_file::has_standby_signal(cx.instance());
     takeover::write_standby_signal(cx, check)?;

@@ -34,7 +34,7 @@ pub(super) fn pgdg(lab: &Lab) -> Verdict {
     walk_through(lab)
 }
 
-fn rhel_packages() -> Result<String> {
+pub(super) fn rhel_packages() -> Result<String> {
     let readme = readme()?;
     let block = readme.split_once("\n## On RHEL\n").and_then(|(_, rest)| rest.split("```").nth(1));
     block.map_or_else(

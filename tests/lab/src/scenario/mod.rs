@@ -149,6 +149,10 @@ const fn spoiling(name: &'static str, tell: fn(&Lab) -> Verdict, version: Versio
     Scenario { version, fresh: true, spoils: true, ..scenario(name, tell) }
 }
 
+const fn before_upgrade(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
+    spoiling(name, tell, Version::Exactly(versions::major::OLD))
+}
+
 const fn on_bare_machines(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
     Scenario { bare: true, ..scenario(name, tell) }
 }
@@ -559,9 +563,18 @@ pub(crate) const ALL: &[Scenario] = &[
     Scenario { fresh: true, ..scenario("doctor_cures_the_cluster", operator::doctor::doctor_cures_the_cluster) },
     Scenario { fresh: true, ..scenario("doctor_cures_postgresql", operator::doctor::doctor_cures_postgresql) },
     spoiling("minor_upgrade", versions::upgrades::minor, Version::Exactly(versions::upgrades::MINOR[0])),
+    Scenario { bare: true, ..before_upgrade("major_upgrade", versions::major::in_debians_layout) },
     Scenario {
         bare: true,
-        ..spoiling("major_upgrade", versions::upgrades::major, Version::Exactly(versions::upgrades::MAJOR[0]))
+        ..spoiling("major_upgrade_of_pgdg", versions::major::in_pgdgs_layout, Version::Exactly(versions::major::MIDDLE))
+    },
+    before_upgrade("major_upgrade_refused", versions::major::refused),
+    before_upgrade("major_upgrade_cancelled", versions::major_interrupted::cancelled),
+    before_upgrade("major_upgrade_killed", versions::major_interrupted::killed),
+    before_upgrade("major_upgrade_with_power_cuts", versions::major_interrupted::with_power_cuts),
+    Scenario {
+        prepare: Some(harness::sites::build_anew),
+        ..before_upgrade("major_upgrade_of_two_sites", versions::major::at_two_sites)
     },
     spoiling("subscriber_survives", versions::subscriber::survives, Version::AtLeast("17")),
     spoiling("remote_node", remote_node::remote_node, Version::AtLeast("13")),

@@ -1,0 +1,117 @@
+//! What a restore and a major upgrade do in the CIB: stop all instances meanwhile, and then replace the records.
+
+use super::cib::{Cib, delete};
+use super::record::{announced_name, configuration_xml, modify, property_xml, record_name};
+use super::safety_records::{lacks_name, left_name};
+use super::table::Row;
+use super::xml::Element;
+use super::{Cluster, ClusterError, bounded, claim};
+use crate::sys::{Deadline, Program};
+use crate::types::{Claim, Record};
+
+/// A set of meta attributes on the primitive, whose `target-role` overrides the clone's. The administrator's own stays
+/// as it is.
+pub(super) struct Hold<'a> {
+    cluster: &'a Cluster,
+    set: Element,
+}
+
+impl<'a> Hold<'a> {
+    pub(super) fn new(cluster: &'a Cluster, id: String) -> Self {
+        Hold { cluster, set: Element::new("meta_attributes", &[("id", &id), ("score", "INFINITY")]) }
+    }
+
+    fn id_of(&self, row: &Row) -> String {
+        format!("{}-{}", self.set.get("id"), row.name(&self.cluster.resource))
+    }
+
+    pub(super) fn with(mut self, row: &Row, value: &str) -> Self {
+        let (id, name) = (self.id_of(row), row.name(&self.cluster.resource));
+        self.set.children.push(Element::new("nvpair", &[("id", &id), ("name", &name), ("value", value)]));
+        self
+    }
+
+    pub(super) fn into_set(self) -> Element {
+        self.set
+    }
+
+    pub(super) fn write(self, deadline: Deadline) -> Result<(), ClusterError> {
+        merge_into_primitive(self.cluster, &[self.set], deadline)
+    }
+
+    pub(super) fn remove(self, deadline: Deadline) -> Result<(), ClusterError> {
+        delete(&format!("//meta_attributes[@id='{}']", self.set.get("id")), deadline)
+    }
+
+    pub(super) fn remove_only(self, row: &Row, deadline: Deadline) -> Result<(), ClusterError> {
+        delete(&format!("//nvpair[@id='{}']", self.id_of(row)), deadline)
+    }
+}
+
+fn primitive(cluster: &Cluster, sets: &[Element]) -> Element {
+    sets.iter().cloned().fold(Element::new("primitive", &[("id", &cluster.resource)]), Element::with)
+}
+
+pub(super) fn merge_into_primitive(
+    cluster: &Cluster,
+    sets: &[Element],
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let change = primitive(cluster, sets).to_string();
+    let tool = Program::new("cibadmin").args(["--modify", "--scope", "resources", "--xml-text", &change]);
+    Ok(tool.run(bounded(deadline)).map(drop)?)
+}
+
+/// The records that lose their meaning.
+pub(super) fn void_names(cluster: &Cluster) -> [String; 3] {
+    [announced_name(cluster), left_name(cluster), lacks_name(cluster)]
+}
+
+/// Replaces all records in one change, which raises `admin_epoch` so that no absent node brings the old ones back. With
+/// `is_synchronous` the record's node alone has the commits. A modification removes nothing, so the others are emptied.
+/// The same change merges `sets` into the primitive.
+pub(super) fn replace_records(
+    cluster: &Cluster,
+    cib: &Cib,
+    record: &Record,
+    is_synchronous: bool,
+    sets: &[Element],
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let (epoch, void) = (claim::admin_epoch(deadline)?.saturating_add(1), void_names(cluster));
+    let claim = Claim { copies: 1, nodes: [record.primary.clone()].into() };
+    let (mut pairs, status) =
+        if is_synchronous { claim::as_xml(cluster, epoch, record.system, &claim) } else { Default::default() };
+    let present = cib.root.at("configuration/crm_config/cluster_property_set/nvpair");
+    for (name, value) in [(record_name(cluster), record.to_string()), (announced_name(cluster), String::new())] {
+        let id = present.iter().find(|pair| pair.get("name") == name).map(|pair| pair.get("id"));
+        pairs += &property_xml(cluster, id, &name, &value);
+    }
+    let change = |it: &Element| match void.iter().find(|name| *name == it.get("name")) {
+        Some(name) => Some(Element::new("nvpair", &[("id", it.get("id")), ("name", name), ("value", "")])),
+        None if it.tag == "primitive" && it.get("id") == cluster.resource => Some(primitive(cluster, sets)),
+        None => None,
+    };
+    let sections = ["configuration/nodes", "configuration/resources"].into_iter().flat_map(|path| cib.root.at(path));
+    let changed: String = sections.filter_map(|section| outline(section, &change)).map(|it| it.to_string()).collect();
+    let end = format!("</crm_config>{changed}");
+    let configuration = configuration_xml(cluster, &pairs).replace("</crm_config>", &end);
+    modify(&format!(r#"<cib admin_epoch="{epoch}">{configuration}{status}</cib>"#), deadline)
+}
+
+/// The modification that makes these changes below an element, if there are any.
+fn outline(element: &Element, change: &dyn Fn(&Element) -> Option<Element>) -> Option<Element> {
+    change(element).or_else(|| {
+        let id = [("id", element.get("id"))];
+        let mut above = Element::new(&element.tag, if element.get("id").is_empty() { &[] } else { &id });
+        above.children.extend(element.children.iter().filter_map(|child| outline(child, change)));
+        (!above.children.is_empty()).then_some(above)
+    })
+}
+
+/// Removes the entries that [`replace_records`] has emptied.
+pub(crate) fn sweep(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+    let names = void_names(cluster).map(|name| format!("@name='{name}'")).join(" or ");
+    let path = format!("/cib/configuration//nvpair[{names}][@value='']");
+    Ok(Program::new("cibadmin").args(["--delete-all", "--xpath", &path, "--force"]).run(bounded(deadline)).map(drop)?)
+}

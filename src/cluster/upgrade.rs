@@ -1,0 +1,114 @@
+//! A major upgrade in the cluster: the plan for the nodes, the set of meta attributes that stops the resource, and the
+//! commit.
+
+use std::path::Path;
+use std::time::Duration;
+
+use super::cib::Cib;
+use super::held::{Hold, merge_into_primitive, replace_records};
+use super::parameter::Change;
+use super::record::{property_tool, record_name};
+use super::table::{Codec, Place, UNFINISHED_UPGRADE, UPGRADE_PLAN, UPGRADE_TARGET_ROLE};
+use super::xml::{Element, ON_DISK};
+use super::{Cluster, ClusterError, attributes, bounded, complete};
+use crate::policy::upgrade::plan::Plan;
+use crate::policy::upgrade::progress::Unfinished;
+use crate::sys::{Deadline, Pace, read_text};
+use crate::types::{Record, from_hex};
+
+/// JSON in hexadecimal digits, which no tool on the way changes.
+impl Codec for Plan {
+    fn parse(text: &str) -> Option<Self> {
+        serde_json::from_slice(&from_hex(text)?).ok()
+    }
+
+    fn print(&self) -> String {
+        serde_json::to_vec(self).unwrap_or_default().iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+}
+
+impl Codec for Unfinished {
+    fn parse(text: &str) -> Option<Self> {
+        Unfinished::parse(text)
+    }
+
+    fn print(&self) -> String {
+        self.to_string()
+    }
+}
+
+/// `None` withdraws it.
+pub(crate) fn publish_plan(cluster: &Cluster, plan: Option<&Plan>, deadline: Deadline) -> Result<(), ClusterError> {
+    complete(attributes::begin_setting(cluster, &UPGRADE_PLAN, plan, None), deadline)
+}
+
+/// What the commands on all nodes have published.
+pub(crate) fn plans(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Plan>, ClusterError> {
+    Ok(attributes::values(cluster, &UPGRADE_PLAN, deadline)?.into_iter().map(|(_, plan)| plan).collect())
+}
+
+fn set(cluster: &Cluster) -> Hold<'_> {
+    Hold::new(cluster, Place::upgrade_set(&cluster.resource))
+}
+
+/// Has Pacemaker stop all instances.
+pub(crate) fn hold(cluster: &Cluster, upgrade: &Unfinished, deadline: Deadline) -> Result<(), ClusterError> {
+    set(cluster).with(&UPGRADE_TARGET_ROLE, "Stopped").with(&UNFINISHED_UPGRADE, &upgrade.print()).write(deadline)
+}
+
+/// Lets it start them, while the upgrade is still shown as unfinished.
+pub(crate) fn release(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+    set(cluster).remove_only(&UPGRADE_TARGET_ROLE, deadline)
+}
+
+pub(crate) fn end(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
+    set(cluster).remove(deadline)
+}
+
+fn changes(cluster: &Cluster, cib: &Cib, plan: &Plan) -> Vec<Change> {
+    plan.changes().iter().map(|(name, value)| Change::of_parameter(cib, &cluster.resource, name, value)).collect()
+}
+
+/// A parameter that [`commit`] could not change, since it comes from a template or by an id-ref.
+pub(crate) fn unchangeable(cluster: &Cluster, cib: &Cib, plan: &Plan) -> Option<&'static str> {
+    let after = changes(cluster, cib, plan).iter().fold(cib.clone(), |cib, change| change.tried_on(&cib));
+    let values = after.definition(&cluster.resource).map(|definition| definition.values).unwrap_or_default();
+    plan.changes().into_iter().find(|(name, value)| values.get(*name) != Some(value)).map(|(name, _)| name)
+}
+
+fn parameters(cluster: &Cluster, cib: &Cib, plan: &Plan) -> Vec<Element> {
+    changes(cluster, cib, plan).into_iter().map(Change::into_set).collect()
+}
+
+/// Changes the paths and replaces all records, in one write.
+pub(crate) fn commit(
+    cluster: &Cluster,
+    cib: &Cib,
+    (plan, upgrade): (&Plan, &Unfinished),
+    record: &Record,
+    is_synchronous: bool,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    let mut sets = parameters(cluster, cib, plan);
+    sets.push(set(cluster).with(&UNFINISHED_UPGRADE, &upgrade.print()).into_set());
+    replace_records(cluster, cib, record, is_synchronous, &sets, deadline)
+}
+
+/// Mends a CIB from before the commit. Its record is of the old database, and no node can tell the new one's, so the
+/// next election goes by the votes alone.
+pub(crate) fn commit_again(cluster: &Cluster, cib: &Cib, plan: &Plan, deadline: Deadline) -> Result<(), ClusterError> {
+    property_tool(cluster, &record_name(cluster)).arg("--delete").run(bounded(deadline))?;
+    merge_into_primitive(cluster, &parameters(cluster, cib, plan), deadline)
+}
+
+/// Waits until this node's disk has that state, since Pacemaker writes it some time after the change. A node without a
+/// copy of the configuration has nothing to wait for.
+pub(crate) fn await_on_disk(upgrade: &Unfinished, deadline: Deadline) -> bool {
+    let (mut pace, wanted) = (Pace::up_to(Duration::from_millis(10)), format!("value=\"{upgrade}\""));
+    while Path::new(ON_DISK).exists() && !read_text(ON_DISK).is_ok_and(|xml| xml.contains(&wanted)) {
+        if !pace.step(deadline) {
+            return false;
+        }
+    }
+    true
+}

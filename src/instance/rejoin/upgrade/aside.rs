@@ -1,0 +1,103 @@
+//! What an upgrade means for the start of a server.
+//!
+//! The old data directory is a whole database, which a CIB from before the upgrade would promote. So the first start
+//! with the new paths sets it aside, and the old paths are refused from then on.
+
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+
+use super::marker::{Upgrade, at, with_layout};
+use crate::instance::Instance;
+use crate::instance::files::data_directory;
+use crate::instance::files::io::{beside, sync_directory, sync_parent};
+use crate::instance::process::processes;
+use crate::instance::rejoin::paths::is_there;
+use crate::instance::rejoin::{kept, outside};
+use crate::policy::upgrade::plan::Method;
+use crate::policy::upgrade::progress::Phase;
+use crate::types::{Lsn, Timeline};
+
+/// Refuses the old paths of an upgrade. With the new ones, sets the old directory aside.
+pub(crate) fn before_start(instance: &Instance) -> Result<(), String> {
+    let data = instance.data_directory();
+    if let Some(upgrade) = Upgrade::from_directory(data)?.filter(|upgrade| !upgrade.phase.allows_old_server()) {
+        let to = upgrade.plan.new.major;
+        return Err(if upgrade.phase == Phase::SetAside {
+            format!(
+                "this database was upgraded, and the resource has the old paths again; run pgbaton upgrade --to {to}"
+            )
+        } else {
+            "an upgrade is unfinished here; run pgbaton upgrade --cancel on this node".to_owned()
+        });
+    }
+    let Some(mut upgrade) = Upgrade::to_directory(data)? else { return Ok(()) };
+    if upgrade.method == Method::Upgrade && !matches!(upgrade.phase, Phase::Upgraded | Phase::SetAside) {
+        return Err("the resource has the paths of an upgrade that is not committed; set the old ones again".to_owned());
+    }
+    if is_there(&upgrade.home) && upgrade.kept.as_deref().is_none_or(|kept| !is_there(kept)) {
+        if processes::is_running(&with_layout(instance, &upgrade.plan.old)) {
+            return Err(format!("a server of the old version runs in {}; stop it", upgrade.home.display()));
+        }
+        upgrade.change(instance, set_aside).map_err(|why| format!("cannot set the old data directory aside: {why}"))?;
+        upgrade.kept.iter().for_each(|kept| log::info!("the old data directory is kept as {}", kept.display()));
+    }
+    // Once this server has run, the old files must not be linked again.
+    if upgrade.method != Method::Upgrade && data_directory::missing(instance).is_none() {
+        upgrade.change(instance, |upgrade| upgrade.end())?;
+    }
+    Ok(())
+}
+
+/// Whether the primary is being stopped for `pg_upgrade`, which refuses a server that was shut down as a standby.
+pub(crate) fn is_stopping_for_upgrade(instance: &Instance) -> bool {
+    Upgrade::from_directory(instance.data_directory()).ok().flatten().is_some_and(|it| it.phase == Phase::Stopping)
+}
+
+/// It gets a name beside the new directory, where `pgbaton kept` finds it. Each step can be repeated.
+fn set_aside(upgrade: &mut Upgrade) -> io::Result<()> {
+    let (home, data) = (upgrade.home.clone(), upgrade.plan.new.data().to_owned());
+    if upgrade.kept.is_none() {
+        upgrade.outside = outside::find(&home).map_err(io::Error::other)?;
+    }
+    let kept = upgrade.kept.get_or_insert_with(|| kept::new_name(&data, Timeline(upgrade.timeline), Lsn(0))).clone();
+    upgrade.phase = Phase::SetAside;
+    upgrade.save()?;
+
+    let suffix = kept::suffix(&data, &kept).unwrap_or_default();
+    // The new version uses the same tablespaces, and a rewind or clone wants them to hold nothing else.
+    for (space, directory) in upgrade.in_tablespaces(&upgrade.plan.old) {
+        let aside = beside(&space.place, &suffix);
+        DirBuilder::new().recursive(true).mode(0o700).create(&aside).map_err(at(&aside))?;
+        sync_parent(&aside)?;
+        rename(&directory, &aside.join(directory.file_name().unwrap_or_default()))?;
+    }
+    for outside in &upgrade.outside.0 {
+        let aside = beside(&outside.place, &suffix);
+        if outside.tablespace().is_none() && !is_there(&aside) {
+            rename(&outside.place, &aside)?;
+        }
+        outside::lead(&home, &outside.link, &aside).map_err(at(&outside.link))?;
+    }
+    kept::spare_own_list(&home)?;
+    kept::write_list(&home, &data, &description(upgrade))?;
+    rename(&home, &kept)
+}
+
+fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to).map_err(at(from))?;
+    sync_parent(to)?;
+    from.parent().map_or(Ok(()), sync_directory)
+}
+
+fn description(upgrade: &Upgrade) -> String {
+    format!(
+        "{}\n{}\nWhy: pgbaton upgrade\nThe data directory of PostgreSQL {}, which was {}.\n\
+         If it has global/pg_control.old, it shares its files with the new database: never start it then.",
+        kept::ON_REQUEST,
+        kept::NO_COMMIT,
+        upgrade.plan.old.major,
+        upgrade.home.display()
+    )
+}

@@ -1,0 +1,116 @@
+//! What an upgrade asks of the running server, before and afterwards.
+
+use std::time::Duration;
+
+use crate::instance::files::{control, pidfile};
+use crate::instance::server::connect;
+use crate::instance::{Instance, Session, SqlError};
+use crate::policy::upgrade::checks::Database;
+use crate::sys::{Deadline, Group, Program, Progress};
+
+/// Later versions have other columns.
+const OF_ALL: &str = "select (select rolname from pg_roles where oid = 10) as install_user, \
+     pg_encoding_to_char(encoding) as encoding, datcollate, datctype, to_jsonb(d) ->> 'datlocprovider' as provider, \
+     coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale') as locale, \
+     current_setting('data_directory_mode') as mode, (select count(*) > 0 from pg_subscription) as subscribes \
+     from pg_database d where datname = 'template0'";
+
+/// As `pg_upgrade` lists them: those of C functions that `initdb` has not made.
+const LIBRARIES: &str =
+    "select distinct probin from pg_proc where prolang = 13 and probin is not null and oid >= 16384";
+
+const LARGE_OBJECTS: &str =
+    "select greatest(reltuples, 0)::bigint from pg_class where oid = 'pg_largeobject_metadata'::regclass";
+
+/// `node prepare` grants these where they exist, which depends on the version.
+const GRANTS: &str = "select format('grant %I to %I', granted.rolname, own.rolname) from pg_roles granted, pg_roles own \
+     where granted.rolname in ('pg_checkpoint', 'pg_use_reserved_connections') \
+     and shobj_description(own.oid, 'pg_authid') = 'pgbaton' and not pg_has_role(own.oid, granted.oid, 'member')";
+
+/// No standby may be there yet.
+const WITHOUT_WAITING: &str = "-c synchronous_commit=local -c statement_timeout=0";
+
+pub(crate) fn ask(instance: &Instance, deadline: Deadline) -> Result<Database, String> {
+    let control = control::read(instance, deadline).map_err(|error| error.to_string())?;
+    let known =
+        Database { has_checksums: control.checksums, segment_size: control.segment_size, ..Database::default() };
+    ask_server(instance, known, deadline).map_err(|error| format!("the server does not tell what it holds: {error}"))
+}
+
+fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -> Result<Database, SqlError> {
+    let session = connect::connect(instance, deadline)?;
+    let row = session.row(OF_ALL, deadline)?.ok_or(SqlError::Broken("it has no template0".to_owned()))?;
+    let text = |name: &str| row.text(name).unwrap_or_default().to_owned();
+    database.install_user = text("install_user");
+    database.encoding = text("encoding");
+    database.collate = text("datcollate");
+    database.ctype = text("datctype");
+    database.provider = row.text("provider").map(|provider| (provider.to_owned(), text("locale")));
+    database.has_group_access = text("mode") != "0700";
+    database.has_subscriptions = row.is_true("subscribes");
+    let slots = "select slot_name from pg_replication_slots where slot_type = 'logical' and not temporary";
+    database.logical_slots = column(&session, slots, deadline)?;
+    // -2 marks one whose DROP was interrupted, which pg_upgrade reports.
+    for name in column(&session, "select datname from pg_database where datallowconn and datconnlimit <> -2", deadline)?
+    {
+        let session = connect::to_database(instance, &name, deadline)?;
+        database.libraries.extend(column(&session, LIBRARIES, deadline)?);
+        database.large_objects += session.value(LARGE_OBJECTS, deadline)?.and_then(|it| it.parse().ok()).unwrap_or(0);
+    }
+    Ok(database)
+}
+
+fn column(session: &Session, sql: &str, deadline: Deadline) -> Result<Vec<String>, SqlError> {
+    Ok(session.query(sql, deadline)?.into_iter().filter_map(|row| row.into_value()).collect())
+}
+
+/// The second one finds little to write, and so does the shutdown.
+pub(crate) fn make_checkpoints(instance: &Instance, deadline: Deadline) -> Result<(), SqlError> {
+    let session = connect::connect(instance, deadline)?;
+    session.checkpoint(deadline)?;
+    session.checkpoint(deadline)
+}
+
+/// Gives the replication role the rights that the old version lacked.
+pub(crate) fn grant_new_rights(instance: &Instance, deadline: Deadline) -> Result<(), SqlError> {
+    let session = connect::connect(instance, deadline)?;
+    session.query("set synchronous_commit = local", deadline)?;
+    column(&session, GRANTS, deadline)?.iter().try_for_each(|grant| session.query(grant, deadline).map(drop))
+}
+
+/// The arguments of each `vacuumdb` that is due. From version 18 on `pg_upgrade` keeps most statistics.
+pub(crate) fn statistics_steps(major: u32) -> &'static [&'static [&'static str]] {
+    if major >= 18 {
+        &[&["--all", "--analyze-in-stages", "--missing-stats-only"], &["--all", "--analyze-only"]]
+    } else {
+        &[&["--all", "--analyze-in-stages"]]
+    }
+}
+
+/// Runs `vacuumdb` for as long as it takes. Only a second Ctrl-C ends it, since plans are poor until then.
+pub(crate) fn gather_statistics(instance: &Instance, arguments: &[&str]) -> Result<(), String> {
+    let owner = instance.owner().map_err(|error| error.to_string())?;
+    let program = as_client(instance, Program::new(instance.program("vacuumdb")).owned_by(&owner))?;
+    let program = program.variable("PGOPTIONS", WITHOUT_WAITING).args(arguments);
+    let group = Group::start(&program, |_| ()).map_err(|cause| program.not_started(cause).to_string())?;
+    let mut group = group.finished_on_interrupt();
+    loop {
+        match group.wait(Deadline::after(Duration::from_secs(60))).map_err(|error| error.to_string())? {
+            Progress::Runs => {}
+            Progress::Exited(status) if status.success() => return Ok(()),
+            Progress::Exited(status) => return Err(format!("vacuumdb failed ({status})")),
+            Progress::Interrupted => return Err("vacuumdb was interrupted".to_owned()),
+        }
+    }
+}
+
+/// Has one of PostgreSQL's clients connect to the running server, as the agent does.
+pub(super) fn as_client(instance: &Instance, program: Program) -> Result<Program, String> {
+    let place = connect::certain_place(instance).ok_or("the server does not run")?;
+    let program = program.args(["--no-password", "--host", &place.host, "--port", &place.port.to_string()]);
+    Ok(program.args(["--username", &instance.parameters.pguser]))
+}
+
+pub(super) fn port(instance: &Instance) -> Result<u16, String> {
+    pidfile::read(instance).and_then(|file| file.port).ok_or_else(|| "the server does not run".to_owned())
+}

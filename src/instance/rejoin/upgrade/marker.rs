@@ -1,0 +1,253 @@
+//! What a node stores about an upgrade.
+//!
+//! `<old datadir>.upgrade` has the plan, and how far this node is. It stays after the upgrade, so that the old paths are
+//! refused for good. `<new datadir>.upgrade-of` names the old data directory until the node has the new database, since
+//! the agent knows only the new paths by then.
+
+use std::fs::{self, DirBuilder};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
+
+use serde::{Deserialize, Serialize};
+
+use crate::instance::Instance;
+use crate::instance::files::io::{beside, read_small, read_up_to, remove_file, replace, sync_parent};
+use crate::instance::files::{as_owner, layout};
+use crate::instance::rejoin::outside::{Outside, Places};
+use crate::instance::rejoin::paths::is_there;
+use crate::instance::rejoin::tree;
+use crate::policy::upgrade::plan::{Layout, Method, Plan, sibling};
+use crate::policy::upgrade::progress::Phase;
+use crate::sys::{Deadline, selinux};
+
+const VERSION: u32 = 1;
+
+/// An administrator watches, or the action has a deadline of its own.
+const LONG: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Upgrade {
+    version: u32,
+    pub(crate) plan: Plan,
+    pub(crate) method: Method,
+    pub(crate) phase: Phase,
+    /// The old server's, for the name of the kept directory.
+    pub(super) timeline: u32,
+    /// The old data directory without links.
+    pub(super) home: PathBuf,
+    /// Its `pg_wal` and tablespaces, where those are links.
+    pub(super) outside: Places,
+    /// The directories that were made for the new version, each with its identity. No others are ever removed.
+    made: Vec<(PathBuf, String)>,
+    /// What another attempt needs to know of the old server, which no longer runs then.
+    pub(super) initdb_options: Vec<String>,
+    pub(super) install_user: String,
+    /// The name that the old data directory gets.
+    pub(crate) kept: Option<PathBuf>,
+}
+
+fn path(old: &Path) -> PathBuf {
+    beside(old, ".upgrade")
+}
+
+fn pointer(new: &Path) -> PathBuf {
+    beside(new, ".upgrade-of")
+}
+
+fn identity(directory: &Path) -> Option<String> {
+    let found = fs::symlink_metadata(directory).ok()?;
+    let born = found.created().ok().and_then(|born| born.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
+    Some(format!("{} {}", found.ino(), born.as_nanos()))
+}
+
+/// Whether this data directory has an upgrade's work left: it is yet to be filled, or the command is yet to finish.
+pub(crate) fn is_new_directory(data: &Path) -> bool {
+    is_there(&pointer(data))
+}
+
+/// Whether this is the new data directory of a standby, and is not filled yet.
+pub(crate) fn awaits_database(data: &Path) -> bool {
+    Upgrade::to_directory(data).is_ok_and(|upgrade| upgrade.is_some_and(|it| it.method != Method::Upgrade))
+}
+
+/// Works on files as the system user.
+pub(super) fn as_owner<T: Send + 'static>(
+    instance: &Instance,
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T, String> {
+    as_owner::run(instance, work, Deadline::after(LONG)).map_err(|error| error.to_string())
+}
+
+/// The same resource with other paths.
+pub(crate) fn with_layout(instance: &Instance, layout: &Layout) -> Instance {
+    Instance { parameters: layout.applied_to(&instance.parameters), last_look: Default::default(), ..instance.clone() }
+}
+
+/// Names the file in an error.
+pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error + use<> {
+    let path = path.display().to_string();
+    move |error| io::Error::new(error.kind(), format!("{path}: {error}"))
+}
+
+impl Upgrade {
+    pub(super) fn new(plan: Plan, method: Method, timeline: u32, home: PathBuf, outside: Places) -> Self {
+        Upgrade {
+            version: VERSION,
+            plan,
+            method,
+            phase: Phase::Prepared,
+            timeline,
+            home,
+            outside,
+            made: Vec::new(),
+            initdb_options: Vec::new(),
+            install_user: String::new(),
+            kept: None,
+        }
+    }
+
+    /// The upgrade that leads away from this data directory.
+    pub(crate) fn from_directory(old: &Path) -> Result<Option<Upgrade>, String> {
+        let file = path(old);
+        if !is_there(&file) {
+            return Ok(None);
+        }
+        let text = read_up_to(&file, 1 << 20).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+        match serde_json::from_str::<Upgrade>(&text) {
+            Ok(upgrade) if upgrade.version == VERSION && upgrade.plan.old.data() == old => Ok(Some(upgrade)),
+            _ => Err(format!("{} is damaged, or of a newer pgbaton; see pgbaton-upgrades(7)", file.display())),
+        }
+    }
+
+    /// The unfinished upgrade that leads to this data directory.
+    pub(crate) fn to_directory(new: &Path) -> Result<Option<Upgrade>, String> {
+        let file = pointer(new);
+        if !is_there(&file) {
+            return Ok(None);
+        }
+        let old = read_small(&file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+        let upgrade = Upgrade::from_directory(Path::new(old.trim_end_matches('\n')))?;
+        Ok(upgrade.filter(|upgrade| upgrade.plan.new.data() == new))
+    }
+
+    pub(crate) fn file(&self) -> PathBuf {
+        path(self.plan.old.data())
+    }
+
+    /// For sockets, logs and the rehearsal.
+    pub(super) fn work(&self) -> PathBuf {
+        beside(self.plan.new.data(), ".upgrade-work")
+    }
+
+    /// Where a standby's own files wait for its new data directory.
+    pub(in crate::instance::rejoin) fn own_files(&self) -> PathBuf {
+        self.work().join("own-files")
+    }
+
+    /// The external directories of the new database. A tablespace has a directory for each version.
+    pub(in crate::instance::rejoin) fn new_places(&self) -> Places {
+        let mut places = self.outside.clone();
+        for wal in places.0.iter_mut().filter(|outside| outside.tablespace().is_none()) {
+            wal.place = sibling(&wal.place, self.plan.old.major, self.plan.new.major);
+        }
+        places
+    }
+
+    pub(super) fn new_wal(&self) -> Option<PathBuf> {
+        self.new_places().0.into_iter().find(|outside| outside.tablespace().is_none()).map(|wal| wal.place)
+    }
+
+    /// The directories of one version in this node's tablespaces.
+    pub(super) fn in_tablespaces(&self, layout: &Layout) -> Vec<(&Outside, PathBuf)> {
+        let (prefix, mut found) = (format!("PG_{}_", layout.major), Vec::new());
+        for space in self.outside.0.iter().filter(|outside| outside.tablespace().is_some()) {
+            let names = layout::entries(&space.place).into_iter();
+            let own = names.filter(|name| name.to_string_lossy().starts_with(&prefix));
+            found.extend(own.map(|name| (space, space.place.join(name))));
+        }
+        found
+    }
+
+    /// Changes the files and the marker as the system user. `work` saves it where that is due.
+    pub(super) fn change(
+        &mut self,
+        instance: &Instance,
+        work: impl FnOnce(&mut Upgrade) -> io::Result<()> + Send + 'static,
+    ) -> Result<(), String> {
+        let mut changed = self.clone();
+        *self = as_owner(instance, move || work(&mut changed).map(|()| changed))?;
+        Ok(())
+    }
+
+    pub(crate) fn enter(&mut self, instance: &Instance, phase: Phase) -> Result<(), String> {
+        self.change(instance, move |upgrade| {
+            upgrade.phase = phase;
+            upgrade.save()
+        })
+    }
+
+    pub(super) fn save(&self) -> io::Result<()> {
+        write(&self.file(), &serde_json::to_vec_pretty(self)?)
+    }
+
+    /// Lets the agent find this from the new paths.
+    pub(super) fn announce(&self) -> io::Result<()> {
+        write(&pointer(self.plan.new.data()), format!("{}\n", self.plan.old.data().display()).as_bytes())
+    }
+
+    /// Makes an empty directory, with its parents. One that is there must be empty.
+    pub(super) fn make(&mut self, directory: &Path, like: &Path) -> io::Result<()> {
+        let missing = directory.ancestors().take_while(|path| !is_there(path)).last().map(Path::to_owned);
+        let parent = directory.parent().unwrap_or(directory);
+        DirBuilder::new().recursive(true).mode(0o755).create(parent).map_err(at(parent))?;
+        DirBuilder::new().recursive(true).mode(0o700).create(directory).map_err(at(directory))?;
+        if !layout::entries(directory).is_empty() {
+            return Err(at(directory)(ErrorKind::DirectoryNotEmpty.into()));
+        }
+        fs::set_permissions(directory, fs::metadata(like).map_err(at(like))?.permissions()).map_err(at(directory))?;
+        sync_parent(directory)?;
+        if let Some(top) = missing {
+            sync_parent(&top)?;
+            selinux::restore_labels_below(&top);
+        }
+        self.made.retain(|(path, _)| path != directory);
+        self.made.extend(identity(directory).map(|identity| (directory.to_owned(), identity)));
+        self.save()
+    }
+
+    /// Removes all that was made for the new version.
+    pub(super) fn remove_new(&mut self) -> io::Result<()> {
+        for (directory, made) in self.made.iter().rev() {
+            if identity(directory).as_ref() == Some(made) {
+                tree::remove(directory).map_err(at(directory))?;
+                sync_parent(directory)?;
+            }
+        }
+        self.made.clear();
+        self.save()
+    }
+
+    /// For a node that has the new database.
+    pub(super) fn end(&self) -> io::Result<()> {
+        if is_there(&self.work()) {
+            tree::remove(&self.work()).map_err(at(&self.work()))?;
+        }
+        remove(&pointer(self.plan.new.data()))
+    }
+
+    /// For an upgrade that is cancelled.
+    pub(super) fn forget(&self) -> io::Result<()> {
+        remove(&pointer(self.plan.new.data()))?;
+        remove(&self.file())
+    }
+}
+
+fn write(file: &Path, bytes: &[u8]) -> io::Result<()> {
+    replace(file, &beside(file, ".new"), 0o600, bytes).map_err(at(file))
+}
+
+fn remove(file: &Path) -> io::Result<()> {
+    if is_there(file) { remove_file(file).and_then(|()| sync_parent(file)).map_err(at(file)) } else { Ok(()) }
+}

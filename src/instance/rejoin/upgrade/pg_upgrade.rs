@@ -1,0 +1,189 @@
+//! `pg_upgrade` on the primary's node: the rehearsal beside the running server, and the real one.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use super::bundle;
+use super::database;
+use super::marker::{Upgrade, as_owner, with_layout};
+use super::prepare::{self, Tried};
+use super::programs::{OnInterrupt, PORT, Programs, for_pg_ctl, log_file};
+use crate::instance::files::io::remove_file;
+use crate::instance::files::{control, layout};
+use crate::instance::process::{launch, processes};
+use crate::instance::rejoin::paths::is_there;
+use crate::instance::rejoin::{outside, own_files, tree};
+use crate::instance::{ControlData, Instance};
+use crate::policy::upgrade::plan::{Layout, Plan};
+use crate::policy::upgrade::progress::Phase;
+use crate::sys::{Deadline, open_log_file};
+use crate::types::SystemId;
+
+/// The script that `pg_upgrade` writes if extensions have newer versions.
+const EXTENSIONS: &str = "update_extensions.sql";
+
+/// An administrator watches, and can interrupt.
+fn unlimited() -> Deadline {
+    Deadline::after(Duration::from_secs(7 * 24 * 3600))
+}
+
+/// The two data directories of one run.
+struct Run<'a> {
+    programs: &'a Programs,
+    plan: &'a Plan,
+    install_user: &'a str,
+    old: &'a Path,
+    new: &'a Path,
+}
+
+impl Run<'_> {
+    fn pg_upgrade(&self, more: &[&str]) -> Result<(), String> {
+        let Run { programs, plan, .. } = self;
+        let mut of_new = programs.settings_for_logins(&plan.new, self.new);
+        of_new.push("archive_mode=off".to_owned());
+        let of_old = for_pg_ctl(&programs.settings_for_logins(&plan.old, self.old))?;
+        let jobs = std::thread::available_parallelism().map_or(1, usize::from).to_string();
+        let program = Programs::program(&programs.new, "pg_upgrade")?
+            .args(["--link", "--jobs", &jobs, "--username", self.install_user])
+            .args([Path::new("-b"), &plan.old.bindir, Path::new("-B"), &plan.new.bindir])
+            .args([Path::new("-d"), self.old, Path::new("-D"), self.new])
+            .args(["-o", &of_old, "-O", &for_pg_ctl(&of_new)?, "--new-port", PORT])
+            .args(more);
+        programs.admit_logins()?;
+        programs.run(&program).inspect_err(|_| self.keep_reports())
+    }
+
+    /// Its message names files in directories that are about to be removed.
+    fn keep_reports(&self) {
+        const LAST_BYTES: u64 = 4096;
+        let places = [self.programs.work.clone(), self.new.join("pg_upgrade_output.d")];
+        let collect = move || {
+            let mut text = Vec::new();
+            let [work, output] = places;
+            let mut files: Vec<_> = layout::entries(&work).iter().map(|name| work.join(name)).collect();
+            files.extend(tree::walk(&output, tree::Follow::Data).iter().map(|(name, _)| output.join(name)));
+            for path in files.iter().filter(|path| path.extension().is_some_and(|it| it == "txt" || it == "log")) {
+                let mut file = File::open(path)?;
+                if path.extension().is_some_and(|it| it == "log") {
+                    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LAST_BYTES)))?;
+                }
+                writeln!(text, "\n== {}", path.display())?;
+                file.take(1 << 20).read_to_end(&mut text)?;
+            }
+            Ok(text)
+        };
+        if let Ok(text) = as_owner(&self.programs.old, collect) {
+            let _ = open_log_file(&log_file(&self.programs.old)).and_then(|mut log| log.write_all(&text));
+        }
+    }
+}
+
+/// Has `pg_upgrade` check the running server, and then upgrade a copy of its schema, which the check does not restore.
+/// Returns how long that took.
+pub(crate) fn rehearse(instance: &Instance, tried: &Tried, say: &dyn Fn(&str)) -> Result<Duration, String> {
+    let Tried { upgrade, database, .. } = tried;
+    let (programs, plan) = (&Programs::of(instance, upgrade, unlimited()), &upgrade.plan);
+    let real = Run { programs, plan, install_user: &database.install_user, old: &upgrade.home, new: plan.new.data() };
+    real.pg_upgrade(&["--check", "--old-port", &database::port(instance)?.to_string()])?;
+    say("pg_upgrade --check has passed; rehearsing with a copy of the schema");
+
+    let old = make_scratch(programs, tried, &plan.old, "old")?;
+    let new = make_scratch(programs, tried, &plan.new, "new")?;
+    let schema = programs.work.join("schema.sql");
+    let dump = database::as_client(instance, Programs::program(instance, "pg_dumpall")?)?;
+    let dump = dump.args(["--schema-only", "--no-tablespaces", "--no-subscriptions", "--no-role-passwords"]);
+    programs.run(&dump.args(["--lock-wait-timeout=60000", "--no-sync", "--file"]).arg(&schema))?;
+    let mut settings = programs.settings_for_logins(&plan.old, old.data_directory());
+    settings.extend(["archive_mode=off", "fsync=off"].map(str::to_owned));
+    programs.admit_logins()?;
+    // The dump also creates the role that is there already, so errors do not end it.
+    let psql = programs.client(&old, "psql", database)?.args(["-Xq", "--dbname=template1", "--file"]).arg(&schema);
+    programs.while_running(&old, &settings, || programs.run(&psql))?;
+    let work = programs.work.clone();
+    as_owner(instance, move || crate::sys::sync_filesystem_of(&work))?;
+
+    let began = Instant::now();
+    Run { old: old.data_directory(), new: new.data_directory(), ..real }.pg_upgrade(&["--old-port", PORT])?;
+    Ok(began.elapsed())
+}
+
+/// An empty database of this version in the work directory.
+fn make_scratch(programs: &Programs, tried: &Tried, layout: &Layout, name: &str) -> Result<Instance, String> {
+    let data = programs.work.join(name);
+    let scratch = with_layout(&programs.old, &Layout { pgdata: data.clone(), datadir: None, ..layout.clone() });
+    programs.initdb(&scratch, &tried.database.initdb_options(layout.major))?;
+    // The server reads this file from its data directory, wherever the others are.
+    let (from, to) = (layout.data().join("postgresql.auto.conf"), data.join("postgresql.auto.conf"));
+    as_owner(&scratch, move || if is_there(&from) { own_files::copy_durably(&from, &to) } else { Ok(()) })?;
+    Ok(scratch)
+}
+
+/// Makes the stopped instance as it was before an earlier attempt, and returns its control data.
+pub(crate) fn take_up(instance: &Instance, upgrade: &mut Upgrade) -> Result<ControlData, String> {
+    let mut programs = Programs::of(instance, upgrade, unlimited());
+    programs.on_interrupt = OnInterrupt::GoOn;
+    if upgrade.phase == Phase::Upgrading {
+        prepare::undo(&programs, upgrade)?;
+        prepare::renew(&programs, upgrade)?;
+    }
+    control::read(&programs.old, unlimited()).map_err(|error| error.to_string())
+}
+
+/// Upgrades the stopped instance. `control` is what [`take_up`] has returned.
+pub(crate) fn run(instance: &Instance, upgrade: &mut Upgrade, control: &ControlData) -> Result<(), String> {
+    let mut programs = Programs::of(instance, upgrade, unlimited());
+    programs.on_interrupt = OnInterrupt::GoOn;
+    if processes::is_running(&programs.old) {
+        return Err("a server runs outside of Pacemaker; stop it".to_owned());
+    }
+    upgrade.change(instance, |upgrade| {
+        // A tablespace may have been created since the check.
+        upgrade.outside = outside::find(&upgrade.home).map_err(io::Error::other)?;
+        upgrade.phase = Phase::Upgrading;
+        upgrade.save()?;
+        remove_file(&upgrade.home.join("standby.signal"))
+    })?;
+    let is_shut_down = control.shutdown_checkpoint().is_some();
+    let (home, plan) = (upgrade.home.clone(), upgrade.plan.clone());
+    let mut before = None;
+    if !is_shut_down {
+        // As after a power cut. Recovery without the signal file stays on the timeline.
+        launch::remove_stale_pid_file(&programs.old, unlimited()).map_err(|error| error.to_string())?;
+        programs.run_single(&programs.old, &programs.private_settings(&plan.old, &home), "")?;
+    } else if plan.linker.is_some() {
+        let (home, major, end) = (home.clone(), plan.old.major, bundle::end_of(control));
+        before = Some(as_owner(instance, move || bundle::Before::of(&home, major, end))?);
+    }
+    let run =
+        Run { programs: &programs, plan: &plan, install_user: &upgrade.install_user, old: &home, new: plan.new.data() };
+    run.pg_upgrade(&["--old-port", PORT])?;
+
+    let new = plan.new.data().to_owned();
+    if let Some(Err(why)) = before.map(|before| as_owner(instance, move || bundle::write(&before, &new))) {
+        log::warn!("the standbys will all be cloned: {why}");
+    }
+    upgrade.enter(instance, Phase::Upgraded)
+}
+
+/// The system identifier of the new database.
+pub(crate) fn new_system(instance: &Instance, upgrade: &Upgrade) -> Result<SystemId, String> {
+    let control = control::read(&with_layout(instance, &upgrade.plan.new), unlimited());
+    control.map(|control| control.system).map_err(|error| error.to_string())
+}
+
+/// Removes what only the upgrade has needed. Returns the script that updates the extensions, if there is one.
+pub(crate) fn clean_up(instance: &Instance, mut upgrade: Upgrade) -> Result<Option<PathBuf>, String> {
+    let script = upgrade.kept.as_ref().map(|kept| kept.join(EXTENSIONS));
+    let to = script.clone();
+    upgrade.change(instance, move |upgrade| {
+        let from = upgrade.work().join(EXTENSIONS);
+        if let Some(to) = to.filter(|_| is_there(&from)) {
+            own_files::copy_durably(&from, &to)?;
+        }
+        bundle::remove(upgrade.plan.new.data())?;
+        upgrade.end()
+    })?;
+    Ok(script.filter(|script| fs::symlink_metadata(script).is_ok()))
+}

@@ -1,0 +1,43 @@
+//! The command line of `pgbaton upgrade`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::operator::options::{absolute, duration};
+
+/// Upgrade the cluster to a new major version of PostgreSQL
+#[derive(Debug, clap::Args)]
+#[command(override_usage = "pgbaton upgrade [OPTIONS] --to <VERSION>\n       pgbaton upgrade [OPTIONS] --cancel")]
+#[command(after_help = "Examples:\n  pgbaton upgrade --to 17 --check\n  pgbaton upgrade --to 17")]
+pub(in crate::operator) struct Arguments {
+    /// The new major version, which all nodes have installed
+    #[arg(long, value_name = "VERSION", required_unless_present = "cancel")]
+    pub(super) to: Option<u32>,
+    /// Check all nodes and rehearse, while clients work
+    #[arg(long)]
+    pub(super) check: bool,
+    /// Go on with the old version, unless the upgrade is committed
+    #[arg(long, conflicts_with_all = ["to", "check", "set", "bindir", "pgdata", "no_link", "no_pause"])]
+    pub(super) cancel: bool,
+    /// A setting for the new version, such as its archive command
+    #[arg(long, value_name = "NAME=VALUE")]
+    pub(super) set: Vec<String>,
+    /// The new programs [default: those of the packages]
+    #[arg(long, value_name = "DIR", value_parser = absolute)]
+    pub(super) bindir: Option<PathBuf>,
+    /// The new data directory [default: the old path with the new version]
+    #[arg(long, value_name = "DIR", value_parser = absolute)]
+    pub(super) pgdata: Option<PathBuf>,
+    /// Clone all standbys, so that each keeps the old database whole
+    #[arg(long)]
+    pub(super) no_link: bool,
+    /// Do not pause PgBouncer
+    #[arg(long)]
+    pub(super) no_pause: bool,
+    /// How long to wait for Pacemaker, and for the standbys
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
+    pub(super) wait: Duration,
+    /// Do not ask
+    #[arg(short, long)]
+    pub(super) yes: bool,
+}

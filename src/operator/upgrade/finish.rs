@@ -1,0 +1,99 @@
+//! What is left once clients work again.
+
+use std::time::Duration;
+
+use super::run::Run;
+use crate::cluster::upgrade as in_cib;
+use crate::instance::rejoin::upgrade::marker::Upgrade;
+use crate::instance::rejoin::upgrade::{database, pg_upgrade};
+use crate::operator::course;
+use crate::operator::error::{Error, Exit};
+use crate::policy::upgrade::plan::Method;
+use crate::types::{NodeName, for_shell, joined};
+
+/// How long the primary keeps its files for the standby that links. One that comes later is cloned.
+const LINKING: Duration = Duration::from_secs(120);
+
+/// `run` has the new paths.
+pub(super) fn finish(run: &Run<'_>, to: u32) -> Result<(), Error> {
+    let (context, out) = (&run.context, run.context.out);
+    let upgrade = Upgrade::to_directory(run.instance.data_directory()).map_err(|why| Exit::Attention.because(why))?;
+    let mut script = None;
+    if let Some(upgrade) = upgrade.filter(|upgrade| upgrade.method == Method::Upgrade) {
+        look_after_database(run, to);
+        if let Some(linker) = upgrade.plan.linker.as_deref() {
+            let is_over = || Ok(course::is_given_up() || !lacking(run)?.iter().any(|node| node.as_str() == linker));
+            course::wait_for(LINKING, is_over);
+        }
+        script = pg_upgrade::clean_up(&run.instance, upgrade).map_err(|why| Exit::Attention.because(why))?;
+    } else if !run.is_standby_site() && run.unfinished.as_ref().is_some_and(|it| it.node != run.node) {
+        ask_for_statistics(run, "the upgrade's node is away", to);
+    }
+    in_cib::end(&context.cluster, context.options.deadline(10))?;
+
+    if let Some(script) = script {
+        let (user, script) = (context.definition.parameters().system_user, script.to_string_lossy().into_owned());
+        let psql = format!("runuser -u {} -- psql -f {}", for_shell(&user), for_shell(&script));
+        out.say("Some extensions have new versions. To update them:");
+        out.command("  ", &psql);
+    }
+    if !context.definition.parameters().clone_command.trim().is_empty() {
+        out.say("Check that clone_command fetches the new version's backups.");
+    }
+    out.say(&format!(
+        "Take a new backup. The old data stays until you remove it; see {} kept list.",
+        context.program()
+    ));
+    await_standbys(run)
+}
+
+/// Neither step is worth leaving the upgrade unfinished for.
+fn look_after_database(run: &Run<'_>, to: u32) {
+    if run.overview.status.promoted().is_none_or(|primary| primary.name != run.node) {
+        return ask_for_statistics(run, "this node is not the primary", to);
+    }
+    if let Err(error) = database::grant_new_rights(&run.instance, run.context.options.deadline(30)) {
+        run.warn(&format!("the replication role lacks the new version's rights: {error}; see pgbaton-rejoin(7)"));
+    }
+    run.context.out.step("gathering statistics; until then queries may be slow");
+    let steps = database::statistics_steps(to);
+    if let Err(why) = steps.iter().try_for_each(|arguments| database::gather_statistics(&run.instance, arguments)) {
+        ask_for_statistics(run, &why, to);
+    }
+}
+
+fn ask_for_statistics(run: &Run<'_>, why: &str, to: u32) {
+    run.warn(&format!("the planner lacks statistics, since {why}; run on the primary, as its system user:"));
+    for arguments in database::statistics_steps(to) {
+        run.context.out.command("  ", &format!("vacuumdb {}", arguments.join(" ")));
+    }
+}
+
+/// The nodes that are meant to have a standby that streams, and have none.
+fn lacking(run: &Run<'_>) -> Result<Vec<NodeName>, Error> {
+    let overview = run.context.again()?.glance()?;
+    let primary = overview.status.promoted();
+    let standbys = overview.status.members.iter().filter(|it| Some(*it) != primary && overview.is_expected(it));
+    let lacking = standbys.filter(|it| !it.instance_state().is_some_and(|state| state.is_streaming()));
+    Ok(lacking.map(|member| member.name.clone()).collect())
+}
+
+fn await_standbys(run: &Run<'_>) -> Result<(), Error> {
+    let mut left = Vec::new();
+    let all_stream = course::follow(run.arguments.wait, || {
+        let now = lacking(run)?;
+        if now != left && !now.is_empty() {
+            run.context.out.step(&format!("waiting for {} to stream", joined(&now, ", ")));
+        }
+        left = now;
+        Ok(left.is_empty())
+    });
+    if all_stream {
+        return Ok(());
+    }
+    Err(Exit::UnderWay.because(format!(
+        "the upgrade is done, and {} will stream once the new data is there; see {} status",
+        joined(&left, ", "),
+        run.context.program()
+    )))
+}

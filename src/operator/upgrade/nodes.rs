@@ -1,0 +1,130 @@
+//! The plan, and what each node does with it while clients work.
+
+use std::time::Duration;
+
+use super::run::Run;
+use crate::cluster::upgrade as in_cib;
+use crate::instance::files::data_directory;
+use crate::instance::rejoin::upgrade::marker::Upgrade;
+use crate::instance::rejoin::upgrade::{pg_upgrade, prepare};
+use crate::operator::error::{Error, Exit, refused};
+use crate::operator::{change, course};
+use crate::policy::findings::gate::Operation;
+use crate::policy::upgrade::checks;
+use crate::policy::upgrade::linking;
+use crate::policy::upgrade::plan::{Layout, Method, Plan};
+use crate::types::{NodeName, NodeTask, SharedSettings, UpgradeStep, joined};
+
+/// The timeout that is advised for `reload-agent`, and some more.
+const REPLY: Duration = Duration::from_secs(150);
+
+pub(super) fn present_version(run: &Run<'_>) -> Result<u32, Error> {
+    data_directory::major_version(&run.instance)
+        .ok_or_else(|| refused("this node has no database; run the command on the primary's node"))
+}
+
+/// Refuses unless all nodes run their instances, and this one has the primary.
+pub(super) fn permit(run: &Run<'_>) -> Result<(), Error> {
+    run.context.permit(&run.overview, Operation::Upgrade(&run.node)).map_err(refused)?;
+    match run.overview.status.promoted() {
+        _ if run.is_standby_site() => Ok(()),
+        Some(primary) if primary.name == run.node => Ok(()),
+        Some(primary) => Err(refused(format!("{} is the primary; run the command there", primary.name))),
+        None => Err(refused(format!("there is no primary; see {} explain", run.context.program()))),
+    }
+}
+
+pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
+    let (arguments, context) = (run.arguments, &run.context);
+    let old = Layout::of(present_version(run)?, &context.definition.parameters());
+    let bindir = prepare::find_programs(to, arguments.bindir.as_deref()).map_err(refused)?;
+    let data = arguments.pgdata.clone().unwrap_or_else(|| prepare::default_directory(&old, to));
+    let mut plan = Plan::new(old, to, bindir, data);
+    if !arguments.set.is_empty() {
+        let mut given = SharedSettings::default();
+        let mut all: SharedSettings = plan.new.settings.parse().map_err(refused)?;
+        for assignment in &arguments.set {
+            given.set(assignment).and_then(|()| all.set(assignment)).map_err(|why| Exit::Usage.because(why))?;
+        }
+        plan.new.settings = all.stored(&plan.old.settings);
+        plan.given = given.values().clone().into_iter().collect();
+    }
+    if let Some(name) = in_cib::unchangeable(&context.cluster, &context.snapshot.cib, &plan) {
+        return Err(refused(format!("parameter {name} comes from a template or by an id-ref; set it on the resource")));
+    }
+    if !run.is_standby_site() {
+        plan.primary = Some(run.node.to_string());
+        if !arguments.no_link {
+            let overview = context.overview(context.options.deadline(5))?;
+            plan.linker = linking::best_standby(&overview).map(NodeName::to_string);
+        }
+    }
+    Ok(plan)
+}
+
+/// Has the other nodes take a step, one after the other.
+fn ask_others(run: &Run<'_>, plan: &Plan, step: UpgradeStep, done: &str) -> Result<(), Error> {
+    let context = &run.context;
+    in_cib::publish_plan(&context.cluster, Some(plan), context.options.deadline(5))?;
+    let ask = |node: &NodeName| {
+        course::refuse_if_interrupted()?;
+        change::order(context, node, NodeTask::Upgrade(step, plan.digest()), REPLY)?;
+        context.out.step(&format!("{node} {done}"));
+        Ok(())
+    };
+    let asked = run.others().try_for_each(|member| ask(&member.name));
+    let _ = in_cib::publish_plan(&context.cluster, None, context.options.deadline(5));
+    asked
+}
+
+/// What the check of all nodes has found.
+pub(super) struct Checked {
+    /// How long `pg_upgrade` has taken with a copy of the schema. A standby site does not run it.
+    pub(super) rehearsal: Option<Duration>,
+    pub(super) cautions: Vec<String>,
+}
+
+/// Has every node try the new version out, and rehearses. It leaves nothing.
+pub(super) fn check(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
+    let checked = check_all(run, plan);
+    let removed = prepare::cancel_if_untouched(&run.instance, run.patience());
+    let checked = checked?;
+    removed.map(|()| checked).map_err(|why| Exit::Attention.because(why))
+}
+
+fn check_all(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
+    let (method, to) = (plan.method(&run.node), plan.new.major);
+    let here = |why| refused(format!("{} refuses: {why}", run.node));
+    let works = format!("can run PostgreSQL {to}");
+    let tried = prepare::try_out(&run.instance, plan, method, run.patience()).map_err(here)?;
+    run.context.out.step(&format!("{} {works}", run.node));
+    ask_others(run, plan, UpgradeStep::Check, &works)?;
+
+    let mut cautions = checks::cautions(&tried.database, plan.old.major);
+    if !tried.unknown.is_empty() {
+        let names = joined(&tried.unknown, ", ");
+        cautions.push(format!("PostgreSQL {to} does not know these settings, which become comments: {names}"));
+    }
+    if method != Method::Upgrade {
+        return Ok(Checked { rehearsal: None, cautions });
+    }
+    let rehearsal = pg_upgrade::rehearse(&run.instance, &tried, &|text| run.context.out.step(text)).map_err(refused)?;
+    Ok(Checked { rehearsal: Some(rehearsal), cautions })
+}
+
+/// Has every node make ready for the new paths. Returns this node's marker.
+pub(super) fn prepare(run: &Run<'_>, plan: &Plan) -> Result<Upgrade, Error> {
+    ask_others(run, plan, UpgradeStep::Prepare, "is ready")?;
+    let ready = prepare::make_ready(&run.instance, plan, plan.method(&run.node), run.patience());
+    ready.map_err(|why| refused(format!("{} refuses: {why}", run.node)))
+}
+
+/// Has the other nodes remove what they have prepared. What stays does no harm, and the next upgrade replaces it.
+pub(super) fn cancel_on_others(run: &Run<'_>) {
+    for member in run.others().filter(|member| member.role.is_some()) {
+        let task = NodeTask::Upgrade(UpgradeStep::Cancel, 0);
+        if let Err(error) = change::order(&run.context, &member.name, task, REPLY) {
+            run.warn(&format!("{error}; to remove the new configuration on {}, cancel again", member.name));
+        }
+    }
+}

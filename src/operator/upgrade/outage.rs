@@ -1,0 +1,154 @@
+//! From the stop of all instances to the commit, or back.
+
+use std::time::Duration;
+
+use super::nodes;
+use super::run::Run;
+use crate::cluster::held::sweep;
+use crate::cluster::upgrade as in_cib;
+use crate::instance::process::processes;
+use crate::instance::rejoin::upgrade::marker::Upgrade;
+use crate::instance::rejoin::upgrade::{database, pg_upgrade, prepare};
+use crate::operator::error::{Error, Exit, refused, refused_unchanged};
+use crate::operator::held;
+use crate::operator::pgbouncer::hold::Hold;
+use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
+use crate::operator::{change, course};
+use crate::policy::findings::gate::Operation;
+use crate::policy::upgrade::plan::{Layout, Method};
+use crate::policy::upgrade::progress::{Phase, Unfinished, has_last_commits};
+use crate::survey::site;
+use crate::sys::{Deadline, Pace};
+use crate::types::{History, NodeName, Record, SystemId, Timeline};
+
+const ON_DISK: Duration = Duration::from_secs(30);
+
+fn state(run: &Run<'_>, upgrade: &Upgrade, is_committed: bool) -> Unfinished {
+    Unfinished { node: run.node.clone(), to: upgrade.plan.new.major, is_committed }
+}
+
+/// Holds the clients, and has Pacemaker stop all instances. After a refusal nothing was stopped.
+pub(super) fn begin(run: &Run<'_>, upgrade: &mut Upgrade, pausing: Pausing) -> Result<Option<Hold>, Error> {
+    if upgrade.method == Method::Upgrade {
+        if let Err(error) = database::make_checkpoints(&run.instance, run.patience()) {
+            run.warn(&format!("no checkpoint before the stop, so that may take longer: {error}"));
+        }
+    }
+    change::settled(&run.context)?;
+    let now = run.again()?;
+    nodes::permit(&now)?;
+    if Layout::of(upgrade.plan.old.major, &now.context.definition.parameters()) != upgrade.plan.old {
+        return Err(refused_unchanged("somebody has changed the resource meanwhile; try again"));
+    }
+    let pause = PausePlan::make(&now.context, &now.overview, pausing)?;
+    upgrade.enter(&run.instance, Phase::Stopping).map_err(refused_unchanged)?;
+    course::refuse_if_interrupted()?;
+    let clients = Hold::begin(&now.context, &pause)?;
+    run.context.out.step("having Pacemaker stop all instances");
+    let held = in_cib::hold(&run.context.cluster, &state(run, upgrade, false), run.context.options.deadline(10));
+    held.map(|()| clients).map_err(|why| run.unfinished(why))
+}
+
+/// Whether the cluster is stopped for this node's upgrade, and nothing may run anywhere.
+fn is_stopped(run: &Run<'_>) -> bool {
+    let is_ours = run.unfinished.as_ref().is_some_and(|it| it.node == run.node && !it.is_committed);
+    is_ours
+        && held::is_stopped(&run.context, &run.overview)
+        && run.context.permit(&run.overview, Operation::StopAll).is_ok()
+}
+
+fn await_stop<'a>(run: &Run<'a>, upgrade: &Upgrade) -> Result<Run<'a>, Error> {
+    let (deadline, mut pace) = (Deadline::after(run.arguments.wait), Pace::up_to(Duration::from_millis(20)));
+    // Asking Pacemaker would only slow it down. After a kill of the command, a server may be that of pg_upgrade.
+    let local = deadline.at_most(Duration::from_secs(5));
+    while upgrade.phase.allows_old_server() && processes::is_running(&run.instance) && pace.step(local) {}
+    let mut pace = Pace::up_to(Duration::from_millis(400));
+    loop {
+        let now = run.again();
+        if now.as_ref().is_ok_and(is_stopped) {
+            return now;
+        }
+        if course::is_given_up() || !pace.step(deadline) {
+            return Err(run.unfinished("not all instances have stopped; see pgbaton status"));
+        }
+    }
+}
+
+/// How the work on the stopped cluster has ended.
+pub(super) enum Converted {
+    Committed,
+    /// Nothing is committed, and another attempt would fare no better.
+    Failed(String),
+}
+
+/// Waits for the stop, runs `pg_upgrade` unless that is done, and commits.
+pub(super) fn convert(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<Converted, Error> {
+    let stopped = await_stop(run, upgrade)?;
+    // Otherwise a power cut could bring back a CIB by which the other nodes go on, while this one looks lost.
+    if !in_cib::await_on_disk(&state(run, upgrade, false), Deadline::after(ON_DISK)) {
+        return Err(run.unfinished("Pacemaker has not written the CIB to this node's disk"));
+    }
+    let (system, primary) = if upgrade.method == Method::Upgrade {
+        match upgrade_primary(&stopped, upgrade) {
+            Ok(system) => (system, run.node.clone()),
+            Err(why) => return Ok(Converted::Failed(why)),
+        }
+    } else {
+        (other_sites_system(run, upgrade.plan.new.major).map_err(|why| run.unfinished(why))?, NodeName::other_site())
+    };
+    let now = run.again().map_err(|why| run.unfinished(why))?;
+    if !is_stopped(&now) || now.overview.durable.record != stopped.overview.durable.record {
+        return Err(run.unfinished("the resource was started meanwhile, or a node waits for fencing"));
+    }
+    let record = Record { system, primary, history: History::of_first(Timeline(1)) };
+    let is_synchronous = upgrade.method == Method::Upgrade && held::is_synchronous(&now.context, &now.overview);
+    let (context, change) = (&now.context, (&upgrade.plan, &state(run, upgrade, true)));
+    let deadline = context.options.deadline(10);
+    in_cib::commit(&context.cluster, &context.snapshot.cib, change, &record, is_synchronous, deadline)
+        .map_err(|why| run.unfinished(why))?;
+    context.out.step("committed: the resource has the new paths, and the records are replaced");
+    Ok(Converted::Committed)
+}
+
+fn upgrade_primary(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<SystemId, String> {
+    if upgrade.phase != Phase::Upgraded {
+        let control = pg_upgrade::take_up(&run.instance, upgrade)?;
+        if !has_last_commits(&run.overview.durable, &run.node, control.timeline) {
+            return Err("another node was promoted just before the stop".to_owned());
+        }
+        run.context.out.step("running pg_upgrade");
+        pg_upgrade::run(&run.instance, upgrade, &control)?;
+    }
+    pg_upgrade::new_system(&run.instance, upgrade)
+}
+
+/// The database that a standby site is to follow.
+pub(super) fn other_sites_system(run: &Run<'_>, to: u32) -> Result<SystemId, Error> {
+    let answer = site::other_sites_database(&run.instance, run.context.options.deadline(10));
+    match answer.map_err(|why| refused(format!("the other site does not answer: {why}")))? {
+        (system, major) if major == to => Ok(system),
+        (_, major) => Err(refused(format!("the other site runs PostgreSQL {major}; upgrade that site first"))),
+    }
+}
+
+/// Lets the instances start with the new paths.
+pub(super) fn start(run: &Run<'_>, committed: &Unfinished) -> Result<held::Started, Error> {
+    let context = &run.context;
+    // The starts set the old directories aside, which a CIB with the old paths could not go back on.
+    if !in_cib::await_on_disk(committed, Deadline::after(ON_DISK)) {
+        return Err(Exit::Attention.because("Pacemaker has not written the CIB to this node's disk; try again"));
+    }
+    sweep(&context.cluster, context.options.deadline(10))?;
+    let release = || in_cib::release(&context.cluster, context.options.deadline(10));
+    held::start_all(context, &run.overview, release, run.arguments.wait)
+}
+
+/// Makes this node as it was, and lets the instances start with the old paths.
+pub(super) fn go_back(run: &Run<'_>) -> Result<held::Started, Error> {
+    let context = &run.context;
+    if prepare::cancel(&run.instance, run.patience()).map_err(|why| run.unfinished(why))? {
+        context.out.step("the old data is as it was, and the new directories are removed");
+    }
+    let end = || in_cib::end(&context.cluster, context.options.deadline(10));
+    held::start_all(context, &run.again()?.overview, end, run.arguments.wait)
+}

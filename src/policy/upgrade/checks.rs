@@ -1,0 +1,203 @@
+//! What rules an upgrade out, and what the new database takes over from the old one.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::plan::Plan;
+use crate::policy::settings::Settings;
+use crate::types::joined;
+
+/// What the running server says about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Database {
+    /// The role that `initdb` has made.
+    pub(crate) install_user: String,
+    /// These three are those of `template0`.
+    pub(crate) encoding: String,
+    pub(crate) collate: String,
+    pub(crate) ctype: String,
+    /// `datlocprovider` and its locale, from version 15 on.
+    pub(crate) provider: Option<(String, String)>,
+    pub(crate) has_checksums: bool,
+    pub(crate) segment_size: u64,
+    pub(crate) has_group_access: bool,
+    /// What the functions of all databases load.
+    pub(crate) libraries: BTreeSet<String>,
+    pub(crate) logical_slots: Vec<String>,
+    pub(crate) has_subscriptions: bool,
+    pub(crate) large_objects: u64,
+}
+
+impl Database {
+    /// The options with which `initdb` of this version makes a database that `pg_upgrade` accepts.
+    pub(crate) fn initdb_options(&self, major: u32) -> Vec<String> {
+        let mut options = vec![
+            format!("--username={}", self.install_user),
+            format!("--encoding={}", self.encoding),
+            format!("--lc-collate={}", self.collate),
+            format!("--lc-ctype={}", self.ctype),
+            format!("--wal-segsize={}", self.segment_size >> 20),
+        ];
+        match self.provider.as_ref().map(|(provider, locale)| (provider.as_str(), locale)) {
+            Some(("i", locale)) => options.extend(["--locale-provider=icu".into(), format!("--icu-locale={locale}")]),
+            Some(("b", locale)) => {
+                options.extend(["--locale-provider=builtin".into(), format!("--builtin-locale={locale}")]);
+            }
+            _ => {}
+        }
+        if self.has_checksums {
+            options.push("--data-checksums".to_owned());
+        } else if major >= 18 {
+            options.push("--no-data-checksums".to_owned());
+        }
+        if self.has_group_access {
+            options.push("--allow-group-access".to_owned());
+        }
+        options
+    }
+}
+
+/// The first version whose logical slots and subscriptions `pg_upgrade` carries over.
+const KEEPS_LOGICAL_REPLICATION: u32 = 17;
+
+/// From so many on, `pg_upgrade` spends seconds on them.
+const MANY_LARGE_OBJECTS: u64 = 10_000;
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Obstacle {
+    #[error("pg_upgrade fails with PostgreSQL 17.{0} unless max_slot_wal_keep_size is -1; install 17.6 or newer")]
+    SlotBound(u32),
+    #[error(
+        "the logical slots {0} would be lost, since pg_upgrade keeps none from before version 17; let their consumers \
+         finish, and drop them"
+    )]
+    LogicalSlots(String),
+    #[error(
+        "the new database would write into the old one's archive; give it its own with --set {0}=..., and see \"The \
+         archive\" in pgbaton-upgrades(7)"
+    )]
+    SameArchive(&'static str),
+    #[error("--set {0} would have no effect, since the node's own configuration overrides it; remove it there")]
+    Overridden(String),
+    #[error(
+        "{0} would still name the old directory, from a file outside of the configuration directory; make it relative, \
+         or move it into postgresql.conf"
+    )]
+    OldPath(String),
+}
+
+/// `version` is one of the two, as in `17.5`.
+pub(crate) fn of_release(version: &str, slot_bound: &str) -> Result<(), Obstacle> {
+    match version.strip_prefix("17.").and_then(|minor| minor.parse().ok()) {
+        Some(minor @ ..=5) if slot_bound != "-1" => Err(Obstacle::SlotBound(minor)),
+        _ => Ok(()),
+    }
+}
+
+pub(crate) fn of_slots(database: &Database, old: u32) -> Result<(), Obstacle> {
+    if old < KEEPS_LOGICAL_REPLICATION && !database.logical_slots.is_empty() {
+        return Err(Obstacle::LogicalSlots(joined(&database.logical_slots, ", ")));
+    }
+    Ok(())
+}
+
+/// The settings that may name a file in the old directories.
+pub(crate) const WITH_PATHS: [&str; 7] =
+    ["data_directory", "hba_file", "ident_file", "ssl_cert_file", "ssl_key_file", "ssl_ca_file", "primary_conninfo"];
+
+/// Judges what the two servers would start with. The new database begins at timeline 1 again, so its history files have
+/// the names of the old one's. Only the administrator knows whether a backup program keeps them apart, and says so by
+/// giving the command.
+pub(crate) fn of_settings(plan: &Plan, old: &Settings, new: &Settings) -> Result<(), Obstacle> {
+    let value = |settings: &Settings, name: &str| settings.get(name).cloned().unwrap_or_default();
+    for name in WITH_PATHS {
+        if plan.rewritten(value(new, name).as_bytes()) != value(new, name).as_bytes() {
+            return Err(Obstacle::OldPath(name.to_owned()));
+        }
+    }
+    // PostgreSQL shows other values in a form of its own.
+    for (name, given) in plan.given.iter().filter(|(name, _)| name.ends_with("_command")) {
+        if value(new, name) != *given {
+            return Err(Obstacle::Overridden(name.clone()));
+        }
+    }
+    let name = if value(old, "archive_library").is_empty() { "archive_command" } else { "archive_library" };
+    let archives = value(old, "archive_mode") != "off" && !value(old, name).is_empty();
+    if archives && !plan.given.iter().any(|(given, _)| given == name) {
+        return Err(Obstacle::SameArchive(name));
+    }
+    Ok(())
+}
+
+/// What the administrator should know before the question.
+pub(crate) fn cautions(database: &Database, old: u32) -> Vec<String> {
+    let mut cautions = Vec::new();
+    if database.has_subscriptions && old < KEEPS_LOGICAL_REPLICATION {
+        cautions.push("this database's subscriptions will be disabled, and lose their progress".to_owned());
+    }
+    if database.large_objects >= MANY_LARGE_OBJECTS {
+        let count = database.large_objects;
+        cautions.push(format!("the rehearsal lacks the {count} large objects, which make the outage longer"));
+    }
+    cautions
+}
+
+/// The outage to expect: the rehearsal, and what Pacemaker takes to stop and start the instances.
+pub(crate) fn expected_outage(rehearsal: Duration) -> Duration {
+    rehearsal + Duration::from_secs(4)
+}
+
+/// The shortest `pgbouncer_timeout` with which clients are held. A pause that ends too early only delays their errors.
+pub(crate) fn pause_needed(rehearsal: Duration) -> Duration {
+    expected_outage(rehearsal) * 3 / 2
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::plan::tests::plan_for;
+    use super::*;
+
+    #[test]
+    fn checksums_are_neither_gained_nor_lost() {
+        let checksums = |has_checksums, major| {
+            let options = Database { has_checksums, ..Database::default() }.initdb_options(major);
+            options.into_iter().find(|option| option.contains("checksums"))
+        };
+        assert_eq!(checksums(true, 17).unwrap(), "--data-checksums");
+        assert_eq!(checksums(false, 17), None);
+        assert_eq!(checksums(false, 18).unwrap(), "--no-data-checksums");
+    }
+
+    #[test]
+    fn early_releases_of_17_are_refused_where_they_would_fail() {
+        assert_eq!(of_release("17.5", "10240"), Err(Obstacle::SlotBound(5)));
+        for (version, bound) in [("17.5", "-1"), ("17.6", "10240"), ("17.10", "10240"), ("18.1", "10240")] {
+            assert_eq!(of_release(version, bound), Ok(()));
+        }
+    }
+
+    #[test]
+    fn logical_slots_survive_only_from_17_on() {
+        let database = Database { logical_slots: vec!["shop".to_owned()], ..Database::default() };
+        assert_eq!(of_slots(&database, 16), Err(Obstacle::LogicalSlots("shop".to_owned())));
+        assert_eq!(of_slots(&database, 17), Ok(()));
+    }
+
+    #[test]
+    fn an_archive_is_shared_only_if_the_administrator_says_so() {
+        let of = |pairs: &[(&str, &str)]| pairs.iter().map(|(n, v)| (n.to_string(), v.to_string())).collect();
+        let mut plan = plan_for(&[("pgdata", "/pg/15")]);
+        let (off, on): (Settings, Settings) = (
+            of(&[("archive_mode", "off"), ("archive_command", "push")]),
+            of(&[("archive_mode", "on"), ("archive_command", "push")]),
+        );
+        assert_eq!(of_settings(&plan, &off, &off), Ok(()));
+        assert_eq!(of_settings(&plan, &on, &on), Err(Obstacle::SameArchive("archive_command")));
+        plan.given = vec![("archive_command".to_owned(), "push".to_owned())];
+        assert_eq!(of_settings(&plan, &on, &on), Ok(()));
+        plan.given[0].1 = "push --new".to_owned();
+        assert_eq!(of_settings(&plan, &on, &on), Err(Obstacle::Overridden("archive_command".to_owned())));
+        let stale = of(&[("hba_file", "/pg/15/pg_hba.conf")]);
+        assert_eq!(of_settings(&plan, &off, &stale), Err(Obstacle::OldPath("hba_file".to_owned())));
+    }
+}

@@ -1,0 +1,142 @@
+//! `pgbaton upgrade` is killed, or loses its power, at each of its steps. It is then repeated or cancelled, and no
+//! acknowledged row is lost.
+
+use super::major::{LIMIT, MIDDLE, OLD, assert_all_have_the_rows, assert_nothing_is_left, fill, linked, orders};
+use super::upgrades::{assert_all_run, install_everywhere};
+use crate::error::Result;
+use crate::harness::sites::demand;
+use crate::harness::sync::Rule;
+use crate::harness::{Client, Lab};
+use crate::scenario::Verdict;
+use crate::scenario::setup::says;
+use crate::wait::{self, Seen};
+
+const UPGRADE: &str = "pgbaton upgrade --to 17 --yes";
+
+/// Runs the upgrade, and $1 as soon as $0 holds. It exits with 99 if the command ends before that.
+const STRIKE: &str = r#"cd /var/lib/postgresql/15; said=/var/log/said; : >$said
+    pgbaton upgrade --to 17 --yes >>$said 2>&1 &
+    until eval "$0"; do kill -0 $! 2>/dev/null || { cat $said; exit 99; }; sleep 0.005; done
+    eval "$1"; wait $!; code=$?; cat $said; exit $code"#;
+
+/// The moments, as conditions for the shell.
+const REHEARSING: &str = "test -e main-17.upgrade-work/old/postmaster.pid";
+const PREPARED: &str = "grep -q 'is ready' $said";
+const STOPPING: &str = "cibadmin -Q | grep -q '17 begun'";
+const RESTORING_SCHEMA: &str = "grep -q 'running pg_upgrade' $said && pgrep -x pg_restore >/dev/null";
+const LINKING: &str = "grep -q 'running pg_upgrade' $said && test -e main/global/pg_control.old";
+const UPGRADED: &str = "grep -qs '\"upgraded\"' main.upgrade";
+const COMMITTED: &str = "grep -q committed: $said";
+const STARTING: &str = "grep -qs set-aside main.upgrade";
+const PROMOTED: &str = "grep -q 'is the primary' $said";
+
+const KILL: &str = "kill -KILL $!";
+/// As the out-of-memory killer might.
+const KILL_WITH_PROGRAMS: &str = "kill -KILL $!; pkill -KILL -x pg_upgrade";
+const CUT_POWER: &str = "fence_lab -o off -n $(hostname)";
+
+fn set_up(lab: &Lab) -> Result<(String, Client)> {
+    lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
+    fill(lab, "/var/lib/postgresql/15")?;
+    install_everywhere(lab, MIDDLE)?;
+    let client = lab.patient_client()?;
+    client.wait_for_rows(50)?;
+    Ok((orders(lab, &lab.primary()?)?, client))
+}
+
+/// Returns the command's exit code and what it has said. A node that has just booted may refuse for a while.
+fn strike(lab: &Lab, node: &str, moment: &str, blow: &str) -> Result<(i32, String)> {
+    wait::until(&format!("the moment `{moment}`"), LIMIT, || {
+        let boots = lab.boots();
+        let output = lab.try_run(node, &["bash", "-c", STRIKE, moment, blow], LIMIT);
+        if lab.boots().get(node) != boots.get(node) {
+            return Ok(Seen::Yes((0, String::new())));
+        }
+        let output = output?;
+        Ok(if output.code == 99 { Seen::NotYet(output.stdout) } else { Seen::Yes((output.code, output.stdout)) })
+    })
+}
+
+fn assert_is_upgraded(lab: &Lab, node: &str, before: &str, client: Client) -> Verdict {
+    wait::until("the end of the upgrade", LIMIT, || says(lab, node, UPGRADE, 0, &[]).map(Seen::Yes))?;
+    lab.clean_up_failures()?;
+    lab.wait_for_full_strength_within(LIMIT)?;
+    lab.wait_until_all_in_sync(Rule::Any(1))?;
+    client.wait_for_rows(50)?;
+    lab.finish(client)?;
+    assert_all_run(lab, MIDDLE)?;
+    assert_all_have_the_rows(lab, "/usr/lib/postgresql/17/bin", before)?;
+    lab.wait_until_all_is_well(node)
+}
+
+/// `pg_upgrade` is repeated, so the standby does not have the primary's last checkpoint.
+pub(crate) fn killed(lab: &Lab) -> Verdict {
+    let ((before, client), node) = (set_up(lab)?, lab.primary()?);
+    for moment in [REHEARSING, PREPARED, STOPPING] {
+        strike(lab, &node, moment, KILL)?;
+    }
+    says(lab, &lab.nodes()[2], "pgbaton status", 1, &["an upgrade to PostgreSQL 17", "pgbaton upgrade --to 17"])?;
+    says(lab, &node, "pgbaton restore --latest --command true --yes", 107, &["an upgrade to PostgreSQL 17"])?;
+    strike(lab, &node, RESTORING_SCHEMA, KILL_WITH_PROGRAMS)?;
+    let mark = lab.mark_logs()?;
+    for moment in [LINKING, COMMITTED] {
+        strike(lab, &node, moment, KILL)?;
+    }
+    says(lab, &node, "pgbaton upgrade --cancel --yes", 107, &["can only be finished"])?;
+    for moment in [STARTING, PROMOTED] {
+        strike(lab, &node, moment, KILL)?;
+    }
+    assert_is_upgraded(lab, &node, &before, client)?;
+    lab.wait_until_logged(&mark, "did not stop at the primary's last checkpoint")?;
+    demand(linked(lab)? == [node], "no standby should have linked")
+}
+
+pub(crate) fn with_power_cuts(lab: &Lab) -> Verdict {
+    let ((before, client), node) = (set_up(lab)?, lab.primary()?);
+    for moment in [STOPPING, RESTORING_SCHEMA, LINKING, UPGRADED, STARTING, PROMOTED] {
+        strike(lab, &node, moment, CUT_POWER)?;
+        wait::until_true("its fencing", LIMIT, || lab.has_power(&node))?;
+        lab.wait_until("its return", LIMIT, |state| state.online.contains(&node))?;
+    }
+    assert_is_upgraded(lab, &node, &before, client)
+}
+
+/// Then the connection drops, which does not keep the command from its end.
+pub(crate) fn cancelled(lab: &Lab) -> Verdict {
+    let (before, client) = set_up(lab)?;
+    let cancel = |node: &str| says(lab, node, "pgbaton upgrade --cancel --yes", 0, &[]);
+    let assert_is_as_before = || {
+        lab.wait_for_full_strength_within(LIMIT)?;
+        lab.wait_until_all_in_sync(Rule::Any(1))?;
+        client.wait_for_rows(50)?;
+        assert_all_run(lab, OLD)?;
+        assert_nothing_is_left(lab)
+    };
+    let [primary, other, _] = lab.cast()?;
+    strike(lab, &primary, UPGRADED, "kill -STOP $!; sleep 1; kill -KILL $!")?;
+    says(lab, &other, "pgbaton upgrade --cancel --yes", 107, &[&format!("the upgrade is on {primary}")])?;
+    cancel(&primary)?;
+    assert_is_as_before()?;
+
+    // A failure of pg_upgrade cancels by itself.
+    let (code, said) = strike(lab, &lab.primary()?, RESTORING_SCHEMA, "pkill -KILL -x pg_upgrade")?;
+    demand(code == 1 && said.contains("the upgrade is cancelled"), said)?;
+    assert_is_as_before()?;
+
+    let [lost, other, _] = lab.cast()?;
+    lab.stays_off_after_fencing(&lost)?;
+    strike(lab, &lost, LINKING, CUT_POWER)?;
+    wait::until("the cancellation", LIMIT, || cancel(&other).map(Seen::Yes))?;
+    client.wait_for_rows(50)?;
+    lab.power_on(&lost)?;
+    lab.wait_for_failure("start", &lost)?;
+    says(lab, &lost, UPGRADE, 107, &["--cancel first"])?;
+    cancel(&lost)?;
+    lab.clean_up_failures()?;
+    assert_is_as_before()?;
+
+    let node = lab.primary()?;
+    let (code, said) = strike(lab, &node, RESTORING_SCHEMA, "kill -HUP $!")?;
+    demand([0, 124].contains(&code) && said.contains("takes writes, after"), said)?;
+    assert_is_upgraded(lab, &node, &before, client)
+}
