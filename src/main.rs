@@ -27,6 +27,9 @@ fn exit_code() -> i32 {
     if first == "pgbouncer" {
         return operator::pgbouncer_worker() as i32;
     }
+    if first == "upgrade-node" {
+        return operator::upgrade_worker() as i32;
+    }
     let asks_for_help = std::env::args_os().nth(2).is_some_and(|word| word == "--help" || word == "-h");
     if first == "ocf" && !asks_for_help {
         // As the interpreter of the entry in `resource.d` it gets that file's path first (execve(2)).

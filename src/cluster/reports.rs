@@ -23,7 +23,7 @@
 //!
 //! Entries are separated by `;`, newest first, each as `<name> <bytes or -> commits|no-commits`.
 
-mod field;
+pub(super) mod field;
 pub(crate) mod next_start;
 pub(crate) mod warnings;
 

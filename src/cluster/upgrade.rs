@@ -8,13 +8,14 @@ use super::cib::Cib;
 use super::held::{Hold, merge_into_primitive, replace_records};
 use super::parameter::Change;
 use super::record::{property_tool, record_name};
-use super::table::{Codec, Place, UNFINISHED_UPGRADE, UPGRADE_PLAN, UPGRADE_TARGET_ROLE};
+use super::reports::field::plain;
+use super::table::{Codec, Place, UNFINISHED_UPGRADE, UPGRADE_ANSWER, UPGRADE_PLAN, UPGRADE_TARGET_ROLE};
 use super::xml::{Element, ON_DISK};
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::Unfinished;
 use crate::sys::{Deadline, Pace, read_text};
-use crate::types::{Record, from_hex};
+use crate::types::{NodeName, Record, UpgradeStep, from_hex};
 
 /// JSON in hexadecimal digits, which no tool on the way changes.
 impl Codec for Plan {
@@ -42,9 +43,44 @@ pub(crate) fn publish_plan(cluster: &Cluster, plan: Option<&Plan>, deadline: Dea
     complete(attributes::begin_setting(cluster, &UPGRADE_PLAN, plan, None), deadline)
 }
 
-/// What the commands on all nodes have published.
-pub(crate) fn plans(cluster: &Cluster, deadline: Deadline) -> Result<Vec<Plan>, ClusterError> {
-    Ok(attributes::values(cluster, &UPGRADE_PLAN, deadline)?.into_iter().map(|(_, plan)| plan).collect())
+/// The plan with this ID, whichever node has published it.
+pub(crate) fn plan(cluster: &Cluster, id: u64, deadline: Deadline) -> Result<Option<Plan>, ClusterError> {
+    Ok(attributes::values(cluster, &UPGRADE_PLAN, deadline)?.into_iter().map(|(_, it)| it).find(|plan| plan.id == id))
+}
+
+/// What has come of a node's step: `<id> <step> done`, or `<id> <step> refused <why>`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Answer {
+    pub(crate) id: u64,
+    pub(crate) step: UpgradeStep,
+    pub(crate) outcome: Result<(), String>,
+}
+
+impl Answer {
+    fn parse(text: &str) -> Option<Self> {
+        let (id, step, outcome) = match text.splitn(4, ' ').collect::<Vec<_>>()[..] {
+            [id, step, "done"] => (id, step, Ok(())),
+            [id, step, "refused", why] => (id, step, Err(why.to_owned())),
+            _ => return None,
+        };
+        Some(Answer { id: id.parse().ok()?, step: UpgradeStep::parse(step)?, outcome })
+    }
+
+    fn print(&self) -> String {
+        match &self.outcome {
+            Ok(()) => format!("{} {} done", self.id, self.step.word()),
+            Err(why) => format!("{} {} refused {}", self.id, self.step.word(), plain(why)),
+        }
+    }
+}
+
+pub(crate) fn publish_answer(cluster: &Cluster, answer: &Answer, deadline: Deadline) -> Result<(), ClusterError> {
+    complete(attributes::begin_setting_text(cluster, &UPGRADE_ANSWER, Some(&answer.print()), None), deadline)
+}
+
+pub(crate) fn answers(cluster: &Cluster, deadline: Deadline) -> Result<Vec<(NodeName, Answer)>, ClusterError> {
+    let entries = attributes::texts(cluster, &UPGRADE_ANSWER, deadline)?.into_iter();
+    Ok(entries.filter_map(|entry| Some((entry.node, Answer::parse(&entry.value)?))).collect())
 }
 
 fn set(cluster: &Cluster) -> Hold<'_> {
@@ -111,4 +147,17 @@ pub(crate) fn await_on_disk(upgrade: &Unfinished, deadline: Deadline) -> bool {
         }
     }
     true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_is_read_as_it_was_written() {
+        for text in ["7 check done", "7 prepare refused it is in use; remove it", "8 cancel done"] {
+            assert_eq!(Answer::parse(text).unwrap().print(), text);
+        }
+        assert_eq!(Answer::parse("v2 7 check done"), None);
+    }
 }

@@ -14,7 +14,7 @@ use crate::types::Recorded;
 /// How long the virtual address may take to follow the primary.
 const FOLLOWERS: Duration = Duration::from_secs(10);
 
-fn is_disabled(context: &Context) -> bool {
+pub(super) fn is_disabled(context: &Context) -> bool {
     context.definition.meta.get("target-role").is_some_and(|role| role.eq_ignore_ascii_case("stopped"))
 }
 

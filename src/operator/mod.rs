@@ -222,6 +222,13 @@ pub fn pgbouncer_worker() -> Exit {
     pgbouncer::work().unwrap_or_else(|error| fail(Output::plain(false), &error))
 }
 
+/// Runs `pgbaton upgrade-node STEP ID`, a worker that the agent has started.
+#[doc(hidden)]
+#[must_use]
+pub fn upgrade_worker() -> Exit {
+    upgrade::worker::work().unwrap_or_else(|error| fail(Output::plain(false), &error))
+}
+
 fn fail(out: Output, error: &Error) -> Exit {
     complain(&error.message);
     out.json("error", json!({"exit_code": error.exit as u8, "message": error.message}));

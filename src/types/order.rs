@@ -68,7 +68,7 @@ pub(crate) enum NodeTask {
     Release(NodeName),
     /// Have the server read its configuration files and certificates again.
     Reload,
-    /// Take a step of the major upgrade whose plan has this digest.
+    /// Take a step of the major upgrade whose plan has this ID.
     Upgrade(UpgradeStep, u64),
 }
 
@@ -82,9 +82,11 @@ pub(crate) enum UpgradeStep {
 }
 
 impl UpgradeStep {
-    const ALL: [UpgradeStep; 3] = [UpgradeStep::Check, UpgradeStep::Prepare, UpgradeStep::Cancel];
+    pub(crate) fn parse(word: &str) -> Option<Self> {
+        [UpgradeStep::Check, UpgradeStep::Prepare, UpgradeStep::Cancel].into_iter().find(|step| step.word() == word)
+    }
 
-    fn word(self) -> &'static str {
+    pub(crate) fn word(self) -> &'static str {
         match self {
             UpgradeStep::Check => "check",
             UpgradeStep::Prepare => "prepare",
@@ -104,9 +106,7 @@ impl NodeOrder {
             ("clone", [source]) => NodeTask::Clone(Some(source.parse().ok()?)),
             ("release", [standby]) => NodeTask::Release(standby.parse().ok()?),
             ("reload", []) => NodeTask::Reload,
-            ("upgrade", [step, plan]) => {
-                NodeTask::Upgrade(UpgradeStep::ALL.into_iter().find(|it| it.word() == *step)?, plan.parse().ok()?)
-            }
+            ("upgrade", [step, plan]) => NodeTask::Upgrade(UpgradeStep::parse(step)?, plan.parse().ok()?),
             _ => return None,
         };
         Some(NodeOrder { time: time.parse().ok()?, node: node.parse().ok()?, task })

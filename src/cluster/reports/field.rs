@@ -4,7 +4,7 @@
 const LONGEST_ABOUT: usize = 4000;
 
 /// A field may quote the server, which must not be able to end the field, the value or the line.
-pub(super) fn plain(text: &str) -> String {
+pub(in crate::cluster) fn plain(text: &str) -> String {
     let harmless = |c| match c {
         '"' => '\'',
         '|' => ';',

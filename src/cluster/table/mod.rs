@@ -268,7 +268,15 @@ attributes! {
         name: Around("pgbaton_upgrade-", ""),
         place: Private,
         if_newer: Ignored,
-        effect: "The node refuses the upgrade.",
+        effect: "The upgrade is refused.",
+    }
+
+    /// What has come of that on a node.
+    UPGRADE_ANSWER: InModule {
+        name: Around("pgbaton_upgrade_answer-", ""),
+        place: Private,
+        if_newer: Ignored,
+        effect: "The upgrade is refused.",
     }
 
     /// An order for an instance that cannot start.

@@ -107,9 +107,11 @@ impl Released {
         self.texts(&INTENT, "pgbaton-pgsql-intent", Private, &["8 2026-11-24T03:22:09Z root@srv3 kernel update"]);
         self.texts(&REQUEST, "pgbaton-pgsql-request", Private, &["1795489931 clone srv1 srv2"]);
         let layout = r#"{"major":15,"bindir":"/b","pgdata":"/d","datadir":null,"start_opts":"","settings":""}"#;
-        let plan = format!(r#"{{"old":{layout},"new":{layout},"primary":"srv1","linker":null,"given":[["a","b"]]}}"#);
+        let plan =
+            format!(r#"{{"id":7,"old":{layout},"new":{layout},"primary":"srv1","linker":null,"given":[["a","b"]]}}"#);
         let plan: String = plan.bytes().map(|byte| format!("{byte:02x}")).collect();
         self.texts(&UPGRADE_PLAN, "pgbaton_upgrade-pgsql", Private, &[&plan]);
+        self.name(&UPGRADE_ANSWER, "pgbaton_upgrade_answer-pgsql", Private);
         self.name(&REASON, "pgbaton-pgsql-reason", Private);
         self.name(&LAG, "pgbaton-pgsql-lag", Private);
         self.name(&ABOUT, "pgbaton-pgsql-about", Private);

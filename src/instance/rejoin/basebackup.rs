@@ -161,6 +161,8 @@ impl Clone<'_> {
         if let Some(Err(why)) = &otherwise {
             log::warn!("{why}; using pg_basebackup instead");
             staging = self.stage(marker)?;
+            // A standby that was to link its files has not needed the space so far.
+            self.require_space(marker)?;
         }
         if otherwise != Some(Ok(())) {
             hold = self.copy(marker, &staging, &spaces)?;

@@ -9,6 +9,7 @@ use crate::instance::rejoin::upgrade::{database, pg_upgrade};
 use crate::operator::course;
 use crate::operator::error::{Error, Exit};
 use crate::policy::upgrade::plan::Method;
+use crate::policy::upgrade::progress::Phase;
 use crate::types::{NodeName, for_shell, joined};
 
 /// How long the primary keeps its files for the standby that links. One that comes later is cloned.
@@ -17,26 +18,19 @@ const LINKING: Duration = Duration::from_secs(120);
 /// `run` has the new paths.
 pub(super) fn finish(run: &Run<'_>, to: u32) -> Result<(), Error> {
     let (context, out) = (&run.context, run.context.out);
-    let upgrade = Upgrade::to_directory(run.instance.data_directory()).map_err(|why| Exit::Attention.because(why))?;
-    let mut script = None;
-    if let Some(upgrade) = upgrade.filter(|upgrade| upgrade.method == Method::Upgrade) {
+    let away = run.unfinished.as_ref().map(|it| &it.node).filter(|node| **node != run.node && !run.is_standby_site());
+    if let Some(upgrade) = upgraded_here(run)? {
         look_after_database(run, to);
         if let Some(linker) = upgrade.plan.linker.as_deref() {
             let is_over = || Ok(course::is_given_up() || !lacking(run)?.iter().any(|node| node.as_str() == linker));
             course::wait_for(LINKING, is_over);
         }
-        script = pg_upgrade::clean_up(&run.instance, upgrade).map_err(|why| Exit::Attention.because(why))?;
-    } else if !run.is_standby_site() && run.unfinished.as_ref().is_some_and(|it| it.node != run.node) {
-        ask_for_statistics(run, "the upgrade's node is away", to);
+        clean_up(run)?;
+    } else if let Some(node) = away {
+        ask_for_statistics(run, &format!("{node} is away"), to);
+        out.say(&format!("When {node} is back, repeat this command there, to remove what the upgrade has left."));
     }
     in_cib::end(&context.cluster, context.options.deadline(10))?;
-
-    if let Some(script) = script {
-        let (user, script) = (context.definition.parameters().system_user, script.to_string_lossy().into_owned());
-        let psql = format!("runuser -u {} -- psql -f {}", for_shell(&user), for_shell(&script));
-        out.say("Some extensions have new versions. To update them:");
-        out.command("  ", &psql);
-    }
     if !context.definition.parameters().clone_command.trim().is_empty() {
         out.say("Check that clone_command fetches the new version's backups.");
     }
@@ -45,6 +39,22 @@ pub(super) fn finish(run: &Run<'_>, to: u32) -> Result<(), Error> {
         context.program()
     ));
     await_standbys(run)
+}
+
+fn upgraded_here(run: &Run<'_>) -> Result<Option<Upgrade>, Error> {
+    let upgrade = Upgrade::to_directory(run.instance.data_directory()).map_err(|why| Exit::Attention.because(why))?;
+    Ok(upgrade.filter(|upgrade| upgrade.method == Method::Upgrade && upgrade.phase == Phase::SetAside))
+}
+
+/// Removes what the node of `pg_upgrade` has kept for the rest of the upgrade, if this is that node.
+pub(super) fn clean_up(run: &Run<'_>) -> Result<(), Error> {
+    let Some(upgrade) = upgraded_here(run)? else { return Ok(()) };
+    if let Some(script) = pg_upgrade::clean_up(&run.instance, upgrade).map_err(|why| Exit::Attention.because(why))? {
+        let (user, script) = (run.context.definition.parameters().system_user, script.to_string_lossy());
+        run.context.out.say("Some extensions have new versions. To update them, run on the primary:");
+        run.context.out.command("  ", &format!("runuser -u {} -- psql -f {}", for_shell(&user), for_shell(&script)));
+    }
+    Ok(())
 }
 
 /// Neither step is worth leaving the upgrade unfinished for.

@@ -9,6 +9,7 @@ mod nodes;
 mod outage;
 mod outline;
 mod run;
+pub(super) mod worker;
 
 use std::time::Instant;
 
@@ -24,6 +25,7 @@ use super::pgbouncer::hold::Hold;
 use crate::cluster::upgrade as in_cib;
 use crate::instance::rejoin::upgrade::marker::Upgrade;
 use crate::instance::rejoin::upgrade::prepare;
+use crate::policy::overview::pacemaker::Presence;
 use crate::policy::upgrade::progress::{self, Step, Unfinished};
 use crate::types::span;
 
@@ -48,6 +50,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 fn begin(run: &Run<'_>, to: u32) -> Outcome {
     let present = nodes::present_version(run)?;
     if present == to {
+        if !run.arguments.check {
+            finish::clean_up(run)?;
+        }
         run.context.out.say(&format!("the cluster runs PostgreSQL {to} already"));
         return Ok(run.done("none", Times::default()));
     }
@@ -153,8 +158,13 @@ fn start(run: &Run<'_>, to: u32, outage: Option<Outage>, mut times: Times) -> Ou
 
 fn set_paths_again(run: &Run<'_>) -> Outcome {
     let (context, plan) = (&run.context, marker(run)?.plan);
+    // Without the record, an election knows only the nodes that are present.
+    if let Some(away) = run.others().find(|it| it.presence != Presence::Online || it.in_standby_mode) {
+        let why = format!("this CIB is from before the upgrade, and {} may have the last commits", away.name);
+        return Err(refused(format!("{why}; bring that node back first, or see pgbaton-upgrades(7)")));
+    }
+    run.warn("this CIB is from before the upgrade");
     outline::show_plan(run, &plan);
-    run.warn("this CIB is from before the upgrade; all nodes that had the last commits must be online");
     course::begin(run.arguments.yes, "Set these parameters again, and delete the old record?", run.node.as_str())?;
     in_cib::commit_again(&context.cluster, &context.snapshot.cib, &plan, context.options.deadline(10))?;
     let end = || in_cib::end(&context.cluster, context.options.deadline(10));

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::run::Run;
+use super::worker::STEP;
 use crate::cluster::upgrade as in_cib;
 use crate::instance::files::data_directory;
 use crate::instance::rejoin::upgrade::marker::Upgrade;
@@ -13,10 +14,8 @@ use crate::policy::findings::gate::Operation;
 use crate::policy::upgrade::checks;
 use crate::policy::upgrade::linking;
 use crate::policy::upgrade::plan::{Layout, Method, Plan};
-use crate::types::{NodeName, NodeTask, SharedSettings, UpgradeStep, joined};
-
-/// The timeout that is advised for `reload-agent`, and some more.
-const REPLY: Duration = Duration::from_secs(150);
+use crate::sys::now;
+use crate::types::{NodeName, NodeTask, SharedSettings, UpgradeStep, joined, stable_hash};
 
 pub(super) fn present_version(run: &Run<'_>) -> Result<u32, Error> {
     data_directory::major_version(&run.instance)
@@ -40,6 +39,7 @@ pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
     let bindir = prepare::find_programs(to, arguments.bindir.as_deref()).map_err(refused)?;
     let data = arguments.pgdata.clone().unwrap_or_else(|| prepare::default_directory(&old, to));
     let mut plan = Plan::new(old, to, bindir, data);
+    plan.id = new_id(run);
     if !arguments.set.is_empty() {
         let mut given = SharedSettings::default();
         let mut all: SharedSettings = plan.new.settings.parse().map_err(refused)?;
@@ -62,19 +62,40 @@ pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
     Ok(plan)
 }
 
-/// Has the other nodes take a step, one after the other.
+/// Has the other nodes take a step, all at once.
 fn ask_others(run: &Run<'_>, plan: &Plan, step: UpgradeStep, done: &str) -> Result<(), Error> {
-    let context = &run.context;
+    let (context, nodes) = (&run.context, Vec::from_iter(run.others().map(|member| &member.name)));
     in_cib::publish_plan(&context.cluster, Some(plan), context.options.deadline(5))?;
-    let ask = |node: &NodeName| {
+    let ask = |node: &&NodeName| {
         course::refuse_if_interrupted()?;
-        change::order(context, node, NodeTask::Upgrade(step, plan.digest()), REPLY)?;
+        change::order(context, node, NodeTask::Upgrade(step, plan.id), change::ANSWERS)
+    };
+    let hear = |node: &&NodeName| {
+        await_answer(run, node, step, plan.id)?;
         context.out.step(&format!("{node} {done}"));
         Ok(())
     };
-    let asked = run.others().try_for_each(|member| ask(&member.name));
+    let asked = nodes.iter().try_for_each(ask).and_then(|()| nodes.iter().try_for_each(hear));
     let _ = in_cib::publish_plan(&context.cluster, None, context.options.deadline(5));
     asked
+}
+
+fn await_answer(run: &Run<'_>, node: &NodeName, step: UpgradeStep, id: u64) -> Result<(), Error> {
+    let mut outcome = None;
+    course::follow(STEP, || {
+        let answers = in_cib::answers(&run.context.cluster, run.context.options.deadline(5))?;
+        outcome =
+            answers.into_iter().find(|(of, it)| of == node && (it.id, it.step) == (id, step)).map(|it| it.1.outcome);
+        Ok(outcome.is_some())
+    });
+    match outcome {
+        Some(outcome) => outcome.map_err(|why| refused(format!("{node} refuses: {why}"))),
+        None => course::refuse_if_interrupted().and(Err(refused(format!("{node} has not answered; see its log")))),
+    }
+}
+
+fn new_id(run: &Run<'_>) -> u64 {
+    stable_hash(&format!("{} {}", run.node, now().as_nanos()))
 }
 
 /// What the check of all nodes has found.
@@ -121,9 +142,11 @@ pub(super) fn prepare(run: &Run<'_>, plan: &Plan) -> Result<Upgrade, Error> {
 
 /// Has the other nodes remove what they have prepared. What stays does no harm, and the next upgrade replaces it.
 pub(super) fn cancel_on_others(run: &Run<'_>) {
+    let id = new_id(run);
     for member in run.others().filter(|member| member.role.is_some()) {
-        let task = NodeTask::Upgrade(UpgradeStep::Cancel, 0);
-        if let Err(error) = change::order(&run.context, &member.name, task, REPLY) {
+        let asked =
+            change::order(&run.context, &member.name, NodeTask::Upgrade(UpgradeStep::Cancel, id), change::ANSWERS);
+        if let Err(error) = asked.and_then(|()| await_answer(run, &member.name, UpgradeStep::Cancel, id)) {
             run.warn(&format!("{error}; to remove the new configuration on {}, cancel again", member.name));
         }
     }

@@ -111,10 +111,21 @@ pub(super) fn convert(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<Converted,
 }
 
 fn upgrade_primary(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<SystemId, String> {
-    if upgrade.phase != Phase::Upgraded {
+    let was_last_primary = |timeline| {
+        let is_so = has_last_commits(&run.overview.durable, &run.node, timeline);
+        if is_so { Ok(()) } else { Err("another node has been promoted meanwhile".to_owned()) }
+    };
+    if upgrade.phase == Phase::Upgraded {
+        was_last_primary(Timeline(upgrade.timeline))?;
+    } else {
+        let unarchived = if upgrade.phase == Phase::Stopping { pg_upgrade::unarchived_files(&run.instance) } else { 0 };
         let control = pg_upgrade::take_up(&run.instance, upgrade)?;
-        if !has_last_commits(&run.overview.durable, &run.node, control.timeline) {
-            return Err("another node was promoted just before the stop".to_owned());
+        was_last_primary(control.timeline)?;
+        if unarchived > 0 {
+            run.warn(&format!(
+                "{unarchived} WAL files are not archived, and stay in the old pg_wal; the old backups need them to reach \
+                 this moment"
+            ));
         }
         run.context.out.step("running pg_upgrade");
         pg_upgrade::run(&run.instance, upgrade, &control)?;

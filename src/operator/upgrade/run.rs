@@ -10,6 +10,7 @@ use crate::instance::Instance;
 use crate::instance::rejoin::upgrade::marker::Upgrade;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused};
+use crate::operator::held;
 use crate::operator::options::Options;
 use crate::operator::output::Tone;
 use crate::policy::overview::facts::Overview;
@@ -59,6 +60,7 @@ impl<'a> Run<'a> {
             here: &self.node,
             unfinished: self.unfinished.as_ref(),
             is_its_node_present: its_node.is_some_and(|member| member.presence != Presence::Offline),
+            is_held: held::is_disabled(&self.context),
             marker: self.upgrade.as_ref().map(|upgrade| (upgrade.phase, upgrade.plan.new.major)),
         }
     }

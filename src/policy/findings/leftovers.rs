@@ -16,7 +16,17 @@ pub(super) fn upgrade(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let is_present = facts.overview.status.member(node.as_str()).is_some_and(|it| it.presence != Presence::Offline);
     let (go_on, cancel) = (facts.own(&format!("upgrade --to {to}")), facts.own("upgrade --cancel"));
     let upgrade = format!("an upgrade to PostgreSQL {to} on {node}");
-    let finding = if !facts.meta("target-role").eq_ignore_ascii_case("stopped") {
+    let is_held = facts.meta("target-role").eq_ignore_ascii_case("stopped");
+    if !is_held && !is_committed {
+        let finding =
+            sheet.error(format!("the resource was enabled during {upgrade}, which can only be cancelled now"));
+        if is_present {
+            finding.on(&node);
+        }
+        finding.cure(cancel);
+        return Ok(());
+    }
+    let finding = if !is_held {
         sheet.warn(format!("{upgrade} is being finished, or its command was killed"))
     } else if is_committed {
         sheet.error(format!("{upgrade} is committed, and has yet to start the instances")).about_all_nodes()

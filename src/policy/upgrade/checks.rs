@@ -76,7 +76,7 @@ pub(crate) enum Obstacle {
         "the new database would write into the old one's archive; give it its own with --set {0}=..., and see \"The \
          archive\" in pgbaton-upgrades(7)"
     )]
-    SameArchive(&'static str),
+    SameArchive(String),
     #[error("--set {0} would have no effect, since the node's own configuration overrides it; remove it there")]
     Overridden(String),
     #[error(
@@ -121,10 +121,18 @@ pub(crate) fn of_settings(plan: &Plan, old: &Settings, new: &Settings) -> Result
             return Err(Obstacle::Overridden(name.clone()));
         }
     }
-    let name = if value(old, "archive_library").is_empty() { "archive_command" } else { "archive_library" };
-    let archives = value(old, "archive_mode") != "off" && !value(old, name).is_empty();
-    if archives && !plan.given.iter().any(|(given, _)| given == name) {
-        return Err(Obstacle::SameArchive(name));
+    let (library, is_given) = (value(old, "archive_library"), |name: &str| plan.given.iter().any(|it| it.0 == name));
+    if value(old, "archive_mode") == "off" {
+        return Ok(());
+    }
+    if !library.is_empty() {
+        // The place is a setting of the library's own.
+        let is_elsewhere =
+            plan.given.iter().any(|(name, it)| name.contains('.') || (name == "archive_library" && *it != library));
+        return if is_elsewhere { Ok(()) } else { Err(Obstacle::SameArchive(format!("{library}.SETTING"))) };
+    }
+    if !value(old, "archive_command").is_empty() && !is_given("archive_command") {
+        return Err(Obstacle::SameArchive("archive_command".to_owned()));
     }
     Ok(())
 }
@@ -134,6 +142,11 @@ pub(crate) fn cautions(database: &Database, old: u32) -> Vec<String> {
     let mut cautions = Vec::new();
     if database.has_subscriptions && old < KEEPS_LOGICAL_REPLICATION {
         cautions.push("this database's subscriptions will be disabled, and lose their progress".to_owned());
+    }
+    if !database.logical_slots.is_empty() {
+        let slots = joined(&database.logical_slots, ", ");
+        cautions
+            .push(format!("unless the consumers of {slots} have all changes at the stop, the upgrade is cancelled"));
     }
     if database.large_objects >= MANY_LARGE_OBJECTS {
         let count = database.large_objects;
@@ -192,11 +205,16 @@ mod tests {
             of(&[("archive_mode", "on"), ("archive_command", "push")]),
         );
         assert_eq!(of_settings(&plan, &off, &off), Ok(()));
-        assert_eq!(of_settings(&plan, &on, &on), Err(Obstacle::SameArchive("archive_command")));
+        assert_eq!(of_settings(&plan, &on, &on), Err(Obstacle::SameArchive("archive_command".to_owned())));
         plan.given = vec![("archive_command".to_owned(), "push".to_owned())];
         assert_eq!(of_settings(&plan, &on, &on), Ok(()));
         plan.given[0].1 = "push --new".to_owned();
         assert_eq!(of_settings(&plan, &on, &on), Err(Obstacle::Overridden("archive_command".to_owned())));
+        let by_library: Settings = of(&[("archive_mode", "on"), ("archive_library", "basic_archive")]);
+        plan.given = vec![("archive_library".to_owned(), "basic_archive".to_owned())];
+        assert!(matches!(of_settings(&plan, &by_library, &by_library), Err(Obstacle::SameArchive(_))));
+        plan.given = vec![("basic_archive.place".to_owned(), "/17".to_owned())];
+        assert_eq!(of_settings(&plan, &by_library, &by_library), Ok(()));
         let stale = of(&[("hba_file", "/pg/15/pg_hba.conf")]);
         assert_eq!(of_settings(&plan, &off, &stale), Err(Obstacle::OldPath("hba_file".to_owned())));
     }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::parameters::Parameters;
-use crate::types::{NodeName, stable_hash};
+use crate::types::NodeName;
 
 /// The parameters that depend on the major version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +63,8 @@ impl Layout {
 /// What all nodes are told.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Plan {
+    /// Tells it from that of any other command.
+    pub(crate) id: u64,
     pub(crate) old: Layout,
     pub(crate) new: Layout,
     /// The node that runs `pg_upgrade`. A standby site has none.
@@ -98,7 +100,7 @@ impl Plan {
             start_opts: moved(&old.start_opts),
             settings: moved(&old.settings),
         };
-        Plan { old, new, primary: None, linker: None, given: Vec::new() }
+        Plan { id: 0, old, new, primary: None, linker: None, given: Vec::new() }
     }
 
     pub(crate) fn method(&self, node: &NodeName) -> Method {
@@ -121,7 +123,7 @@ impl Plan {
     pub(crate) fn rewritten(&self, text: &[u8]) -> Vec<u8> {
         let mut paths = vec![(self.old.data().to_owned(), self.new.data().to_owned())];
         paths.extend(self.old.configuration().zip(self.new.configuration()));
-        // Debian also has the version in `cluster_name`, `external_pid_file` and `stats_temp_directory`.
+        // Debian also has the version in `cluster_name` and `external_pid_file`.
         if let Some(name) = self.old.configuration().as_deref().and_then(Path::file_name) {
             let name = name.to_string_lossy();
             for pattern in [format!("#/{name}"), format!("/var/run/postgresql/#-{name}.pid")] {
@@ -130,11 +132,6 @@ impl Plan {
             }
         }
         replace_paths(text, &paths)
-    }
-
-    /// Tells this plan from any other.
-    pub(crate) fn digest(&self) -> u64 {
-        stable_hash(&serde_json::to_string(self).unwrap_or_default())
     }
 }
 

@@ -7,6 +7,7 @@
 //! |---|---|---|---|
 //! | committed | | finish | refuse |
 //! | not committed | is set aside | set the new paths again: the CIB is an old one | refuse |
+//! | begun here, and the instances are let start | | refuse: the cluster may have run since | cancel |
 //! | begun here | | go on | cancel |
 //! | begun on a node that is present | | refuse | refuse |
 //! | begun on a node that is away | | refuse | cancel |
@@ -82,6 +83,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) unfinished: Option<&'a Unfinished>,
     /// Whether the node of that upgrade is in the cluster, or may still run.
     pub(crate) is_its_node_present: bool,
+    /// Whether `target-role` keeps all instances stopped. `pcs resource enable` removes that of an upgrade too.
+    pub(crate) is_held: bool,
     /// The marker beside the data directory that the resource names, with the version that it leads to.
     pub(crate) marker: Option<(Phase, u32)>,
 }
@@ -105,7 +108,7 @@ pub(crate) enum Refusal {
     Elsewhere(NodeName),
     #[error("the upgrade is on {0}, which is away; start that node, or go on with the old version by --cancel")]
     Away(NodeName),
-    #[error("the cluster was let go since pg_upgrade began here; run upgrade --cancel first")]
+    #[error("the cluster was let go since the upgrade began here; run upgrade --cancel first")]
     Overtaken,
     #[error("the upgrade is committed, and can only be finished; run upgrade --to {0}")]
     Committed(u32),
@@ -120,6 +123,7 @@ pub(crate) fn next(facts: &Facts<'_>, to: u32) -> Result<Step, Refusal> {
         }
         (_, Some((Phase::SetAside, done))) if done != to => Err(Refusal::OtherVersion(done)),
         (_, Some((Phase::SetAside, _))) => Ok(Step::SetPathsAgain),
+        (Some(upgrade), _) if upgrade.node == *facts.here && !facts.is_held => Err(Refusal::Overtaken),
         (Some(upgrade), _) if upgrade.node == *facts.here => Ok(Step::GoOn),
         (Some(upgrade), _) if facts.is_its_node_present => Err(Refusal::Elsewhere(upgrade.node.clone())),
         (Some(upgrade), _) => Err(Refusal::Away(upgrade.node.clone())),
@@ -157,7 +161,7 @@ mod tests {
         let (here, unfinished) = ("srv1".parse().unwrap(), Unfinished::parse(in_cib));
         assert_eq!(unfinished.as_ref().map(ToString::to_string).unwrap_or_default(), in_cib);
         let (is_its_node_present, marker) = (!in_cib.starts_with("srv3"), phase.map(|phase| (phase, 17)));
-        let facts = Facts { here: &here, unfinished: unfinished.as_ref(), is_its_node_present, marker };
+        let facts = Facts { here: &here, unfinished: unfinished.as_ref(), is_its_node_present, is_held: true, marker };
         (next(&facts, 17), permit_cancel(&facts))
     }
 
@@ -206,6 +210,10 @@ mod tests {
     fn what_was_upgraded_before_the_cluster_ran_again_is_never_committed() {
         for phase in [Phase::Upgrading, Phase::Upgraded] {
             assert_eq!(verdicts("", Some(phase)), (Err(Refusal::Overtaken), Ok(())));
+            let (here, begun) = ("srv1".parse().unwrap(), Unfinished::parse("srv1 17 begun"));
+            let (unfinished, marker) = (begun.as_ref(), Some((phase, 17)));
+            let enabled = Facts { here: &here, unfinished, is_its_node_present: true, is_held: false, marker };
+            assert_eq!(next(&enabled, 17), Err(Refusal::Overtaken));
         }
     }
 }

@@ -1,43 +1,32 @@
-//! A standby's steps of `pgbaton upgrade`, while its old server runs.
+//! A standby's steps of `pgbaton upgrade`. They take longer than a monitor may, so a worker takes them, and answers in
+//! an attribute.
 
 use crate::agent::context::Context;
 use crate::cluster::upgrade;
-use crate::instance::rejoin::upgrade::prepare;
-use crate::policy::upgrade::plan::Plan;
+use crate::policy::upgrade::plan::Layout;
 use crate::survey::node::ONE_LOOK;
+use crate::sys::start_own_command;
 use crate::types::{Reply, UpgradeStep};
 
-/// `digest` is that of the plan, which the command has left in an attribute.
-pub(super) fn run(cx: &Context, step: UpgradeStep, digest: u64) -> Reply {
-    let done = match step {
-        UpgradeStep::Check => with_plan(cx, digest, check),
-        UpgradeStep::Prepare => with_plan(cx, digest, make_ready),
-        UpgradeStep::Cancel => cancel(cx),
-    };
-    done.map_or_else(Reply::Refused, |()| Reply::Done)
-}
-
-fn with_plan(cx: &Context, digest: u64, work: fn(&Context, &Plan) -> Result<(), String>) -> Result<(), String> {
-    let plans = upgrade::plans(cx.cluster(), cx.deadline().at_most(ONE_LOOK)).map_err(|error| error.to_string())?;
-    let plan = plans.iter().find(|plan| plan.digest() == digest);
-    work(cx, plan.ok_or("the plan has not arrived, or is of another pgbaton; install the same on all nodes")?)
-}
-
-fn check(cx: &Context, plan: &Plan) -> Result<(), String> {
-    let method = plan.method(&cx.node.name().map_err(|failure| failure.to_string())?);
-    let tried = prepare::try_out(cx.instance(), plan, method, cx.deadline().at_most(cx.deadline().remaining() * 2 / 3));
-    for name in tried.iter().flat_map(|tried| &tried.unknown) {
-        log::warn!("PostgreSQL {} does not know the setting {name}, which will be a comment there", plan.new.major);
+/// `id` is that of the plan, which the command has left in an attribute.
+pub(super) fn run(cx: &Context, step: UpgradeStep, id: u64) -> Reply {
+    if step != UpgradeStep::Cancel {
+        if let Err(why) = check_plan(cx, id) {
+            return Reply::Refused(why);
+        }
     }
-    let removed = cancel(cx);
-    tried.and(removed)
+    match start_own_command(&["upgrade-node", step.word(), &id.to_string(), "--resource", &cx.request.resource]) {
+        Ok(()) => Reply::Done,
+        Err(error) => Reply::Failed(format!("cannot start the worker: {error}")),
+    }
 }
 
-fn make_ready(cx: &Context, plan: &Plan) -> Result<(), String> {
-    let method = plan.method(&cx.node.name().map_err(|failure| failure.to_string())?);
-    prepare::make_ready(cx.instance(), plan, method, cx.deadline().at_most(cx.deadline().remaining() * 2 / 3)).map(drop)
-}
-
-fn cancel(cx: &Context) -> Result<(), String> {
-    prepare::cancel_if_untouched(cx.instance(), cx.deadline())
+/// Only an action sees the parameters that a rule gives to this node.
+fn check_plan(cx: &Context, id: u64) -> Result<(), String> {
+    let plan = upgrade::plan(cx.cluster(), id, cx.deadline().at_most(ONE_LOOK)).map_err(|error| error.to_string())?;
+    let plan = plan.ok_or("the plan has not arrived, or is of another pgbaton; install the same on all nodes")?;
+    if Layout::of(plan.old.major, &cx.request.parameters) != plan.old {
+        return Err("this node has other paths or settings than the resource; make them equal".to_owned());
+    }
+    Ok(())
 }

@@ -80,6 +80,12 @@ fn set_aside(upgrade: &mut Upgrade) -> io::Result<()> {
         }
         outside::lead(&home, &outside.link, &aside).map_err(at(&outside.link))?;
     }
+    // What earlier rejoins have kept would no longer be listed.
+    for earlier in kept::all_kept(upgrade.plan.old.data()).iter().filter(|earlier| !earlier.path.is_symlink()) {
+        if let Some(suffix) = kept::suffix(&earlier.data, &earlier.path) {
+            rename(&earlier.path, &beside(&data, &suffix))?;
+        }
+    }
     kept::spare_own_list(&home)?;
     kept::write_list(&home, &data, &description(upgrade))?;
     rename(&home, &kept)

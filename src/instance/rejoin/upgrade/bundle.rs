@@ -181,6 +181,8 @@ fn write_contents(
     for (path, kind) in all.into_iter().filter(|(name, _)| !left_out.contains(name) && is_for_standby(name)) {
         let name = path.to_str().ok_or_else(|| at(&path)(io::ErrorKind::InvalidData.into()))?.to_owned();
         if kind.is_dir() {
+            // The walk takes a directory that it cannot read for an empty one.
+            fs::read_dir(new.join(&path)).map_err(at(&path))?;
             manifest.directories.push(name);
         } else {
             let (size, crc) = copy_with_crc(&mut File::open(new.join(&path)).map_err(at(&path))?, &mut contents)?;

@@ -33,8 +33,8 @@ pub(crate) struct Upgrade {
     pub(crate) plan: Plan,
     pub(crate) method: Method,
     pub(crate) phase: Phase,
-    /// The old server's, for the name of the kept directory.
-    pub(super) timeline: u32,
+    /// The old server's last.
+    pub(crate) timeline: u32,
     /// The old data directory without links.
     pub(super) home: PathBuf,
     /// Its `pg_wal` and tablespaces, where those are links.

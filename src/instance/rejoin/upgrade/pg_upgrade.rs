@@ -15,6 +15,7 @@ use crate::instance::files::{control, layout};
 use crate::instance::process::{launch, processes};
 use crate::instance::rejoin::paths::is_there;
 use crate::instance::rejoin::{outside, own_files, tree};
+use crate::instance::wal::unarchived;
 use crate::instance::{ControlData, Instance};
 use crate::policy::upgrade::plan::{Layout, Plan};
 use crate::policy::upgrade::progress::Phase;
@@ -120,6 +121,11 @@ fn make_scratch(programs: &Programs, tried: &Tried, layout: &Layout, name: &str)
     Ok(scratch)
 }
 
+/// How many files the stopped server has not archived.
+pub(crate) fn unarchived_files(instance: &Instance) -> usize {
+    unarchived::count(&instance.data_directory().join("pg_wal"))
+}
+
 /// Makes the stopped instance as it was before an earlier attempt, and returns its control data.
 pub(crate) fn take_up(instance: &Instance, upgrade: &mut Upgrade) -> Result<ControlData, String> {
     let mut programs = Programs::of(instance, upgrade, unlimited());
@@ -138,6 +144,7 @@ pub(crate) fn run(instance: &Instance, upgrade: &mut Upgrade, control: &ControlD
     if processes::is_running(&programs.old) {
         return Err("a server runs outside of Pacemaker; stop it".to_owned());
     }
+    upgrade.timeline = control.timeline.0;
     upgrade.change(instance, |upgrade| {
         // A tablespace may have been created since the check.
         upgrade.outside = outside::find(&upgrade.home).map_err(io::Error::other)?;

@@ -81,7 +81,8 @@ pub(crate) fn try_out(instance: &Instance, plan: &Plan, method: Method, deadline
     settings.extend(["archive_mode=off", "fsync=off"].map(str::to_owned));
     programs.while_running(&programs.new, &settings, || Ok(()))?;
     let loads: String = database.libraries.iter().map(|library| format!("LOAD {}\n", quoted(library))).collect();
-    if !loads.is_empty() {
+    // Before version 15 a single-user server preloads nothing, which some libraries insist on.
+    if !loads.is_empty() && plan.new.major >= 15 {
         let loaded = programs.run_single(&programs.new, &settings, &loads);
         loaded.map_err(|why| format!("{why}; install that extension for PostgreSQL {}", plan.new.major))?;
     }
@@ -147,9 +148,8 @@ fn make_directories(upgrade: &mut Upgrade) -> io::Result<()> {
 /// Removes what an earlier attempt has left, checks this node, and writes a new marker.
 fn begin(instance: &Instance, plan: &Plan, method: Method, deadline: Deadline) -> Result<Upgrade, String> {
     let data = instance.data_directory();
-    let own = Layout::of(data_directory::major_version(instance).unwrap_or_default(), &instance.parameters);
-    if own != plan.old {
-        return Err("this node has other paths, settings or another version than the resource; make them equal".into());
+    if data_directory::major_version(instance) != Some(plan.old.major) || data != plan.old.data() {
+        return Err(format!("{} has no database of version {}; see pgbaton status", data.display(), plan.old.major));
     }
     if is_new_directory(data) || restore::is_unfinished(instance) || rejoining(instance).ok() != Some(Rejoining::No) {
         return Err("a rewind, clone, restore or earlier upgrade is unfinished here; see pgbaton status".to_owned());

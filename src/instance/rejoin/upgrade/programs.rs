@@ -27,7 +27,11 @@ const ENDING: Duration = Duration::from_secs(600);
 
 /// Nothing leaves these servers, they wait for no standby, and they fit into memory beside the running one. Without a
 /// command WAL still waits for the archive, so the old one has no gap if the upgrade is cancelled.
-const PRIVATE: [&str; 8] = [
+///
+/// `pg_upgrade` does not keep background workers from writing. In the old database they would use transaction IDs that
+/// the new one gives out again, and in the new one they would change files that the old one shares.
+const PRIVATE: [&str; 9] = [
+    "max_worker_processes=0",
     "archive_command=",
     "synchronous_standby_names=",
     "wal_log_hints=on",
@@ -99,7 +103,7 @@ impl Programs {
             Progress::Interrupted => Err("the command was interrupted".to_owned()),
             Progress::Runs => {
                 group.end(Signal::SIGTERM);
-                Err(format!("{program} has not ended in time; try again when the node is less busy"))
+                Err(format!("{program} has not ended in time"))
             }
         }
     }
@@ -116,9 +120,9 @@ impl Programs {
         // `pg_upgrade` sets these itself, before the options that it is given.
         settings.retain(|setting| !setting.starts_with("port=") && !setting.starts_with("unix_socket_"));
         settings.extend(PRIVATE.map(str::to_owned));
-        if layout.major >= 15 {
-            settings.push("archive_library=".to_owned());
-        }
+        // Debian's directory for statistics is that of the running server.
+        settings
+            .push(if layout.major >= 15 { "archive_library=" } else { "stats_temp_directory=pg_stat_tmp" }.to_owned());
         let config_file = with_layout(&self.old, layout).parameters.config_file();
         settings.push(format!("config_file={}", config_file.display()));
         settings.push(format!("data_directory={}", data.display()));

@@ -1,0 +1,73 @@
+//! `pgbaton upgrade-node`: the process that takes a standby's step, which its agent has been asked for.
+
+use std::time::Duration;
+
+use clap::Parser;
+
+use crate::cluster::upgrade::{self as in_cib, Answer};
+use crate::instance::Instance;
+use crate::instance::rejoin::upgrade::prepare;
+use crate::operator::context::Context;
+use crate::operator::course;
+use crate::operator::error::{Exit, Outcome};
+use crate::operator::options::Options;
+use crate::sys::{Deadline, Pace, flush_log, start_log};
+use crate::types::{LogFormat, UpgradeStep};
+
+/// How long a step may take.
+pub(super) const STEP: Duration = Duration::from_secs(600);
+
+#[derive(Debug, Parser)]
+struct Arguments {
+    #[command(flatten)]
+    options: Options,
+    #[arg(value_parser = |word: &str| UpgradeStep::parse(word).ok_or("no such step"))]
+    step: UpgradeStep,
+    id: u64,
+}
+
+/// Nobody reads its output, so it logs.
+pub(in crate::operator) fn work() -> Outcome {
+    let usage = |_| Exit::Usage.because("the agent runs this for pgbaton upgrade; see pgbaton-upgrades(7)");
+    let Arguments { options, step, id } = Arguments::try_parse_from(std::env::args_os().skip(1)).map_err(usage)?;
+    let context = Context::to_change(&options)?;
+    let resource = context.definition.resource.as_str();
+    let fields = [("resource", resource), ("action", "upgrade")];
+    let is_json = context.definition.parameters().log_format() == Ok(LogFormat::Json);
+    start_log(&format!("pgbaton({resource})"), is_json.then_some(&fields));
+    let outcome = take(&context, step, id);
+    if let Err(why) = &outcome {
+        log::warn!("refusing the upgrade: {why}");
+    }
+    flush_log();
+    in_cib::publish_answer(&context.cluster, &Answer { id, step, outcome }, options.deadline(10))?;
+    Ok(Exit::Done)
+}
+
+fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<(), String> {
+    let (resource, deadline) = (&context.definition.resource, Deadline::after(STEP));
+    // The worker of a command that was killed may still be at it.
+    let mut pace = Pace::up_to(Duration::from_millis(200));
+    let _alone = loop {
+        match course::alone("upgrade", resource) {
+            Ok(alone) => break alone,
+            Err(error) if !pace.step(deadline) => return Err(error.message),
+            Err(_) => {}
+        }
+    };
+    let instance = &Instance::new(&context.definition.parameters(), resource);
+    if step == UpgradeStep::Cancel {
+        return prepare::cancel_if_untouched(instance, deadline);
+    }
+    let plan = in_cib::plan(&context.cluster, id, context.options.deadline(10)).map_err(|error| error.to_string())?;
+    let plan = plan.ok_or("its command has ended")?;
+    let method = plan.method(context.snapshot.here.as_ref().ok_or("Pacemaker does not tell this node's name")?);
+    if step == UpgradeStep::Prepare {
+        return prepare::make_ready(instance, &plan, method, deadline).map(drop);
+    }
+    let tried = prepare::try_out(instance, &plan, method, deadline);
+    for name in tried.iter().flat_map(|tried| &tried.unknown) {
+        log::warn!("PostgreSQL {} does not know the setting {name}, which will be a comment there", plan.new.major);
+    }
+    tried.and(prepare::cancel_if_untouched(instance, Deadline::after(STEP)))
+}
