@@ -220,7 +220,7 @@ RELEASES = 3632df2c2b597c2b4682ab4416b1ab9ba7eb079c \
 	5096902f17f17606f9c1714178570f84397e8f85 1f3711a0e99edf11011e85782693ac10e56e0419 7e316e0ab39c53f4b74e434fd55429ee673513ea
 RELEASED = $(firstword $(RELEASES))
 RELEASED_TREE = $(TARGET)/lab/released-$(RELEASED)
-UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade sync_upgrade sync_monitor_costs_what_it_did pgbouncer_beside_released_nodes,$(SCENARIOS)),$(if $(SHORT),,yes))
+UPGRADES = $(if $(SCENARIOS),$(filter upgrade_and_downgrade sync_upgrade sync_monitor_costs_what_it_did pgbouncer_beside_released_nodes drain_a_released_node,$(SCENARIOS)),$(if $(SHORT),,yes))
 .PHONY: lab-released
 lab-released:
 	@test -f $(RELEASED_TREE)/*.deb || CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \

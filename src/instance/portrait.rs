@@ -55,6 +55,10 @@ pub fn read(answer: &Answer) -> Option<Server> {
     })
 }
 
+/// Counts a standby's clients that are in a query or transaction, as `busy`. Without `pg_monitor` only their snapshots show.
+pub(crate) const BUSY_CLIENTS: &str = "select count(*) as busy from pg_stat_activity where pid <> pg_backend_pid() \
+    and datname is not null and (xact_start is not null or backend_xmin is not null)";
+
 /// What a demotion would cut off, or wait for.
 #[derive(Clone, Copy, Debug)]
 pub struct Work {

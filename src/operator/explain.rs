@@ -7,12 +7,15 @@ use super::error::{Error, Exit, Outcome};
 use super::options::Options;
 use super::output::Tone;
 use super::site;
+use crate::cluster::cib::Cib;
 use crate::cluster::site::supposing_granted;
-use crate::cluster::{members, scheduler, zones};
+use crate::cluster::{Cluster, members, scheduler, zones};
+use crate::policy::absence::Remains;
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::scores::Scores;
 use crate::policy::election::words::{Explanation, explain_verdict};
-use crate::policy::overview::facts::{Overview, Source};
+use crate::policy::findings::facts::Facts;
+use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::forecast::{Election, Forecast, promotes};
 use crate::policy::overview::outlook::{self, keeps_quorum, survivor};
 use crate::policy::overview::pacemaker::{Member, Planned, in_words};
@@ -33,41 +36,50 @@ pub struct Arguments {
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    examine(options, arguments, |account, asked| match account.context.out.is_json {
-        true => account.context.json("explain", account.json()),
-        false => account.print(asked),
-    })
-}
-
-/// Whether there is sure to be a primary if this node is lost. At a standby site, that is once it gets the ticket.
-pub(super) fn leaves_a_primary(options: &Options, lost: &NodeName) -> Result<bool, Error> {
-    let arguments = Arguments { node: None, if_lost: vec![lost.to_string()] };
-    // Who wins a tie is not known.
-    let mut keeps_quorum = false;
-    let exit = examine(options, &arguments, |account, _| keeps_quorum = account.quorum == Some(true))?;
-    Ok(exit == Exit::Done && keeps_quorum)
-}
-
-fn examine(options: &Options, arguments: &Arguments, tell: impl FnOnce(&Account<'_>, Option<&Member>)) -> Outcome {
     let deadline = options.deadline(5);
-    let context = &mut Context::to_look(options, deadline)?.running()?;
+    let context = &Context::to_look(options, deadline)?.running()?;
     let sooner = deadline.at_most(deadline.remaining() * 3 / 5);
     let (sites, seen) = site::report::beside(context, sooner, || context.everything(sooner));
     let (overview, published) = &seen?;
-    if let Some(ticket) = sites.as_ref().filter(|it| is_standby(it, overview)).and_then(|it| it.site.ticket.as_ref()) {
-        context.snapshot.cib = supposing_granted(&context.snapshot.cib, ticket);
-    }
     let asked = arguments.node.as_deref().map(|name| named(overview, name)).transpose()?;
     let lost = lost_nodes(overview, &arguments.if_lost)?;
+    let account = examine(context, (overview, published, sites.as_ref()), lost, deadline)?;
+    if context.out.is_json {
+        context.json("explain", account.json());
+    } else {
+        account.print(asked);
+    }
+    Ok(account.exit())
+}
+
+/// What remains if this node is lost, by facts that the caller has already.
+pub(super) fn without(context: &Context, facts: &Facts, lost: &NodeName) -> Result<Remains, Error> {
+    let seen = (&facts.overview, &facts.published, facts.site_view());
+    let account = examine(context, seen, vec![lost.clone()], context.options.deadline(5))?;
+    Ok(match account.quorum {
+        Some(true) if account.exit() == Exit::Done => Remains::Primary,
+        Some(true) => Remains::NoPrimary,
+        Some(false) => Remains::NoQuorum,
+        None => Remains::Tie,
+    })
+}
+
+fn examine<'a>(
+    context: &'a Context,
+    (overview, published, sites): (&'a Overview, &'a Published, Option<&'a View>),
+    lost: Vec<NodeName>,
+    deadline: Deadline,
+) -> Result<Account<'a>, Error> {
+    let ticket = sites.filter(|it| is_standby(it, overview)).and_then(|it| it.site.ticket.as_ref());
+    let granted = ticket.map(|ticket| supposing_granted(&context.snapshot.cib, ticket));
+    let cib = granted.as_ref().unwrap_or(&context.snapshot.cib);
     let election = Election::new(overview, published, &lost);
     let spare = (overview.source == Source::Live).then(|| members::spare_votes(deadline)).flatten();
     let quorum = keeps_quorum(overview, &lost, spare);
-    let (stays, forecast) = foresee(context, overview, &election, (&lost, quorum != Some(false)), deadline)?;
+    let (stays, forecast) = foresee(cib, overview, &election, (&lost, quorum != Some(false)), deadline)?;
     let mut doubts = outlook::doubts(overview, &election, stays.is_none(), quorum);
     doubts.extend(published.unread.iter().map(|why| format!("the ballots are not known: {why}")));
-    let account = Account { context, overview, election, lost, quorum, stays, forecast, doubts, sites };
-    tell(&account, asked);
-    Ok(account.exit())
+    Ok(Account { context, overview, election, lost, quorum, stays, forecast, doubts, sites })
 }
 
 fn lost_nodes(overview: &Overview, names: &[String]) -> Result<Vec<NodeName>, Error> {
@@ -80,14 +92,15 @@ fn lost_nodes(overview: &Overview, names: &[String]) -> Result<Vec<NodeName>, Er
 
 /// The primary if it stays, and what Pacemaker and the election do.
 fn foresee(
-    context: &Context,
+    cib: &Cib,
     overview: &Overview,
     election: &Election<'_>,
     (lost, has_quorum): (&[NodeName], bool),
     deadline: Deadline,
 ) -> Result<(Option<NodeName>, Forecast), Error> {
+    let cluster = Cluster::new(&overview.definition.resource);
     let schedule = |scores: &Scores| {
-        let supposed = scheduler::supposing(&context.snapshot.cib, &context.cluster, scores, has_quorum);
+        let supposed = scheduler::supposing(cib, &cluster, scores, has_quorum);
         scheduler::plan(&supposed, lost, deadline)
     };
     if overview.leader().is_some_and(|primary| !lost.contains(&primary.name)) {
@@ -107,7 +120,7 @@ struct Account<'a> {
     stays: Option<NodeName>,
     forecast: Forecast,
     doubts: Vec<String>,
-    sites: Option<View>,
+    sites: Option<&'a View>,
 }
 
 impl Account<'_> {
@@ -127,7 +140,7 @@ impl Account<'_> {
 
     fn print(&self, asked: Option<&Member>) {
         let out = self.context.out;
-        let at_standby_site = self.sites.as_ref().is_some_and(|sites| is_standby(sites, self.overview));
+        let at_standby_site = self.sites.is_some_and(|sites| is_standby(sites, self.overview));
         out.say(&match self.lost.len() {
             0 if at_standby_site => "This is a standby site. If it gets the ticket now:".to_owned(),
             _ if at_standby_site => {
@@ -265,7 +278,7 @@ impl Account<'_> {
             "candidates": self.candidates().iter().map(|member| self.candidate(member)).collect::<Value>(),
             "consequences": Value::from_iter(self.consequences()),
             "doubts": self.doubts,
-            "site": self.sites.as_ref().map(|sites| site::report::json(sites, self.overview)),
+            "site": self.sites.map(|sites| site::report::json(sites, self.overview)),
         })
     }
 

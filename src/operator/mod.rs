@@ -1,11 +1,13 @@
 //! Commands for administrators: one module each, with its `Arguments` and its `run`.
 
 pub mod abandon;
+mod absence;
 mod change;
 pub mod context;
 pub mod convert;
 mod course;
 pub mod doctor;
+mod drain;
 mod drill;
 mod editor;
 pub mod error;

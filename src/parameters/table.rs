@@ -393,7 +393,7 @@ parameters! {
         default: Empty,
         reloadable: true,
         short: "Order for one node; set by pgbaton's commands",
-        long: "An order for one node, which `pgbaton restart`, `pgbaton reload` and `pgbaton reinit` set. A running \
+        long: "An order for one node, which `pgbaton restart`, `reload`, `reinit` and `node drain` set. A running \
             instance obeys it once, and only within a minute of the time that it names. An old value has no effect \
             and may be removed.",
     }

@@ -1,4 +1,5 @@
-//! May a node be fenced on purpose, and what has that shown?
+//! Can fencing a node on purpose prove anything, and what has it shown? Whether the cluster can spare the node is for
+//! [`super::absence`] to say.
 //!
 //! A device that reports success proves nothing. The node must fall silent and come back with another boot ID, while
 //! all other nodes stay.
@@ -9,7 +10,6 @@ use std::time::Duration;
 use super::overview::definition::DRILLED;
 use super::overview::facts::Overview;
 use super::overview::pacemaker::{Member, Presence};
-use super::setup::membership::{is_named_by_hand, synchronous_standbys};
 use crate::types::{NodeName, Score, SyncMode};
 
 /// How long after its fencing a node may still answer. By then Corosync has also missed any node that was hit instead.
@@ -23,19 +23,6 @@ pub(crate) type Boots = BTreeMap<NodeName, String>;
 pub(crate) struct Situation {
     pub(crate) overview: Overview,
     pub(crate) boots: Boots,
-    /// The first that `status` has.
-    pub(crate) issue: Option<String>,
-    /// Whether `explain` finds a primary without the node.
-    pub(crate) can_be_spared: bool,
-}
-
-/// What happens if the node is a resource's primary.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IfPrimary {
-    SwitchOver,
-    FailOver,
-    /// The resource is not the one that the command is about.
-    Refuse,
 }
 
 /// Whether a node may have reset itself on hearing of its fencing, so that its new boot ID says nothing of the device.
@@ -83,55 +70,6 @@ impl Situation {
         })
     }
 
-    /// Whether this resource can bear the loss of the node. Returns the warnings.
-    pub(crate) fn permit(&self, member: &Member, primary: IfPrimary) -> Result<Vec<String>, String> {
-        let (node, overview) = (&member.name, &self.overview);
-        let (resource, sync) = (&overview.definition.resource, overview.definition.parameters().sync());
-        let lacks_standbys = overview.leader().is_some() && self.lacks_standbys_without(node);
-        if let Some(issue) = &self.issue {
-            return Err(format!("{resource} is not well: {issue}; see pgbaton status"));
-        } else if primary == IfPrimary::Refuse && self.is_primary(node) {
-            return Err(format!("{node} is the primary of {resource} too; first: pgbaton -r {resource} switchover"));
-        } else if !self.can_be_spared {
-            return Err(format!(
-                "without {node}, {resource} might have no primary; see pgbaton explain --if-lost {node}"
-            ));
-        } else if sync == Ok(SyncMode::Strict) && lacks_standbys {
-            return Err(format!(
-                "with sync=strict, commits of {resource} would wait for {node}; set sync=on meanwhile"
-            ));
-        }
-        let fails_over = primary == IfPrimary::FailOver && self.is_primary(node);
-        let warnings = [
-            (fails_over && sync == Ok(SyncMode::Off), "with sync=off, the failover can lose acknowledged commits"),
-            (
-                fails_over && !member.attributes.contains_key(DRILLED),
-                "if the device misses the primary, two servers take writes; it is safer to drill without --failover first",
-            ),
-            (
-                sync == Ok(SyncMode::On) && lacks_standbys,
-                "commits will wait for some seconds, and then have fewer copies until the node is back",
-            ),
-            (is_named_by_hand(overview, node), "your synchronous_standby_names has this node, so commits may wait"),
-        ];
-        Ok(warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect())
-    }
-
-    /// Any standby may succeed a primary.
-    fn lacks_standbys_without(&self, node: &NodeName) -> bool {
-        let overview = &self.overview;
-        let staying: Vec<_> = overview.status.members.iter().filter(|it| it.name != *node).collect();
-        let lacks = |primary: &Member| {
-            let (left, needed) = synchronous_standbys(overview, Some(primary), &staying);
-            left < needed
-        };
-        if self.is_primary(node) {
-            staying.iter().any(|it| it.score.is_some_and(Score::allows_promotion) && lacks(it))
-        } else {
-            overview.leader().is_some_and(lacks)
-        }
-    }
-
     /// Compares the present with this situation. `answers_for` is the time since the fencing, if the node has answered
     /// all the while.
     pub(crate) fn progress(
@@ -170,6 +108,23 @@ impl Situation {
     }
 }
 
+/// What it risks to fence this node as it is.
+pub(crate) fn risks_of_failover(overview: &Overview, member: &Member) -> Vec<&'static str> {
+    let mut risks = Vec::new();
+    if overview.leader() != Some(member) {
+        return risks;
+    }
+    if overview.definition.parameters().sync() == Ok(SyncMode::Off) {
+        risks.push("with sync=off, the failover can lose acknowledged commits");
+    }
+    if !member.attributes.contains_key(DRILLED) {
+        risks.push(
+            "if the device misses the primary, two servers take writes; it is safer to drill without --failover first",
+        );
+    }
+    risks
+}
+
 fn is_online(member: &Member) -> bool {
     member.presence == Presence::Online
 }
@@ -181,27 +136,24 @@ mod tests {
 
     fn situation(changes: &[Change]) -> Situation {
         let boots = ["srv1", "srv2", "srv3"].map(|name| (node(name), "first".to_owned())).into();
-        Situation { overview: changed(changes), boots, issue: None, can_be_spared: true }
+        Situation { overview: changed(changes), boots }
     }
 
     #[test]
     fn refusals_and_warnings() {
         type Spoil = fn(&mut Situation);
-        let rows: [(usize, Spoil, &str); 8] = [
+        let rows: [(usize, Spoil, &str); 5] = [
             (1, |_| (), "Ok([])"),
             (0, |_| (), "can lose acknowledged commits, if the device misses"),
             (2, |_| (), "Err(srv3 is this node"),
-            (1, |it| it.issue = Some("srv3 lags".to_owned()), "not well: srv3 lags"),
-            (1, |it| it.can_be_spared = false, "Err(without srv2"),
             (1, |it| it.boots.clear(), "upgrade pgbaton"),
             (1, |it| it.overview.status.has_fencing = false, "switched off"),
-            (0, |it| drop(it.overview.definition.values.insert("sync".into(), "strict".into())), "Err(with sync"),
         ];
         for (index, spoil, expected) in rows {
             let mut situation = situation(&[|it| it.here = Some(node("srv3"))]);
             spoil(&mut situation);
             let member = &situation.overview.status.members[index];
-            let verdict = situation.can_prove(member).and_then(|()| situation.permit(member, IfPrimary::FailOver));
+            let verdict = situation.can_prove(member).map(|()| risks_of_failover(&situation.overview, member));
             let verdict = format!("{verdict:?}");
             assert!(verdict.replace('"', "").contains(expected), "{verdict}, not {expected}");
         }
@@ -223,13 +175,6 @@ mod tests {
         assert_eq!(after(|_| (), &["srv2"], None), Progress::Counts);
         assert_eq!(after(|_| (), &["srv2", "srv3"], None), srv3);
         assert_eq!(after(|it| stop(it, 2).presence = Presence::Unclean, &[], Some(3)), srv3);
-    }
-
-    #[test]
-    fn the_primary_of_another_resource_is_not_fenced() {
-        let situation = situation(&[]);
-        let permit = |index: usize| situation.permit(&situation.overview.status.members[index], IfPrimary::Refuse);
-        assert!(permit(0).unwrap_err().contains("-r pgsql switchover") && permit(1).is_ok());
     }
 
     #[test]

@@ -108,6 +108,14 @@ pub fn judge(wanted: &Wanted, facts: &Facts) -> (Health, String) {
     (health, format!("{role}, {detail}"))
 }
 
+/// The same for a server that is about to be stopped. One that was promoted meanwhile will not be, and has all clients.
+pub(crate) fn judge_draining(wanted: &Wanted, facts: &Facts) -> (Health, String) {
+    match facts.role {
+        Role::Standby => (Health::OtherRole, "standby, being drained".to_owned()),
+        Role::Primary => judge(wanted, facts),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::Health::{Down, OtherRole, Up};
@@ -141,5 +149,6 @@ mod tests {
         ] {
             assert_eq!(judge(&wanted, &facts), (health, reason.to_owned()), "{wanted:?} {facts:?}");
         }
+        assert_eq!([standby(Ok(0)), primary()].map(|facts| judge_draining(&any, &facts).0), [OtherRole, Up]);
     }
 }

@@ -1,6 +1,7 @@
 //! The decisions. Nothing here reads, writes, waits or logs: facts come in by reference, an enum goes
 //! out. One file per subject, which opens with its rules.
 
+pub(crate) mod absence;
 pub mod change;
 pub mod condition;
 pub(crate) mod constraints;

@@ -168,6 +168,11 @@ const UNITS: &str = "/etc/systemd/system";
 
 const PROPERTIES: &str = "--property=MemoryMax,MemoryHigh,MemoryLimit,OOMPolicy";
 
+/// What systemd does with this node's units.
+pub(crate) fn units(overview: &Overview, deadline: Deadline) -> Known<Systemd> {
+    systemd(&overview.definition.parameters(), oldest_version(overview), deadline)
+}
+
 fn systemd(parameters: &Parameters, version: Option<u32>, deadline: Deadline) -> Known<Systemd> {
     // As sd_booted(3) decides it.
     if !Path::new("/run/systemd/system").is_dir() {

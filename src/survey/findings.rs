@@ -48,6 +48,7 @@ pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts 
         addresses: cluster::pgbouncer::addresses(cib, definition).into_iter().map(|(_, address)| address).collect(),
         zones: zones::in_use(cib, &definition.parameters()),
         scheduled: schedule::read(cib, cluster),
+        drain: cluster::drain::read(cib),
         held_clients,
         ..Facts::of(overview, program)
     }

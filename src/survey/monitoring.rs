@@ -7,7 +7,7 @@ use super::forewarning;
 use crate::cluster::members;
 use crate::instance::listener::{Socket, instance_at};
 use crate::instance::peer::{Route, SQL};
-use crate::instance::process::{mandate, processes};
+use crate::instance::process::{draining, mandate, processes, progress};
 use crate::instance::server::observe::{self, observe};
 use crate::instance::server::{loaded, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
@@ -34,6 +34,16 @@ pub(crate) fn is_standby_leader(socket: Socket, deadline: Deadline) -> bool {
         application_name(&upstream::read(&session, deadline).ok()??)
     };
     in_time(deadline, name).flatten().is_some_and(|name| name.is_other_site())
+}
+
+/// Whether `pgbaton node drain` is about to stop this server.
+pub(crate) fn is_draining(socket: Socket, deadline: Deadline) -> bool {
+    let named = draining::postmasters();
+    if named.is_empty() {
+        return false;
+    }
+    let postmaster = in_time(deadline, move || progress::postmaster_identity(&instance_at(&socket).ok()?));
+    postmaster.flatten().is_some_and(|postmaster| named.contains(&postmaster))
 }
 
 /// A node's name is its `application_name`. The rest of `primary_conninfo` may hold a password, so it stays there.

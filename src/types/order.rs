@@ -31,7 +31,7 @@ pub enum Task {
 }
 
 impl Order {
-    /// Reads the parameter's value. The order to reload is not among those that this type can hold.
+    /// Reads the parameter's value. The orders to reload and to drain are not among those that this type can hold.
     #[must_use]
     pub fn parse(text: &str) -> Option<Order> {
         NodeOrder::parse(text)?.as_released()
@@ -50,7 +50,8 @@ impl fmt::Display for Order {
     }
 }
 
-/// Any value of the parameter `request`: an [`Order`], `TIME reload NODE`, or `TIME upgrade NODE STEP PLAN`.
+/// Any value of the parameter `request`: an [`Order`], `TIME reload NODE`, `TIME drain NODE SECONDS` or
+/// `TIME upgrade NODE STEP PLAN`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NodeOrder {
     pub time: u64,
@@ -68,6 +69,10 @@ pub(crate) enum NodeTask {
     Release(NodeName),
     /// Have the server read its configuration files and certificates again.
     Reload,
+    /// Have a standby fail the health checks for so long, or until it is stopped.
+    Drain {
+        seconds: u64,
+    },
     /// Take a step of the major upgrade whose plan has this ID.
     Upgrade(UpgradeStep, u64),
 }
@@ -107,6 +112,7 @@ impl NodeOrder {
             ("release", [standby]) => NodeTask::Release(standby.parse().ok()?),
             ("reload", []) => NodeTask::Reload,
             ("upgrade", [step, plan]) => NodeTask::Upgrade(UpgradeStep::parse(step)?, plan.parse().ok()?),
+            ("drain", [seconds]) => NodeTask::Drain { seconds: seconds.parse().ok()? },
             _ => return None,
         };
         Some(NodeOrder { time: time.parse().ok()?, node: node.parse().ok()?, task })
@@ -124,7 +130,7 @@ impl NodeOrder {
             NodeTask::RestartInPlace => Task::RestartInPlace,
             NodeTask::Clone(source) => Task::Clone(source),
             NodeTask::Release(standby) => Task::Release(standby),
-            NodeTask::Reload | NodeTask::Upgrade(..) => return None,
+            NodeTask::Reload | NodeTask::Drain { .. } | NodeTask::Upgrade(..) => return None,
         };
         Some(Order { time: self.time, node: self.node.clone(), task })
     }
@@ -153,6 +159,7 @@ impl fmt::Display for NodeOrder {
             NodeTask::Release(standby) => write!(f, "{time} release {node} {standby}"),
             NodeTask::Reload => write!(f, "{time} reload {node}"),
             NodeTask::Upgrade(step, plan) => write!(f, "{time} upgrade {node} {} {plan}", step.word()),
+            NodeTask::Drain { seconds } => write!(f, "{time} drain {node} {seconds}"),
         }
     }
 }
@@ -180,7 +187,9 @@ mod tests {
         {
             assert_eq!(Order::parse(text).unwrap().to_string(), text);
         }
-        assert_eq!(NodeOrder::parse("7 reload srv1").unwrap().to_string(), "7 reload srv1");
+        for text in ["7 reload srv1", "7 drain srv1 150"] {
+            assert_eq!(NodeOrder::parse(text).unwrap().to_string(), text);
+        }
         for text in ["", "restart srv1", "now restart srv1", "7 restart srv1 srv2", "7 stop srv1", "v2 7 clone srv1"] {
             assert_eq!(Order::parse(text), None, "{text}");
         }

@@ -20,6 +20,7 @@ use row::{IfNewer, attributes};
 use values::InModule;
 
 use crate::policy::overview::definition::{ACCEPTED_ON, DRILLED, RESTORED_ON};
+use crate::policy::overview::drain::Drain;
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::pgbouncer::Pause;
 use crate::policy::site::facts::Heard;
@@ -228,6 +229,14 @@ attributes! {
         place: Private,
         if_newer: Ignored,
         effect: "The promotion history says less.",
+    }
+
+    /// The node that is drained, who has asked for that, and why. It is the same for all resources.
+    DRAINED: Drain {
+        name: Fixed("pgbaton_drained"),
+        place: PropertyInOwnSet,
+        if_newer: Ignored,
+        effect: "The node is in an ordinary standby mode, and no other is drained.",
     }
 
     /// The other site's last position, and the node's own.

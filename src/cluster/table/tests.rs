@@ -55,6 +55,7 @@ impl Released {
         self.texts(&ANNOUNCED, "pgbaton-pgsql-announced", Property, &["1 4"]);
         self.texts(&LEDGER, "pgbaton-pgsql-ledger", Property, &[ledger]);
         self.texts(&SCHEDULED, "pgbaton-pgsql-scheduled-", Property, &scheduled);
+        self.texts(&DRAINED, "pgbaton_drained", PropertyInOwnSet, &["srv2;1795489931;root@srv1: kernel update"]);
         self.texts(&PAUSED, "pgbaton-pgsql-paused", PropertyInOwnSet, &paused);
         self.texts(&CHECKPOINT, "pgbaton-pgsql-checkpoint", PropertyInOwnSet, &["asked", "begun"]);
     }

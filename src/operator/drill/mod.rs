@@ -9,18 +9,17 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use super::context::{Context, named};
+use super::absence::{Examined, Handover, Resources};
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
 use super::output::Tone;
-use super::{change, explain, switchover};
+use super::pgbouncer::plan::Pausing;
 use crate::cluster::{drills, reports};
-use crate::policy::drill::{IfPrimary, Situation};
-use crate::policy::findings::views::Findings;
-use crate::policy::overview::pacemaker::Member;
+use crate::policy::absence::IfPrimary;
+use crate::policy::drill::{Situation, risks_of_failover};
 use crate::sys::now;
-use crate::types::{Moment, NodeName, span};
+use crate::types::{Moment, span};
 use watch::{Mark, Times};
 
 /// How long the switchover may take, and then the cluster to be well again.
@@ -47,21 +46,14 @@ pub(super) struct Arguments {
     yes: bool,
 }
 
-/// A cluster that can bear the drill.
-struct Permitted {
-    context: Context,
-    situation: Situation,
-    node: NodeName,
-    warnings: Vec<String>,
-}
-
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     course::take(options, Repeated::IsDone, || drill(options, arguments))
 }
 
 fn drill(options: &Options, arguments: &Arguments) -> Outcome {
-    let Permitted { context, situation, node, warnings } = check(options, arguments)?;
-    let (out, is_primary) = (context.out, situation.is_primary(&node));
+    let (before, warnings) = check(options, arguments)?;
+    let (context, node) = (&before.named.context, before.node());
+    let (out, is_primary) = (context.out, before.is_primary());
     if arguments.failover && !is_primary {
         return Err(refused(format!("{node} is not the primary; leave out --failover")));
     }
@@ -89,67 +81,52 @@ fn drill(options: &Options, arguments: &Arguments) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// Every resource loses the node, whichever is named.
-fn check(options: &Options, arguments: &Arguments) -> Result<Permitted, Error> {
-    let (context, situation, member) = examine(options, &arguments.node)?;
-    let unless_failover = |otherwise| if arguments.failover { IfPrimary::FailOver } else { otherwise };
-    situation.can_prove(&member).map_err(refused)?;
+/// Returns the warnings too. A cluster with any issue would not show what the fencing has done.
+fn check(options: &Options, arguments: &Arguments) -> Result<(Resources, Vec<String>), Error> {
+    let resources = Resources::settled(options, &arguments.node)?;
+    let situation = situation(&resources)?;
+    situation.can_prove(&resources.named.member).map_err(refused)?;
     let mut warnings = vec![MISWIRED.to_owned()];
-    warnings.extend(situation.permit(&member, unless_failover(IfPrimary::SwitchOver)).map_err(refused)?);
-    watch::address(&situation, &member.name)?;
-    for other in context.snapshot.cib.resources().into_iter().filter(|id| *id != context.definition.resource) {
-        let options = Options { resource: Some(other.to_owned()), ..options.clone() };
-        let (_, situation, member) = examine(&options, &arguments.node)?;
-        if member.role.is_some() {
-            let theirs = situation.permit(&member, unless_failover(IfPrimary::Refuse)).map_err(refused)?;
-            warnings.extend(theirs.iter().map(|warning| format!("{other}: {warning}")));
+    for Examined { facts, findings, member, .. } in resources.all() {
+        let resource = facts.resource();
+        if let Some(issue) = findings.issues(facts).first() {
+            return Err(refused(format!("{resource} is not well: {}; see pgbaton status", issue.finding.cause)));
+        }
+        if arguments.failover {
+            let prefix = if resources.others.is_empty() { String::new() } else { format!("{resource}: ") };
+            warnings.extend(risks_of_failover(&facts.overview, member).iter().map(|risk| format!("{prefix}{risk}")));
         }
     }
-    Ok(Permitted { context, situation, node: member.name, warnings })
+    warnings.extend(resources.permit(if arguments.failover { IfPrimary::FailOver } else { IfPrimary::SwitchOver })?);
+    watch::address(&situation, resources.node())?;
+    Ok((resources, warnings))
 }
 
-fn examine(options: &Options, node: &str) -> Result<(Context, Situation, Member), Error> {
-    let context = change::settled(&Context::to_change(options)?)?;
-    let facts = context.facts(options.deadline(10))?;
-    let member = named(&facts.overview, node)?.clone();
-    let situation = Situation {
-        issue: Findings::of(&facts).issues(&facts).first().map(|found| found.finding.cause.clone()),
-        boots: reports::read_boots(&context.cluster, options.deadline(5))?,
-        can_be_spared: explain::leaves_a_primary(options, &member.name)?,
-        overview: facts.overview,
-    };
-    Ok((context, situation, member))
+fn situation(resources: &Resources) -> Result<Situation, Error> {
+    let Examined { context, facts, .. } = &resources.named;
+    let boots = reports::read_boots(&context.cluster, context.options.deadline(5))?;
+    Ok(Situation { overview: facts.overview.clone(), boots })
 }
 
 /// Checks again, since the answer to the question may have taken long, and moves the primary if that was announced.
-fn get_ready(options: &Options, arguments: &Arguments, was_primary: bool) -> Result<Permitted, Error> {
-    let ready = check(options, arguments)?;
-    let node = &ready.node;
-    if ready.situation.is_primary(node) != was_primary {
+fn get_ready(options: &Options, arguments: &Arguments, was_primary: bool) -> Result<Resources, Error> {
+    let check = || check(options, arguments).map(|(resources, _)| resources);
+    let ready = check()?;
+    if ready.is_primary() != was_primary {
         return Err(refused("the primary has changed meanwhile; repeat the command"));
     }
     course::refuse_if_interrupted()?;
     if !was_primary || arguments.failover {
         return Ok(ready);
     }
-    let new = switchover::carry_out(&ready.context, None, &format!("drill of {node}"), SWITCHOVER)?;
-    let mut last = Err(refused("the command was interrupted"));
-    course::follow(SWITCHOVER, || {
-        last = check(options, arguments);
-        Ok(last.is_ok())
-    });
-    let why = match last {
-        _ if course::is_interrupted() => "the command was interrupted".to_owned(),
-        Ok(moved) if !moved.situation.is_primary(node) => return Ok(moved),
-        Ok(_) => "the role has moved back".to_owned(),
-        Err(error) => error.message,
-    };
-    Err(Exit::Attention.because(format!("{new} was promoted, but {node} was not fenced: {why}")))
+    let reason = &format!("drill of {}", ready.node());
+    let handover = Handover { reason, fate: "fenced", pausing: Pausing::Now, wait: SWITCHOVER };
+    handover.carry_out(&ready, check).map(|(moved, _)| moved)
 }
 
 /// A drill that fails takes the date of an earlier one away. One that was only not watched to its end does not.
-fn fence(ready: &Permitted, wait: Duration) -> Result<Times, Error> {
-    let Permitted { context, situation, node, .. } = ready;
+fn fence(ready: &Resources, wait: Duration) -> Result<Times, Error> {
+    let (context, situation, node) = (&ready.named.context, &situation(ready)?, ready.node());
     let outcome = watch::fence(context, situation, node, wait);
     let today = Moment::from(now()).plain();
     let noted = match &outcome {
@@ -163,9 +140,9 @@ fn fence(ready: &Permitted, wait: Duration) -> Result<Times, Error> {
     outcome
 }
 
-fn report(ready: &Permitted, times: &Times) {
-    let out = ready.context.out;
-    out.say(&format!("{} has passed the drill. From the order to fence it:", ready.node));
+fn report(ready: &Resources, times: &Times) {
+    let out = ready.named.context.out;
+    out.say(&format!("{} has passed the drill. From the order to fence it:", ready.node()));
     let row = |mark: &Mark| Some(vec![mark.title().to_owned(), span(times.of(*mark)?)]);
     out.table("  ", &["UNTIL", ">TIME"], &Mark::ALL.iter().filter_map(row).collect::<Vec<_>>());
 }

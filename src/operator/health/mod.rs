@@ -12,8 +12,8 @@ use super::error::{Exit, Outcome};
 use super::options::Options;
 use super::output::{Output, Tone};
 use crate::instance::listener::Socket;
-use crate::policy::health::{Facts, Health, Wanted, judge};
-use crate::survey::monitoring::{health_facts, is_standby_leader, primary_name};
+use crate::policy::health::{Facts, Health, Wanted, judge, judge_draining};
+use crate::survey::monitoring::{health_facts, is_draining, is_standby_leader, primary_name};
 use crate::sys::{Deadline, in_time};
 use crate::types::{Role, parse_size};
 
@@ -99,8 +99,13 @@ struct Check {
 
 impl Check {
     fn make(socket: Socket, wanted: Wanted, deadline: Deadline) -> Self {
+        let is_draining = is_draining(socket.clone(), deadline.at_most(deadline.remaining() / 4));
         let facts = health_facts(socket, wanted, deadline);
-        let (health, reason) = facts.as_ref().map_or_else(|why| (Health::Down, why.clone()), |it| judge(&wanted, it));
+        let (health, reason) = match &facts {
+            Ok(facts) if is_draining => judge_draining(&wanted, facts),
+            Ok(facts) => judge(&wanted, facts),
+            Err(why) => (Health::Down, why.clone()),
+        };
         Check { health, reason, facts: facts.ok() }
     }
 

@@ -26,10 +26,11 @@ mod stack;
 mod standbys;
 mod tls;
 
+use super::drain::{self, comeback};
 use super::error::Outcome;
 use super::options::Options;
 
-/// Prepare, add or remove a node
+/// Prepare, add, remove, drain or return a node
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton node prepare --from srv1")]
 pub struct Arguments {
@@ -42,6 +43,8 @@ enum Action {
     Prepare(Box<prepare::Arguments>),
     Add(add::Arguments),
     Remove(remove::Arguments),
+    Drain(drain::Arguments),
+    Return(comeback::Arguments),
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
@@ -49,5 +52,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         Action::Prepare(arguments) => prepare::run(options, arguments),
         Action::Add(arguments) => add::run(options, arguments),
         Action::Remove(arguments) => remove::run(options, arguments),
+        Action::Drain(arguments) => drain::run(options, arguments),
+        Action::Return(arguments) => comeback::run(options, arguments),
     }
 }

@@ -9,7 +9,7 @@ use super::runner::{Call, Consent, Runner, soon};
 use super::stack::{self, Choice};
 use super::{fencing, resources, standbys};
 use crate::cluster::cib::Cib;
-use crate::cluster::{Cluster, members, scores};
+use crate::cluster::{Cluster, drain, members, scores};
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
@@ -167,6 +167,9 @@ fn forget(runner: &Runner, cib: &Cib, node: &NodeName) -> Result<(), Error> {
     let mut paths = ["nodes/node[@uname", "node_state[@uname", "rsc_location[@node", "fencing-level[@target"]
         .map(|start| format!("//{start}=\"{node}\"]"))
         .to_vec();
+    if drain::read(cib).is_some_and(|drain| drain.node == *node) {
+        paths.push(drain::path_if_about(node));
+    }
     for device in fencing::devices(cib).iter().filter(|device| device.lists(node)) {
         let id = &device.id;
         if device.hosts.iter().all(|host| host.eq_ignore_ascii_case(node.as_str())) {

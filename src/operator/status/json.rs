@@ -6,6 +6,7 @@ use super::report::Report;
 use crate::operator::schedule;
 use crate::operator::site;
 use crate::policy::findings::views::Found;
+use crate::policy::overview::drain::Drain;
 use crate::policy::overview::pacemaker::Member;
 use crate::types::{NodeName, Score};
 
@@ -25,6 +26,7 @@ pub(super) fn of(report: &Report) -> Value {
         "nodes": status.members.iter().map(|member| node(report, member)).collect::<Value>(),
         "colocated": overview.dependents().into_iter().map(place).collect::<Value>(),
         "scheduled": report.scheduled.iter().map(schedule::as_json).collect::<Value>(),
+        "drained": report.drain.as_ref().map(drain),
         "issues": report.issues.iter().map(issue).collect::<Value>(),
     })
 }
@@ -50,6 +52,10 @@ fn node(report: &Report, member: &Member) -> Value {
         "pending_restart": report.published.about(member).map(|_| report.published.pending(member)),
         "unknown_because": silence,
     })
+}
+
+fn drain(drain: &Drain) -> Value {
+    json!({"node": drain.node.as_str(), "since": drain.since.to_string(), "by": drain.by})
 }
 
 fn issue(issue: &Found) -> Value {

@@ -10,6 +10,7 @@ use crate::policy::findings::views::Found;
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::lag::Lag;
 use crate::policy::overview::definition::RESTORED_ON;
+use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::{Overview, Published, Silence, Source};
 use crate::policy::overview::forecast::{Election, promotes};
 use crate::policy::overview::outlook::recounted;
@@ -25,6 +26,7 @@ pub(super) struct Report {
     pub(super) published: Published,
     pub(super) issues: Vec<Found>,
     pub(super) scheduled: Vec<Scheduled>,
+    pub(super) drain: Option<Drain>,
     pub(super) sites: Option<View>,
     pub(super) zones: Option<Zones>,
 }
@@ -190,6 +192,6 @@ pub(super) fn look(options: &Options) -> Result<(Context, Report), Error> {
         let _ = pause::sweep(&overview.definition, overview.at, deadline);
     }
     let issues = judge_all(&facts).issues(&facts);
-    let Facts { overview, published, scheduled, sites, zones, .. } = facts;
-    Ok((context, Report { overview, published, issues, scheduled, sites: sites.map(|sites| sites.view), zones }))
+    let Facts { overview, published, scheduled, drain, sites, zones, .. } = facts;
+    Ok((context, Report { overview, published, issues, scheduled, drain, sites: sites.map(|sites| sites.view), zones }))
 }

@@ -5,6 +5,7 @@ use super::facts::Facts;
 use super::instances::with_reason;
 use super::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::instance_state::Activity;
+use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::Source;
 use crate::policy::overview::outlook;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
@@ -105,8 +106,36 @@ pub(super) fn pending_nodes(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+/// It explains that the node is away, so this stands before that.
+pub(super) fn drained_node(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let Some((drain, member)) = drained(facts) else { return Ok(()) };
+    if member.in_standby_mode {
+        let name = &member.name;
+        sheet.warn(format!("{name} is drained {drain}")).about(name).cure(facts.own(&format!("node return {name}")));
+    }
+    Ok(())
+}
+
+/// It explains nothing about the node, which still runs.
+pub(super) fn unfinished_drain(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    let Some((drain, member)) = drained(facts) else { return Ok(()) };
+    if !member.in_standby_mode {
+        let name = &member.name;
+        sheet
+            .warn(format!("{name} is being drained {drain}, or that drain was left unfinished"))
+            .about(name)
+            .cure(facts.own(&format!("node return {name}")));
+    }
+    Ok(())
+}
+
+fn drained(facts: &Facts) -> Option<(&Drain, &Member)> {
+    let drain = facts.drain.as_ref()?;
+    Some((drain, facts.overview.status.member(drain.node.as_str())?))
+}
+
 pub(super) fn nodes_in_standby_mode(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    for member in facts.overview.status.members.iter().filter(|it| it.in_standby_mode) {
+    for member in facts.overview.status.members.iter().filter(|it| it.in_standby_mode && !facts.is_drained(&it.name)) {
         let name = &member.name;
         let grade = if facts.overview.is_expected(member) { Grade::Warning } else { Grade::Ok };
         sheet

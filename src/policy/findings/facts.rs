@@ -12,6 +12,7 @@ use crate::policy::doctor::facts::{get, silent};
 use crate::policy::listening::is_meant_for;
 use crate::policy::next_start::NextStart;
 use crate::policy::overview::definition::Pairs;
+use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::pgbouncer::Pause;
@@ -36,6 +37,7 @@ pub(crate) struct Facts {
     pub(crate) addresses: Vec<IpAddr>,
     pub(crate) zones: Option<Zones>,
     pub(crate) scheduled: Vec<Scheduled>,
+    pub(crate) drain: Option<Drain>,
     pub(crate) held_clients: HeldClients,
     pub(crate) unfinished_change: UnfinishedChange,
 
@@ -102,6 +104,7 @@ impl Facts {
             addresses: Vec::new(),
             zones: None,
             scheduled: Vec::new(),
+            drain: None,
             held_clients: HeldClients::default(),
             unfinished_change: UnfinishedChange::default(),
             published: Published::default(),
@@ -202,6 +205,11 @@ impl Facts {
 
     pub(crate) fn is_here(&self, node: &NodeName) -> bool {
         self.overview.here.as_ref() == Some(node)
+    }
+
+    /// Whether a drain of this node is on record, finished or not.
+    pub(crate) fn is_drained(&self, node: &NodeName) -> bool {
+        self.drain.as_ref().is_some_and(|drain| drain.node == *node)
     }
 
     /// Ends a rule that needs Pacemaker's status, if there is none.

@@ -34,6 +34,12 @@ pub(crate) enum Operation<'a> {
     StopAll,
     /// Adding or removing these nodes.
     Membership(&'a [NodeName]),
+    /// A drain or a drill of this node.
+    Leave(&'a NodeName),
+    /// What that asks of one of the other instances.
+    StandIn(&'a NodeName),
+    /// The end of this node's drain.
+    Return(&'a NodeName),
 }
 
 /// A finding that forbids an operation.
@@ -73,6 +79,21 @@ fn steps<'a>(operation: Operation<'a>, overview: &'a Overview) -> Steps<'a> {
             // The records about a node that goes are updated by the monitors, its own included.
             on_all(Step::Vote).chain(staying.map(|it| (Step::Reconfigure, Some(&it.name)))).collect()
         }
+        Operation::Leave(node) => {
+            let mut steps = vec![(Step::Leave, Some(node))];
+            for other in members().filter(|it| it.name != *node) {
+                if overview.is_expected(other) {
+                    steps.push((Step::StandIn, Some(&other.name)));
+                }
+                // A node without an instance still has a vote for quorum, unless it is remote.
+                if overview.is_expected(other) || !other.is_remote {
+                    steps.push((Step::Stay, Some(&other.name)));
+                }
+            }
+            steps
+        }
+        Operation::StandIn(node) => vec![(Step::StandIn, Some(node))],
+        Operation::Return(node) => vec![(Step::Return, Some(node))],
     }
 }
 

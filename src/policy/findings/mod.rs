@@ -22,7 +22,7 @@ mod maintenance;
 pub(crate) mod row;
 pub(crate) mod sheet;
 mod sites;
-mod successors;
+pub(crate) mod successors;
 pub(crate) mod table;
 #[cfg(test)]
 mod tests;

@@ -55,6 +55,14 @@ pub(crate) enum Step {
     Restore,
     /// Its Corosync gets a new list of nodes.
     Reconfigure,
+    /// It is drained or fenced on purpose.
+    Leave,
+    /// It stays in the cluster while another node leaves.
+    Stay,
+    /// Its instance does the work of one that leaves.
+    StandIn,
+    /// Its drain ends.
+    Return,
 }
 
 /// How a row's findings stand to those of the rows below it, which are often their effects.

@@ -98,7 +98,8 @@ pub(super) fn waits_for_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-fn needs(standby_names: &str, node: &NodeName) -> bool {
+/// Whether this `synchronous_standby_names` cannot be satisfied without the node.
+pub(crate) fn needs(standby_names: &str, node: &NodeName) -> bool {
     let (head, list) = standby_names.split_once('(').unwrap_or(("1", standby_names));
     let count = head.split_whitespace().last().and_then(|count| count.parse().ok()).unwrap_or(1);
     let names: Vec<_> = list.split(',').map(|name| name.trim_matches([' ', '"', ')'])).collect();

@@ -3,7 +3,9 @@
 
 use super::row::Applies::{WithPgBouncer, WithTwoSites};
 use super::row::Precedence::{FirstOfNode, HidesAdvice, HidesAll, Urgent};
-use super::row::Step::{Change, Clone, Demote, Promote, Reconfigure, Restart, Restore, Stop, TakeOver, Vote};
+use super::row::Step::{
+    Change, Clone, Demote, Leave, Promote, Reconfigure, Restart, Restore, Return, StandIn, Stay, Stop, TakeOver, Vote,
+};
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
 use super::{changes, cluster, instances, leftovers, maintenance, sites, successors, warnings};
 use crate::policy::doctor::{
@@ -19,7 +21,8 @@ const QUORUM: Check = check("quorum", "quorum, and no writes without it");
 const SUCCESSOR: Check = check("successor", "a primary, and a standby that may be promoted");
 
 /// Every step depends on an agent that Pacemaker calls.
-const ANY_STEP: &[Step] = &[TakeOver, Promote, Demote, Vote, Restart, Clone, Change, Stop, Restore, Reconfigure];
+const ANY_STEP: &[Step] =
+    &[TakeOver, Promote, Demote, Vote, Restart, Clone, Change, Stop, Restore, Reconfigure, Leave, StandIn, Return];
 const ANY_PROMOTION: &[Step] = &[TakeOver, Promote];
 
 pub(crate) static TABLE: &[Row] = &[
@@ -45,18 +48,25 @@ pub(crate) static TABLE: &[Row] = &[
         Change,
         Stop,
         Reconfigure,
+        Leave,
+        Stay,
     ]),
+    issue_under(SUCCESSOR, "node-drained", cluster::drained_node)
+        .with(FirstOfNode)
+        .forbids(&[TakeOver, Restart, Clone, Change, Restore, Stay, StandIn]),
+    issue_under(SUCCESSOR, "node-drained", cluster::unfinished_drain).forbids(&[TakeOver, Stay]),
     issue_under(SUCCESSOR, "node-away", cluster::absent_nodes).with(FirstOfNode).forbids(&[
         TakeOver,
         Restart,
         Clone,
         Change,
         Reconfigure,
+        Stay,
     ]),
     obstacle("node-pending", cluster::pending_nodes).forbids(&[Stop]),
     issue_under(SUCCESSOR, "node-standby", cluster::nodes_in_standby_mode)
         .with(FirstOfNode)
-        .forbids(&[TakeOver, Restart, Clone, Change, Restore]),
+        .forbids(&[TakeOver, Restart, Clone, Change, Restore, Leave, StandIn, Return]),
     issue_under(MAINTENANCE, "node-maintenance", maintenance::of_nodes).forbids(ANY_STEP),
     issue_under(QUORUM, "no-quorum", cluster::quorum).with(Urgent),
     // What somebody has asked of Pacemaker, or a command has left behind.
@@ -71,8 +81,8 @@ pub(crate) static TABLE: &[Row] = &[
         Reconfigure,
     ]),
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
-        .forbids(&[TakeOver, Promote]),
-    issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote]),
+        .forbids(&[TakeOver, Promote, Leave]),
+    issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]),
     obstacle("banned", leftovers::bans).with(FirstOfNode).forbids(&[TakeOver, Restart, Clone, Change, Restore]),
     obstacle("unpromotable", leftovers::bans_of_the_primary).forbids(&[TakeOver, Restore]),
     issue("pgbouncer-paused", leftovers::pgbouncer, "no pause or checkpoint for PgBouncer under way"),
@@ -89,12 +99,20 @@ pub(crate) static TABLE: &[Row] = &[
     issue("rejoining", instances::rejoin, "no unfinished rewind or clone").with(FirstOfNode),
     obstacle("rebuilding", instances::rebuild).forbids(&[Clone]),
     issue("degraded", instances::hidden_trouble, "no trouble that only an agent sees").with(FirstOfNode),
-    issue("no-answer", instances::silence, "an answer from every server").with(FirstOfNode).forbids(&[TakeOver]),
-    issue_under(SUCCESSOR, "stopped", instances::stopped).with(FirstOfNode).forbids(&[TakeOver, Restart, Change]),
+    issue("no-answer", instances::silence, "an answer from every server")
+        .with(FirstOfNode)
+        .forbids(&[TakeOver, StandIn]),
+    issue_under(SUCCESSOR, "stopped", instances::stopped)
+        .with(FirstOfNode)
+        .forbids(&[TakeOver, Restart, Change, StandIn]),
     obstacle("login-refused", successors::refused_login).forbids(&[TakeOver]),
-    issue("replay-paused", instances::paused_replay, "no paused replay").with(FirstOfNode).forbids(&[TakeOver]),
-    issue("not-streaming", instances::stream, "standbys that stream").with(FirstOfNode).forbids(&[TakeOver]),
-    issue("behind", instances::behind, "standbys that keep up in receiving").with(FirstOfNode).forbids(&[TakeOver]),
+    issue("replay-paused", instances::paused_replay, "no paused replay")
+        .with(FirstOfNode)
+        .forbids(&[TakeOver, StandIn]),
+    issue("not-streaming", instances::stream, "standbys that stream").with(FirstOfNode).forbids(&[TakeOver, StandIn]),
+    issue("behind", instances::behind, "standbys that keep up in receiving")
+        .with(FirstOfNode)
+        .forbids(&[TakeOver, StandIn]),
     issue("unreplayed", instances::backlog, "standbys that keep up in replay").with(FirstOfNode).forbids(&[TakeOver]),
     issue("no-score", instances::score, "a promotion score on every standby").with(FirstOfNode).forbids(&[TakeOver]),
     issue_under(FAILED_ACTIONS, "failed-action", instances::failures).forbids(&[TakeOver]),

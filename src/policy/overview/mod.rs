@@ -1,6 +1,7 @@
 //! The whole cluster as one node sees it, and what follows from that for an administrator.
 
 pub mod definition;
+pub(crate) mod drain;
 pub mod facts;
 pub mod forecast;
 pub(crate) mod moves;

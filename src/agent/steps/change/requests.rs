@@ -1,8 +1,11 @@
 //! Obeys the parameter `request`, by the rules of [`crate::policy::change::orders`].
 
+use std::time::Duration;
+
 use super::{about, reload, restart, upgrade};
 use crate::agent::context::Context;
 use crate::agent::steps::rejoin;
+use crate::instance::process::draining;
 use crate::policy::change::orders::{REMEMBERED, Verdict, verdict_on};
 use crate::sys::{ms_since_boot, now};
 use crate::types::{About, NodeName, NodeOrder, NodeTask, Reply, Role};
@@ -30,16 +33,24 @@ fn carry_out(cx: &Context, order: &NodeOrder) -> bool {
         NodeTask::Clone(source) => rejoin::requested::begin(cx, source.as_ref()),
         NodeTask::Release(standby) => release(cx, standby),
         NodeTask::Reload => reload::run(cx),
+        NodeTask::Drain { seconds } => drain(cx, *seconds),
         NodeTask::Upgrade(step, plan) => upgrade::run(cx, *step, *plan),
     };
     note_reply(cx, order, reply.clone());
-    reply == Reply::Done && !matches!(order.task, NodeTask::Release(_) | NodeTask::Reload | NodeTask::Upgrade(..))
+    reply == Reply::Done && matches!(order.task, NodeTask::Restart | NodeTask::RestartInPlace | NodeTask::Clone(_))
 }
 
 /// The next monitors change the setting and the record.
 fn release(cx: &Context, standby: &NodeName) -> Reply {
     cx.notes.change(|notes| notes.sync.note_leaving(std::slice::from_ref(standby), ms_since_boot()));
     Reply::Done
+}
+
+fn drain(cx: &Context, seconds: u64) -> Reply {
+    match draining::publish(cx.instance(), &cx.request.resource, Duration::from_secs(seconds)) {
+        Ok(()) => Reply::Done,
+        Err(error) => Reply::Failed(format!("cannot write to /run/pgbaton-draining: {error}")),
+    }
 }
 
 /// Notes the order, and returns it if it is to be obeyed.

@@ -342,6 +342,7 @@ fn undo_in_the_cluster(lab: &Lab) -> Result<()> {
     for node in &state.standby_mode {
         lab.standby_mode(node, false)?;
     }
+    lab.run_somewhere(&["cibadmin", "--delete-all", "--force", "--xpath", "//*[@id='pgbaton_drained']"])?;
     // `crm_mon` shows no preference, and `crm_resource --clear` misses one that has a lifetime.
     let preferences = "//rsc_location[starts-with(@id, 'cli-prefer-')]";
     lab.run_somewhere(&["cibadmin", "--delete-all", "--force", "--xpath", preferences])?;

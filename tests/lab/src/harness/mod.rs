@@ -22,6 +22,7 @@ mod logged;
 mod machine;
 mod neighbour;
 pub(crate) mod operator;
+mod outside_pgbench;
 pub(crate) mod patroni;
 mod pgbench;
 pub(crate) mod pgbouncer;

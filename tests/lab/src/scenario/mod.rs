@@ -2,6 +2,7 @@
 
 mod address_after_a_plan_given_up;
 mod agent_killed;
+mod ansible;
 mod best_may_not_be_promoted;
 mod clone_interrupted_by_power_loss;
 mod cold_start;
@@ -178,6 +179,7 @@ const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
     "doctor_accepts_the_example",
     "pgbouncer_switchover",
+    "drain_and_return",
     "return_by_rewind",
     "switchover_by_command",
     "sigkill_of_the_primarys_processes",
@@ -439,6 +441,18 @@ pub(crate) const ALL: &[Scenario] = &[
     spoiling("interrupted_commands", operator::interrupted::in_a_cluster, Version::AtLeast("13")),
     scenario("pgbackrest_backs_up_the_primary", operator::monitoring::pgbackrest_backs_up_the_primary),
     spoiling("power_cuts_in_a_restore", power_cuts::in_a_restore, Version::AtLeast("13")),
+    // Drains.
+    scenario("drain_and_return", operator::drain::of_the_primary),
+    scenario("drain_lets_queries_end", operator::drain::lets_queries_end),
+    scenario("drain_is_refused", operator::drain::is_refused),
+    scenario("drain_twice_at_once", operator::drain::twice_at_once),
+    scenario("drain_is_killed", operator::drain::is_killed),
+    scenario("drain_with_strict_sync", operator::drain::with_strict_sync),
+    Scenario {
+        version: Version::AtLeast("15"),
+        ..scenario("drain_ends_with_other_collations", operator::drain::ends_with_other_collations)
+    },
+    scenario("interrupted_drains", operator::interrupted::in_a_drain),
     // Drills.
     spoiling("drill_of_each_node", fencing::drill::of_each_node, Version::AtLeast("13")),
     spoiling("drill_with_two_plugs_swapped", fencing::drill::with_two_plugs_swapped, Version::AtLeast("13")),
@@ -458,6 +472,7 @@ pub(crate) const ALL: &[Scenario] = &[
     at_two_sites("sites_return_with_the_ticket", sites::setbacks::return_with_the_ticket),
     at_two_sites("sites_swap_taken_back", sites::setbacks::swap_taken_back),
     at_two_sites("sites_maintenance", sites::commands::maintain_the_standby_site),
+    at_two_sites("sites_drain", operator::drain::at_both_sites),
     at_two_sites("sites_refuse_mistakes", sites::commands::refuse_mistakes),
     at_two_sites("sites_slot", sites::following::slot),
     Scenario { spoils: true, ..at_two_sites("restore_at_two_sites", operator::restores::at_two_sites) },
@@ -495,6 +510,7 @@ pub(crate) const ALL: &[Scenario] = &[
     with_systemd("broken_two_nodes_away", operator::broken::two_nodes_away),
     with_systemd("doctor_cures_systemd", operator::doctor::doctor_cures_systemd),
     Scenario { spoils: true, ..with_systemd("units_and_a_clean_reboot", under_systemd::units_and_a_clean_reboot) },
+    Scenario { spoils: true, ..with_systemd("drain_and_reboot_all", operator::drain::and_reboot_all) },
     // Clusters of their own.
     with_systemd("pgbouncer_scheduled", operator::pgbouncer::scheduled),
     with_systemd("scheduled_switchover_and_restart", scheduled::switchover_and_restart),
@@ -543,6 +559,12 @@ pub(crate) const ALL: &[Scenario] = &[
         example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
         ..scenario("sync_two_nodes_device_boots_alone", sync::primary_lost::two_nodes_device_boots_alone)
     },
+    Scenario {
+        nodes: Some(two_nodes_with_a_quorum_device::NODES),
+        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
+        ..scenario("drain_one_of_two", operator::drain::one_of_two)
+    },
+    Scenario { upgrades: true, fresh: true, ..scenario("drain_a_released_node", operator::drain::a_released_node) },
     Scenario {
         upgrades: true,
         fresh: true,
@@ -593,6 +615,8 @@ pub(crate) const ALL: &[Scenario] = &[
         fencing::create::with_a_quorum_device,
         fencing::create::WITH_WITNESS,
     ),
+    on_these_machines("ansible_creates", ansible::creates, ansible::MACHINES),
+    on_these_machines("ansible_updates", ansible::updates, ansible::MACHINES),
     on_bare_machines("create_with_two_levels", fencing::create::with_two_levels),
     on_these_machines("create_sbd_with_crmsh", fencing::create::with_crmsh, fencing::create::THREE_WITH_WITNESS),
     Scenario { nodes: Some(layouts::SITES), ..on_bare_machines("create_two_sites", layouts::two_sites) },

@@ -33,6 +33,7 @@ const INTERRUPT: &str = r#"touch /run/seen; : >/run/said; set -m; eval "$1 >>/ru
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Cluster,
+    Drains,
     Backups,
     Sites,
     Bare,
@@ -58,12 +59,14 @@ const CREATE: &str =
 const ADD: &str = "pgbaton node add srv3 --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1";
 /// A command that has stopped watching leaves the rest to Pacemaker.
 const PROMOTED: &str = "timeout 60 sh -c 'until crm_mon -1 | grep Promoted:; do sleep 1; done'";
+const DRAIN: &str = "pgbaton node drain srv1 --grace 1s --yes";
+const RETURN: &str = "pgbaton node return srv1 --yes";
 const RESTORE: &str = "pgbaton restore --latest --yes";
 
 /// `sql` asks the node's own server.
 #[rustfmt::skip]
 const TABLE: &[Row] = {
-    use Stage::{Backups, Bare, Cluster, Sites};
+    use Stage::{Backups, Bare, Cluster, Drains, Sites};
     &[
         row(Cluster, "srv2", "pgbaton switchover --to srv2 --yes", "sql 'not pg_is_in_recovery()'", "pgbaton switchover --to srv1 --yes"),
         row(Cluster, "srv1", "pgbaton settings set work_mem=7MB --yes", "sql \"current_setting('work_mem') = '7MB'\"", "pgbaton settings unset work_mem --yes"),
@@ -75,6 +78,8 @@ const TABLE: &[Row] = {
         row(Cluster, "srv1", "pgbaton drill srv3 --yes", "crm_attribute -t nodes -N srv3 -n pgbaton_drilled -G", "crm_attribute -t nodes -N srv3 -n pgbaton_drilled -D"),
         row(Cluster, "srv2", "pgbaton reinit srv2 --yes", "pgbaton kept list | grep kept", "true"),
         row(Cluster, "srv2", "pgbaton kept remove $(ls -d /var/lib/postgresql/*/main.kept* | head -1) --yes", "true", ""),
+        row(Drains, "srv2", DRAIN, "pgbaton status | grep 'srv1 is drained'", RETURN),
+        row(Drains, "srv2", RETURN, "pgbaton status", DRAIN),
         row(Backups, "srv1", RESTORE, "sql 'true'", "pgbaton restore --cancel --yes"),
         row(Backups, "srv1", "pgbaton restore --cancel --yes", PROMOTED, RESTORE),
         row(Backups, "srv1", "pgbaton restore --accept --yes", PROMOTED, RESTORE),
@@ -98,6 +103,22 @@ pub(crate) fn in_a_cluster(lab: &Lab) -> Verdict {
         lab.type_in(row.node, if is_resumed { "pgbaton pause --yes" } else { "pgbaton resume" })?;
         if is_resumed { Ok(()) } else { lab.wait_for_full_strength() }
     })
+}
+
+/// The drained node has the primary, so that a drain takes all its steps.
+pub(crate) fn in_a_drain(lab: &Lab) -> Verdict {
+    take_rows(lab, Stage::Drains, &|row| {
+        if row.line == RETURN {
+            return shell(lab, row.node, DRAIN).map(drop);
+        }
+        lab.wait_for_full_strength()?;
+        if lab.primary()? != "srv1" {
+            shell(lab, row.node, "pgbaton switchover --to srv1 --yes")?;
+        }
+        lab.wait_for_full_strength()
+    })?;
+    shell(lab, "srv2", RETURN)?;
+    lab.assert_no_failures()
 }
 
 pub(crate) fn in_a_restore(lab: &Lab) -> Verdict {

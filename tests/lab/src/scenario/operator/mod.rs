@@ -6,6 +6,7 @@ pub(super) mod broken;
 pub(super) mod causes;
 pub(super) mod convert;
 pub(super) mod doctor;
+pub(super) mod drain;
 pub(super) mod findings;
 pub(super) mod history;
 pub(super) mod interrupted;

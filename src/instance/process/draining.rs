@@ -1,0 +1,53 @@
+//! Which postmaster is about to be stopped by `pgbaton node drain`, for the health checks.
+//!
+//! `/run/pgbaton-draining/<resource>` has its process id, its start time, and the end in milliseconds since the boot.
+//! Nothing has to remove the file: it counts for no later postmaster, and not for long if the command is killed.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::time::Duration;
+
+use super::progress::postmaster_identity;
+use crate::instance::Instance;
+use crate::sys::{ms_since_boot, read_text};
+
+const DIRECTORY: &str = "/run/pgbaton-draining";
+
+/// Names the running postmaster for this long. Without one, no health check passes anyway.
+pub(crate) fn publish(instance: &Instance, resource: &str, time: Duration) -> io::Result<()> {
+    let Some((pid, started)) = postmaster_identity(instance) else { return Ok(()) };
+    let end = ms_since_boot().saturating_add(time.as_secs().saturating_mul(1000));
+    let path = Path::new(DIRECTORY).join(resource);
+    fs::create_dir_all(DIRECTORY)?;
+    fs::set_permissions(DIRECTORY, Permissions::from_mode(0o755))?;
+    fs::write(&path, format!("{pid} {started} {end}\n"))?;
+    fs::set_permissions(&path, Permissions::from_mode(0o644))
+}
+
+/// The process ids and start times of the postmasters that are named now.
+pub(crate) fn postmasters() -> Vec<(i32, u64)> {
+    let files = fs::read_dir(DIRECTORY).into_iter().flatten().flatten();
+    files.filter_map(|file| named_in(&read_text(file.path()).ok()?, ms_since_boot())).collect()
+}
+
+fn named_in(text: &str, now_ms: u64) -> Option<(i32, u64)> {
+    let [pid, started, end] = text.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+    if end.parse::<u64>().ok()? <= now_ms {
+        return None;
+    }
+    Some((pid.parse().ok()?, started.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_postmaster_is_named_until_the_end() {
+        assert_eq!(named_in("41 7 1000\n", 999), Some((41, 7)));
+        assert_eq!(named_in("41 7 1000\n", 1000), None);
+        assert_eq!(named_in("41 7", 0), None);
+    }
+}

@@ -1,0 +1,131 @@
+//! What `node drain` and `drill` do before a node goes: they ask [`crate::policy::absence`] for every resource, and move
+//! the primary away.
+
+use std::time::Duration;
+
+use super::context::{Context, judge_all, named};
+use super::error::{Error, Exit, refused};
+use super::options::Options;
+use super::pgbouncer::plan::Pausing;
+use super::{change, course, explain, switchover};
+use crate::policy::absence::{Absence, IfPrimary};
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::views::Findings;
+use crate::policy::overview::pacemaker::Member;
+use crate::types::NodeName;
+
+/// One look at one resource, with the node that is meant.
+pub(super) struct Examined {
+    pub(super) context: Context,
+    pub(super) facts: Facts,
+    pub(super) findings: Findings,
+    pub(super) member: Member,
+}
+
+/// The node leaves every resource, whichever is named.
+pub(super) struct Resources {
+    pub(super) named: Examined,
+    /// The others that are meant to have an instance there.
+    pub(super) others: Vec<Examined>,
+}
+
+impl Examined {
+    fn of(context: Context, node: &str) -> Result<Self, Error> {
+        let facts = context.facts(context.options.deadline(10))?;
+        let member = named(&facts.overview, node)?.clone();
+        Ok(Examined { findings: judge_all(&facts), context, facts, member })
+    }
+
+    pub(super) fn absence(&self) -> Absence<'_> {
+        Absence { facts: &self.facts, findings: &self.findings, member: &self.member }
+    }
+
+    fn permit(&self, if_primary: IfPrimary) -> Result<Vec<String>, Error> {
+        let remains = explain::without(&self.context, &self.facts, &self.member.name)?;
+        self.absence().permit(remains, if_primary).map_err(refused)
+    }
+}
+
+impl Resources {
+    /// As they are now.
+    pub(super) fn look(options: &Options, node: &str) -> Result<Self, Error> {
+        Self::gather(options, node, Context::to_change)
+    }
+
+    /// Once Pacemaker has nothing more to do to them.
+    pub(super) fn settled(options: &Options, node: &str) -> Result<Self, Error> {
+        Self::gather(options, node, |options| change::settled(&Context::to_change(options)?))
+    }
+
+    fn gather(options: &Options, node: &str, begin: fn(&Options) -> Result<Context, Error>) -> Result<Self, Error> {
+        let named = Examined::of(begin(options)?, node)?;
+        let mut others = Vec::new();
+        for id in named.context.snapshot.cib.resources().into_iter().filter(|id| *id != named.facts.resource()) {
+            let other = Examined::of(begin(&Options { resource: Some(id.to_owned()), ..options.clone() })?, node)?;
+            if other.facts.overview.is_expected(&other.member) {
+                others.push(other);
+            }
+        }
+        Ok(Resources { named, others })
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &Examined> {
+        [&self.named].into_iter().chain(&self.others)
+    }
+
+    pub(super) fn node(&self) -> &NodeName {
+        &self.named.member.name
+    }
+
+    /// Whether the node has the primary of the named resource.
+    pub(super) fn is_primary(&self) -> bool {
+        self.named.absence().is_primary()
+    }
+
+    /// Refuses unless all can do without the node. Returns the warnings. Only the named resource is switched over.
+    pub(super) fn permit(&self, if_primary: IfPrimary) -> Result<Vec<String>, Error> {
+        let mut warnings = self.named.permit(if_primary)?;
+        let if_primary = if if_primary == IfPrimary::FailOver { if_primary } else { IfPrimary::Refuse };
+        for other in &self.others {
+            let resource = other.facts.resource();
+            warnings.extend(other.permit(if_primary)?.iter().map(|warning| format!("{resource}: {warning}")));
+        }
+        Ok(warnings)
+    }
+}
+
+/// The switchover that precedes the node's absence.
+#[derive(Clone, Copy)]
+pub(super) struct Handover<'a> {
+    /// For the promotion history.
+    pub(super) reason: &'a str,
+    /// What becomes of the node afterwards, as in "fenced".
+    pub(super) fate: &'a str,
+    pub(super) pausing: Pausing,
+    /// How long the switchover may take, and then the cluster to pass the check again.
+    pub(super) wait: Duration,
+}
+
+impl Handover<'_> {
+    /// Returns once `check` passes with another primary. Also returns how long the clients of PgBouncer were held.
+    pub(super) fn carry_out(
+        self,
+        before: &Resources,
+        check: impl Fn() -> Result<Resources, Error>,
+    ) -> Result<(Resources, Option<Duration>), Error> {
+        let Handover { reason, fate, pausing, wait } = self;
+        let (new, held) = switchover::carry_out_pausing(&before.named.context, None, reason, wait, pausing)?;
+        let mut last = Err(refused("the command was interrupted"));
+        course::follow(wait, || {
+            last = check();
+            Ok(last.is_ok())
+        });
+        let why = match last {
+            _ if course::is_interrupted() => "the command was interrupted".to_owned(),
+            Ok(moved) if !moved.is_primary() => return Ok((moved, held)),
+            Ok(_) => "the role has moved back".to_owned(),
+            Err(error) => error.message,
+        };
+        Err(Exit::Attention.because(format!("{new} was promoted, but {} was not {fate}: {why}", before.node())))
+    }
+}
