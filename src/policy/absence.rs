@@ -17,6 +17,7 @@ use super::findings::facts::Facts;
 use super::findings::gate::{self, Forbidden, Operation};
 use super::findings::successors::needs;
 use super::findings::views::Findings;
+use super::instance_state::Activity;
 use super::overview::facts::Overview;
 use super::overview::pacemaker::{Member, Presence};
 use super::overview::switchover::{self, choose_target, movable_primary};
@@ -184,9 +185,19 @@ impl Absence<'_> {
             Some(format!("{node} has no promotion score yet"))
         } else if self.is_meant_to_confirm(overview, primary) && !overview.holds_commits(node) {
             Some(format!("{node} does not count for synchronous commits yet"))
+        } else if self.is_state_outdated(primary) {
+            Some(format!("{} does not report yet that its commits are in sync", primary.name))
         } else {
             None
         }
+    }
+
+    /// The primary writes its record first, and its state at the end of a monitor. `status` goes by the state.
+    fn is_state_outdated(&self, primary: &Member) -> bool {
+        let overview = &self.facts.overview;
+        let all: Vec<_> = overview.status.members.iter().collect();
+        let (found, needed) = synchronous_standbys(overview, Some(primary), &all);
+        found >= needed && (primary.shows(&Activity::NotInSync) || primary.shows(&Activity::CommitsWait))
     }
 
     fn is_meant_to_confirm(&self, overview: &Overview, primary: &Member) -> bool {
