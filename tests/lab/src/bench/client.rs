@@ -62,12 +62,21 @@ pub(super) struct Handover {
     pub(super) timeline: u32,
 }
 
+/// What a client connects to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Peer {
+    Server,
+    /// It stays where it is, so the client waits on its one connection.
+    Pgbouncer,
+}
+
 /// Writes until it is dropped.
 #[derive(Debug)]
 pub(super) struct Client(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
+    peer: Peer,
     number: i32,
     start: Instant,
     next_row: AtomicI64,
@@ -78,9 +87,13 @@ struct Shared {
 impl Client {
     /// Tries all hosts at the same time, and does not wait for a row.
     pub(super) fn start(hosts: Vec<String>) -> Result<Self> {
+        Self::connecting_to(Peer::Server, hosts)
+    }
+
+    fn connecting_to(peer: Peer, hosts: Vec<String>) -> Result<Self> {
         let Ticket { sequence, number } = Ticket::draw();
         let (history, start) = (Mutex::new(History::new(number)), Instant::now());
-        let shared = Arc::new(Shared { number, start, next_row: 1.into(), stop: false.into(), history });
+        let shared = Arc::new(Shared { peer, number, start, next_row: 1.into(), stop: false.into(), history });
         // Threads inherit the network namespace of the one that starts them.
         let plugged = thread::spawn(move || {
             plug_in(sequence)?;
@@ -97,6 +110,25 @@ impl Client {
     pub(super) fn writing(hosts: Vec<String>) -> Result<Self> {
         let client = Self::start(hosts)?;
         client.wait_for_rows().map(|()| client)
+    }
+
+    /// The same through a PgBouncer.
+    pub(super) fn writing_through(pgbouncer: &str) -> Result<Self> {
+        let client = Self::connecting_to(Peer::Pgbouncer, vec![pgbouncer.to_owned()])?;
+        client.wait_for_rows().map(|()| client)
+    }
+
+    pub(super) fn is_behind_pgbouncer(&self) -> bool {
+        self.0.peer == Peer::Pgbouncer
+    }
+
+    /// Fails if the client has had an error since its first row.
+    pub(super) fn assert_no_error(&self) -> Result<()> {
+        let history = self.0.history();
+        match history.error_after_first_row() {
+            Some(reason) => unexpected(format!("the client has had an error: {reason}")),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn wait_for_rows(&self) -> Result<()> {
@@ -172,7 +204,10 @@ fn keep_connected(shared: &Arc<Shared>, host: &str) {
     while shared.goes_on() {
         let begin = Instant::now();
         connections.retain(|connection| !connection.is_finished());
-        let patience = SILENCE * (1 << connections.len().min(8));
+        let patience = match shared.peer {
+            Peer::Server => SILENCE * (1 << connections.len().min(8)),
+            Peer::Pgbouncer => LIMIT,
+        };
         let (answered, answers) = mpsc::channel();
         let (shared, host) = (Arc::clone(shared), host.to_owned());
         connections.push(thread::spawn(move || {
@@ -190,6 +225,9 @@ fn keep_connected(shared: &Arc<Shared>, host: &str) {
 fn write_rows(shared: &Shared, host: &str, answered: &Sender<()>) -> std::result::Result<(), postgres::Error> {
     let mut config = Config::new();
     config.host(host).user("client").dbname("postgres").connect_timeout(RETRY);
+    if shared.peer == Peer::Pgbouncer {
+        config.port(6432).user("postgres").password("pooled");
+    }
     config.tcp_user_timeout(SOCKET_LIMIT).keepalives_idle(SOCKET_LIMIT / 2).keepalives_interval(SOCKET_LIMIT / 2);
     let mut connection = config.connect(NoTls)?;
     let is_wanted = || answered.send(()).is_ok() && shared.goes_on();

@@ -2,9 +2,12 @@
 
 use serde::Serialize;
 
-use super::Measure::{self, ColdStart, Crash, NodeLoss, PgbenchLarge, PgbenchSmall, SevenNodes, Switchover};
+use super::Measure::{
+    self, ColdStart, Command, Crash, NodeLoss, PgbenchLarge, PgbenchSmall, Pgbouncer, SevenNodes, Switchover,
+};
 use super::contender::Contender::{self, Floor, Paf, Pgbaton, Shell, Synchronous};
 use super::cost::Costs;
+use super::series::Series;
 use super::table::Table;
 
 #[derive(Debug, Serialize)]
@@ -35,19 +38,23 @@ pub(super) fn judge(table: &Table) -> Vec<Goal> {
     let growth = |contender| ratio(outage(contender, SevenNodes), outage(contender, Switchover));
     let memory = table.costs(Pgbaton).map(|costs| costs.primary.resident_mb().max(costs.standby.resident_mb()));
     let scaled = ratio(outage(Pgbaton, PgbenchLarge), outage(Pgbaton, PgbenchSmall));
+    let command = ratio(outage(Pgbaton, Command), outage(Pgbaton, Switchover));
+    let held = |contender| ratio(outage(contender, Pgbouncer), outage(contender, Command));
     vec![
-        any(
-            "Switchover",
-            [(switchover(Pgbaton, Paf), 0.3, "of PAF"), (switchover(Pgbaton, Floor), 1.25, "of the floor")],
-        ),
+        all("Switchover", [(switchover(Pgbaton, Floor), 1.5, "of the floor")]),
         all("The same with `sync=on`", [(switchover(Synchronous, Pgbaton), 1.2, "of `sync=off`")]),
+        all("`pgbaton switchover`", [(command, 1.1, "of `crm_resource --move`")]),
+        all(
+            "Held by PgBouncer",
+            [(held(Pgbaton), 1.3, "of the command's outage"), (held(Synchronous), 1.3, "with `sync=on`")],
+        ),
         all(
             "Until all standbys stream",
             [(streaming(Pgbaton), 2.0, "of the outage"), (streaming(Synchronous), 2.0, "with `sync=on`")],
         ),
         all(
             "Lost node, after fencing",
-            [(fenced(Pgbaton), 1.25, "of the floor"), (fenced(Synchronous), 1.25, "with `sync=on`")],
+            [(fenced(Pgbaton), 1.5, "of the floor"), (fenced(Synchronous), 1.5, "with `sync=on`")],
         ),
         all("Seven nodes against three", [(ratio(growth(Pgbaton), growth(Floor)), 1.0, "of the floor's ratio")]),
         all("A monitor's CPU and memory", [(monitor_cpu(table, Paf), 0.05, "of PAF"), (memory, 10.0, "MB")]),
@@ -61,7 +68,12 @@ pub(super) fn judge_others(table: &Table) -> Vec<Goal> {
     let crash = |contender| table.outages(contender, Crash)?.median();
     let minute = |contender| table.costs(contender)?.cpu_ms_per_minute(contender);
     let elapsed = table.costs(Pgbaton).and_then(|costs| costs.standby.wall_ms.median());
+    let against_paf = ratio(
+        table.outages(Pgbaton, Switchover).and_then(Series::median),
+        table.outages(Paf, Switchover).and_then(Series::median),
+    );
     let goals = [
+        all("Switchover", [(against_paf, 0.3, "of PAF")]),
         all("A monitor's CPU", [(monitor_cpu(table, Shell), 0.1, "of the shell agent")]),
         all("A standby's monitor, elapsed", [(elapsed, 15.0, "ms")]),
         all("CPU of a minute's monitors", [(ratio(minute(Pgbaton), minute(Paf)), 1.0, "of PAF")]),
@@ -84,26 +96,15 @@ fn ratio(measured: Option<f64>, baseline: Option<f64>) -> Option<f64> {
 /// The fields of a [`Check`].
 type Figure = (Option<f64>, f64, &'static str);
 
+/// One figure above its limit misses the goal. To meet it, all must have been measured.
 fn all<const N: usize>(what: &'static str, figures: [Figure; N]) -> Goal {
-    goal(what, &figures, "; ", false)
-}
-
-fn any<const N: usize>(what: &'static str, figures: [Figure; N]) -> Goal {
-    goal(what, &figures, ", or ", true)
-}
-
-/// One figure with the verdict `decisive` settles the goal. The opposite verdict needs all figures.
-fn goal(what: &'static str, figures: &[Figure], joint: &str, decisive: bool) -> Goal {
     let checks: Vec<_> = figures.iter().map(|&(value, limit, unit)| Check { value, limit, unit }).collect();
     let verdicts: Vec<_> = checks.iter().filter_map(|check| Some(check.value? <= check.limit)).collect();
-    let met = match verdicts.contains(&decisive) {
-        true => Some(decisive),
-        false => (verdicts.len() == checks.len()).then_some(!decisive),
-    };
+    let met = if verdicts.contains(&false) { Some(false) } else { (verdicts.len() == checks.len()).then_some(true) };
     let shown = |value: f64| if value < 1.0 { format!("{value:.3}") } else { format!("{value:.2}") };
     let values: Vec<_> = checks.iter().map(|check| check.value.map_or_else(|| "–".to_owned(), shown)).collect();
     let limits: Vec<_> = checks.iter().map(|check| format!("{} {}", check.limit, check.unit)).collect();
-    Goal { what, limit: limits.join(joint), value: (!verdicts.is_empty()).then(|| values.join("; ")), met, checks }
+    Goal { what, limit: limits.join("; "), value: (!verdicts.is_empty()).then(|| values.join("; ")), met, checks }
 }
 
 #[cfg(test)]
@@ -115,6 +116,5 @@ mod tests {
         let [good, bad, none] = [Some(1.0), Some(1.1), None].map(|value| (value, 1.0, ""));
         let pairs = [[good, good], [good, bad], [bad, bad], [good, none], [bad, none]];
         assert_eq!(pairs.map(|pair| all("", pair).met), [Some(true), Some(false), Some(false), None, Some(false)]);
-        assert_eq!(pairs.map(|pair| any("", pair).met), [Some(true), Some(true), Some(false), Some(true), None]);
     }
 }

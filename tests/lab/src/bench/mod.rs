@@ -75,6 +75,8 @@ pub(crate) struct BenchArgs {
 pub(crate) enum Measure {
     Monitor,
     Switchover,
+    Command,
+    Pgbouncer,
     ColdStart,
     Crash,
     NodeLoss,
@@ -95,8 +97,18 @@ pub(crate) enum Measure {
 }
 
 impl Measure {
-    const OF_GOALS: [Self; 6] =
-        [Self::Monitor, Self::Switchover, Self::NodeLoss, Self::PgbenchSmall, Self::PgbenchLarge, Self::SevenNodes];
+    const OF_GOALS: [Self; 8] = [
+        Self::Monitor,
+        Self::Switchover,
+        Self::Command,
+        Self::Pgbouncer,
+        Self::NodeLoss,
+        Self::PgbenchSmall,
+        Self::PgbenchLarge,
+        Self::SevenNodes,
+    ];
+    /// The ways to switch over. Goals compare them, so they take turns.
+    const WAYS: [Self; 3] = [Self::Switchover, Self::Command, Self::Pgbouncer];
     /// The switchover under other conditions, in which pgbaton's versions do not take turns.
     const VARIANTS: [Self; 3] = [Self::PgbenchSmall, Self::PgbenchLarge, Self::SevenNodes];
     /// Of all that manage PostgreSQL under Pacemaker.
@@ -106,6 +118,8 @@ impl Measure {
         match self {
             Self::Monitor => "monitor",
             Self::Switchover => "switchover",
+            Self::Command => "pgbaton switchover",
+            Self::Pgbouncer => "pgbaton switchover behind PgBouncer",
             Self::ColdStart => "cold start",
             Self::Crash => "crash",
             Self::NodeLoss => "node loss",
@@ -174,16 +188,22 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
             stage.switches_sync = true;
             versions.push((Contender::Synchronous, install.as_deref()));
         }
-        for &measure in measures.iter().filter(|measure| measure.applies_to(contender)) {
+        let its_measures = measures.iter().copied().filter(|measure| measure.applies_to(contender));
+        let ways: Vec<_> = its_measures.clone().filter(|measure| Measure::WAYS.contains(measure)).collect();
+        for measure in its_measures {
             let rounds = measure.rounds(contender, args);
             stage.fence_by_sbd(measure == Measure::NodeLossUnderSbd);
-            if Measure::OF_ALL_AGENTS.contains(&measure) || measure == Measure::NodeLossUnderSbd {
-                measure_in_turn(&mut stage, &mut versions, measure, rounds, &mut table)?;
+            if ways.first() == Some(&measure) {
+                measure_in_turn(&mut stage, &mut versions, &ways, rounds, &mut table)?;
+            } else if ways.contains(&measure) {
+                continue;
+            } else if Measure::OF_ALL_AGENTS.contains(&measure) || measure == Measure::NodeLossUnderSbd {
+                measure_in_turn(&mut stage, &mut versions, &[measure], rounds, &mut table)?;
             } else if Measure::VARIANTS.contains(&measure) {
                 if measure == Measure::SevenNodes {
                     stage.resize(7);
                 }
-                measure_in_turn(&mut stage, &mut [(contender, install.as_deref())], measure, rounds, &mut table)?;
+                measure_in_turn(&mut stage, &mut [(contender, install.as_deref())], &[measure], rounds, &mut table)?;
             } else if measure == Measure::SiteSwap {
                 let round = |_: &mut Stage| sites::swap(&contender.wish(install.as_deref()), rounds);
                 let ratio = twice(&mut stage, measure, "", table.findings(contender), round);
@@ -223,21 +243,26 @@ fn or_all<T: Copy + Ord>(asked: &[T], all: &[T]) -> Vec<T> {
 fn measure_in_turn(
     stage: &mut Stage,
     versions: &mut [(Contender, Option<&Path>)],
-    measure: Measure,
+    measures: &[Measure],
     rounds: usize,
     table: &mut Table,
 ) -> Result<()> {
-    if measure == Measure::Monitor && versions.len() > 1 {
+    if measures == [Measure::Monitor] && versions.len() > 1 {
         // The first monitors of a new cluster do work that no later one repeats; it must not count against one version.
-        twice(stage, measure, ", to warm up", &mut Findings::default(), cost::measure);
+        twice(stage, Measure::Monitor, ", to warm up", &mut Findings::default(), cost::measure);
     }
+    let mut measures = measures.to_vec();
     for round in 0..rounds {
         for (version, deb) in versions.iter() {
             stage.change_to(*version, *deb)?;
-            measure_one(stage, measure, (round, rounds), table.findings(*version));
-            table.save()?;
+            for measure in &measures {
+                measure_one(stage, *measure, (round, rounds), table.findings(*version));
+                table.save()?;
+            }
         }
         versions.reverse();
+        // Otherwise a measure might always follow a change of the version, or always begin on the same node.
+        measures.rotate_left(1);
     }
     Ok(())
 }
@@ -256,6 +281,8 @@ fn measure_one(stage: &mut Stage, measure: Measure, (round, rounds): (usize, usi
             patroni::node_loss(&stage.lab()?, stage.contender, fraction(round, rounds))
         }
         Measure::Switchover | Measure::SevenNodes => outage::switchover(stage),
+        Measure::Command => outage::switchover_by_command(stage),
+        Measure::Pgbouncer => outage::switchover_behind_pgbouncer(stage),
         Measure::PgbenchSmall => outage::switchover_under_pgbench(stage, SCALE),
         Measure::PgbenchLarge => outage::switchover_under_pgbench(stage, 10 * SCALE),
         Measure::ColdStart => outage::cold_start(stage),

@@ -19,24 +19,50 @@ const RECOVERY_LIMIT: Duration = Duration::from_secs(120);
 /// How long pgbench runs before a switchover.
 const LOAD_TIME: Duration = Duration::from_secs(5);
 
+/// What asks Pacemaker for a switchover.
+#[derive(Debug, Clone, Copy)]
+enum Mover {
+    CrmResource,
+    Pgbaton,
+}
+
 pub(super) fn switchover(stage: &mut Stage) -> Result<Outcome> {
-    move_primary(&stage.rested_lab()?, stage.contender)
+    let lab = stage.rested_lab()?;
+    move_primary(&lab, stage.contender, Mover::CrmResource, Client::writing(lab.plan.client_hosts())?)
+}
+
+pub(super) fn switchover_by_command(stage: &mut Stage) -> Result<Outcome> {
+    let lab = stage.rested_lab()?;
+    move_primary(&lab, stage.contender, Mover::Pgbaton, Client::writing(lab.plan.client_hosts())?)
+}
+
+/// The parameter `pgbouncer` is set for this round alone, since it adds to the work of the agent.
+pub(super) fn switchover_behind_pgbouncer(stage: &mut Stage) -> Result<Outcome> {
+    let lab = stage.lab()?;
+    let [pgbouncer] = lab.pgbouncers(&lab.a_standby()?, [""])?;
+    stage.rest();
+    let outcome = move_primary(&lab, stage.contender, Mover::Pgbaton, Client::writing_through(pgbouncer.address())?)?;
+    lab.write_parameters(&[("pgbouncer", "")]).map(|()| outcome)
 }
 
 pub(super) fn switchover_under_pgbench(stage: &mut Stage, scale: u32) -> Result<Outcome> {
     let lab = stage.filled_lab(scale)?;
     let load = lab.pgbench_at(&lab.a_standby()?, None)?;
     thread::sleep(LOAD_TIME);
-    let outcome = move_primary(&lab, stage.contender)?;
+    let outcome = move_primary(&lab, stage.contender, Mover::CrmResource, Client::writing(lab.plan.client_hosts())?)?;
     load.stop().map(|()| outcome)
 }
 
-fn move_primary(lab: &Lab, contender: Contender) -> Result<Outcome> {
+fn move_primary(lab: &Lab, contender: Contender, mover: Mover, client: Client) -> Result<Outcome> {
     let target = best_standby(lab)?;
-    let client = Client::writing(lab.plan.client_hosts())?;
 
     let asked = SystemTime::now();
-    lab.ask_for_switchover_to(&target)?;
+    match mover {
+        Mover::CrmResource => lab.ask_for_switchover_to(&target)?,
+        Mover::Pgbaton => {
+            lab.expect(&lab.nodes()[0], &format!("pgbaton switchover --yes --to {target} >&2"), &[0])?;
+        }
+    }
 
     let handover = client.wait_for_handover()?;
     if !handover.node.starts_with(&format!("{target} ")) {
@@ -46,6 +72,10 @@ fn move_primary(lab: &Lab, contender: Contender) -> Result<Outcome> {
     let all_follow = !matches!(contender, Contender::Floor | Contender::Shell);
     let streaming = all_follow.then(|| logs::wait_until_all_stream(lab, &target, &handover)).transpose()?;
     let longest_gap = client.outage_ms()?;
+    let is_held = client.is_behind_pgbouncer();
+    if is_held {
+        client.assert_no_error()?;
+    }
     let missing = missing_rows(lab, contender, client)?;
     if all_follow {
         // Until the new primary's first monitor the old one may have the higher score.
@@ -57,7 +87,9 @@ fn move_primary(lab: &Lab, contender: Contender) -> Result<Outcome> {
     let since = |phase| begin_of(phase, &actions).map(|begin| Span { begin, end: handover.gap.end });
     // The floor's old server takes writes until it loses the address, which no demoted primary could.
     let whole = if contender == Contender::Floor { since(Phase::Demote)?.ms()? } else { longest_gap };
-    let phases = Some(Phases::of(since(Phase::PreDemote)?, &actions)?);
+    // A pause begins before Pacemaker is asked.
+    let profiled = if is_held { handover.gap } else { since(Phase::PreDemote)? };
+    let phases = Some(Phases::of(profiled, &actions)?);
     Ok(Outcome { whole, part: None, streaming, phases, missing })
 }
 

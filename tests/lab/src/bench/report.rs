@@ -63,6 +63,8 @@ const ROWS: &[Row] = &[
     ("... until all standbys stream again", |_, found| {
         found.streaming_ms.get(&Measure::Switchover).map(Series::to_string)
     }),
+    ("... outage by pgbaton switchover", |_, found| outage(found, Measure::Command)),
+    ("... the same behind PgBouncer", |_, found| outage(found, Measure::Pgbouncer)),
     ("... outage with seven nodes", |_, found| outage(found, Measure::SevenNodes)),
     ("... outage under pgbench", |_, found| outage(found, Measure::PgbenchSmall)),
     ("... the same at ten times the scale", |_, found| outage(found, Measure::PgbenchLarge)),

@@ -61,11 +61,16 @@ impl Stage {
     /// As in a cluster that has run for a while, pgbaton has monitored each standby since it follows the primary.
     pub(super) fn rested_lab(&mut self) -> Result<Lab> {
         let lab = self.lab()?;
+        self.rest();
+        Ok(lab)
+    }
+
+    /// Waits for those monitors.
+    pub(super) fn rest(&self) {
         if self.contender.is_pgbaton() {
             let interval = Duration::from_secs(self.contender.unpromoted_interval().into());
             thread::sleep(interval.saturating_sub(self.whole_since.elapsed()));
         }
-        Ok(lab)
     }
 
     /// The lab with pgbench's tables, written out on all nodes.

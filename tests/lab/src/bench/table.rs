@@ -17,8 +17,11 @@ use crate::package;
 use crate::plan::Plan;
 
 /// The profiles that are shown, with their titles. The JSON file has those of the other switchovers too.
-pub(super) const PROFILES: [(Measure, &str); 2] =
-    [(Measure::Switchover, "Switchover, from the first notification"), (Measure::NodeLoss, "Lost node, from fencing")];
+pub(super) const PROFILES: [(Measure, &str); 3] = [
+    (Measure::Switchover, "Switchover, from the first notification"),
+    (Measure::Pgbouncer, "Held by PgBouncer"),
+    (Measure::NodeLoss, "Lost node, from fencing"),
+];
 const PACKAGES: [&str; 7] =
     ["corosync", "etcd-server", "pacemaker", "patroni", "postgresql", "resource-agents", "resource-agents-paf"];
 

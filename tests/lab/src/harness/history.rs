@@ -44,6 +44,11 @@ impl History {
         self.errors.last().map_or("no error", |(_, reason)| reason)
     }
 
+    pub(crate) fn error_after_first_row(&self) -> Option<&str> {
+        let first = self.acks.first()?.ack;
+        self.errors.iter().find(|(at, _)| *at > first).map(|(_, reason)| reason.as_str())
+    }
+
     /// The history as text, one event per line.
     pub(crate) fn text(&self) -> String {
         let mut text = format!("client {}: {} rows acknowledged\n", self.client, self.acks.len());
