@@ -1,14 +1,18 @@
 //! Which server answers at a virtual address.
 
+use std::io::ErrorKind;
 use std::net::{IpAddr, TcpStream};
 use std::time::Duration;
 
 use super::Instance;
 use super::peer::{Route, SQL};
+use crate::policy::pgbouncer::Handshake;
 use crate::sys::{Deadline, Program};
 
 /// A packet that is sent while the address moves is lost, and TCP would repeat it only after a second.
 const HANDSHAKE: Duration = Duration::from_millis(100);
+/// Enough within a network. It bounds how late the arrival of the address is noticed.
+const QUICK_HANDSHAKE: Duration = Duration::from_millis(10);
 const ANSWER: Duration = Duration::from_secs(2);
 
 /// Only `pg_monitor` sees `sync_state`; for other roles any standby counts.
@@ -34,6 +38,16 @@ impl Probe {
     pub(crate) fn new(instance: &Instance, address: IpAddr, deadline: Deadline) -> Self {
         let route = Route::upstream(instance, deadline).map(|route| route.to(instance, &address.to_string(), deadline));
         Probe { instance: instance.clone(), address, route }
+    }
+
+    /// It runs no program. The connection is closed at once, since a server that shuts down would wait for it.
+    pub(crate) fn handshake(&self) -> Handshake {
+        let Ok(port) = self.instance.parameters.pgport() else { return Handshake::Unanswered };
+        match TcpStream::connect_timeout(&(self.address, port).into(), QUICK_HANDSHAKE) {
+            Ok(_) => Handshake::Accepted,
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => Handshake::Refused,
+            Err(_) => Handshake::Unanswered,
+        }
     }
 
     /// When the server there has started, if it is a primary that can commit. This node's own server is asked through

@@ -2,7 +2,10 @@
 //! `~/.pgpass`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
 use std::net::IpAddr;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram, UnixStream};
 use std::time::Duration;
 
 use super::Instance;
@@ -10,8 +13,8 @@ use super::peer;
 use super::process::environment;
 use crate::parameters::Endpoint;
 use crate::policy::overview::silence_kind::SilenceKind;
-use crate::policy::pgbouncer::{Access, Client, Database, Pooler, QUICK_RETRY, Repair, Target};
-use crate::sys::{Deadline, Output, Program, ProgramError};
+use crate::policy::pgbouncer::{Access, Client, Database, Pause, Pooler, QUICK_RETRY, Repair, Target};
+use crate::sys::{Deadline, Output, Owner, Program, ProgramError, Running};
 use crate::types::Moment;
 
 const PORT: u16 = 6432;
@@ -38,20 +41,77 @@ pub(crate) fn pause(instance: &Instance, target: &Target, deadline: Deadline) ->
     order(instance, &target.endpoint, &commands("PAUSE", &target.databases), &[], deadline)
 }
 
-/// It is no error if the pause is over already. The logins for the waiting clients begin at once, even if one has failed
-/// within the `usual` `server_login_retry`: PgBouncer starts them before it reads the next command.
+/// It is no error if the pause is over already. `usual` is that PgBouncer's `server_login_retry`.
 pub(crate) fn resume(
     instance: &Instance,
     target: &Target,
     usual: Option<Duration>,
     deadline: Deadline,
 ) -> Result<(), ConsoleError> {
+    order(instance, &target.endpoint, &resume_commands(target, usual), &NOTHING_TO_RESUME, deadline)
+}
+
+/// In PgBouncer's answers to a `RESUME` that is not needed.
+const NOTHING_TO_RESUME: [&str; 2] = ["is not paused", "no such database"];
+
+/// The logins for the waiting clients begin at once, even if one has failed within the `usual` `server_login_retry`:
+/// PgBouncer starts them before it reads the next command.
+fn resume_commands(target: &Target, usual: Option<Duration>) -> Vec<String> {
     let mut commands = commands("RESUME", &target.databases);
     if let Some(usual) = usual.filter(|usual| *usual > QUICK_RETRY) {
         commands.insert(0, login_retry_command(QUICK_RETRY));
         commands.push(login_retry_command(usual));
     }
-    order(instance, &target.endpoint, &commands, &["is not paused", "no such database"], deadline)
+    commands
+}
+
+/// A session that logs in before a pause, so that no client waits for that. If it is dropped, or this process is
+/// killed, it ends without having sent anything.
+#[derive(Debug)]
+pub(crate) struct Console {
+    psql: Running,
+    input: UnixStream,
+}
+
+/// A [`Console`] that has been given its `RESUME`.
+#[derive(Debug)]
+pub(crate) struct Resuming(Running);
+
+impl Console {
+    /// Does not wait for the login. [`Resuming::has_succeeded`] tells of its failure.
+    pub(crate) fn open(instance: &Instance, endpoint: &Endpoint) -> Option<Self> {
+        let (psql, input) = psql_for(instance, &instance.owner().ok()?, endpoint).spawn_with_input().ok()?;
+        Some(Console { psql, input })
+    }
+
+    /// As [`resume`], without waiting for the answer.
+    pub(crate) fn resume(self, target: &Target, usual: Option<Duration>) -> Option<Resuming> {
+        let Console { psql, mut input } = self;
+        let script = resume_commands(target, usual).join(";\n") + ";\n";
+        // A psql that is still logging in reads nothing, and a long list of databases may not fit into the buffer.
+        input.set_nonblocking(true).ok()?;
+        input.write_all(script.as_bytes()).ok()?;
+        Some(Resuming(psql))
+    }
+}
+
+impl Resuming {
+    /// PgBouncer or a firewall may have ended the session meanwhile, so anything unexpected is a failure.
+    pub(crate) fn has_succeeded(self, deadline: Deadline) -> bool {
+        let Ok(output) = self.0.wait(deadline) else { return false };
+        let is_harmless = |line: &str| NOTHING_TO_RESUME.iter().any(|words| line.contains(words));
+        output.status.success() && output.stderr.lines().all(is_harmless)
+    }
+}
+
+/// The name that the one worker on a node holds while it watches this pause. It is free again when that process ends.
+pub(crate) fn watcher_name(pause: &Pause) -> std::io::Result<SocketAddr> {
+    SocketAddr::from_abstract_name(format!("pgbaton-{}", pause.id))
+}
+
+/// Whether a worker on this node watches the pause.
+pub(crate) fn is_watched(pause: &Pause) -> bool {
+    watcher_name(pause).and_then(|name| UnixDatagram::unbound()?.connect_addr(&name)).is_ok()
 }
 
 /// Its `server_login_retry`, if it answers.
@@ -123,6 +183,13 @@ fn order(
     }
 }
 
+fn psql_for(instance: &Instance, owner: &Owner, endpoint: &Endpoint) -> Program {
+    let (port, user) = (endpoint.port.unwrap_or(PORT).to_string(), &instance.parameters.pgbouncer_user);
+    environment::as_server(instance, Program::new(instance.program("psql")).owned_by(owner))
+        .args(["-XAqw", "-F", "\x1f", "-R", "\x1e", "-P", "footer=off", "-h", &endpoint.host, "-p", &port, "-U", user])
+        .args(["-d", &format!("dbname={CONSOLE} application_name=pgbaton options='' connect_timeout=10")])
+}
+
 /// A command that the console rejects does not stop the others, and is no error here.
 fn psql<'a>(
     instance: &Instance,
@@ -131,11 +198,8 @@ fn psql<'a>(
     deadline: Deadline,
 ) -> Result<Output, ConsoleError> {
     let owner = instance.owner().map_err(|error| ConsoleError::Other(error.to_string()))?;
-    let (port, user) = (endpoint.port.unwrap_or(PORT).to_string(), &instance.parameters.pgbouncer_user);
-    let psql = environment::as_server(instance, Program::new(instance.program("psql")).owned_by(&owner))
-        .args(["-XAqw", "-F", "\x1f", "-R", "\x1e", "-P", "footer=off", "-h", &endpoint.host, "-p", &port, "-U", user])
-        .args(["-d", &format!("dbname={CONSOLE} application_name=pgbaton options='' connect_timeout=10")])
-        .args(commands.flat_map(|command| ["-c", command]));
+    let user = &instance.parameters.pgbouncer_user;
+    let psql = psql_for(instance, &owner, endpoint).args(commands.flat_map(|command| ["-c", command]));
     match psql.output(deadline) {
         Ok(output) if output.status.success() => Ok(output),
         Ok(output) if output.status.code() == Some(1) && output.stderr.contains("ERROR:") => Ok(output),

@@ -10,6 +10,8 @@
 //! 5. No login to the server may be in progress during a pause. PgBouncer closes it, counts that as a failure, and after
 //!    `RESUME` drops arriving clients until a login has succeeded (`check_fast_fail` in objects.c). In a pause by name,
 //!    `min_pool_size` would keep starting logins.
+//! 6. Asking the server at the virtual address runs programs, which slow a switchover down. So it is asked often only
+//!    while the address accepts connections and may have come to the new primary, and otherwise now and then.
 
 use core::net::IpAddr;
 use std::collections::{BTreeMap, BTreeSet};
@@ -231,6 +233,42 @@ pub(crate) enum Readiness {
     OwnMinimum(String),
 }
 
+/// What a virtual address does with a TCP connection to `pgport`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Handshake {
+    Accepted,
+    /// A node has the address, but no server.
+    Refused,
+    /// No node has the address, or it is far away.
+    Unanswered,
+}
+
+/// Whether the virtual address can be where the awaited server will run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Whereabouts {
+    /// It has yet to leave the old primary's node.
+    OldNode,
+    /// It has been seen to go, or the primary restarts in place.
+    Anywhere,
+}
+
+impl Whereabouts {
+    pub(crate) fn after(self, handshake: Handshake) -> Self {
+        match handshake {
+            Handshake::Unanswered => Whereabouts::Anywhere,
+            Handshake::Accepted | Handshake::Refused => self,
+        }
+    }
+}
+
+/// An address may move without a gap, as by a route, or be too far for a quick handshake.
+const ASK_ANYWAY: Duration = Duration::from_millis(500);
+
+/// Rule 6.
+pub(crate) fn is_time_to_ask(address: Whereabouts, handshake: Handshake, since_asked: Duration) -> bool {
+    (address == Whereabouts::Anywhere && handshake == Handshake::Accepted) || since_asked >= ASK_ANYWAY
+}
+
 /// What a database needs after a promotion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Repair {
@@ -335,5 +373,17 @@ mod tests {
         assert_eq!(own.readiness(&by_name), Readiness::OwnMinimum("app".to_owned()));
         let common = Pooler { settings: [("min_pool_size".to_owned(), "5".to_owned())].into(), ..own };
         assert_eq!(common.target(), Some(by_name));
+    }
+
+    #[test]
+    fn the_server_is_asked_once_the_address_is_back_and_in_any_case_now_and_then() {
+        use Handshake::{Accepted, Refused, Unanswered};
+        let mut address = Whereabouts::OldNode;
+        let asked = [Accepted, Refused, Accepted, Unanswered, Accepted, Accepted].map(|handshake| {
+            address = address.after(handshake);
+            assert!(is_time_to_ask(address, handshake, ASK_ANYWAY));
+            is_time_to_ask(address, handshake, Duration::ZERO)
+        });
+        assert_eq!(asked, [false, false, false, false, true, true]);
     }
 }

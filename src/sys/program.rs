@@ -6,7 +6,9 @@
 
 use std::ffi::{CString, OsStr, OsString};
 use std::io::{self, BufRead, BufReader};
+use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -148,6 +150,14 @@ impl Program {
     /// When it cannot be started.
     pub fn spawn(&self) -> Result<Running, ProgramError> {
         self.watched(self.command().stdout(Stdio::piped()).stderr(Stdio::piped()), collect)
+    }
+
+    /// The same, for a program that reads its standard input. That ends when the stream is dropped, or this process ends.
+    pub(crate) fn spawn_with_input(&self) -> Result<(Running, UnixStream), ProgramError> {
+        let (ours, its) = UnixStream::pair().map_err(|cause| self.not_started(cause))?;
+        let mut command = self.command();
+        command.stdin(OwnedFd::from(its)).stdout(Stdio::piped()).stderr(Stdio::piped());
+        Ok((self.watched(&mut command, collect)?, ours))
     }
 
     /// Runs the program to its end, whatever its exit status.

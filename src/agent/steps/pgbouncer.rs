@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::agent::context::{Context, Outcome};
 use crate::cluster::pgbouncer::{self, Checkpoint};
+use crate::instance::pgbouncer::is_watched;
 use crate::ocf::Action;
 use crate::sys::start_own_command;
 
@@ -24,7 +25,7 @@ pub(crate) fn around(cx: &Context, action: Action, act: impl FnOnce() -> Outcome
         start(cx, "resume");
     } else if action == Action::Monitor {
         let pending = pgbouncer::query(cx.cluster(), cx.deadline().at_most(LOOK)).unwrap_or_default();
-        if pending.pause.is_some() {
+        if pending.pause.as_ref().is_some_and(|pause| !is_watched(pause)) {
             start(cx, "resume");
         }
         if pending.checkpoint == Some(Checkpoint::Asked) && cx.runs_promoted_server() {

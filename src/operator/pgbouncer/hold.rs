@@ -12,11 +12,14 @@ use crate::operator::context::Context;
 use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused_unchanged};
 use crate::operator::output::{Output, Tone};
-use crate::policy::pgbouncer::{DRAIN, Pause, Readiness, Target};
+use crate::policy::pgbouncer::{DRAIN, Handshake, Pause, Readiness, Target, Whereabouts, is_time_to_ask};
 use crate::sys::{Background, Deadline, Pace, each_concurrently, now, start_own_command};
 use crate::types::{span, stable_hash};
 
 const BETWEEN_PROBES: Duration = Duration::from_millis(50);
+
+/// While no node has the address, a probe costs nothing.
+const WHILE_IT_MOVES: Duration = Duration::from_millis(5);
 
 /// How long a PgBouncer gets to finish its logins to the server.
 const LOGGING_IN: Duration = Duration::from_secs(2);
@@ -35,6 +38,15 @@ pub(in crate::operator) struct Hold {
 impl Hold {
     /// Pauses all or none. `None` if the plan is empty.
     pub(in crate::operator) fn begin(context: &Context, plan: &PausePlan) -> Result<Option<Self>, Error> {
+        Self::begin_with(context, plan, Whereabouts::Anywhere)
+    }
+
+    /// The same, if the next primary will run on another node.
+    pub(in crate::operator) fn begin_for_move(context: &Context, plan: &PausePlan) -> Result<Option<Self>, Error> {
+        Self::begin_with(context, plan, Whereabouts::OldNode)
+    }
+
+    fn begin_with(context: &Context, plan: &PausePlan, address: Whereabouts) -> Result<Option<Self>, Error> {
         if plan.is_empty() {
             return Ok(None);
         }
@@ -50,7 +62,7 @@ impl Hold {
         }
         context.out.step(&format!("paused {}", plan.in_words()));
         let ((release, released), out) = (mpsc::channel(), context.out);
-        let end = Background::begin(move || await_server(resumer, &released, out, began, deadline));
+        let end = Background::begin(move || await_server(resumer, address, &released, out, began, deadline));
         Ok(Some(Hold { release, end }))
     }
 
@@ -77,6 +89,7 @@ fn record(context: &Context, plan: &PausePlan) -> Result<Resumer, Error> {
     let id = stable_hash(&format!("{} {}", context.who(), now().as_nanos()));
     let pause = Pause { id, server: None, addresses: plan.addresses.clone(), targets: plan.targets.clone() };
     let mut resumer = Resumer::new(context, &Instance::new(&context.definition.parameters(), resource), pause);
+    resumer.open_consoles();
     if let Err(why) = resumer.note_server() {
         let text =
             format!("clients will wait until Pacemaker is idle, since the virtual address gives no answer: {why}");
@@ -140,18 +153,30 @@ fn pause_all(Resumer { instance, pause, .. }: &mut Resumer) -> Result<(), Error>
 
 fn await_server(
     mut resumer: Resumer,
+    mut address: Whereabouts,
     released: &Receiver<()>,
     out: Output,
     began: Instant,
     deadline: Deadline,
 ) -> Result<Duration, String> {
+    let mut rest = BETWEEN_PROBES;
+    let mut asked = Instant::now();
     let is_in_time = loop {
-        match released.recv_timeout(BETWEEN_PROBES) {
+        match released.recv_timeout(rest) {
             Err(RecvTimeoutError::Disconnected) => return Err(LEFT.to_owned()),
             _ if deadline.has_passed() => break false,
-            Err(RecvTimeoutError::Timeout) if !resumer.has_new_server() => {}
-            _ => break true,
+            Ok(()) => break true,
+            Err(RecvTimeoutError::Timeout) => {}
         }
+        let Some(handshake) = resumer.handshake() else { continue };
+        address = address.after(handshake);
+        if is_time_to_ask(address, handshake, asked.elapsed()) {
+            if resumer.has_new_server() {
+                break true;
+            }
+            asked = Instant::now();
+        }
+        rest = if handshake == Handshake::Unanswered { WHILE_IT_MOVES } else { BETWEEN_PROBES };
     };
     let held = resumer.resume()?.duration_since(began);
     out.step(&format!("resumed PgBouncer; its clients were held for {}", span(held)));

@@ -26,7 +26,7 @@ pub(super) fn after_promotion(context: &Context, instance: &Instance) {
         let was_paused = is_paused(&paused, endpoint);
         // The primary may have been lost before all transactions had ended.
         if was_paused {
-            std::thread::sleep(resume::BETWEEN_LOOKS);
+            std::thread::sleep(resume::FIRST_LOOK);
             let pending = || cluster::pgbouncer::query(cluster, Deadline::after(ANSWER));
             wait_for(PATIENCE, || Ok(pending()?.pause.is_none_or(|it| !is_paused(&it.targets, endpoint))));
         }

@@ -1,22 +1,26 @@
 //! Ending a pause. The command does so, and a worker on each node is ready to, since a second `RESUME` does no harm.
 
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::os::unix::net::UnixDatagram;
 use std::time::{Duration, Instant};
 
 use crate::cluster::{self, Cluster};
+use crate::instance::Instance;
 use crate::instance::address::Probe;
-use crate::instance::{Instance, pgbouncer};
+use crate::instance::pgbouncer::{self, Console};
 use crate::operator::context::Context;
 use crate::parameters::Endpoint;
-use crate::policy::pgbouncer::{Pause, Target};
+use crate::policy::pgbouncer::{Handshake, Pause, Target};
 use crate::sys::{Deadline, each_concurrently};
 use crate::types::joined;
 
 pub(super) const ANSWER: Duration = Duration::from_secs(5);
 
-/// Usually the command is alive, and the workers would only slow its switchover down.
-pub(super) const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+/// Usually the command is alive, and a worker would only slow its switchover down. So it first looks when that is over.
+pub(super) const FIRST_LOOK: Duration = Duration::from_secs(3);
+const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+
+/// How long a session that was opened before the pause gets to answer, before a new one is tried.
+const OPEN_CONSOLE: Duration = Duration::from_secs(1);
 
 /// How long a worker tries to reach a PgBouncer. The next monitor starts another, with the parameters of that time.
 const TRYING: Duration = Duration::from_secs(120);
@@ -31,6 +35,7 @@ pub(super) struct Resumer {
     login_retries: Vec<(Endpoint, Duration)>,
     /// The `min_pool_size` of each PgBouncer in which this process has set it to 0.
     pub(super) lowered: Vec<(Endpoint, u32)>,
+    consoles: Vec<(Endpoint, Console)>,
 }
 
 impl Resumer {
@@ -41,7 +46,29 @@ impl Resumer {
         };
         let login_retries = each_concurrently(&pause.targets, ask).into_iter().flatten().collect();
         let cluster = context.cluster.clone();
-        Resumer { instance: instance.clone(), pause, cluster, probes, login_retries, lowered: Vec::new() }
+        Resumer {
+            instance: instance.clone(),
+            pause,
+            cluster,
+            probes,
+            login_retries,
+            lowered: Vec::new(),
+            consoles: Vec::new(),
+        }
+    }
+
+    /// Logs in for the `RESUME`, while clients are still served.
+    pub(super) fn open_consoles(&mut self) {
+        for Target { endpoint, .. } in &self.pause.targets {
+            if let Some(console) = Console::open(&self.instance, endpoint) {
+                self.consoles.push((endpoint.clone(), console));
+            }
+        }
+    }
+
+    /// What the first address does with a connection. The others move with it.
+    pub(super) fn handshake(&self) -> Option<Handshake> {
+        self.probes.first().map(Probe::handshake)
     }
 
     /// Notes the server that is about to stop.
@@ -58,11 +85,11 @@ impl Resumer {
     /// Returns when the last was resumed. Only those that fail stay on record, so that a later attempt cannot end an
     /// administrator's pause of the others.
     pub(super) fn resume(&mut self) -> Result<Instant, String> {
+        self.resume_by_open_consoles();
         let targets = std::mem::take(&mut self.pause.targets);
         let (instance, login_retries) = (&self.instance, &self.login_retries);
         let answers = each_concurrently(&targets, |target| {
-            let usual = login_retries.iter().find(|(endpoint, _)| *endpoint == target.endpoint).map(|(_, time)| *time);
-            pgbouncer::resume(instance, target, usual, Deadline::after(ANSWER))
+            pgbouncer::resume(instance, target, login_retry_of(login_retries, target), Deadline::after(ANSWER))
         });
         let mut outcome = Ok(Instant::now());
         for (target, error) in targets.into_iter().zip(answers).filter_map(|(it, answer)| Some((it, answer.err()?))) {
@@ -78,6 +105,23 @@ impl Resumer {
         outcome
     }
 
+    /// Takes those that it has resumed out of the pause. All are told before any answer is awaited.
+    fn resume_by_open_consoles(&mut self) {
+        let mut told = Vec::new();
+        for (endpoint, console) in std::mem::take(&mut self.consoles) {
+            let Some(target) = self.pause.targets.iter().find(|target| target.endpoint == endpoint) else { continue };
+            if let Some(resuming) = console.resume(target, login_retry_of(&self.login_retries, target)) {
+                told.push((endpoint, resuming));
+            }
+        }
+        let deadline = Deadline::after(OPEN_CONSOLE);
+        for (endpoint, resuming) in told {
+            if resuming.has_succeeded(deadline) {
+                self.pause.targets.retain(|target| target.endpoint != endpoint);
+            }
+        }
+    }
+
     /// After a failure a worker finds the record, and tries again.
     fn store(&self) {
         let _ = cluster::pgbouncer::update(&self.cluster, &self.pause, Deadline::after(ANSWER));
@@ -90,19 +134,22 @@ impl Resumer {
     }
 }
 
+fn login_retry_of(all: &[(Endpoint, Duration)], target: &Target) -> Option<Duration> {
+    all.iter().find(|(endpoint, _)| *endpoint == target.endpoint).map(|(_, time)| *time)
+}
+
 /// The worker's side. It counts the time from its own start, so the nodes' clocks need not agree.
 pub(super) fn watch(context: &Context, instance: &Instance) {
     let Some(pause) = cluster::pgbouncer::read(&context.cluster, &context.snapshot.cib.root).pause else { return };
-    // One worker on a node is enough. The name is free again when this process ends.
-    let lock =
-        SocketAddr::from_abstract_name(format!("pgbaton-{}", pause.id)).and_then(|it| UnixDatagram::bind_addr(&it));
+    // One worker on a node is enough.
+    let lock = pgbouncer::watcher_name(&pause).and_then(|name| UnixDatagram::bind_addr(&name));
     if lock.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::AddrInUse) {
         return;
     }
     let parameters = context.definition.parameters();
     let longest = parameters.pgbouncer_timeout().unwrap_or_default() + BETWEEN_LOOKS;
     let (expiry, end) = (Deadline::after(longest), Deadline::after(longest + TRYING));
-    std::thread::sleep(BETWEEN_LOOKS);
+    std::thread::sleep(FIRST_LOOK);
     let (mut resumer, mut has_warned) = (Resumer::new(context, instance, pause), false);
     while !end.has_passed() {
         let has_server = resumer.has_new_server();

@@ -48,7 +48,7 @@ fn ask_and_follow(
 ) -> Result<Option<Duration>, Error> {
     let interrupts = Interrupts::hold().map_err(|e| refused_unchanged(format!("cannot catch signals: {e}")))?;
     course::refuse_if_interrupted()?;
-    let hold = Hold::begin(context, &plan.pause)?;
+    let hold = Hold::begin_for_move(context, &plan.pause)?;
     let (began, deadline) = (Instant::now(), Deadline::after(wait));
     let mut run =
         Run { context, plan, interrupts, deadline, told: Vec::new(), last: began, is_asking: true, has_primary: true };

@@ -117,12 +117,19 @@ pub(crate) fn beside_released_nodes(lab: &Lab) -> Verdict {
     lab.assert_no_failures()
 }
 
-/// While `PAUSE` waits, and while the primary moves.
+/// First only its session for the `RESUME`; then itself while `PAUSE` waits, and while the primary moves.
 pub(crate) fn command_killed(lab: &Lab) -> Verdict {
     let [_, _, here] = lab.cast()?;
     let poolers @ [pooler] = &lab.pgbouncers(&here, [""])?;
     lab.change_sync(&[("pgbouncer_timeout", "10")])?;
     under_pgbench(lab, poolers, || {
+        begin_pausing(lab, &here, pooler)?;
+        // Every other psql has its commands as arguments.
+        lab.expect(&here, "pkill -KILL --parent $(cat /run/command) --full 'dbname=pgbouncer .*timeout=10$'", &[0])?;
+        end_transaction(pooler)?;
+        let told = lab.expect(&here, "tail --pid $(cat /run/command) -f /dev/null; cat /run/told >&2", &[0])?;
+        assert_says(&told, &["resumed PgBouncer", "switched over"])?;
+
         let mark = lab.mark_logs()?;
         begin_pausing(lab, &here, pooler)?;
         lab.expect(&here, "kill -KILL $(cat /run/command)", &[0])?;
