@@ -1,0 +1,26 @@
+#!/bin/bash
+# A second virtual address, for reads, with pcs: it runs on a standby that keeps up, or nowhere. See pgbaton-reads(7).
+# Run it as root on one node; every setting can be given in the environment.
+#
+# Before: a cluster that runs the resource pgsql, as `pgbaton create` and three-nodes-vip.sh make it.
+set -euo pipefail
+
+READ_VIP=${READ_VIP:-192.0.2.99}
+VIP_PREFIX=${VIP_PREFIX:-24}
+
+# Everything below becomes one change, so that the address does not start before its rule is there.
+cib=$(mktemp)
+trap 'rm -f "$cib" "$cib.before"' EXIT
+pcs cluster cib "$cib"
+cp "$cib" "$cib.before"
+
+pcs -f "$cib" resource create pgsql-read ocf:heartbeat:IPaddr2 ip="$READ_VIP" cidr_netmask="$VIP_PREFIX" \
+    op monitor interval=10s
+
+# A standby's state is "streaming" while it has a stream, is not paused, and has at most 64 MB to replay. The primary gives
+# it a negative score when it lacks more than maxlag, or is disconnected. delayed-standby.sh sets the attribute "delayed".
+# There is no colocation with the Unpromoted role: `pgbaton switchover` refuses a plan in which a resource stops.
+pcs -f "$cib" constraint location pgsql-read rule score=-INFINITY \
+    not_defined pgsql-state or pgsql-state ne streaming or master-pgsql lt integer 0 or defined delayed
+
+pcs cluster cib-push "$cib" diff-against="$cib.before"
