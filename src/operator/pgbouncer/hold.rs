@@ -21,6 +21,10 @@ const BETWEEN_PROBES: Duration = Duration::from_millis(50);
 /// While no node has the address, a probe costs nothing.
 const WHILE_IT_MOVES: Duration = Duration::from_millis(5);
 
+/// IPaddr2 adds the address first, and announces it by ARP afterwards. Until then PgBouncer's machine sends to the old
+/// node, and TCP would repeat that handshake only after a second. The old and the new node reach the address earlier.
+const ANNOUNCING: Duration = Duration::from_millis(200);
+
 /// How long a PgBouncer gets to finish its logins to the server.
 const LOGGING_IN: Duration = Duration::from_secs(2);
 
@@ -161,6 +165,7 @@ fn await_server(
 ) -> Result<Duration, String> {
     let mut rest = BETWEEN_PROBES;
     let mut asked = Instant::now();
+    let mut announced = Deadline::after(Duration::ZERO);
     let is_in_time = loop {
         match released.recv_timeout(rest) {
             Err(RecvTimeoutError::Disconnected) => return Err(LEFT.to_owned()),
@@ -170,8 +175,12 @@ fn await_server(
         }
         let Some(handshake) = resumer.handshake() else { continue };
         address = address.after(handshake);
+        if handshake == Handshake::Unanswered {
+            announced = Deadline::after(ANNOUNCING);
+        }
         if is_time_to_ask(address, handshake, asked.elapsed()) {
             if resumer.has_new_server() {
+                std::thread::sleep(announced.remaining());
                 break true;
             }
             asked = Instant::now();
