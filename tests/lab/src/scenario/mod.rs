@@ -30,6 +30,7 @@ mod primarys_node_cut_from_the_network;
 mod primarys_node_frozen;
 mod process_that_hangs;
 mod readme_from_bare_machines;
+mod reads;
 mod remote_node;
 mod return_by_rewind;
 mod return_of_a_short_primary;
@@ -581,6 +582,8 @@ pub(crate) const ALL: &[Scenario] = &[
         fresh: true,
         ..scenario("sync_monitor_costs_what_it_did", sync::cost::monitor_costs_what_it_did)
     },
+    spoiling("reads_address", reads::address, Version::AtLeast("13")),
+    spoiling("reads_delayed_standby", reads::delayed_standby, Version::AtLeast("13")),
     Scenario { fresh: true, ..scenario("doctor_in_a_failing_cluster", operator::doctor::doctor_in_a_failing_cluster) },
     Scenario { fresh: true, ..scenario("doctor_cures_the_cluster", operator::doctor::doctor_cures_the_cluster) },
     Scenario { fresh: true, ..scenario("doctor_cures_postgresql", operator::doctor::doctor_cures_postgresql) },
