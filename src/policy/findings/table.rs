@@ -79,6 +79,7 @@ pub(crate) static TABLE: &[Row] = &[
         Change,
         Restore,
         Reconfigure,
+        Leave,
     ]),
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
         .forbids(&[TakeOver, Promote, Leave]),
