@@ -24,6 +24,8 @@ pub(crate) struct Database {
     /// What the functions of all databases load.
     pub(crate) libraries: BTreeSet<String>,
     pub(crate) logical_slots: Vec<String>,
+    /// A single-user server gives out such OIDs in a new database.
+    pub(crate) tables_with_system_oids: Vec<String>,
     pub(crate) has_subscriptions: bool,
     pub(crate) large_objects: u64,
 }
@@ -73,6 +75,11 @@ pub(crate) enum Obstacle {
     )]
     LogicalSlots(String),
     #[error(
+        "pg_upgrade would silently empty {0}, since it leaves out tables with an OID below 16384, as from single-user \
+         mode; copy the rows into new tables, and drop these"
+    )]
+    SystemOids(String),
+    #[error(
         "the new database would write into the old one's archive; give it its own with --set {0}=..., and see \"The \
          archive\" in pgbaton-upgrades(7)"
     )]
@@ -94,7 +101,11 @@ pub(crate) fn of_release(version: &str, slot_bound: &str) -> Result<(), Obstacle
     }
 }
 
-pub(crate) fn of_slots(database: &Database, old: u32) -> Result<(), Obstacle> {
+/// Refuses what `pg_upgrade` would lose without a word.
+pub(crate) fn of_contents(database: &Database, old: u32) -> Result<(), Obstacle> {
+    if !database.tables_with_system_oids.is_empty() {
+        return Err(Obstacle::SystemOids(joined(&database.tables_with_system_oids, ", ")));
+    }
     if old < KEEPS_LOGICAL_REPLICATION && !database.logical_slots.is_empty() {
         return Err(Obstacle::LogicalSlots(joined(&database.logical_slots, ", ")));
     }
@@ -192,8 +203,14 @@ mod tests {
     #[test]
     fn logical_slots_survive_only_from_17_on() {
         let database = Database { logical_slots: vec!["shop".to_owned()], ..Database::default() };
-        assert_eq!(of_slots(&database, 16), Err(Obstacle::LogicalSlots("shop".to_owned())));
-        assert_eq!(of_slots(&database, 17), Ok(()));
+        assert_eq!(of_contents(&database, 16), Err(Obstacle::LogicalSlots("shop".to_owned())));
+        assert_eq!(of_contents(&database, 17), Ok(()));
+    }
+
+    #[test]
+    fn a_table_that_would_be_emptied_is_refused() {
+        let database = Database { tables_with_system_oids: vec!["shop.public.t".to_owned()], ..Database::default() };
+        assert_eq!(of_contents(&database, 17), Err(Obstacle::SystemOids("shop.public.t".to_owned())));
     }
 
     #[test]

@@ -19,6 +19,11 @@ const OF_ALL: &str = "select (select rolname from pg_roles where oid = 10) as in
 const LIBRARIES: &str =
     "select distinct probin from pg_proc where prolang = 13 and probin is not null and oid >= 16384";
 
+/// `pg_upgrade` restores their definitions, but takes their files for those of catalogs, and leaves them out.
+const WITH_SYSTEM_OIDS: &str = "select format('%I.%I.%I', current_database(), nspname, relname) \
+     from pg_class c join pg_namespace n on n.oid = relnamespace \
+     where c.oid < 16384 and relkind in ('r', 'm') and nspname not in ('pg_catalog', 'information_schema')";
+
 const LARGE_OBJECTS: &str =
     "select greatest(reltuples, 0)::bigint from pg_class where oid = 'pg_largeobject_metadata'::regclass";
 
@@ -55,6 +60,7 @@ fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -
     {
         let session = connect::to_database(instance, &name, deadline)?;
         database.libraries.extend(column(&session, LIBRARIES, deadline)?);
+        database.tables_with_system_oids.extend(column(&session, WITH_SYSTEM_OIDS, deadline)?);
         database.large_objects += session.value(LARGE_OBJECTS, deadline)?.and_then(|it| it.parse().ok()).unwrap_or(0);
     }
     Ok(database)

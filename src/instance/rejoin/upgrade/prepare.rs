@@ -71,7 +71,7 @@ pub(crate) fn try_out(instance: &Instance, plan: &Plan, method: Method, deadline
     let mut upgrade = begin(instance, plan, method, deadline)?;
     let database = database::ask(instance, deadline)?;
     if method == Method::Upgrade {
-        checks::of_slots(&database, plan.old.major).map_err(|obstacle| obstacle.to_string())?;
+        checks::of_contents(&database, plan.old.major).map_err(|obstacle| obstacle.to_string())?;
     }
     let programs = Programs::of(instance, &upgrade, deadline);
     let unknown = make_database(&programs, &mut upgrade, &database)?;
@@ -100,7 +100,7 @@ pub(crate) fn make_ready(
     let programs = Programs::of(instance, &upgrade, deadline);
     if method == Method::Upgrade {
         let database = database::ask(instance, deadline)?;
-        checks::of_slots(&database, plan.old.major).map_err(|obstacle| obstacle.to_string())?;
+        checks::of_contents(&database, plan.old.major).map_err(|obstacle| obstacle.to_string())?;
         upgrade.initdb_options = database.initdb_options(plan.new.major);
         upgrade.install_user = database.install_user;
         renew(&programs, &mut upgrade)?;

@@ -18,6 +18,7 @@ mod sites;
 mod stage;
 mod table;
 mod trace;
+mod upgrade;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -94,6 +95,7 @@ pub(crate) enum Measure {
     NodeLossUnderSbd,
     SevenNodes,
     SiteSwap,
+    Upgrade,
 }
 
 impl Measure {
@@ -131,6 +133,7 @@ impl Measure {
             Self::Throughput => "throughput",
             Self::MonitorAtRest => "monitor at rest",
             Self::SiteSwap => "site swap",
+            Self::Upgrade => "major upgrade",
             Self::PgbenchSmall => "switchover under pgbench",
             Self::PgbenchLarge => "switchover under pgbench, ten times the scale",
             Self::SevenNodes => "switchover of seven nodes",
@@ -153,7 +156,7 @@ impl Measure {
         match (self, contender) {
             (Self::Monitor, Contender::Pgbaton) if asked > 3 && !args.goals => 2,
             (Self::Monitor, _) => 1,
-            (Self::ColdStart, Contender::Shell) => asked.min(3),
+            (Self::ColdStart, Contender::Shell) | (Self::Upgrade, _) => asked.min(3),
             (Self::NodeLoss | Self::NodeLossUnderSbd, _) => {
                 args.losses.unwrap_or(if args.goals { asked.min(3) } else { asked })
             }
@@ -208,6 +211,10 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode> {
                 let round = |_: &mut Stage| sites::swap(&contender.wish(install.as_deref()), rounds);
                 let ratio = twice(&mut stage, measure, "", table.findings(contender), round);
                 table.ratios.extend(ratio);
+            } else if measure == Measure::Upgrade {
+                let round = |_: &mut Stage| upgrade::measure(&contender.wish(install.as_deref()), rounds, SCALE);
+                let ratios = twice(&mut stage, measure, "", table.findings(contender), round);
+                table.ratios.extend(ratios.unwrap_or_default());
             } else {
                 stage.change_to(contender, install.as_deref())?;
                 let round = |stage: &mut Stage| against_baseline(&stage.lab()?, measure, rounds, earlier.as_deref());

@@ -64,7 +64,7 @@ mod two_primaries_without_fencing;
 mod typed_values;
 mod under_systemd;
 mod upgrade_and_downgrade;
-mod versions;
+pub(crate) mod versions;
 mod wal_is_gone;
 mod wal_volume_full;
 mod wrong_application_name;

@@ -40,6 +40,13 @@ const ALL_ROWS: &str = "select string_agg(md5(query_to_xml(format('select t::tex
     true, false, '')::text), ' ' order by oid::regclass::text) || ' ' || encode(lo_get(4711), 'escape') \
     from pg_class where relkind = 'r' and relpersistence = 'p' and oid >= 16384";
 
+/// The lab makes the client's table in single-user mode, for which an upgrade is refused.
+pub(crate) fn renew_clients_table(lab: &Lab) -> Verdict {
+    let renew = "begin; lock lab.rows; create table lab.renewed as table lab.rows; alter table lab.renewed owner to client; \
+                 drop table lab.rows; alter table lab.renewed rename to rows; commit";
+    lab.sql(&lab.primary()?, renew).map(drop)
+}
+
 /// `directory` is where the tablespace goes on each node.
 pub(super) fn fill(lab: &Lab, directory: &str) -> Verdict {
     let space = format!("{directory}/space");
@@ -104,6 +111,7 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     lab.expect("srv2", old_cib, &[0])?;
     says(lab, "srv1", "pgbaton upgrade --to 17 --check", 107, &["old one's archive"])?;
 
+    let checksums = lab.sql("srv1", "show data_checksums")?;
     let client = lab.writing_client()?;
     pooler.start_pgbench(4)?;
     let [_, with_archive, _] = typed("17")?;
@@ -117,7 +125,7 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     assert_all_have_the_rows(lab, "/usr/lib/postgresql/17/bin", &before)?;
     let linkers = linked(lab)?;
     demand(linkers.len() == 2, format!("the primary and one standby should have linked: {linkers:?}"))?;
-    assert_carried_over(lab)?;
+    assert_carried_over(lab, &checksums)?;
     lab.assert_no_failures()?;
 
     push_old_cib(lab)?;
@@ -139,14 +147,14 @@ fn pgbench(lab: &Lab) -> String {
     lab.plan.bindir().join("pgbench").display().to_string()
 }
 
-fn assert_carried_over(lab: &Lab) -> Verdict {
+fn assert_carried_over(lab: &Lab, checksums: &str) -> Verdict {
     lab.wait_until_all_in_sync(Rule::Any(1))?;
     lab.wait_until_all_is_well("srv1")?;
     let settings = "select concat_ws(' ', current_setting('work_mem'), current_setting('data_checksums'), \
                     current_setting('cluster_name'), current_setting('hba_file'), current_setting('archive_command'))";
-    let wanted = "7MB on 17/main /etc/postgresql/17/main/pg_hba.conf cp %p /var/lib/archive/17/%f";
+    let wanted = format!("7MB {checksums} 17/main /etc/postgresql/17/main/pg_hba.conf cp %p /var/lib/archive/17/%f");
     for node in lab.nodes() {
-        assert_says(&lab.sql(&node, settings)?, &[wanted])?;
+        assert_says(&lab.sql(&node, settings)?, &[&wanted])?;
         says(lab, &node, "systemctl is-enabled postgresql@17-main", 1, &["masked"])?;
         lab.expect(&node, "pgbaton doctor", &[0])?;
     }
@@ -231,6 +239,8 @@ pub(crate) fn refused(lab: &Lab) -> Verdict {
     let new = Postgresql::ensure(&lab.plan.suite, Some(MIDDLE))?;
     [&primary, &first].iter().try_for_each(|node| new.install_on(node))?;
     refuses(&first, &[&format!("{primary} is the primary")])?;
+    refuses(&primary, &["would silently empty postgres.lab.rows"])?;
+    renew_clients_table(lab)?;
     refuses(&primary, &[&format!("{second} refuses"), "install PostgreSQL 17"])?;
     new.install_on(&second)?;
 
@@ -272,6 +282,7 @@ pub(crate) fn at_two_sites(lab: &Lab) -> Verdict {
     install_everywhere(lab, MIDDLE)?;
     let (upgrade, primary) = ("pgbaton upgrade --to 17 --yes", active.primary()?);
     says(lab, standby.console(), upgrade, 107, &["upgrade that site first"])?;
+    renew_clients_table(&active)?;
     active.sql(&primary, "create table before as select 1 as n")?;
 
     says(lab, &primary, upgrade, 0, &["the other site stops following"])?;

@@ -1,7 +1,9 @@
 //! `pgbaton upgrade` is killed, or loses its power, at each of its steps. It is then repeated or cancelled, and no
 //! acknowledged row is lost.
 
-use super::major::{LIMIT, MIDDLE, OLD, assert_all_have_the_rows, assert_nothing_is_left, fill, linked, orders};
+use super::major::{
+    LIMIT, MIDDLE, OLD, assert_all_have_the_rows, assert_nothing_is_left, fill, linked, orders, renew_clients_table,
+};
 use super::upgrades::{assert_all_run, install_everywhere};
 use crate::error::Result;
 use crate::harness::sites::demand;
@@ -37,6 +39,7 @@ const CUT_POWER: &str = "fence_lab -o off -n $(hostname)";
 
 fn set_up(lab: &Lab) -> Result<(String, Client)> {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
+    renew_clients_table(lab)?;
     fill(lab, "/var/lib/postgresql/15")?;
     install_everywhere(lab, MIDDLE)?;
     let client = lab.patient_client()?;

@@ -1,7 +1,7 @@
 //! The package, and what depends on a version of PostgreSQL.
 
-pub(super) mod major;
+pub(crate) mod major;
 pub(super) mod major_interrupted;
 pub(super) mod package;
 pub(super) mod subscriber;
-pub(super) mod upgrades;
+pub(crate) mod upgrades;
