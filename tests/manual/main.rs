@@ -6,6 +6,7 @@ mod links;
 mod pages;
 mod prose;
 mod reference;
+mod troubleshooting;
 
 use std::fs;
 use std::path::{Path, PathBuf};
