@@ -1,31 +1,40 @@
-# pgbaton: building, installing, and the lab (a real Pacemaker cluster on this machine, needs root).
+# pgbaton: building, installing, testing, and the lab (a real Pacemaker cluster on this machine).
+# `make help` prints the lines that begin with two hashes.
 #
-#   make build            the release binary
-#   make install          into $(DESTDIR)
-#   make deb              a package of that binary, in target/deb (needs debhelper)
-#   make packages         deb and rpm for amd64 and arm64, from glibc 2.28 on, in target/portable/packages (root, Debian)
-#   make test-packages    has lintian, rpmlint and rpm check them, and builds them again: the same bytes
-#   make dist             the sources with all libraries, in target/portable/dist; make test-dist builds deb and rpm of them
-#   make cross            binaries for arm64, ppc64le and s390x, tried under an emulator
-#   make test-matrix      that deb on other versions of Debian, Pacemaker and PostgreSQL (needs micromamba); ROWS picks some
-#   make test             real servers for every subject, a real cluster for every promise of the README (root, Debian): about half an hour
-#   make test-long        all tests and scenarios, upgrades from each release, random faults (needs micromamba): some hours
-#   make test-agent       only the tests that need no cluster; tests/agent.mk has the options
-#   make lint             formatting, lints, rustdoc; licences and advisories where cargo-deny is installed; a build with the oldest
-#                         Rust that is supported where rustup has it
-#   make docs             regenerates the references in docs/commands.md and docs/parameters.md, the completions and the manual pages
-#   make man              only the manual pages, from docs/*.md (installs pandoc)
-#   make demo             a switchover and a failover of a real cluster under a writing client
-#   make lab              the same cluster, left up to play with
-#   make demo-sites       two real clusters under a writing client: a swap, the loss of a site, and the way back
-#   make lab-scenarios    every scenario of tests/lab (SHORT=1: those of make test)
-#   make lab-upgrades     upgrades a running cluster from each release, and downgrades it again
-#   make lab-faults       20 random faults of a fixed seed: a short campaign
-#   make campaign         random faults with clients and a checker: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC, SBD
-#   make campaign-sites   random faults, cuts, swaps and activations of two sites: SEED, FAULTS
-#   make bench            this agent beside two others, Patroni and Pacemaker's floor; EARLIER=COMMIT: and beside that version
-#                         (SYNC=on: and with sync=on; GOALS=1: only the goals and charts of docs/benchmarks.md)
-#   make lab-down         removes every trace of the lab, except the cached root image
+## Building
+##   build            the release binary; the default
+##   install          installs it, below DESTDIR and PREFIX
+##   deb              a package of that binary, in target/deb (needs debhelper)
+##   docs             the generated parts of docs/, the completions and the manual pages
+##   man              only the manual pages, from docs/*.md (installs pandoc)
+##   lint             rustfmt, clippy and rustdoc; also cargo-deny and the oldest Rust, if installed
+##
+## Testing (root, Debian; see tests/README.md)
+##   test             real servers, and a real cluster for the README's promises; half an hour
+##   test-long        all tests and scenarios, upgrades and random faults; hours (needs micromamba)
+##   test-agent       only the tests that need no cluster; tests/agent.mk has the options
+##   lab-scenarios    all scenarios; SCENARIOS="a b" picks some, SHORT=1 those of make test
+##   lab-upgrades     upgrades a running cluster from each release, and downgrades it again
+##   lab-faults       20 random faults of a fixed seed
+##   campaign         random faults: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC, SBD
+##   campaign-sites   random faults, swaps and activations of two sites: SEED, FAULTS
+##   bench            pgbaton beside two other agents, Patroni and Pacemaker alone; EARLIER=COMMIT
+##                    adds that version, SYNC=on adds sync=on, GOALS=1 runs only goals and charts
+##
+## Trying it (root, Debian; see tests/lab/README.md)
+##   demo             a switchover and a failover of a real cluster, while a client writes
+##   demo-sites       two clusters: a swap, the loss of a site, and the way back
+##   lab              starts the cluster of the demo, and leaves it running
+##   lab-down         removes the lab, except its cached root image
+##
+## Releasing (root, Debian)
+##   packages         deb and rpm for amd64 and arm64, from glibc 2.28, in target/portable/packages
+##   test-packages    checks them with lintian, rpmlint and rpm, and that a second build is identical
+##   test-matrix      that deb on other versions of Debian, Pacemaker and PostgreSQL; ROWS picks some
+##                    (needs micromamba)
+##   dist             the sources with all libraries, in target/portable/dist
+##   test-dist        builds deb and rpm from those sources
+##   cross            binaries for arm64, ppc64le and s390x, tried under an emulator
 
 PREFIX ?= /usr
 DESTDIR ?=
@@ -52,6 +61,10 @@ LAB_OPTIONS ?=
 RELEASE_BUILD = MAKEFLAGS= $(CARGO) build --release --locked
 build: has-cargo
 	$(RELEASE_BUILD) --package pgbaton
+
+.PHONY: help
+help:
+	@sed -n 's/^## \?//p' $(firstword $(MAKEFILE_LIST))
 
 # Pacemaker may call the agent at any moment: a name never stands for half a file.
 install:
