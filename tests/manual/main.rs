@@ -31,8 +31,9 @@ fn manual() -> Vec<PathBuf> {
 
 /// The manual and the Markdown files around it.
 fn documents() -> Vec<PathBuf> {
-    let others = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "tests/lab/results/README.md"];
-    manual().into_iter().chain(others.map(path)).collect()
+    let others = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
+    let of_tests = ["tests/README.md", "tests/lab/README.md", "tests/lab/results/README.md"];
+    manual().into_iter().chain(others.map(path)).chain(of_tests.map(path)).collect()
 }
 
 fn lines_outside_examples(markdown: &str) -> impl Iterator<Item = &str> {
