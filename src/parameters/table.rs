@@ -403,7 +403,7 @@ parameters! {
         reloadable: false,
         short: "Deprecated: must not be set",
         long: "Deprecated. This was the template for `recovery.conf`, which PostgreSQL 12 and newer do not read. The \
-            agent supports only those versions, so `validate-all` and `start` fail when it is set.",
+            agent runs only with those versions, so `validate-all` and `start` fail when it is set.",
         deprecated: true,
     }
 }
