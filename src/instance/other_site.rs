@@ -2,6 +2,7 @@
 
 use super::files::data_directory;
 use super::peer::{Answer, PHYSICAL, Route, SQL};
+use super::rejoin::upgrade::marker::waiting_conninfo;
 use super::server::upstream::{self, Upstream};
 use super::wal::segments::parse_segment_name;
 use super::{Instance, prepared};
@@ -23,10 +24,11 @@ pub(crate) struct Client<'a> {
 impl<'a> Client<'a> {
     /// By `primary_conninfo`. An empty data directory may have none, and then connects as a clone does.
     pub(crate) fn new(instance: &'a Instance, deadline: Deadline) -> Result<Self, String> {
-        let read = match upstream::read_from_files(instance, deadline) {
-            Ok(upstream) => upstream.conninfo,
-            Err(_) if data_directory::missing(instance).is_some() => "".parse(),
-            Err(error) => return Err(error.to_string()),
+        let read = match (waiting_conninfo(instance, deadline), upstream::read_from_files(instance, deadline)) {
+            (Some(text), _) => text.parse(),
+            (None, Ok(upstream)) => upstream.conninfo,
+            (None, Err(_)) if data_directory::missing(instance).is_some() => "".parse(),
+            (None, Err(error)) => return Err(error.to_string()),
         };
         let conninfo = read.map_err(|e| format!("primary_conninfo cannot be used: {e}"))?;
         let logins = if conninfo.expose().is_empty() { prepared::logins(instance, &conninfo) } else { vec![conninfo] };

@@ -171,15 +171,16 @@ impl Absence<'_> {
         if let Some(doing) = &member.doing {
             return Some(format!("{node} is {doing}"));
         }
+        let is_delayed = overview.server(node).is_some_and(|server| server.delay.is_some());
+        let unreplayed = overview.unreplayed(node).unwrap_or(0);
+        if !is_delayed && unreplayed > REPLAY_TOLERANCE {
+            return Some(format!("{node} has yet to replay {}", size(unreplayed)));
+        }
         if self.facts.standby_site().is_some() {
             return None;
         }
         let Some(primary) = overview.leader() else { return Some("there is no primary".to_owned()) };
-        let is_delayed = overview.server(node).is_some_and(|server| server.delay.is_some());
-        let unreplayed = overview.unreplayed(node).unwrap_or(0);
-        if !is_delayed && unreplayed > REPLAY_TOLERANCE {
-            Some(format!("{node} has yet to replay {}", size(unreplayed)))
-        } else if overview.durable.lacks.contains_key(node) {
+        if overview.durable.lacks.contains_key(node) {
             Some(format!("{node} is still disqualified"))
         } else if !is_delayed && !member.score.is_some_and(Score::allows_promotion) {
             Some(format!("{node} has no promotion score yet"))

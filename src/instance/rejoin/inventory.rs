@@ -100,8 +100,12 @@ pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
     Some(why.to_owned())
 }
 
-/// A half rewound directory cannot be started.
+/// A half rewound directory cannot be started. What an upgrade has set aside is no way back for this node alone, and its
+/// clone may need the space.
 fn lacks_database(data: &Path, rejoining: &Rejoining) -> bool {
+    if super::upgrade::marker::awaits_database(data) {
+        return false;
+    }
     !data.join("PG_VERSION").exists() || matches!(rejoining, Rejoining::Interrupted(marker) if marker.touched)
 }
 

@@ -50,9 +50,8 @@ fn upgraded_here(run: &Run<'_>) -> Result<Option<Upgrade>, Error> {
 pub(super) fn clean_up(run: &Run<'_>) -> Result<(), Error> {
     let Some(upgrade) = upgraded_here(run)? else { return Ok(()) };
     if let Some(script) = pg_upgrade::clean_up(&run.instance, upgrade).map_err(|why| Exit::Attention.because(why))? {
-        let (user, script) = (run.context.definition.parameters().system_user, script.to_string_lossy());
         run.context.out.say("Some extensions have new versions. To update them, run on the primary:");
-        run.context.out.command("  ", &format!("runuser -u {} -- psql -f {}", for_shell(&user), for_shell(&script)));
+        run.context.out.command("  ", &format!("{} -f {}", client(run, "psql"), for_shell(&script.to_string_lossy())));
     }
     Ok(())
 }
@@ -73,10 +72,19 @@ fn look_after_database(run: &Run<'_>, to: u32) {
 }
 
 fn ask_for_statistics(run: &Run<'_>, why: &str, to: u32) {
-    run.warn(&format!("the planner lacks statistics, since {why}; run on the primary, as its system user:"));
+    run.warn(&format!("the planner lacks statistics, since {why}; run on the primary:"));
     for arguments in database::statistics_steps(to) {
-        run.context.out.command("  ", &format!("vacuumdb {}", arguments.join(" ")));
+        run.context.out.command("  ", &format!("{} {}", client(run, "vacuumdb"), arguments.join(" ")));
     }
+}
+
+/// One of PostgreSQL's clients as root would type it, for this instance and no other on the node.
+fn client(run: &Run<'_>, program: &str) -> String {
+    let (parameters, program) = (run.context.definition.parameters(), run.instance.program(program));
+    let mut words = vec!["runuser".to_owned(), "-u".to_owned(), parameters.system_user, "--".to_owned()];
+    words.push(program.display().to_string());
+    words.extend(database::connection_options(&run.instance).unwrap_or_default());
+    joined(words.iter().map(|word| for_shell(word)), " ")
 }
 
 /// The nodes that are meant to have a standby that streams, and have none.

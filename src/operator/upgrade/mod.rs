@@ -181,6 +181,11 @@ fn cancel(run: &Run<'_>) -> Outcome {
         progress::permit_cancel(&now.facts()).map_err(refused)?;
         outage::go_back(&now)?.or_under_way("the upgrade is cancelled")?;
     } else {
+        // Only there does the lock keep this from undoing what a running upgrade has just prepared.
+        if let Some(primary) = run.overview.status.promoted().filter(|primary| primary.name != run.node) {
+            let why = "no upgrade is unfinished; to remove what the nodes may have prepared";
+            return Err(refused(format!("{why}, cancel on {}", primary.name)));
+        }
         course::begin_unasked()?;
         prepare::cancel_if_untouched(&run.instance, run.patience()).map_err(refused)?;
         run.context.out.say("no upgrade is unfinished; removing what the nodes may have prepared");

@@ -122,6 +122,12 @@ fn check_all(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
     ask_others(run, plan, UpgradeStep::Check, &works)?;
 
     let mut cautions = checks::cautions(&tried.database, plan.old.major);
+    if !prepare::has_room_for_copy(&run.instance, &tried.upgrade) {
+        cautions.push(format!(
+            "{} has no room for a second copy of the data; on a node like it, a clone waits until you remove the old data",
+            run.node
+        ));
+    }
     if !tried.unknown.is_empty() {
         let names = joined(&tried.unknown, ", ");
         cautions.push(format!("PostgreSQL {to} does not know these settings, which become comments: {names}"));

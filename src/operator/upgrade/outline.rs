@@ -31,11 +31,12 @@ pub(super) fn show_consequences(run: &Run<'_>, plan: &Plan, checked: &Checked) -
     if let Some(linker) = &plan.linker {
         say(&format!("{linker} links its own files, or is cloned in any doubt"));
     }
-    let cloned: Vec<_> = run.others().map(|it| &it.name).filter(|node| plan.method(node) == Method::Clone).collect();
-    if cloned.is_empty() {
-        run.warn("no node keeps the old database whole; take a backup first, or give --no-link");
-    } else {
-        say(&format!("{} will be cloned, and keep the old database aside", joined(cloned, ", ")));
+    let cloned: Vec<_> = run.others().filter(|it| plan.method(&it.name) == Method::Clone).collect();
+    if !cloned.is_empty() {
+        say(&format!("{} will be cloned, and keep the old data aside", joined(cloned.iter().map(|it| &it.name), ", ")));
+    }
+    if !cloned.iter().any(|it| it.instance_state().is_some_and(|state| state.is_streaming())) {
+        run.warn("no node keeps the old database whole and up to date; take a backup first, or give --no-link");
     }
     let commits = if parameters.sync() == Ok(SyncMode::Strict) { ", and commits wait" } else { "" };
     run.warn(&format!("until a standby streams again there is no failover{commits}"));

@@ -24,6 +24,8 @@ pub(crate) struct Database {
     /// What the functions of all databases load.
     pub(crate) libraries: BTreeSet<String>,
     pub(crate) logical_slots: Vec<String>,
+    /// Physical ones that are not the agent's.
+    pub(crate) foreign_slots: Vec<String>,
     /// A single-user server gives out such OIDs in a new database.
     pub(crate) tables_with_system_oids: Vec<String>,
     pub(crate) has_subscriptions: bool,
@@ -80,7 +82,7 @@ pub(crate) enum Obstacle {
     )]
     SystemOids(String),
     #[error(
-        "the new database would write into the old one's archive; give it its own with --set {0}=..., and see \"The \
+        "the new database would share the old one's archive; give it its own with --set {0}=..., and see \"The \
          archive\" in pgbaton-upgrades(7)"
     )]
     SameArchive(String),
@@ -133,17 +135,20 @@ pub(crate) fn of_settings(plan: &Plan, old: &Settings, new: &Settings) -> Result
         }
     }
     let (library, is_given) = (value(old, "archive_library"), |name: &str| plan.given.iter().any(|it| it.0 == name));
-    if value(old, "archive_mode") == "off" {
-        return Ok(());
-    }
-    if !library.is_empty() {
+    let archives = value(old, "archive_mode") != "off";
+    if archives && !library.is_empty() {
         // The place is a setting of the library's own.
         let is_elsewhere =
             plan.given.iter().any(|(name, it)| name.contains('.') || (name == "archive_library" && *it != library));
-        return if is_elsewhere { Ok(()) } else { Err(Obstacle::SameArchive(format!("{library}.SETTING"))) };
-    }
-    if !value(old, "archive_command").is_empty() && !is_given("archive_command") {
+        if !is_elsewhere {
+            return Err(Obstacle::SameArchive(format!("{library}.SETTING")));
+        }
+    } else if archives && !value(old, "archive_command").is_empty() && !is_given("archive_command") {
         return Err(Obstacle::SameArchive("archive_command".to_owned()));
+    }
+    // An archive that does not answer today looks like one without the old history.
+    if !value(old, "restore_command").is_empty() && !is_given("restore_command") {
+        return Err(Obstacle::SameArchive("restore_command".to_owned()));
     }
     Ok(())
 }
@@ -158,6 +163,11 @@ pub(crate) fn cautions(database: &Database, old: u32) -> Vec<String> {
         let slots = joined(&database.logical_slots, ", ");
         cautions
             .push(format!("unless the consumers of {slots} have all changes at the stop, the upgrade is cancelled"));
+    }
+    if !database.foreign_slots.is_empty() {
+        let slots = joined(&database.foreign_slots, ", ");
+        cautions
+            .push(format!("the physical slots {slots} will be gone; create them again, and begin their backups anew"));
     }
     if database.large_objects >= MANY_LARGE_OBJECTS {
         let count = database.large_objects;
@@ -232,6 +242,8 @@ mod tests {
         assert!(matches!(of_settings(&plan, &by_library, &by_library), Err(Obstacle::SameArchive(_))));
         plan.given = vec![("basic_archive.place".to_owned(), "/17".to_owned())];
         assert_eq!(of_settings(&plan, &by_library, &by_library), Ok(()));
+        let restores = of(&[("archive_mode", "off"), ("restore_command", "fetch")]);
+        assert_eq!(of_settings(&plan, &restores, &restores), Err(Obstacle::SameArchive("restore_command".to_owned())));
         let stale = of(&[("hba_file", "/pg/15/pg_hba.conf")]);
         assert_eq!(of_settings(&plan, &off, &stale), Err(Obstacle::OldPath("hba_file".to_owned())));
     }

@@ -33,7 +33,7 @@ pub(super) fn carry_over(programs: &Programs, upgrade: &mut Upgrade) -> Result<V
     let mut names = [&["archive_mode", "archive_command", "restore_command"][..], &WITH_PATHS].concat();
     names.extend(upgrade.plan.given.iter().map(|(name, _)| name.as_str()).filter(|name| name.ends_with("_command")));
     let of_new = settings::read(new, &names, *deadline).map_err(|error| error.to_string())?;
-    let mut names = vec!["archive_mode", "archive_command"];
+    let mut names = vec!["archive_mode", "archive_command", "restore_command"];
     names.extend((upgrade.plan.old.major >= 15).then_some("archive_library"));
     let of_old = settings::read(&programs.old, &names, *deadline).map_err(|error| error.to_string())?;
     checks::of_settings(&upgrade.plan, &of_old, &of_new).map_err(|obstacle| obstacle.to_string())?;

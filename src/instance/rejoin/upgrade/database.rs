@@ -55,6 +55,9 @@ fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -
     database.has_subscriptions = row.is_true("subscribes");
     let slots = "select slot_name from pg_replication_slots where slot_type = 'logical' and not temporary";
     database.logical_slots = column(&session, slots, deadline)?;
+    let slots = "select slot_name from pg_replication_slots \
+                 where slot_type = 'physical' and not temporary and not starts_with(slot_name, 'pgbaton_')";
+    database.foreign_slots = column(&session, slots, deadline)?;
     // -2 marks one whose DROP was interrupted, which pg_upgrade reports.
     for name in column(&session, "select datname from pg_database where datallowconn and datconnlimit <> -2", deadline)?
     {
@@ -112,9 +115,14 @@ pub(crate) fn gather_statistics(instance: &Instance, arguments: &[&str]) -> Resu
 
 /// Has one of PostgreSQL's clients connect to the running server, as the agent does.
 pub(super) fn as_client(instance: &Instance, program: Program) -> Result<Program, String> {
-    let place = connect::certain_place(instance).ok_or("the server does not run")?;
-    let program = program.args(["--no-password", "--host", &place.host, "--port", &place.port.to_string()]);
-    Ok(program.args(["--username", &instance.parameters.pguser]))
+    Ok(program.arg("--no-password").args(connection_options(instance).ok_or("the server does not run")?))
+}
+
+/// The options of a client for the running server.
+pub(crate) fn connection_options(instance: &Instance) -> Option<Vec<String>> {
+    let place = connect::certain_place(instance)?;
+    let options = ["-h", &place.host, "-p", &place.port.to_string(), "-U", &instance.parameters.pguser];
+    Some(options.map(str::to_owned).into())
 }
 
 pub(super) fn port(instance: &Instance) -> Result<u16, String> {

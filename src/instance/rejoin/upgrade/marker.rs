@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::instance::Instance;
 use crate::instance::files::io::{beside, read_small, read_up_to, remove_file, replace, sync_parent};
-use crate::instance::files::{as_owner, layout};
+use crate::instance::files::{as_owner, data_directory, layout, settings};
 use crate::instance::rejoin::outside::{Outside, Places};
 use crate::instance::rejoin::paths::is_there;
 use crate::instance::rejoin::tree;
@@ -70,6 +70,14 @@ pub(crate) fn is_new_directory(data: &Path) -> bool {
 /// Whether this is the new data directory of a standby, and is not filled yet.
 pub(crate) fn awaits_database(data: &Path) -> bool {
     Upgrade::to_directory(data).is_ok_and(|upgrade| upgrade.is_some_and(|it| it.method != Method::Upgrade))
+}
+
+/// The `primary_conninfo` among the own files of a standby whose new data directory is not filled yet.
+pub(in crate::instance) fn waiting_conninfo(instance: &Instance, deadline: Deadline) -> Option<String> {
+    const NAME: &str = "primary_conninfo";
+    data_directory::missing(instance)?;
+    let own_files = Upgrade::to_directory(instance.data_directory()).ok()??.own_files();
+    settings::read_for(instance, &own_files, &[NAME], deadline).ok()?.remove(NAME)
 }
 
 /// Works on files as the system user.

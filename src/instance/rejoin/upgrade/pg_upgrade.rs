@@ -19,7 +19,7 @@ use crate::instance::wal::unarchived;
 use crate::instance::{ControlData, Instance};
 use crate::policy::upgrade::plan::{Layout, Plan};
 use crate::policy::upgrade::progress::Phase;
-use crate::sys::{Deadline, open_log_file};
+use crate::sys::{Deadline, open_log_file, sync_filesystem_of};
 use crate::types::SystemId;
 
 /// The script that `pg_upgrade` writes if extensions have newer versions.
@@ -103,10 +103,18 @@ pub(crate) fn rehearse(instance: &Instance, tried: &Tried, say: &dyn Fn(&str)) -
     let psql = programs.client(&old, "psql", database)?.args(["-Xq", "--dbname=template1", "--file"]).arg(&schema);
     programs.while_running(&old, &settings, || programs.run(&psql))?;
     let work = programs.work.clone();
-    as_owner(instance, move || crate::sys::sync_filesystem_of(&work))?;
+    as_owner(instance, move || sync_filesystem_of(&work))?;
+
+    let end = bundle::end_of(&control::read(&old, unlimited()).map_err(|error| error.to_string())?);
+    let (from, to, major) = (old.data_directory().to_owned(), new.data_directory().to_owned(), plan.old.major);
 
     let began = Instant::now();
+    let before = as_owner(instance, move || bundle::Before::of(&from, major, end))?;
     Run { old: old.data_directory(), new: new.data_directory(), ..real }.pg_upgrade(&["--old-port", PORT])?;
+    // Clients wait for this too, and it grows with the number of databases.
+    if plan.linker.is_some() {
+        as_owner(instance, move || bundle::write(&before, &to))?;
+    }
     Ok(began.elapsed())
 }
 
@@ -167,7 +175,12 @@ pub(crate) fn run(instance: &Instance, upgrade: &mut Upgrade, control: &ControlD
         Run { programs: &programs, plan: &plan, install_user: &upgrade.install_user, old: &home, new: plan.new.data() };
     run.pg_upgrade(&["--old-port", PORT])?;
 
+    // After its own flush `pg_upgrade` starts the new server once more, with fsync off. Without those writes the control
+    // file says wal_level=minimal, and the instance cannot start as a standby.
     let new = plan.new.data().to_owned();
+    let mut written = vec![new.clone()];
+    written.extend(upgrade.new_places().0.into_iter().map(|outside| outside.place));
+    as_owner(instance, move || written.iter().try_for_each(|place| sync_filesystem_of(place)))?;
     if let Some(Err(why)) = before.map(|before| as_owner(instance, move || bundle::write(&before, &new))) {
         log::warn!("the standbys will all be cloned: {why}");
     }

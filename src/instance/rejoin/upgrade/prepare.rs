@@ -70,9 +70,7 @@ pub(crate) struct Tried {
 pub(crate) fn try_out(instance: &Instance, plan: &Plan, method: Method, deadline: Deadline) -> Result<Tried, String> {
     let mut upgrade = begin(instance, plan, method, deadline)?;
     let database = database::ask(instance, deadline)?;
-    if method == Method::Upgrade {
-        checks::of_contents(&database, plan.old.major).map_err(|obstacle| obstacle.to_string())?;
-    }
+    checks::of_contents(&database, plan.old.major).map_err(|obstacle| obstacle.to_string())?;
     let programs = Programs::of(instance, &upgrade, deadline);
     let unknown = make_database(&programs, &mut upgrade, &database)?;
     refuse_old_archive(&programs, Timeline(upgrade.timeline))?;
@@ -204,13 +202,16 @@ fn check_directories(upgrade: &Upgrade) -> Result<(), String> {
             ));
         }
     }
-    if upgrade.method != Method::Clone {
-        return Ok(());
-    }
-    for space in upgrade.outside.0.iter().filter(|outside| outside.tablespace().is_some()) {
-        volume::require_space(&space.place, tree::size_of(&space.place))?;
-    }
-    volume::require_space(home, tree::size_of(&home.join("base")))
+    Ok(())
+}
+
+/// Whether a clone would fit beside this node's old data.
+pub(crate) fn has_room_for_copy(instance: &Instance, upgrade: &Upgrade) -> bool {
+    let spaces = upgrade.outside.0.iter().filter(|outside| outside.tablespace().is_some());
+    let mut places: Vec<_> = spaces.map(|space| space.place.clone()).collect();
+    places.push(upgrade.home.join("base"));
+    let fit = move || Ok(places.iter().all(|place| volume::require_space(place, tree::size_of(place)).is_ok()));
+    as_owner(instance, fit).unwrap_or(false)
 }
 
 /// Debian's generator would start the new server at boot, as soon as it finds its configuration.

@@ -12,7 +12,7 @@ use crate::error::{Doing, Result};
 use crate::{paths, run};
 
 const LIMIT: Duration = Duration::from_secs(20);
-const LOGS: [&str; 3] = ["syslog", "pacemaker/pacemaker.log", "corosync/corosync.log"];
+const LOGS: [&str; 4] = ["syslog", "pgbaton/pgsql.log.upgrade", "pacemaker/pacemaker.log", "corosync/corosync.log"];
 
 /// Writes the evidence, and says where it is. What cannot be had is left out: the rest is worth the more.
 pub(crate) fn keep(lab: &Lab, scenario: &str, reason: &str) -> Result<PathBuf> {

@@ -594,6 +594,7 @@ pub(crate) const ALL: &[Scenario] = &[
         ..spoiling("major_upgrade_of_pgdg", versions::major::in_pgdgs_layout, Version::Exactly(versions::major::MIDDLE))
     },
     before_upgrade("major_upgrade_refused", versions::major::refused),
+    before_upgrade("major_upgrade_without_room", versions::major::without_room),
     before_upgrade("major_upgrade_cancelled", versions::major_interrupted::cancelled),
     before_upgrade("major_upgrade_killed", versions::major_interrupted::killed),
     before_upgrade("major_upgrade_with_power_cuts", versions::major_interrupted::with_power_cuts),

@@ -118,7 +118,12 @@ pub(crate) fn delayed_standby(lab: &Lab) -> Verdict {
     lab.assert_doctor_is_content()?;
     lab.expect(&primary, &format!("pgbaton switchover --to {delayed} --yes"), &[REFUSED])?;
 
-    // The page warns of this lock.
+    // The page warns of this lock. It needs all earlier commits replayed, and the change of `sync` has made one.
+    lab.sql(&delayed, "alter system set recovery_min_apply_delay = 0")?;
+    lab.sql(&delayed, "select pg_reload_conf()")?;
+    lab.sql(&primary, "analyze")?;
+    lab.wait_until_all_caught_up()?;
+    type_example(lab, &delayed, "delayed-standby.sh")?;
     lab.sql(&primary, "truncate emptied")?;
     let read = "runuser -u postgres -- psql -X -c 'set lock_timeout = 100' -c 'table emptied' >&2";
     wait::until_true("the lock", LIMIT, || Ok(lab.type_in(&delayed, read)?.stderr.contains("lock timeout")))?;

@@ -272,6 +272,27 @@ pub(crate) fn refused(lab: &Lab) -> Verdict {
     lab.assert_no_failures()
 }
 
+/// Leaves 120 MB on a node's own volume, which is never the machine's.
+const LEAVE_LITTLE_ROOM: &str = r#"cd /var/lib/postgresql/15 && df --output=source . | grep -q ^/dev/loop &&
+    fallocate -l $(($(df -m --output=avail . | tail -1) - 120))M filling"#;
+
+/// A standby whose disk is more than half full is cloned once its old data is removed.
+pub(crate) fn without_room(lab: &Lab) -> Verdict {
+    let [primary, _, full] = lab.cast()?;
+    renew_clients_table(lab)?;
+    lab.fill_pgbench(5)?;
+    lab.wait_until_all_caught_up()?;
+    install_everywhere(lab, MIDDLE)?;
+    lab.expect(&full, LEAVE_LITTLE_ROOM, &[0])?;
+    let mark = lab.mark_logs()?;
+    says(lab, &primary, "pgbaton upgrade --to 17 --no-link --wait 40 --yes", 124, &["the upgrade is done"])?;
+    lab.wait_until_logged(&mark, "MB are needed")?;
+    let remove = "pgbaton kept remove --yes /var/lib/postgresql/15/main-17.kept-*";
+    wait::until_true("the removal", LIMIT, || says(lab, &full, remove, 0, &[]).map(|()| true))?;
+    lab.wait_for_full_strength_within(LIMIT)?;
+    demand(lab.sql(&full, "select count(*) from pgbench_accounts")? == "500000", "rows are missing")
+}
+
 pub(super) fn assert_nothing_is_left(lab: &Lab) -> Verdict {
     everywhere(lab, "cd /var/lib/postgresql/15; ! ls -A . space 2>/dev/null | grep -E 'upgrade|main-17|PG_17'")
 }
