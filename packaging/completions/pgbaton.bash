@@ -85,6 +85,9 @@ _pgbaton() {
             pgbaton,switchover)
                 cmd="pgbaton__subcmd__switchover"
                 ;;
+            pgbaton,upgrade)
+                cmd="pgbaton__subcmd__upgrade"
+                ;;
             pgbaton__subcmd__kept,list)
                 cmd="pgbaton__subcmd__kept__subcmd__list"
                 ;;
@@ -97,11 +100,17 @@ _pgbaton() {
             pgbaton__subcmd__node,add)
                 cmd="pgbaton__subcmd__node__subcmd__add"
                 ;;
+            pgbaton__subcmd__node,drain)
+                cmd="pgbaton__subcmd__node__subcmd__drain"
+                ;;
             pgbaton__subcmd__node,prepare)
                 cmd="pgbaton__subcmd__node__subcmd__prepare"
                 ;;
             pgbaton__subcmd__node,remove)
                 cmd="pgbaton__subcmd__node__subcmd__remove"
+                ;;
+            pgbaton__subcmd__node,return)
+                cmd="pgbaton__subcmd__node__subcmd__return"
                 ;;
             pgbaton__subcmd__site,activate)
                 cmd="pgbaton__subcmd__site__subcmd__activate"
@@ -119,7 +128,7 @@ _pgbaton() {
 
     case "${cmd}" in
         pgbaton)
-            opts="-r -h -V --resource --json --color --timeout --cib --debug --help --version status explain doctor switchover site pause resume history reinit restore kept settings hba restart abandon health metrics convert create node reload drill ocf"
+            opts="-r -h -V --resource --json --color --timeout --cib --debug --help --version status explain doctor switchover site pause resume history reinit restore kept settings hba restart abandon health metrics convert create node reload drill upgrade ocf"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -713,7 +722,7 @@ _pgbaton() {
             return 0
             ;;
         pgbaton__subcmd__node)
-            opts="-r -h --resource --json --color --timeout --cib --debug --help prepare add remove"
+            opts="-r -h --resource --json --color --timeout --cib --debug --help prepare add remove drain return"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -762,6 +771,52 @@ _pgbaton() {
                     return 0
                     ;;
                 --zone)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --wait)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --resource)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -r)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cib)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        pgbaton__subcmd__node__subcmd__drain)
+            opts="-y -r -h --reason --grace --wait --no-pause --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --reason)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --grace)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -889,6 +944,44 @@ _pgbaton() {
                     COMPREPLY=($(compgen -W "pcs crmsh" -- "${cur}"))
                     return 0
                     ;;
+                --wait)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --resource)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -r)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cib)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        pgbaton__subcmd__node__subcmd__return)
+            opts="-y -r -h --wait --dry-run --yes --resource --json --color --timeout --cib --debug --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
                 --wait)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -1470,6 +1563,60 @@ _pgbaton() {
                     return 0
                     ;;
                 --at)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --resource)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                -r)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --color)
+                    COMPREPLY=($(compgen -W "auto always never" -- "${cur}"))
+                    return 0
+                    ;;
+                --timeout)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --cib)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        pgbaton__subcmd__upgrade)
+            opts="-y -r -h --to --check --cancel --set --bindir --pgdata --no-link --no-pause --wait --yes --resource --json --color --timeout --cib --debug --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                --to)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --set)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --bindir)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --pgdata)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --wait)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -53,9 +53,10 @@ complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "health" -d 'Tell a 
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "metrics" -d 'Print this node\'s metrics for Prometheus'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "convert" -d 'Print a script that moves a resource from PAF or ocf:heartbeat:pgsql to pgbaton'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "create" -d 'Make a cluster of prepared nodes; run it on the first, which becomes the primary'
-complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "node" -d 'Prepare, add or remove a node'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "node" -d 'Prepare, add, remove, drain or return a node'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "reload" -d 'Have servers read their configuration files and certificates again'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "drill" -d 'Prove that fencing resets a node and no other, and that the node returns'
+complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "upgrade" -d 'Upgrade the cluster to a new major version of PostgreSQL'
 complete -c pgbaton -n "__fish_pgbaton_needs_command" -f -a "ocf" -d 'Run an action of the resource agent, as Pacemaker does'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s w -l watch -d 'Show it again and again, until Ctrl-C [default: every 2s]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand status" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
@@ -378,18 +379,20 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -s y -l yes -d '
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand create" -s h -l help -d 'Print help'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l color -d 'Use colours' -r -f -a "auto\t''
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
 never\t''"
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l timeout -d 'How long one look at the cluster may take' -r
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l json -d 'Print one JSON object'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -s h -l help -d 'Print help'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -f -a "prepare" -d 'Set up PostgreSQL and systemd on this machine, for pgbaton create or pgbaton node add'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -f -a "add" -d 'Add a prepared machine as a standby; run it on a node of the cluster'
-complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove" -f -a "remove" -d 'Remove nodes, alive or dead; their data directories stay'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "prepare" -d 'Set up PostgreSQL and systemd on this machine, for pgbaton create or pgbaton node add'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "add" -d 'Add a prepared machine as a standby; run it on a node of the cluster'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "remove" -d 'Remove nodes, alive or dead; their data directories stay'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "drain" -d 'Take a node out of service: move the primary away, let queries end, and stop it'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and not __fish_seen_subcommand_from prepare add remove drain return" -f -a "return" -d 'Put a drained node back into service, and wait until it streams and counts'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l address -d 'On the first node: the free address that will follow the primary' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l from -d 'On the others: the primary to copy, with its paths and configuration' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from prepare" -l port -d 'That primary\'s port' -r
@@ -444,6 +447,33 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_su
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l reason -d 'Why; status shows it' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l grace -d 'How long its running queries may go on' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l wait -d 'How long the switchover may take, and then the stop' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l no-pause -d 'Do not hold the clients of PgBouncer'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l dry-run -d 'Check, but change nothing'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -s y -l yes -d 'Do not ask'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from drain" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -l wait -d 'How long it may take to join the cluster and to catch up' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -l dry-run -d 'Check, but change nothing'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -s y -l yes -d 'Do not ask'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand node; and __fish_seen_subcommand_from return" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand reload" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
@@ -468,6 +498,25 @@ complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -s y -l yes -d 'D
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l json -d 'Print one JSON object'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand drill" -s h -l help -d 'Print help'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l to -d 'The new major version, which all nodes have installed' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l set -d 'A setting for the new version, such as its archive command' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l bindir -d 'The new programs [default: those of the packages]' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l pgdata -d 'The new data directory [default: the old path with the new version]' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l wait -d 'How long to wait for Pacemaker, and for the standbys' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l color -d 'Use colours' -r -f -a "auto\t''
+always\t''
+never\t''"
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l timeout -d 'How long one look at the cluster may take' -r
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l cib -d 'Read a saved CIB instead of the cluster' -r -F
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l check -d 'Check all nodes and rehearse, while clients work'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l cancel -d 'Go on with the old version, unless the upgrade is committed'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l no-link -d 'Clone all standbys, so that each keeps the old database whole'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l no-pause -d 'Do not pause PgBouncer'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -s y -l yes -d 'Do not ask'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l json -d 'Print one JSON object'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -l debug -d 'Log each program and query to standard error [env: PGBATON_DEBUG]'
+complete -c pgbaton -n "__fish_pgbaton_using_subcommand upgrade" -s h -l help -d 'Print help'
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -s r -l resource -d 'The resource, if there are several [env: PGBATON_RESOURCE]' -r
 complete -c pgbaton -n "__fish_pgbaton_using_subcommand ocf" -l color -d 'Use colours' -r -f -a "auto\t''
 always\t''
