@@ -31,8 +31,7 @@ pub(crate) fn become_standby(cx: &Context, check: Check) -> Result<(), Failure> 
 
 /// Like [`become_standby`], with the given launch options.
 pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching) -> Result<(), Failure> {
-    refuse_during_restore(cx)?;
-    upgrade::aside::before_start(cx.instance()).map_err(Failure::generic)?;
+    defer_to_restore_or_upgrade(cx)?;
     launched.stays_standby = true;
     let mut pace = Pace::up_to(Duration::from_millis(10));
     let begin = Instant::now();
@@ -102,10 +101,10 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
     }
 }
 
-fn refuse_during_restore(cx: &Context) -> Result<(), Failure> {
+fn defer_to_restore_or_upgrade(cx: &Context) -> Result<(), Failure> {
     match restore::is_unfinished(cx.instance()) {
         true => Err(Failure::generic("a restore is unfinished here; run pgbaton restore --cancel")),
-        false => Ok(()),
+        false => upgrade::aside::before_start(cx.instance()).map_err(Failure::generic),
     }
 }
 

@@ -15,6 +15,9 @@ const SUM_LIMIT: Duration = Duration::from_secs(120);
 const LOAD_LIMIT: Duration = Duration::from_secs(120);
 const END_LIMIT: Duration = Duration::from_secs(30);
 
+/// Only Debian's build of PostgreSQL looks there by itself.
+const SOCKETS: &str = "--host=/run/postgresql";
+
 /// While it is there, pgbench is started again. It is gone when the node has lost its power.
 const GO_ON: &str = "/run/pgbench";
 
@@ -43,7 +46,7 @@ impl Lab {
     pub(crate) fn fill_pgbench(&self, scale: u32) -> Result<()> {
         let primary = self.primary()?;
         let (program, scale) = (self.pgbench(), format!("--scale={scale}"));
-        let fill = ["runuser", "-u", "postgres", "--", &program, "--initialize", "--quiet", &scale];
+        let fill = ["runuser", "-u", "postgres", "--", &program, SOCKETS, "--initialize", "--quiet", &scale];
         check_on_within(&primary, &fill, FILL_LIMIT)?;
         self.wait_until_all_caught_up()
     }
