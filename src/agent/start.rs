@@ -26,7 +26,9 @@ pub(crate) fn run(cx: &Context) -> Outcome {
     // The score is written while the server starts, so that Pacemaker replans once, when the starts have completed,
     // and not a second time after that. This does not delay the server, whose start takes longer.
     let stand = || {
-        await_launch(cx);
+        if stands {
+            await_launch(cx);
+        }
         let durable = cx.records().durable().known();
         candidacy::stand_if_nobody_is_promoted(cx, stands, durable.as_ref());
         durable

@@ -23,7 +23,7 @@ use super::source::Source;
 use super::staging::{self, Staging};
 use super::tree::size_of;
 use super::upgrade::link;
-use super::upgrade::marker::Upgrade;
+use super::upgrade::marker::{Upgrade, awaits_database};
 use super::{from_backup, own_files, restored, tablespaces};
 use crate::instance::Instance;
 use crate::instance::files::io::sync_directory;
@@ -161,10 +161,12 @@ impl Clone<'_> {
         if let Some(Err(why)) = &otherwise {
             log::warn!("{why}; using pg_basebackup instead");
             staging = self.stage(marker)?;
-            // A standby that was to link its files has not needed the space so far.
-            self.require_space(marker)?;
         }
         if otherwise != Some(Ok(())) {
+            // Any other clone has checked this before it kept the old directory aside.
+            if awaits_database(data) {
+                self.require_space(marker)?;
+            }
             hold = self.copy(marker, &staging, &spaces)?;
             restored::remove(data).map_err(|e| format!("cannot remove the note of an earlier restore: {e}"))?;
         }

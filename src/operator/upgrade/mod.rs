@@ -68,7 +68,7 @@ fn begin(run: &Run<'_>, to: u32) -> Outcome {
     // The check has directories to remove after an interrupt.
     course::begin_unasked()?;
     let checked = nodes::check(run, &plan)?;
-    let pausing = outline::show_consequences(run, &plan, &checked)?;
+    let pausing = outline::show_consequences(&run.again()?, &plan, &checked)?;
     let times = Times { rehearsal: checked.rehearsal, ..Times::default() };
     if run.arguments.check {
         return Ok(run.done("checked", times));

@@ -120,8 +120,7 @@ impl Stage {
         }
         build::up(&self.wish)?;
         let lab = Lab::attach()?;
-        // Each node sees the load of all, and of the rounds before. Pacemaker would then run one action at a time.
-        lab.run_somewhere(&["crm_attribute", "--type=crm_config", "--name=load-threshold", "--update=10000%"])?;
+        prevent_throttling(&lab)?;
         if self.contender == Contender::Floor {
             start_unmanaged_servers(&lab)?;
         }
@@ -278,4 +277,9 @@ pub(super) fn best_standby(lab: &Lab) -> Result<String> {
         Some(standby) => Ok(standby.clone()),
         None => crate::error::unexpected("no standby is there"),
     }
+}
+
+/// Each node sees the load of all, and of the rounds before. Pacemaker would then run one action at a time.
+pub(super) fn prevent_throttling(lab: &Lab) -> Result<()> {
+    lab.run_somewhere(&["crm_attribute", "--type=crm_config", "--name=load-threshold", "--update=10000%"]).map(drop)
 }
