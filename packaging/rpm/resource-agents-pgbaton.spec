@@ -6,7 +6,7 @@
 %global _build_id_links none
 
 Name:           resource-agents-pgbaton
-Version:        0.1.0
+Version:        0.2.0
 Release:        1%{?dist}
 Summary:        Pacemaker resource agent for PostgreSQL streaming replication
 # The binary has its libraries linked in; THIRD-PARTY names them.
@@ -66,5 +66,8 @@ fi
 %{_datadir}/zsh/site-functions/_pgbaton
 
 %changelog
+* Wed Dec 30 2026 The pgbaton contributors <maintainers@pgbaton.example.org> - 0.2.0-1
+- New upstream release. CHANGELOG.md says what to know before an upgrade.
+
 * Sun Dec 27 2026 The pgbaton contributors <maintainers@pgbaton.example.org> - 0.1.0-1
 - First package. CHANGELOG.md lists the changes of pgbaton itself.

@@ -49,7 +49,7 @@ use output::{Output, complain, note_written, write_failure};
 #[derive(Debug, Parser)]
 #[command(
     name = "pgbaton",
-    version,
+    version = crate::types::VERSION,
     about = "PostgreSQL high availability under Pacemaker",
     after_help = "Example:\n  pgbaton status",
     arg_required_else_help = true

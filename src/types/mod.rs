@@ -61,3 +61,6 @@ pub(crate) fn seeded() -> proptest::test_runner::Config {
     let rng_seed = if config.rng_seed == RngSeed::Random { RngSeed::Fixed(1) } else { config.rng_seed };
     Config { rng_seed, ..config }
 }
+
+/// The release, and after `+` a checksum of the sources that tells its builds apart.
+pub(crate) const VERSION: &str = env!("PGBATON_VERSION");

@@ -39,6 +39,15 @@ fn the_meta_data_has_the_shape_that_ocf_1_1_asks_for() {
 }
 
 #[test]
+fn the_version_names_the_release_and_the_build() {
+    let output = Command::new(env!("CARGO_BIN_EXE_pgbaton")).arg("--version").output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    let (release, build) = text.trim_end().split_once('+').unwrap();
+    assert_eq!(release, concat!("pgbaton ", env!("CARGO_PKG_VERSION")));
+    assert!(build.len() == 8 && build.chars().all(|digit| digit.is_ascii_hexdigit()), "{text}");
+}
+
+#[test]
 fn the_packages_have_the_programs_version() {
     let version = env!("CARGO_PKG_VERSION");
     assert!(include_str!("../../packaging/debian/changelog").starts_with(&format!("pgbaton ({version}-")));

@@ -41,6 +41,7 @@ fn node(report: &Report, member: &Member) -> Value {
         "role": overview.role(member).map(|it| it.to_string()),
         "state": report.state(member),
         "version": report.version(member).map(|it| it.to_string()),
+        "agent_version": report.agent_version(member),
         "timeline": report.timeline(member).map(|timeline| timeline.0),
         "end_of_wal": overview.server(name).map(|server| server.position.end.to_string()),
         "behind_bytes": overview.behind(name),

@@ -156,6 +156,10 @@ impl Report {
         lags.iter().find(|lag| lag.node == member.name && member.role.is_some())
     }
 
+    pub(super) fn agent_version(&self, member: &Member) -> Option<&String> {
+        self.published.about(member).map(|about| &about.agent)
+    }
+
     pub(super) fn version(&self, member: &Member) -> Option<&String> {
         let asked = self.overview.server(&member.name).map(|server| &server.version);
         asked.or_else(|| self.published.about(member)?.version.as_ref())

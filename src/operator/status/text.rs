@@ -1,5 +1,7 @@
 //! The status for people.
 
+use std::collections::BTreeMap;
+
 use super::report::Report;
 use crate::operator::context::Context;
 use crate::operator::layout;
@@ -33,6 +35,9 @@ pub(super) fn print(context: &Context, report: &Report, verbose: bool) {
         out.labelled(Tone::Plain, "scheduled: ", &line);
     }
     out.say(&footer(report));
+    if let Some(line) = agent_versions(report) {
+        out.say(&line);
+    }
     if verbose {
         out.say("");
         details(report).iter().for_each(|(label, text)| out.labelled(Tone::Plain, &format!("{label:12}"), text));
@@ -122,6 +127,19 @@ fn footer(report: &Report) -> String {
     places.chain(last).collect::<Vec<_>>().join("; ")
 }
 
+/// Only a node whose instance runs has published its version.
+fn agent_versions(report: &Report) -> Option<String> {
+    let mut nodes = BTreeMap::<_, Vec<_>>::new();
+    for member in &report.overview.status.members {
+        if let Some(version) = report.agent_version(member) {
+            nodes.entry(version).or_default().push(&member.name);
+        }
+    }
+    let builds: Vec<_> =
+        nodes.into_iter().map(|(version, nodes)| format!("{version} on {}", listed(nodes, ", "))).collect();
+    (!builds.is_empty()).then(|| format!("pgbaton {}", builds.join("; ")))
+}
+
 fn details(report: &Report) -> Vec<(&'static str, String)> {
     let Overview { durable, definition, status, .. } = &report.overview;
     let parameters: Vec<_> = definition.values.iter().map(|(name, value)| format!("{name}={value}")).collect();
@@ -141,7 +159,7 @@ fn node_details(report: &Report, member: &Member) -> String {
     let server = report.overview.server(&member.name);
     let parts = [
         ("PostgreSQL", report.version(member).cloned()),
-        ("pgbaton", report.published.about(member).map(|about| about.agent.clone())),
+        ("pgbaton", report.agent_version(member).cloned()),
         ("replay delayed by", server.and_then(|server| server.delay.clone())),
         ("synchronous_standby_names =", server.and_then(|server| server.standby_names.clone())),
         ("lost slots:", server.map(|server| server.lost_slots.join(" "))),

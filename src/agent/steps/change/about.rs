@@ -5,17 +5,13 @@ use crate::agent::notes::Notes;
 use crate::cluster::reports;
 use crate::policy::change::pending::UPGRADE;
 use crate::survey::node::ONE_LOOK;
-use crate::types::{About, Timeline};
-
-const AGENT: &str = env!("CARGO_PKG_VERSION");
+use crate::types::{About, Timeline, VERSION};
 
 /// Whether this version of the agent has published it, with these facts.
 pub(crate) fn is_up_to_date(notes: &Notes, timeline: Option<Timeline>, is_upgraded: bool) -> bool {
     let about = reports::parse_about(&notes.about.text).unwrap_or_default();
     let tells_upgrade = about.pending.iter().any(|it| it.name == UPGRADE);
-    // Builds that have the same version may lack that field.
-    let is_own = about.agent == AGENT && (reports::parse_boot(&notes.about.text).is_some() || boot_id().is_empty());
-    notes.about.published && about.timeline == timeline && is_own && tells_upgrade == is_upgraded
+    notes.about.published && about.timeline == timeline && about.agent == VERSION && tells_upgrade == is_upgraded
 }
 
 fn boot_id() -> String {
@@ -29,7 +25,7 @@ pub(crate) fn noted(cx: &Context) -> About {
 
 /// Notes what the next [`publish`] tells.
 pub(crate) fn note(cx: &Context, about: About) {
-    let text = reports::about_text(&About { agent: AGENT.to_owned(), ..about });
+    let text = reports::about_text(&About { agent: VERSION.to_owned(), ..about });
     let notes = cx.notes.load();
     let text = reports::with_hba(reports::with_boot(text, &boot_id()), &notes.hba.report) + &notes.next_start.fields;
     cx.notes.change(|notes| {

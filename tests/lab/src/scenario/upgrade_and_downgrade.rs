@@ -1,11 +1,13 @@
 //! A cluster that the released agent has set up is upgraded node by node, and downgraded again, while a client writes.
 //! Halfway through each direction the primary's node loses its power, so the two versions hold an election together.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
 use super::Verdict;
 use crate::error::{Result, unexpected};
+use crate::harness::operator::assert_says;
 use crate::harness::{Client, Lab};
 use crate::package;
 
@@ -63,7 +65,25 @@ fn install(lab: &Lab, client: &Client, node: &str, deb: &Path) -> Verdict {
     if lab.server_of(node)? != server {
         return unexpected(format!("the installation has restarted the server on {node}"));
     }
+    assert_status_names_each_version(lab)?;
     client.wait_for_rows(50)
+}
+
+/// A node with the version under test shows which build each node runs.
+fn assert_status_names_each_version(lab: &Lab) -> Verdict {
+    let mut nodes = BTreeMap::<_, Vec<_>>::new();
+    for node in lab.nodes() {
+        let version = lab.run(&node, &["pgbaton", "--version"])?;
+        nodes.entry(version.trim().trim_start_matches("pgbaton ").to_owned()).or_default().push(node);
+    }
+    let Some((_, upgraded)) = nodes.iter().find(|(version, _)| version.contains('+')) else {
+        return Ok(());
+    };
+    let status = lab.type_in(&upgraded[0], "pgbaton status")?.stdout;
+    for (version, nodes) in &nodes {
+        assert_says(&status, &[&format!("{version} on {}", nodes.join(", "))])?;
+    }
+    Ok(())
 }
 
 /// The scores favour the standby that is behind, so only the ballots can lead to the right one.
