@@ -60,8 +60,8 @@ fn require(holds: bool, otherwise: Broken) -> Result<(), Broken> {
     if holds { Ok(()) } else { Err(otherwise) }
 }
 
-/// The election of one site, which `tests/explore` checks in detail. A timeline that is neither on record nor reserved
-/// counts as made by hand.
+/// The election of one site, which `tests/models/election` checks in detail. A timeline that is neither on record
+/// nor reserved counts as made by hand.
 fn elect(site: &Site) -> Option<usize> {
     let mut voters = site.nodes.iter().filter(|node| node.is_up);
     let is_vouched = voters.any(|node| !node.is_disqualified && node.log.timeline() >= site.record.timeline());
