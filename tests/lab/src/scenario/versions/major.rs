@@ -281,6 +281,10 @@ pub(crate) fn without_room(lab: &Lab) -> Verdict {
     let [primary, _, full] = lab.cast()?;
     renew_clients_table(lab)?;
     lab.fill_pgbench(5)?;
+    // A node that is short of space gives up the WAL that it keeps. These copies write none, so that cannot make room.
+    for copy in ["second", "third"] {
+        lab.sql(&primary, &format!("create database {copy} template postgres strategy file_copy"))?;
+    }
     lab.wait_until_all_caught_up()?;
     install_everywhere(lab, MIDDLE)?;
     lab.expect(&full, LEAVE_LITTLE_ROOM, &[0])?;
