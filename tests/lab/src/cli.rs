@@ -69,7 +69,12 @@ pub(crate) enum Order {
         command: Vec<String>,
     },
     /// Take a node's power
-    PowerOff { node: String },
+    PowerOff {
+        node: String,
+        /// Keep it off until power-on, even if fencing resets it
+        #[arg(long)]
+        stay: bool,
+    },
     /// Give a node power
     PowerOn {
         node: String,
@@ -171,9 +176,8 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
         Order::Up { bare: true, wish } => up_bare(&wish.try_into()?)?,
         Order::Status => status()?,
         Order::Exec { node, command } => return node::enter::exec(&node, &command),
-        Order::PowerOff { node } => say(&format!("off {node}"))?,
-        Order::PowerOn { node, no_services: false } => say(&format!("on {node}"))?,
-        Order::PowerOn { node, no_services: true } => say(&format!("on-without-services {node}"))?,
+        Order::PowerOff { node, stay } => power_off(&node, stay)?,
+        Order::PowerOn { node, no_services } => power_on(&node, no_services)?,
         Order::Cut { node } => say(&format!("cut {node}"))?,
         Order::Heal { node } => say(&format!("heal {node}"))?,
         Order::Freeze { node } => switch::group(&node)?.freeze()?,
@@ -223,9 +227,11 @@ pub(crate) fn obey(order: Order) -> Result<ExitCode> {
 
 fn up(wish: WishArgs) -> Result<()> {
     let _lock = Lock::take()?;
-    match wish.example == sites::EXAMPLE {
-        true => drop(harness::sites::build_anew(&wish.try_into()?)?),
-        false => drop(build::up(&wish.try_into()?)?),
+    if wish.example == sites::EXAMPLE {
+        harness::sites::build_anew(&wish.try_into()?)?;
+    } else {
+        build::up(&wish.try_into()?)?;
+        Lab::attach()?.wait_for_primary()?;
     }
     print!("{}", crm_mon()?);
     Ok(())
@@ -254,6 +260,18 @@ fn down() -> Result<()> {
     let lock = Lock::take()?;
     build::down()?;
     lock.remove()
+}
+
+fn power_off(node: &str, stays_off: bool) -> Result<()> {
+    if stays_off {
+        Lab::attach()?.stays_off_after_fencing(node)?;
+    }
+    say(&format!("off {node}"))
+}
+
+fn power_on(node: &str, without_services: bool) -> Result<()> {
+    Lab::attach()?.boots_after_fencing(node)?;
+    say(&format!("{} {node}", if without_services { "on-without-services" } else { "on" }))
 }
 
 fn say(order: &str) -> Result<()> {
