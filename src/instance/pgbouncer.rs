@@ -14,7 +14,7 @@ use super::process::environment;
 use crate::parameters::Endpoint;
 use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::pgbouncer::{Access, Client, Database, Pause, Pooler, QUICK_RETRY, Repair, Target};
-use crate::sys::{Deadline, Output, Owner, Program, ProgramError, Running};
+use crate::sys::{Deadline, Output, Owner, Pace, Program, ProgramError, Running};
 use crate::types::Moment;
 
 const PORT: u16 = 6432;
@@ -134,15 +134,54 @@ pub(crate) fn set_min_pool_size(
 pub(crate) fn repair(
     instance: &Instance,
     endpoint: &Endpoint,
-    database: &str,
+    database: &Database,
     repair: Repair,
     deadline: Deadline,
 ) -> Result<(), ConsoleError> {
-    let commands = match repair {
-        Repair::Reconnect => vec![command("RECONNECT", database)],
-        Repair::Kill => vec![command("KILL", database), command("RESUME", database)],
+    match repair {
+        Repair::Reconnect => order(instance, endpoint, &[command("RECONNECT", &database.name)], &[], deadline),
+        Repair::Kill => kill(instance, endpoint, database, deadline),
+    }
+}
+
+/// How long the clients that were logging in at a `KILL` get to finish.
+const LOGIN: Duration = Duration::from_secs(3);
+
+/// `KILL` frees the pool, but overlooks the clients that are logging in to it (`kill_pool` in janitor.c). One that
+/// finishes its login uses the freed pool, which can crash PgBouncer. While the database is disabled it is refused
+/// before that (`finish_client_login` in objects.c).
+fn kill(instance: &Instance, endpoint: &Endpoint, database: &Database, deadline: Deadline) -> Result<(), ConsoleError> {
+    let send = |verbs: &[&str]| {
+        let commands: Vec<_> = verbs.iter().map(|verb| command(verb, &database.name)).collect();
+        order(instance, endpoint, &commands, &[], deadline)
     };
-    order(instance, endpoint, &commands, &[], deadline)
+    if database.is_disabled {
+        return send(&["KILL", "RESUME"]);
+    }
+    let killed = send(&["DISABLE", "KILL", "RESUME"]);
+    wait_for_logins(instance, endpoint, deadline.at_most(LOGIN));
+    let enabled = send(&["ENABLE"]);
+    killed.and(enabled)
+}
+
+/// Returns when the logins of clients that are under way now have ended. Later ones have a new pool.
+fn wait_for_logins(instance: &Instance, endpoint: &Endpoint, deadline: Deadline) {
+    let logins = || match psql(instance, endpoint, ["SHOW SOCKETS"].into_iter(), deadline) {
+        Ok(output) => logins_in(&output.stdout),
+        Err(_) => BTreeSet::new(),
+    };
+    let (mut waited_for, mut pace) = (logins(), Pace::up_to(Duration::from_millis(50)));
+    while !waited_for.is_empty() && pace.step(deadline) {
+        let still = logins();
+        waited_for.retain(|client| still.contains(client));
+    }
+}
+
+/// The address and port of each client that is logging in and has a pool. A freed pool may show any database.
+fn logins_in(sockets: &str) -> BTreeSet<(String, String)> {
+    let rows = rows(sockets);
+    let logins = rows.iter().filter(|row| row.get("state") == "cl_login" && row.get("database") != "(nodb)");
+    logins.map(|row| (row.get("addr").to_owned(), row.get("port").to_owned())).collect()
 }
 
 /// Lasts until PgBouncer reads its configuration again.
@@ -328,6 +367,7 @@ impl Tables<'_> {
             name: row.get("name").to_owned(),
             leads_to,
             is_paused: row.get("paused") == "1",
+            is_disabled: row.get("disabled") == "1",
             pools_sessions,
             clients: self.clients.iter().filter(is_its).map(client).collect(),
             backends: backends.into_values().collect(),

@@ -55,6 +55,8 @@ pub(crate) struct Database {
     /// The virtual address that it leads to, by rule 1.
     pub(crate) leads_to: Option<IpAddr>,
     pub(crate) is_paused: bool,
+    /// It refuses new clients.
+    pub(crate) is_disabled: bool,
     /// Whether all its pools use session pooling, or else would.
     pub(crate) pools_sessions: bool,
     pub(crate) clients: Vec<Client>,

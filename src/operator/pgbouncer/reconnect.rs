@@ -11,7 +11,7 @@ use crate::instance::{Instance, address, pgbouncer};
 use crate::operator::context::Context;
 use crate::operator::course::wait_for;
 use crate::parameters::Endpoint;
-use crate::policy::pgbouncer::{Access, Pooler, QUICK_RETRY, Repair, Target};
+use crate::policy::pgbouncer::{Access, Database, Pooler, QUICK_RETRY, Repair, Target};
 use crate::sys::{Deadline, Pace, concurrently, each_concurrently};
 
 /// How long the virtual address may take to follow the promotion.
@@ -74,22 +74,25 @@ impl Visit<'_> {
         if pooler.access == Access::PausedAlready {
             return Ok(());
         }
-        for (name, repair) in pooler.ours().filter_map(|database| Some((&database.name, database.repair(&dead)?))) {
-            self.repair(name, repair)?;
+        for database in pooler.ours() {
+            if let Some(repair) = database.repair(&dead) {
+                self.repair(database, repair)?;
+            }
         }
         self.hasten_logins(pooler.seconds("server_login_retry"))
     }
 
     /// It waits long, since a `KILL` without its `RESUME` would leave the database paused.
-    fn repair(&self, database: &str, repair: Repair) -> Result<(), String> {
+    fn repair(&self, database: &Database, repair: Repair) -> Result<(), String> {
         let Visit { instance, endpoint, .. } = self;
         let done = pgbouncer::repair(instance, endpoint, database, repair, Deadline::after(PATIENCE));
-        done.map_err(|error| format!("database {database} was not reconnected, and may be paused: {error}"))?;
+        let name = &database.name;
+        done.map_err(|error| format!("database {name} was not reconnected, and may be paused or disabled: {error}"))?;
         let how = match repair {
             Repair::Reconnect => "",
             Repair::Kill => "; its clients were dropped, since some waited for the old primary",
         };
-        log::info!("reconnected database {database} of PgBouncer {endpoint}{how}");
+        log::info!("reconnected database {name} of PgBouncer {endpoint}{how}");
         Ok(())
     }
 

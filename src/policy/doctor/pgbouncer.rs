@@ -30,6 +30,9 @@ pub(crate) fn pausable(facts: &Facts, sheet: &mut Sheet) -> Checked {
         for name in pooler.ours().filter(|it| it.is_paused).map(|it| &it.name) {
             sheet.warn(format!("database {name} is paused in PgBouncer {endpoint}; RESUME {name} there ends that"));
         }
+        for name in pooler.ours().filter(|it| it.is_disabled).map(|it| &it.name) {
+            sheet.warn(format!("database {name} is disabled in PgBouncer {endpoint}; ENABLE {name} there ends that"));
+        }
     }
     Ok(())
 }

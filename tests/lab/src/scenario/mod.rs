@@ -365,6 +365,7 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("pgbouncer_refusals", operator::pgbouncer::refusals),
     scenario("pgbouncer_command_killed", operator::pgbouncer::command_killed),
     scenario("pgbouncer_failover", operator::pgbouncer::failover),
+    scenario("pgbouncer_login_during_a_failover", operator::pgbouncer::login_during_a_failover),
     scenario("pgbouncer_node_lost", operator::pgbouncer::node_lost),
     scenario("switchover_by_command", operator::switchover::by_command),
     scenario("switchover_is_refused", operator::switchover::is_refused),

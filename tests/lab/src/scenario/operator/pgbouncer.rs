@@ -256,6 +256,40 @@ pub(crate) fn failover(lab: &Lab) -> Verdict {
     wait::until_true("the usual setting", LIMIT * 2, || Ok(pooler.console("SHOW CONFIG")?.contains("login_retry|3600")))
 }
 
+/// One client waits for the primary. Another begins its login, and finishes it when the first has been dropped.
+const LOGIN_ACROSS_KILL: &str = r#"import psycopg2, select, time
+def poll_until(connection, state):
+    while connection.poll() != state: time.sleep(0.05)
+def connect(): return psycopg2.connect("sslmode=disable gssencmode=disable", async_=True)
+first = connect()
+poll_until(first, psycopg2.extensions.POLL_OK)
+second = connect()
+poll_until(second, psycopg2.extensions.POLL_READ)
+cursor = first.cursor()
+cursor.execute("select pg_sleep(3600)")
+select.select([first], [], [])
+time.sleep(0.5)
+poll_until(second, psycopg2.extensions.POLL_OK)"#;
+
+/// That login would use the pool that `KILL` has freed.
+pub(crate) fn login_during_a_failover(lab: &Lab) -> Verdict {
+    let [old, _, here] = lab.cast()?;
+    let [pooler] = &lab.pgbouncers(&here, ["tcp_keepidle = 3600\nclient_login_timeout = 3600"])?;
+    pooler.client(&format!("(python3 -c '{LOGIN_ACROSS_KILL}'; echo ended) >told 2>&1 &"))?;
+    let sleeps = "select count(*) from pg_stat_activity where wait_event = 'PgSleep'";
+    wait::until_true("the query", LIMIT, || Ok(lab.sql(&old, sleeps)? == "1"))?;
+    let mark = lab.mark_logs()?;
+
+    lab.power_off(&old)?;
+
+    lab.wait_until_logged(&mark, "its clients were dropped")?;
+    wait::until_true("the end of the login", LIMIT, || Ok(pooler.client("cat told")?.contains("ended")))?;
+    assert_says(&pooler.client("cat told")?, &["FATAL: database"])?;
+    wait_for_write(pooler)?;
+    lab.wait_for_full_strength()?;
+    lab.wait_for_grade(&here, &["pgbouncer"], "ok")
+}
+
 /// With 16 clients in all. Each transaction that pgbench has counted is in the database, once.
 pub(super) fn under_pgbench(lab: &Lab, poolers: &[Pgbouncer<'_>], work: impl FnOnce() -> Verdict) -> Verdict {
     lab.fill_pgbench(1)?;
