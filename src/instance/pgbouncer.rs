@@ -166,14 +166,20 @@ fn kill(instance: &Instance, endpoint: &Endpoint, database: &Database, deadline:
 
 /// Returns when the logins of clients that are under way now have ended. Later ones have a new pool.
 fn wait_for_logins(instance: &Instance, endpoint: &Endpoint, deadline: Deadline) {
-    let logins = || match psql(instance, endpoint, ["SHOW SOCKETS"].into_iter(), deadline) {
-        Ok(output) => logins_in(&output.stdout),
-        Err(_) => BTreeSet::new(),
-    };
-    let (mut waited_for, mut pace) = (logins(), Pace::up_to(Duration::from_millis(50)));
-    while !waited_for.is_empty() && pace.step(deadline) {
-        let still = logins();
-        waited_for.retain(|client| still.contains(client));
+    let (mut waited_for, mut pace) = (None, Pace::up_to(Duration::from_millis(50)));
+    loop {
+        // Without an answer, any login may still be under way.
+        if let Ok(output) = psql(instance, endpoint, ["SHOW SOCKETS"].into_iter(), deadline) {
+            let logins = logins_in(&output.stdout);
+            let left = waited_for.get_or_insert_with(|| logins.clone());
+            left.retain(|client| logins.contains(client));
+            if left.is_empty() {
+                return;
+            }
+        }
+        if !pace.step(deadline) {
+            return;
+        }
     }
 }
 
