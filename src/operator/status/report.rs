@@ -92,7 +92,7 @@ impl Report {
         match (&election.unknown()[..], verdicts.max_by_key(|(_, verdict)| promotes(verdict))) {
             ([], None) => "no instance runs".to_owned(),
             ([], Some((node, verdict))) if promotes(&verdict) => {
-                format!("Pacemaker has not promoted {node}, which could be")
+                format!("{node} may be promoted, but Pacemaker has not done so")
             }
             ([], Some((_, Verdict::DataElsewhere { node, .. }))) => format!("waiting for {node}, which has more WAL"),
             ([], Some((node, Verdict::Replays { other, .. }))) => {
