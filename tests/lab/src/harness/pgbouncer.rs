@@ -118,6 +118,13 @@ impl Pgbouncer<'_> {
     }
 }
 
+impl Drop for Pgbouncer<'_> {
+    /// Ends the loops that a failed scenario leaves, which would load the next ones. Their node may have no power.
+    fn drop(&mut self) {
+        let _ = self.client("rm -f arriving open");
+    }
+}
+
 impl fmt::Display for Unharmed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (count, ms) = (self.transactions, self.longest.as_millis());

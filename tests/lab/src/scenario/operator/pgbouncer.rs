@@ -9,6 +9,7 @@ use crate::harness::pgbouncer::Pgbouncer;
 use crate::harness::sync::Rule;
 use crate::scenario::Verdict;
 use crate::scenario::upgrade_and_downgrade::packages;
+use crate::wait::Seen;
 use crate::{package, wait};
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -337,7 +338,10 @@ fn begin_pausing(lab: &Lab, node: &str, pooler: &Pgbouncer<'_>) -> Verdict {
     lab.wait_for_full_strength()?;
     begin_transaction(pooler)?;
     lab.expect(node, "pgbaton switchover --yes >/run/told 2>&1 & echo $! >/run/command", &[0])?;
-    wait::until_true("the pause", LIMIT, || pooler.is_paused())
+    wait::until("the pause", LIMIT, || match pooler.is_paused()? {
+        true => Ok(Seen::Yes(())),
+        false => Ok(Seen::NotYet(lab.run(node, &["cat", "/run/told"])?)),
+    })
 }
 
 fn wait_until_resumed(lab: &Lab, pooler: &Pgbouncer<'_>) -> Verdict {
