@@ -201,9 +201,9 @@ pub(crate) fn refusals(lab: &Lab) -> Verdict {
     whole.console("PAUSE")?;
     refuses("switchover --yes", &["somebody else has paused"])?;
     whole.console("RESUME")?;
-    whole.console("DISABLE shop")?;
+    shared.console("DISABLE shop")?;
     lab.wait_for_findings(&here, &["database shop is disabled", "ENABLE shop"])?;
-    whole.console("ENABLE shop")?;
+    shared.console("ENABLE shop")?;
     if servers()? != before {
         return unexpected("a server was restarted");
     }
