@@ -39,7 +39,7 @@
 //! The rules cannot see a node that is not in the cluster at this moment. Fencing ensures that it takes no writes; WAL
 //! that only it received is lost, unless the record of synchronous commits forbids that ([`super::coverage`]).
 
-use std::cmp::Reverse;
+use std::cmp::{Reverse, max_by_key};
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::candidacy::{Objection, OnRecord, confirm};
@@ -256,10 +256,16 @@ fn known(votes: &[(NodeName, Vote)]) -> impl Iterator<Item = (&NodeName, &Reach)
     votes.iter().filter_map(|(node, vote)| Some((node, vote.reach()?)))
 }
 
-/// The highest position. Ties go to a node that may be promoted, then to the least replay backlog, then to the first
-/// name, so that every node names the same one.
+/// The highest rank. Ties go to the first name, so that every node names the same one.
 fn best(votes: &[(NodeName, Vote)]) -> Option<(&NodeName, &Reach)> {
-    known(votes).max_by_key(|(node, reach)| (reach.position, suited(node, reach)))
+    known(votes).max_by_key(|(node, reach)| (rank(reach), Reverse(*node)))
+}
+
+/// By position. Ties go to a node that may be promoted, else to one whose WAL can be fetched now; then to the least
+/// replay backlog, then to one that serves WAL.
+fn rank(reach: &Reach) -> impl Ord + use<> {
+    let is_fit = reach.unfit.is_none();
+    (reach.position, is_fit, is_fit || reach.serves || !reach.replaying, Reverse(reach.to_replay), reach.serves)
 }
 
 /// The order among nodes that are otherwise good enough.
@@ -285,10 +291,14 @@ fn in_favour_of(node: &NodeName, theirs: &Reach, poll: &Poll<'_>) -> Verdict {
         || poll.insists.then(|| "Pacemaker does not promote it: a ban, a rule or a score prevents that".to_owned());
     let ours = if let Vote::At(ours) = poll.own { Some(ours) } else { None };
     let because = ours.and_then(|ours| insists().or_else(|| reason_to_fetch(theirs, ours)));
-    let fitter = match ours.filter(|_| because.is_some()) {
+    let next = match ours.filter(|_| because.is_some()) {
         Some(ours) => fit_in_place_of(ours, theirs, poll),
-        // The better one would yield in its turn.
-        None => better_suited(theirs, poll),
+        None => Some((node, theirs)),
+    };
+    let fitter = match next {
+        // A node with the highest position may yield in its turn.
+        Some((_, reach)) if reach.position == theirs.position => better_suited(reach, poll).or(next),
+        _ => next,
     };
     match fitter {
         Some((fit, reach)) if poll.can_fetch => {
@@ -344,8 +354,10 @@ fn better_suited<'a>(ours: &Reach, poll: &Poll<'a>) -> Option<(&'a NodeName, &'a
     let equal = fit().filter(|(_, reach)| reach.position == ours.position);
     let equal = equal.filter(|(_, reach)| ours.unfit.is_some() || sooner(reach));
     let equal = equal.max_by_key(|(node, reach)| suited(node, reach));
-    let behind = fit().filter(|(_, reach)| poll.can_fetch && reason_to_fetch(ours, reach).is_some());
-    equal.or_else(|| behind.max_by_key(|(node, reach)| (reach.position, suited(node, reach))))
+    // A node with less compares itself with the best of all nodes, and would yield to that one in its turn.
+    let source = best(poll.votes).map_or(ours, |(_, theirs)| max_by_key(ours, theirs, |reach| rank(reach)));
+    let behind = fit().filter(|(_, reach)| poll.can_fetch && reason_to_fetch(source, reach).is_some());
+    behind.max_by_key(|(node, reach)| (reach.position, suited(node, reach))).or(equal)
 }
 
 /// The verdict when a node that cannot report its position is known to have more.
@@ -893,6 +905,18 @@ mod tests {
         assert_eq!(verdict(&at(1, 99), &[("a", full)], &[], false), replays(Some("a"), 5000));
     }
 
+    #[test]
+    fn an_unfit_candidate_passes_over_a_node_that_would_yield_in_its_turn() {
+        for end in [99, 100] {
+            let Vote::At(reach) = at(1, end) else { panic!() };
+            let full = Vote::At(Reach { unfit: Some("no room".to_owned()), ..reach });
+            let beside = |b: Vote| verdict(&full, &[("a", replaying(100, 5000)), ("b", b)], &[], false);
+            assert_eq!(yielded_to(&beside(at(1, 99))), "b");
+            assert_eq!(beside(at_it(99, 129, true)), replays(Some("b"), 129));
+            assert_eq!(yielded_to(&beside(replaying(99, 5000))), "a");
+        }
+    }
+
     fn any_reach() -> impl Strategy<Value = Reach> {
         let replay = prop_oneof![3 => Just(0), 1 => 0_u64..4];
         let (often, seldom) = (proptest::bool::weighted(0.8), proptest::bool::weighted(0.2));
@@ -974,7 +998,73 @@ mod tests {
             .prop_map(|votes| votes.into_iter().enumerate().map(|(i, vote)| (node(&format!("srv{i}")), vote)).collect())
     }
 
+    /// Whoever is picked first, following the verdicts ends at a node that nobody beats, or that fetches what the
+    /// best has. Nobody is asked twice.
+    fn follow_the_verdicts(known: &[(NodeName, Vote)], can_fetch: bool) {
+        let highest = known.iter().filter_map(|(_, vote)| vote.at_least()).max();
+        for (picked, _) in known {
+            let (mut candidate, mut asked) = (picked.clone(), Vec::new());
+            loop {
+                assert!(!asked.contains(&candidate), "{candidate} is asked again after {asked:?}: {known:?}");
+                let own = known.iter().find(|(name, _)| *name == candidate).unwrap().1.clone();
+                let others: Vec<_> = known.iter().filter(|(name, _)| *name != candidate).cloned().collect();
+                let poll = Poll {
+                    own: &own,
+                    votes: &others,
+                    final_positions: &[],
+                    absent: &[],
+                    timed_out: false,
+                    insists: false,
+                    can_fetch,
+                };
+                asked.push(candidate);
+                candidate = match decide(&poll) {
+                    Verdict::Yield { to, .. } => to,
+                    Verdict::CatchUp { from, theirs, .. } => {
+                        assert!(can_fetch && highest == Some(theirs));
+                        assert_eq!(known.iter().find(|(name, _)| *name == from).unwrap().1.at_least(), highest);
+                        break;
+                    }
+                    // Whoever is yielded to is not excluded then: that would come back at once.
+                    Verdict::Replays { .. } => {
+                        assert!(asked.len() == 1, "{asked:?} yields in vain: {known:?}");
+                        break;
+                    }
+                    verdict => {
+                        assert!(promotes(&verdict));
+                        assert_eq!(own.at_least(), highest);
+                        break;
+                    }
+                };
+            }
+        }
+    }
+
+    /// Drawn votes seldom tie, and a tie is where one node may name another than the next does.
+    #[test]
+    fn yielding_ends_at_the_best_of_any_three() {
+        let mut votes = Vec::new();
+        for (end, mb) in [(0, 0), (0, 200), (1, 0), (1, 100), (1, 200), (1, 400)] {
+            for (serves, replaying) in [(true, true), (true, false), (false, true), (false, false)] {
+                for unfit in [None, Some("no room".to_owned())] {
+                    let position = position(1, end);
+                    votes.push(Vote::At(Reach { position, to_replay: mb * MB, serves, replaying, unfit }));
+                }
+            }
+        }
+        for a in &votes {
+            for b in &votes {
+                for c in &votes {
+                    let known = [(node("a"), a.clone()), (node("b"), b.clone()), (node("c"), c.clone())];
+                    follow_the_verdicts(&known, true);
+                }
+            }
+        }
+    }
+
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn nothing_is_promoted_over_an_unknown_or_higher_position(
             own in any_vote(), votes in any_votes(), timed_out: bool, insists: bool, can_fetch: bool,
@@ -1013,40 +1103,10 @@ mod tests {
             prop_assert_eq!(one, other);
         }
 
-        /// Whoever is picked first, following the verdicts ends at a node that nobody beats, or that fetches what the
-        /// best has. Nobody is asked twice.
         #[test]
         fn yielding_ends_at_the_best(votes in any_votes(), can_fetch: bool) {
             let known: Vec<_> = votes.into_iter().filter(|(_, v)| matches!(v, Vote::At(_))).collect();
-            let highest = known.iter().filter_map(|(_, vote)| vote.at_least()).max();
-            for (picked, _) in &known {
-                let (mut candidate, mut asked) = (picked.clone(), Vec::new());
-                loop {
-                    prop_assert!(!asked.contains(&candidate), "{candidate} is asked again after {asked:?}");
-                    let own = known.iter().find(|(name, _)| *name == candidate).unwrap().1.clone();
-                    let others: Vec<_> = known.iter().filter(|(name, _)| *name != candidate).cloned().collect();
-                    let poll = Poll { own: &own, votes: &others, final_positions: &[], absent: &[], timed_out: false, insists: false, can_fetch };
-                    asked.push(candidate);
-                    candidate = match decide(&poll) {
-                        Verdict::Yield { to, .. } => to,
-                        Verdict::CatchUp { from, theirs, .. } => {
-                            prop_assert!(can_fetch && highest == Some(theirs));
-                            prop_assert_eq!(known.iter().find(|(name, _)| *name == from).unwrap().1.at_least(), highest);
-                            break;
-                        }
-                        // Whoever is yielded to is not excluded then: that would come back at once.
-                        Verdict::Replays { .. } => {
-                            prop_assert!(asked.len() == 1, "{asked:?} yields in vain");
-                            break;
-                        }
-                        verdict => {
-                            prop_assert!(promotes(&verdict));
-                            prop_assert_eq!(own.at_least(), highest);
-                            break;
-                        }
-                    };
-                }
-            }
+            follow_the_verdicts(&known, can_fetch);
         }
     }
 }
