@@ -342,6 +342,7 @@ impl Runner {
                 self.out.step(&state);
                 (report, shown) = (Deadline::after(BETWEEN_REPORTS), state);
             }
+            // Each look runs Pacemaker's tools, beside a cluster that is starting.
             std::thread::sleep(Duration::from_secs(1));
         }
         Ok(())
