@@ -146,6 +146,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn nonsense_never_panics(text in "(host=\"|value=\"|\"|[a-z ]|\n)*") {
             let _ = entries(&text);

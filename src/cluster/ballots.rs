@@ -277,6 +277,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn nonsense_never_panics(text in "(vote|unknown|left|primary| |[0-9A-F/,-])*") {
             let _ = text.parse::<Ballot>();

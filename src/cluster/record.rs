@@ -207,6 +207,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn nonsense_never_panics(text in ".*|[0-9@/# a-z]*") {
             let _ = text.parse::<Record>();

@@ -465,6 +465,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn nonsense_never_panics(text in ".*|(<nodes>|<node uname='a'>|</node>|</nodes>|<nvpair name='pgbaton-pgsql-left' value='1 '/>)*") {
             let _ = durable(&text);

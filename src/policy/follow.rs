@@ -165,6 +165,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn what_is_wanted_is_right(text in "((host|hostaddr|port|user)=[a-z0-9,']{0,6} ){0,5}|\\PC*", host in "[a-z0-9./:-]{1,9}") {
             let Ok(present) = text.parse::<Conninfo>() else { return Ok(()) };

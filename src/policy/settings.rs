@@ -251,6 +251,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn hostile_connection_strings_never_panic(text in "\\PC*|[=' \\\\a-z?&:/]*") {
             let _ = complaints_of(&[("primary_conninfo", &text)]);

@@ -140,6 +140,8 @@ mod tests {
     }
 
     proptest::proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn no_part_of_a_secret_is_left(middle in "(['\"\\\\ @:,)=]|\\PC){0,12}") {
             let secret = format!("QQ{middle}ZZ");

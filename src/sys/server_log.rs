@@ -211,10 +211,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(proptest::test_runner::Config {
-            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-            ..Default::default()
-        })]
+        #![proptest_config(crate::types::seeded())]
 
         #[test]
         fn nonsense_never_panics(log in "(FATAL|LOG|HINT|:  |,,,,|,|\"|XX000|contains errors|ä|\n)*") {

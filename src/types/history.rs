@@ -314,6 +314,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn what_was_written_is_read_back(forks in proptest::collection::btree_map(1u32.., (0u64.., proptest::option::of(any::<u64>())), 1..8)) {
             let mut begin = 0;

@@ -153,6 +153,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn parsing_never_panics(text in ".*") {
             let _ = text.parse::<Lsn>();

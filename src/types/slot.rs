@@ -180,6 +180,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn every_slot_name_is_valid_and_recognized(node in "[!-~]{1,255}") {
             if let Ok(node) = node.parse::<NodeName>() {

@@ -252,6 +252,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn nonsense_never_panics(text in "(Latest checkpoint location:|[a-z: \n]*)*") {
             let _ = ControlData::parse(&text);

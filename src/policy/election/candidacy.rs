@@ -646,6 +646,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         /// A node promoted despite an objection has at least as much as some node without one.
         #[test]
         fn nobody_with_an_objection_is_promoted_by_itself(

@@ -117,6 +117,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn what_was_added_is_taken_out_and_nothing_else(settings in "(primary_conninfo = 'host=srv2'|[a-z= ']*|\n)*") {
             let lines = lines_of("host=srv2").unwrap();

@@ -500,6 +500,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         /// What was planned, once written, is in order: the next monitor writes nothing.
         #[test]
         fn a_plan_is_stable(

@@ -88,6 +88,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn the_ways_follow_each_other_and_leave_a_reserve(ms in 100_u64..3_600_000) {
             let time = Duration::from_millis(ms);

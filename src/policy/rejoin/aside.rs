@@ -253,6 +253,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         /// From every state that an interruption can leave, the steps end with everything aside.
         #[test]
         fn the_steps_end(moved in 0_usize..4, linked in 0_usize..4, all in 0_usize..4) {

@@ -419,6 +419,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         /// Whoever has no more than what is common may follow, and nobody else.
         #[test]
         fn nobody_with_more_than_the_common_wal_may_follow(fork in 1u64.., end: u64) {

@@ -168,6 +168,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         #[test]
         fn nonsense_never_panics(text in "(none|srv2|=|-| |[0-9A-F/])*") {
             let _ = text.parse::<Hold>();

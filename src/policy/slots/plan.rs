@@ -811,6 +811,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(crate::types::seeded())]
+
         /// "Slots that the agent did not make are never touched": what is there under the name is a lasting physical slot
         /// with the agent's prefix, and what is made was not there.
         #[test]

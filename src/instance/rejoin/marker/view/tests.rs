@@ -211,7 +211,7 @@ fn every_state_that_a_release_can_reach_is_treated_as_before() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig { cases: 64, ..crate::types::seeded() })]
 
     /// Agent and worker take turns at random while the primary changes, so that failures and findings pile up.
     #[test]
