@@ -35,8 +35,10 @@ pub(crate) fn exec(node: &str, command: &[String]) -> Result<ExitCode> {
         setns(namespace, flag).doing(|| format!("enter node '{node}'"))?;
     }
     let (program, arguments) = command.split_first().map_or(("bash", &[][..]), |(first, rest)| (first.as_str(), rest));
-    let mut command = if has_systemd { systemd::confined(program) } else { Command::new(program) };
+    let mut command = if has_systemd { systemd::confined("env") } else { Command::new("env") };
     let status = command
+        // A lab under `nohup`, or in the background of a script, would pass on that SIGHUP or SIGINT is ignored.
+        .args(["--default-signal", "--", program])
         .args(arguments)
         .env_clear()
         .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
