@@ -83,7 +83,9 @@ impl Situation {
         let is_online = |node: &NodeName| overview.status.member(node.as_str()).is_some_and(is_online);
         let others = self.overview.status.members.iter().filter(|it| it.name != *node && !it.is_remote);
         let others = others.filter(|it| it.presence == Presence::Online).map(|it| &it.name);
-        let hit: Vec<_> = others.filter(|other| !is_online(other) || has_rebooted(other)).cloned().collect();
+        // A node loses its attributes when it leaves, and may be online again before its agent has run.
+        let has_left = |node: &NodeName| self.boots.get(node).is_some_and(|before| boots.get(node) != Some(before));
+        let hit: Vec<_> = others.filter(|other| !is_online(other) || has_left(other)).cloned().collect();
         if !hit.is_empty() {
             Progress::OthersHit(hit)
         } else if has_rebooted(node) {
@@ -175,6 +177,9 @@ mod tests {
         assert_eq!(after(|_| (), &["srv2"], None), Progress::Counts);
         assert_eq!(after(|_| (), &["srv2", "srv3"], None), srv3);
         assert_eq!(after(|it| stop(it, 2).presence = Presence::Unclean, &[], Some(3)), srv3);
+        let mut rejoined = situation(&[]);
+        rejoined.boots.remove(&node("srv3"));
+        assert_eq!(situation(&[]).progress(&node("srv2"), (&rejoined.overview, &rejoined.boots), None), srv3);
     }
 
     #[test]

@@ -89,6 +89,10 @@ pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait
         Ok(()) => watch.reach(Mark::Fenced),
         Err(_) if course::is_interrupted() => return Err(watch.unfinished("may have been fenced")),
         Err(error) => {
+            // A device that hits the node that runs its agent never reports.
+            if let Ok(Progress::OthersHit(others)) = watch.look() {
+                return Err(Exit::Attention.because(has_hit(node, &others)));
+            }
             return Err(Exit::Attention.because(format!(
                 "the fencing of {node} has failed, so nothing would be recovered if it were lost: {error}; the logs of \
                  pacemaker-fenced tell why"
@@ -109,6 +113,10 @@ pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait
         });
     }
     watch.conclude(progress)
+}
+
+fn has_hit(node: &NodeName, others: &[NodeName]) -> String {
+    format!("the fencing of {node} has hit {}; correct the devices' plugs or addresses", listed(others, ", "))
 }
 
 impl Watch<'_> {
@@ -159,10 +167,7 @@ impl Watch<'_> {
             }
             Progress::OthersHit(others) => {
                 let also = if self.silence.since().is_none() { format!("; {still_runs}") } else { String::new() };
-                return Err(Exit::Attention.because(format!(
-                    "the fencing of {node} has hit {}; correct the devices' plugs or addresses{also}",
-                    listed(&others, ", ")
-                )));
+                return Err(Exit::Attention.because(has_hit(node, &others) + &also));
             }
         }
         let cib = &self.context.snapshot.cib;

@@ -458,6 +458,7 @@ pub(crate) const ALL: &[Scenario] = &[
     // Drills.
     spoiling("drill_of_each_node", fencing::drill::of_each_node, Version::AtLeast("13")),
     spoiling("drill_with_two_plugs_swapped", fencing::drill::with_two_plugs_swapped, Version::AtLeast("13")),
+    spoiling("drill_hits_the_fence_agents_node", fencing::drill::hits_the_fence_agents_node, Version::AtLeast("13")),
     spoiling("drill_with_a_dead_device", fencing::drill::with_a_dead_device, Version::AtLeast("13")),
     // Two sites.
     at_two_sites("sites_are_described", sites::commands::describe_both),

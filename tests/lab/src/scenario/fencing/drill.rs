@@ -61,9 +61,22 @@ fn plug(lab: &Lab, device_of: &str, outlet: &str) -> Verdict {
     lab.wait_until_idle()
 }
 
+/// The device's agent runs on the primary, and reports success.
 pub(crate) fn with_two_plugs_swapped(lab: &Lab) -> Verdict {
+    swap_two_plugs(lab, |[primary, ..]| primary)
+}
+
+/// The device's agent runs on the node that it hits, so the fencing times out.
+pub(crate) fn hits_the_fence_agents_node(lab: &Lab) -> Verdict {
+    swap_two_plugs(lab, |[.., second]| second)
+}
+
+fn swap_two_plugs(lab: &Lab, runs_the_agent: fn(&[String; 3]) -> &String) -> Verdict {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
-    let ([primary, first, second], client) = (lab.cast()?, busy_client(lab)?);
+    let (cast, client) = (lab.cast()?, busy_client(lab)?);
+    let device = format!("fence_{}", cast[1]);
+    lab.run_somewhere(&["pcs", "constraint", "location", &device, "prefers", runs_the_agent(&cast)])?;
+    let [primary, first, second] = cast;
     plug(lab, &first, &second)?;
     plug(lab, &second, &first)?;
     let said = lab.expect(&primary, &format!("pgbaton drill {first} --yes"), &[1])?;
