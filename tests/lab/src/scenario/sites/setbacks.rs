@@ -43,7 +43,8 @@ pub(crate) fn return_with_the_ticket(lab: &Lab) -> Verdict {
     assert_no_clone(lab, &kept)
 }
 
-/// The standby site promotes nobody, so the released site resumes.
+/// A ban that is known beforehand is a reason to refuse. With one that comes after the checks the standby site promotes
+/// nobody, so the released site resumes.
 pub(crate) fn swap_taken_back(lab: &Lab) -> Verdict {
     const BAN: &str = r##"<rsc_location id="no-primary" rsc="pgsql-clone">
         <rule id="no-primary-rule" role="Promoted" score="-INFINITY">
@@ -51,9 +52,20 @@ pub(crate) fn swap_taken_back(lab: &Lab) -> Verdict {
     let (active, standby) = Site::by_role(lab)?;
     let (kept, mut writers) = (kept_anywhere(lab)?, lab.writers_at_both_sites()?);
     let swap = format!("pgbaton site {} --wait 15s --yes", standby.activation_by_ssh()?);
+    let lift_the_ban = || standby.change(&["cibadmin", "--delete", "--xpath", "//rsc_location[@id='no-primary']"]);
     standby.change(&["cibadmin", "--create", "--scope", "constraints", "--xml-text", BAN])?;
-    let said = standby.expect(standby.console(), &swap, &[1]);
-    standby.change(&["cibadmin", "--delete", "--xpath", "//rsc_location[@id='no-primary']"])?;
+    let said = standby.expect(standby.console(), &swap, &[107]);
+    lift_the_ban()?;
+    assert_says(&said?, &["nothing was changed", "no-primary-rule"])?;
+
+    let ban_at_the_release = format!(
+        r#"case "$*" in *--dry-run*) ;; *release*) cibadmin --create --scope constraints --xml-text '{BAN}' ;; esac
+        exec "$@""#
+    );
+    standby.run(standby.console(), &["sh", "-c", r#"echo "$0" >/run/via"#, &ban_at_the_release])?;
+    standby.wait_until_it_follows()?;
+    let said = standby.expect(standby.console(), &swap.replace("'ssh ", "'sh /run/via ssh "), &[1]);
+    lift_the_ban()?;
     assert_says(&said?, &["taken back", "nobody was promoted"])?;
     demand(active.has_ticket()? && !standby.has_ticket()?, "the ticket should be where it was")?;
     standby.wait_until_it_follows()?;
