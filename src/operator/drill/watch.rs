@@ -91,7 +91,8 @@ pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait
         Err(error) => {
             // A device that hits the node that runs its agent never reports.
             if let Ok(Progress::OthersHit(others)) = watch.look() {
-                return Err(Exit::Attention.because(has_hit(node, &others)));
+                let hit = has_hit(node, &others);
+                return Err(Exit::Attention.because(format!("{hit}; Pacemaker reports the fencing as failed: {error}")));
             }
             return Err(Exit::Attention.because(format!(
                 "the fencing of {node} has failed, so nothing would be recovered if it were lost: {error}; the logs of \

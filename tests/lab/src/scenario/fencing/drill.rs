@@ -63,15 +63,15 @@ fn plug(lab: &Lab, device_of: &str, outlet: &str) -> Verdict {
 
 /// The device's agent runs on the primary, and reports success.
 pub(crate) fn with_two_plugs_swapped(lab: &Lab) -> Verdict {
-    swap_two_plugs(lab, |[primary, ..]| primary)
+    swap_two_plugs(lab, |[primary, ..]| primary, &[])
 }
 
 /// The device's agent runs on the node that it hits, so the fencing times out.
 pub(crate) fn hits_the_fence_agents_node(lab: &Lab) -> Verdict {
-    swap_two_plugs(lab, |[.., second]| second)
+    swap_two_plugs(lab, |[.., second]| second, &["Pacemaker reports the fencing as failed"])
 }
 
-fn swap_two_plugs(lab: &Lab, runs_the_agent: fn(&[String; 3]) -> &String) -> Verdict {
+fn swap_two_plugs(lab: &Lab, runs_the_agent: fn(&[String; 3]) -> &String, also_says: &[&str]) -> Verdict {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     let (cast, client) = (lab.cast()?, busy_client(lab)?);
     let device = format!("fence_{}", cast[1]);
@@ -81,6 +81,7 @@ fn swap_two_plugs(lab: &Lab, runs_the_agent: fn(&[String; 3]) -> &String) -> Ver
     plug(lab, &second, &first)?;
     let said = lab.expect(&primary, &format!("pgbaton drill {first} --yes"), &[1])?;
     assert_says(&said, &[&format!("the fencing of {first} has hit {second}")])?;
+    assert_says(&said, also_says)?;
     // As the drill advises. Pacemaker may have done it already, by the other device.
     lab.power_off(&first)?;
     lab.power_on(&first)?;
