@@ -142,7 +142,11 @@ pub(crate) fn with_barman(lab: &Lab) -> Verdict {
     // Barman disables it only in the files that it knows.
     lab.sql(here, "alter system set archive_command = 'barman-wal-archive backup main %p'")?;
     lab.sql(here, "create table orders as select 1 as n")?;
-    lab.expect(host, "barman switch-wal --force --archive main >&2 && barman backup --wait main >&2", &[0])?;
+    // On an idle PostgreSQL 17, Barman takes the next segment for the backup's last, so `--wait` would never end.
+    let switch = "switch-wal --force --archive main";
+    for command in [switch, "backup main", switch, "check-backup main latest"] {
+        lab.expect(host, &format!("barman {command} >&2"), &[0])?;
+    }
     lab.sql(here, "insert into orders values (2)")?;
     confirmed(lab, here, &format!("pgbaton reinit {host}"), 0)?;
     demand(!lab.syslog(host)?.contains("using pg_basebackup instead"), "the clone should come from Barman")?;
