@@ -154,7 +154,9 @@ fn shell(lab: &Lab, node: &str, line: &str) -> Result<String> {
 /// `settle` waits until a row's command can begin.
 fn take_rows(lab: &Lab, stage: Stage, settle: &dyn Fn(&Row) -> Verdict) -> Verdict {
     for row in TABLE.iter().filter(|row| row.stage == stage) {
-        shell(lab, row.node, "rm -f /run/seen")?;
+        // The setup's commands print each step before they take it. Blocked signals do not show their beginning:
+        // `create` also blocks them while it checks a fence device, and is rightly ended by one that follows the check.
+        shell(lab, row.node, if stage == Stage::Bare { "echo beginning >/run/seen" } else { "rm -f /run/seen" })?;
         settle(row)?;
         let mut count = 0;
         loop {
