@@ -35,10 +35,16 @@ pub(crate) fn exec(node: &str, command: &[String]) -> Result<ExitCode> {
         setns(namespace, flag).doing(|| format!("enter node '{node}'"))?;
     }
     let (program, arguments) = command.split_first().map_or(("bash", &[][..]), |(first, rest)| (first.as_str(), rest));
-    let mut command = if has_systemd { systemd::confined("env") } else { Command::new("env") };
+    // A lab under `nohup`, or in the background of a script, would pass on that SIGHUP or SIGINT is ignored. The lab's
+    // own program is started directly, because `env` would take that name for itself.
+    let (program, leading) = if program == crate::paths::SELF {
+        (program, vec![])
+    } else {
+        ("env", vec!["--default-signal", "--", program])
+    };
+    let mut command = if has_systemd { systemd::confined(program) } else { Command::new(program) };
     let status = command
-        // A lab under `nohup`, or in the background of a script, would pass on that SIGHUP or SIGINT is ignored.
-        .args(["--default-signal", "--", program])
+        .args(leading)
         .args(arguments)
         .env_clear()
         .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
