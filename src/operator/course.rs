@@ -173,7 +173,8 @@ fn conclude(options: &Options, outcome: &Outcome) {
         let command = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
         let command: Vec<_> = command.take_while(|word| !word.contains('=')).take(4).collect();
         // The log hides whatever follows the word "command", which could be a shell's.
-        log_for_absent_user(&format!("'{}' was interrupted: {}", command.join(" "), end.replace("the command", "it")));
+        let end = end.replace("the command", "it").replace("the same command", "it");
+        log_for_absent_user(&format!("'{}' was interrupted: {end}", command.join(" ")));
         state.iter().for_each(|state| log_for_absent_user(&format!("now: {state}")));
     }
 }

@@ -6,6 +6,7 @@ use super::runner::{Call, Runner, soon};
 use super::{sbd, secrets};
 use crate::cluster::cib::Cib;
 use crate::cluster::xml::Element;
+use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::sbd::{Level, RACE_DELAY, SBD_DEVICES, are_same_disks, missing_levels};
@@ -312,9 +313,12 @@ impl NewDevices {
                 own.chain([("action", "monitor")]).flat_map(|(name, value)| [name, "=", value, "\n"]).collect()
             };
             let monitor = Call::in_path(&self.agent).secret_input(self.password.as_deref(), input).until(soon());
-            let failed =
-                |why| refused(format!("the fence device of {node} fails: {why}; correct --fence or the password"));
-            monitor.execute(runner.out).map_err(failed)?;
+            if let Err(why) = monitor.execute(runner.out) {
+                course::refuse_if_interrupted()?;
+                return Err(refused(format!(
+                    "the fence device of {node} fails: {why}; correct --fence or the password"
+                )));
+            }
         }
         Ok(())
     }

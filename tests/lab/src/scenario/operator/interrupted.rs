@@ -137,7 +137,20 @@ pub(crate) fn at_two_sites(lab: &Lab) -> Verdict {
 
 pub(crate) fn on_bare_machines(lab: &Lab) -> Verdict {
     install_packages(lab, "postgresql pacemaker pcs")?;
-    take_rows(lab, Stage::Bare, &|row| if row.line.contains("remove") { assert_is_well(lab) } else { Ok(()) })
+    take_rows(lab, Stage::Bare, &|row| {
+        if row.line == CREATE {
+            return while_a_device_is_checked(lab, row.node);
+        }
+        if row.line.contains("remove") { assert_is_well(lab) } else { Ok(()) }
+    })
+}
+
+/// That check prints no step, so a fence agent that does not answer sends the signal itself.
+fn while_a_device_is_checked(lab: &Lab, node: &str) -> Verdict {
+    let line = r#"printf '#!/bin/sh\n[ $# != 0 ] || { kill -INT $PPID; sleep 60; }\n' >/usr/sbin/fence_silent
+        chmod +x /usr/sbin/fence_silent
+        pgbaton create srv1 srv2 --fence fence_silent --yes; echo "exit code $?""#;
+    assert_says(&shell(lab, node, line)?, &["the command was interrupted", "exit code 107"])
 }
 
 fn shell(lab: &Lab, node: &str, line: &str) -> Result<String> {
