@@ -10,7 +10,7 @@ use crate::policy::overview::facts::Silence;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::policy::rejoin::refusal::StartRefusal;
 use crate::policy::site::report::follows;
-use crate::types::{Role, Score, excerpt, for_shell, size};
+use crate::types::{Promotion, Role, Score, excerpt, for_shell, size};
 
 pub(super) fn not_listening(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
@@ -198,9 +198,9 @@ pub(super) fn backlog(facts: &Facts, sheet: &mut Sheet) -> Checked {
 pub(super) fn score(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     only_if(facts.overview.leader().is_some())?;
-    for member @ Member { name, .. } in streaming(facts).filter(|it| !it.score.is_some_and(Score::allows_promotion)) {
-        // A former primary gets its score from a monitor of its successor.
-        let finding = if was_just_replaced(facts, member) {
+    for Member { name, .. } in streaming(facts).filter(|it| !it.score.is_some_and(Score::allows_promotion)) {
+        // The scores come from the new primary's monitors. The first may find a standby between two timelines.
+        let finding = if recent_promotion(facts).is_some() {
             sheet.normal(format!("{name} has no promotion score yet"))
         } else {
             sheet.warn(format!("{name} streams, but the primary does not count it as a candidate"))
@@ -281,9 +281,12 @@ fn streaming(facts: &Facts) -> impl Iterator<Item = &Member> {
     online(facts).filter(|member| upstream(facts).is_some() && streams(facts, member))
 }
 
+fn recent_promotion(facts: &Facts) -> Option<&Promotion> {
+    facts.published.promotion.as_ref().filter(|it| facts.overview.at.since(it.at) < GRACE)
+}
+
 fn was_just_replaced(facts: &Facts, member: &Member) -> bool {
-    let recent = facts.published.promotion.as_ref().filter(|it| facts.overview.at.since(it.at) < GRACE);
-    recent.is_some_and(|it| it.previous.as_ref() == Some(&member.name) && it.node != member.name)
+    recent_promotion(facts).is_some_and(|it| it.previous.as_ref() == Some(&member.name) && it.node != member.name)
 }
 
 fn last_failure<'a>(facts: &'a Facts, member: &Member) -> Option<&'a FailedAction> {

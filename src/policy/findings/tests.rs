@@ -162,11 +162,13 @@ fn a_reason_is_shown_only_with_the_state_that_it_was_given_for() {
 }
 
 #[test]
-fn a_former_primary_gets_some_seconds_to_return() {
+fn a_promotion_gives_the_former_primary_some_seconds_to_start_and_all_standbys_to_get_a_score() {
     let silent: Change = |it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()));
     let starting = changed(&[silent, |it| it.status.members[1].doing = Some("starting".to_owned())]);
     let unranked = changed(&[|it| it.status.members[1].score = Some(Score::NEVER)]);
-    for (ago, previous, count) in [(5, "srv2", 0), (25, "srv2", 1), (5, "srv3", 1)] {
+    for (ago, previous, counts) in
+        [(5, "srv2", [0, 0]), (25, "srv2", [1, 1]), (5, "srv3", [1, 0]), (25, "srv3", [1, 1])]
+    {
         let promotion = Promotion {
             timeline: Timeline(2),
             node: node("srv1"),
@@ -182,7 +184,7 @@ fn a_former_primary_gets_some_seconds_to_return() {
         let with =
             |overview: &Overview| Facts { published: published.clone(), ..Facts::of(overview.clone(), String::new()) };
         let found = [&starting, &unranked].map(|overview| issues(&with(overview)).len());
-        assert_eq!(found, [count; 2], "{ago} {previous}");
+        assert_eq!(found, counts, "{ago} {previous}");
     }
 }
 
