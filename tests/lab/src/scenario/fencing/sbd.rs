@@ -80,12 +80,17 @@ pub(super) fn fail_to_stop_the_primary(lab: &Lab) -> Verdict {
     })
 }
 
-/// SBD has reset that node, and no other, before another one is promoted.
+/// SBD has reset that node, and no other, before the next promotion. That may be its own: the delay of its start ends
+/// about when its fencing does, and it has the most WAL.
 fn lose_the_primary(lab: &Lab, fail: impl Fn(&str) -> Verdict) -> Verdict {
     let (old, boots, client) = (lab.primary()?, lab.boots(), busy_client(lab)?);
-    let before = resets(&old)?;
+    let (before, timeline) = (resets(&old)?, lab.timeline(&old)?);
     fail(&old)?;
-    lab.wait_until("another primary", LIMIT, |state| state.promoted.iter().any(|node| *node != old))?;
+    let is_promoted_again =
+        || resets(&old).is_ok_and(|count| count > before) && lab.timeline(&old).is_ok_and(|now| now > timeline);
+    lab.wait_until("a promotion", LIMIT, |state| {
+        state.promoted.iter().any(|node| *node != old || is_promoted_again())
+    })?;
     demand(resets(&old)? == before + 1, format!("SBD should have reset {old} once before the promotion"))?;
     end(lab, client)?;
     lab.assert_only_fenced(&old, &boots)
