@@ -95,27 +95,26 @@ const TABLE: &[Row] = {
 };
 
 pub(crate) fn in_a_cluster(lab: &Lab) -> Verdict {
-    if lab.primary()? != "srv1" {
-        lab.switch_over_to("srv1")?;
-    }
     take_rows(lab, Stage::Cluster, &|row| {
         let is_resumed = row.line == "pgbaton resume";
         lab.type_in(row.node, if is_resumed { "pgbaton pause --yes" } else { "pgbaton resume" })?;
-        if is_resumed { Ok(()) } else { lab.wait_for_full_strength() }
+        if is_resumed { Ok(()) } else { settle_on_srv1(lab) }
     })
+}
+
+/// The rows name their nodes, and how often an earlier one has moved the primary depends on when its signals came.
+fn settle_on_srv1(lab: &Lab) -> Verdict {
+    lab.wait_for_full_strength()?;
+    if lab.primary()? != "srv1" {
+        shell(lab, "srv2", "pgbaton switchover --to srv1 --yes")?;
+    }
+    lab.wait_for_full_strength()
 }
 
 /// The drained node has the primary, so that a drain takes all its steps.
 pub(crate) fn in_a_drain(lab: &Lab) -> Verdict {
     take_rows(lab, Stage::Drains, &|row| {
-        if row.line == RETURN {
-            return shell(lab, row.node, DRAIN).map(drop);
-        }
-        lab.wait_for_full_strength()?;
-        if lab.primary()? != "srv1" {
-            shell(lab, row.node, "pgbaton switchover --to srv1 --yes")?;
-        }
-        lab.wait_for_full_strength()
+        if row.line == RETURN { shell(lab, row.node, DRAIN).map(drop) } else { settle_on_srv1(lab) }
     })?;
     shell(lab, "srv2", RETURN)?;
     lab.assert_no_failures()
