@@ -10,10 +10,10 @@
 //! | is disqualified ([`super::disqualification`]) | minus infinity |
 //! | connected, position known, within `maxlag` | 1000, 990, 980 ... by position, less what it has yet to replay; among nearly equal ones by `failover_priority` |
 //! | not ranked yet, and not connected or with more than `REPLAY_TOLERANCE` to replay | 500, so that a location preference of up to 500 does not demote the primary yet |
-//! | state `startup` or `backup`, position unknown, or beyond `maxlag` | minus infinity |
+//! | state `backup`, or beyond `maxlag` | minus infinity |
 //! | connected, and the agent's role may not see more | kept, but ranked behind the others |
-//! | not connected for less than [`GRACE`] | the same |
-//! | not connected for longer | minus infinity |
+//! | not connected, or still connecting, for less than [`GRACE`] | the same |
+//! | for longer | minus infinity |
 //!
 //! Minus infinity is used rather than no score: an administrator's `move` is a location constraint of plus infinity,
 //! and would make Pacemaker demote a primary for a standby that the election must then refuse.
@@ -73,6 +73,12 @@ impl Connected {
     #[must_use]
     pub fn is_hidden(&self) -> bool {
         self.state == SenderState::Hidden && self.flushed.is_none()
+    }
+
+    /// Whether it has yet to ask for WAL, or to report its position. A WAL sender is in the state `startup` again between
+    /// two timelines (`StartReplication` in walsender.c), so a new primary's first monitor may well find that.
+    fn is_connecting(&self) -> bool {
+        self.state == SenderState::Startup || (self.state.may_send_wal() && self.flushed.is_none())
     }
 }
 
@@ -183,14 +189,15 @@ fn worth(flushed: Lsn, replayed: Option<Lsn>) -> Lsn {
     Lsn(flushed.0.saturating_sub(to_replay.saturating_sub(REPLAY_TOLERANCE) / 2))
 }
 
-/// Whether a promotable node keeps its score although its position is unknown: it is briefly disconnected, or its
-/// details are hidden. A node that is seen to be unfit loses its score at once.
+/// Whether a promotable node keeps its score although its position is unknown: it is briefly disconnected or
+/// connecting, or its details are hidden. A node that is seen to be unfit loses its score at once.
 fn is_spared(node: &NodeName, eligible: &BTreeMap<NodeName, Lsn>, view: &View<'_>) -> bool {
     let mut connections = view.connected.iter().filter(|standby| standby.name == *node).peekable();
+    let is_brief = view.missing_for.get(node).is_none_or(|away| *away < GRACE);
     match connections.peek() {
-        None => view.missing_for.get(node).is_none_or(|away| *away < GRACE),
+        None => is_brief,
         Some(_) if eligible.contains_key(node) || view.barred.contains(node) => false,
-        Some(_) => connections.any(Connected::is_hidden),
+        Some(_) => connections.any(|it| it.is_hidden() || (is_brief && it.is_connecting())),
     }
 }
 
@@ -407,12 +414,21 @@ mod tests {
     #[test]
     fn unfit_standbys_lose_their_score_at_once() {
         let scores = [("srv1", "1001"), ("srv2", "1000")];
-        for unfit in [
-            connected("srv2", "startup", Some(MB)),
-            connected("srv2", "backup", Some(MB)),
-            connected("srv2", "streaming", None),
-        ] {
+        for unfit in [connected("srv2", "backup", Some(MB)), connected("srv2", "backup", None)] {
             assert_eq!(Case::new(&[unfit], &scores).changes(), ["srv2=-1000000"]);
+        }
+    }
+
+    #[test]
+    fn a_standby_that_is_connecting_keeps_its_score_as_long_as_one_that_is_away() {
+        let scores = [("srv1", "1001"), ("srv2", "1000")];
+        for (state, flushed) in [("startup", None), ("startup", Some(MB)), ("catchup", None), ("streaming", None)] {
+            let case = || Case::new(&[connected("srv2", state, flushed)], &scores);
+            assert_eq!(case().changes(), [""; 0], "{state}");
+            let stuck = Case { missing_for: [(node("srv2"), GRACE)].into(), ..case() };
+            assert_eq!(stuck.changes(), ["srv2=-1000000"], "{state}");
+            let barred = Case { barred: [node("srv2")].into(), ..case() };
+            assert_eq!(barred.changes(), ["srv2=-1000000"], "{state}");
         }
     }
 

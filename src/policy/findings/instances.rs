@@ -199,7 +199,7 @@ pub(super) fn score(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     only_if(facts.overview.leader().is_some())?;
     for Member { name, .. } in streaming(facts).filter(|it| !it.score.is_some_and(Score::allows_promotion)) {
-        // The scores come from the new primary's monitors. The first may find a standby between two timelines.
+        // The former primary, and a node that the election has excluded, get theirs from a monitor of the new primary.
         let finding = if recent_promotion(facts).is_some() {
             sheet.normal(format!("{name} has no promotion score yet"))
         } else {
