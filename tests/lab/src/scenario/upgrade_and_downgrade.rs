@@ -91,6 +91,8 @@ fn fail_over(lab: &Lab, client: &Client, old: &str, up_to_date: &str, laggard: &
     lab.stop_receiving(laggard)?;
     client.wait_for_rows(50)?;
 
+    // It boots in a second, and would win the election if it were back in time.
+    lab.stays_off_after_fencing(old)?;
     lab.power_off(old)?;
     lab.set_score(up_to_date, up_to_date, WORST)?;
     lab.set_score(up_to_date, laggard, BEST)?;
@@ -99,6 +101,8 @@ fn fail_over(lab: &Lab, client: &Client, old: &str, up_to_date: &str, laggard: &
     })?;
 
     lab.wait_for_primary_on(up_to_date)?;
+    lab.boots_after_fencing(old)?;
+    lab.power_on(old)?;
     lab.receive_again(laggard)?;
     client.wait_for_rows(50)?;
     lab.wait_for_full_strength()?;
