@@ -234,6 +234,8 @@ pub(crate) fn in_pgdgs_layout(lab: &Lab) -> Verdict {
 pub(crate) fn refused(lab: &Lab) -> Verdict {
     let ([primary, first, second], client) = (lab.cast()?, lab.writing_client()?);
     let refuses = |node: &str, phrases: &[&str]| says(lab, node, "pgbaton upgrade --to 17 --yes", 107, phrases);
+    // It is Debian 13's own version.
+    everywhere(lab, "rm -rf /usr/lib/postgresql/17")?;
     refuses(&primary, &["PostgreSQL 17 is not installed"])?;
     says(lab, &primary, "pgbaton upgrade --to 14 --yes", 107, &["cannot go back"])?;
     let new = Postgresql::ensure(&lab.plan.suite, Some(MIDDLE))?;
