@@ -10,7 +10,7 @@
 //! | is disqualified ([`super::disqualification`]) | minus infinity |
 //! | connected, position known, within `maxlag` | 1000, 990, 980 ... by position, less what it has yet to replay; among nearly equal ones by `failover_priority` |
 //! | not ranked yet, and not connected or with more than `REPLAY_TOLERANCE` to replay | 500, so that a location preference of up to 500 does not demote the primary yet |
-//! | state `backup`, or beyond `maxlag` | minus infinity |
+//! | state `backup`, streaming without a position, or beyond `maxlag` | minus infinity |
 //! | connected, and the agent's role may not see more | kept, but ranked behind the others |
 //! | not connected, or still connecting, for less than [`GRACE`] | the same |
 //! | for longer | minus infinity |
@@ -75,10 +75,11 @@ impl Connected {
         self.state == SenderState::Hidden && self.flushed.is_none()
     }
 
-    /// Whether it has yet to ask for WAL, or to report its position. A WAL sender is in the state `startup` again between
-    /// two timelines (`StartReplication` in walsender.c), so a new primary's first monitor may well find that.
+    /// Whether it has yet to ask for WAL, or has only just asked. A WAL sender is in the state `startup` again between two
+    /// timelines (`StartReplication` in walsender.c), so a new primary's first monitor may well find that. One that is
+    /// streaming without a position serves a backup or `pg_receivewal`.
     fn is_connecting(&self) -> bool {
-        self.state == SenderState::Startup || (self.state.may_send_wal() && self.flushed.is_none())
+        self.state == SenderState::Startup || (self.state == SenderState::Catchup && self.flushed.is_none())
     }
 }
 
@@ -414,7 +415,7 @@ mod tests {
     #[test]
     fn unfit_standbys_lose_their_score_at_once() {
         let scores = [("srv1", "1001"), ("srv2", "1000")];
-        for unfit in [connected("srv2", "backup", Some(MB)), connected("srv2", "backup", None)] {
+        for unfit in [connected("srv2", "backup", Some(MB)), connected("srv2", "streaming", None)] {
             assert_eq!(Case::new(&[unfit], &scores).changes(), ["srv2=-1000000"]);
         }
     }
@@ -422,7 +423,7 @@ mod tests {
     #[test]
     fn a_standby_that_is_connecting_keeps_its_score_as_long_as_one_that_is_away() {
         let scores = [("srv1", "1001"), ("srv2", "1000")];
-        for (state, flushed) in [("startup", None), ("startup", Some(MB)), ("catchup", None), ("streaming", None)] {
+        for (state, flushed) in [("startup", None), ("startup", Some(MB)), ("catchup", None)] {
             let case = || Case::new(&[connected("srv2", state, flushed)], &scores);
             assert_eq!(case().changes(), [""; 0], "{state}");
             let stuck = Case { missing_for: [(node("srv2"), GRACE)].into(), ..case() };
