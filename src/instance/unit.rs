@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::files::layout::entries;
 use crate::sys::{Deadline, Program, read_text};
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -21,12 +22,52 @@ pub(super) fn data_directory(unit: &str) -> Option<PathBuf> {
 
 /// The variables that the unit sets, itself or by files. The last of a name counts.
 pub(crate) fn variables(unit: &str) -> Vec<(String, String)> {
-    let mut assignments = words(&property(unit, "Environment"));
-    for file in property(unit, "EnvironmentFiles").lines().filter_map(|line| line.rsplit_once(" (")) {
-        assignments.extend(read_text(file.0).unwrap_or_default().lines().map(|line| words(line).join(" ")));
+    let is_masked = property(unit, "LoadState") == "masked";
+    let Environment { mut assignments, files } =
+        if is_masked { Environment::written_in(&drop_ins(unit)) } else { Environment::of(unit) };
+    for file in files {
+        assignments.extend(read_text(file).unwrap_or_default().lines().map(|line| words(line).join(" ")));
     }
     let pairs = assignments.iter().filter(|it| !it.starts_with(['#', ';'])).filter_map(|it| it.split_once('='));
     pairs.map(|(name, value)| (name.trim().to_owned(), value.to_owned())).collect()
+}
+
+/// A unit's `Environment=` and `EnvironmentFile=`.
+#[derive(Default)]
+struct Environment {
+    assignments: Vec<String>,
+    files: Vec<String>,
+}
+
+impl Environment {
+    fn of(unit: &str) -> Self {
+        let listed = property(unit, "EnvironmentFiles");
+        let files = listed.lines().filter_map(|line| line.rsplit_once(" (")).map(|(file, _)| file.to_owned());
+        Environment { assignments: words(&property(unit, "Environment")), files: files.collect() }
+    }
+
+    fn written_in(text: &str) -> Self {
+        let mut found = Environment::default();
+        for (key, value) in text.lines().filter_map(|line| line.split_once('=')) {
+            match (key.trim(), value.trim()) {
+                ("Environment", "") => found.assignments.clear(),
+                ("Environment", value) => found.assignments.extend(words(value)),
+                ("EnvironmentFile", "") => found.files.clear(),
+                ("EnvironmentFile", value) => found.files.push(value.trim_start_matches('-').to_owned()),
+                _ => {}
+            }
+        }
+        found
+    }
+}
+
+/// The administrator's additions to a unit. systemd 257 no longer reads them once the unit is masked, but they still
+/// tell where the server's data is.
+fn drop_ins(unit: &str) -> String {
+    let directory = PathBuf::from(format!("/etc/systemd/system/{unit}.d"));
+    let mut names = entries(&directory);
+    names.retain(|name| name.to_string_lossy().ends_with(".conf"));
+    names.iter().map(|name| read_text(directory.join(name)).unwrap_or_default() + "\n").collect()
 }
 
 /// systemd puts quotes around an assignment that has blanks.
@@ -49,6 +90,15 @@ fn words(text: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_drop_in_is_read_as_systemd_does() {
+        let text = "[Service]\nEnvironment=OLD=1\nEnvironment=\n#Environment=A=0\nEnvironment = A=1 \"PGDATA=/my data\"\n\
+                    EnvironmentFile=-/etc/sysconfig/pgsql\nUser=postgres";
+        let found = Environment::written_in(text);
+        assert_eq!(found.assignments, ["A=1", "PGDATA=/my data"]);
+        assert_eq!(found.files, ["/etc/sysconfig/pgsql"]);
+    }
 
     #[test]
     fn quotes_hold_an_assignment_together() {
