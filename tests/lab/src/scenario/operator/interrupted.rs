@@ -105,9 +105,10 @@ pub(crate) fn in_a_cluster(lab: &Lab) -> Verdict {
 /// The rows name their nodes, and how often an earlier one has moved the primary depends on when its signals came.
 fn settle_on_srv1(lab: &Lab) -> Verdict {
     lab.wait_for_full_strength()?;
-    if lab.primary()? != "srv1" {
-        shell(lab, "srv2", "pgbaton switchover --to srv1 --yes")?;
+    if lab.primary()? == "srv1" {
+        return Ok(());
     }
+    shell(lab, "srv2", "pgbaton switchover --to srv1 --yes")?;
     lab.wait_for_full_strength()
 }
 
