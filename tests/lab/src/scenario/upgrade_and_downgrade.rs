@@ -65,25 +65,33 @@ fn install(lab: &Lab, client: &Client, node: &str, deb: &Path) -> Verdict {
     if lab.server_of(node)? != server {
         return unexpected(format!("the installation has restarted the server on {node}"));
     }
-    assert_status_names_each_version(lab)?;
+    let (released, _) = packages(lab)?;
+    assert_status_names_each_version(lab, deb == released)?;
     client.wait_for_rows(50)
 }
 
-/// A node with the version under test shows which build each node runs.
-fn assert_status_names_each_version(lab: &Lab) -> Verdict {
-    let mut nodes = BTreeMap::<_, Vec<_>>::new();
+/// A node with the version under test shows which build each node runs. The earliest builds publish no version, so
+/// after a downgrade the one that was published last remains.
+fn assert_status_names_each_version(lab: &Lab, is_downgrade: bool) -> Verdict {
+    let mut versions = BTreeMap::new();
     for node in lab.nodes() {
         let version = lab.run(&node, &["pgbaton", "--version"])?;
-        nodes.entry(version.trim().trim_start_matches("pgbaton ").to_owned()).or_default().push(node);
+        versions.insert(node, version.trim().trim_start_matches("pgbaton ").to_owned());
     }
-    let Some((_, upgraded)) = nodes.iter().find(|(version, _)| version.contains('+')) else {
+    let Some((upgraded, current)) = versions.iter().find(|(_, version)| version.contains('+')) else {
         return Ok(());
     };
-    let status = lab.type_in(&upgraded[0], "pgbaton status")?.stdout;
-    for (version, nodes) in &nodes {
-        assert_says(&status, &[&format!("{version} on {}", nodes.join(", "))])?;
+    let mut nodes = BTreeMap::<_, Vec<&str>>::new();
+    for (node, version) in &versions {
+        let is_earliest = lab.type_in(node, "pgbaton status --help")?.code != 0;
+        if !is_earliest {
+            nodes.entry(version).or_default().push(node);
+        } else if is_downgrade {
+            nodes.entry(current).or_default().push(node);
+        }
     }
-    Ok(())
+    let builds: Vec<_> = nodes.iter().map(|(version, nodes)| format!("{version} on {}", nodes.join(", "))).collect();
+    assert_says(&lab.type_in(upgraded, "pgbaton status")?.stdout, &[&format!("pgbaton {}", builds.join("; "))])
 }
 
 /// The scores favour the standby that is behind, so only the ballots can lead to the right one.
