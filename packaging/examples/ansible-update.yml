@@ -70,4 +70,4 @@
     - name: Show what needs attention
       ansible.builtin.debug:
         msg: "{{ (back.stdout | from_json).warnings }}"
-      when: not ansible_check_mode and (back.stdout | from_json).warnings
+      when: not ansible_check_mode and (back.stdout | from_json).warnings | length > 0
