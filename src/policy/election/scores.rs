@@ -51,7 +51,6 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::followers::is_starting;
 use super::rules::{Verdict, insists};
 use crate::types::{Lsn, NodeName, Priorities, Score, SenderState};
 
@@ -80,7 +79,7 @@ impl Connected {
     /// timelines (`StartReplication` in walsender.c), so a new primary's first monitor may well find that. One that is
     /// streaming without a position serves a backup or `pg_receivewal`.
     fn is_connecting(&self) -> bool {
-        is_starting(self) || (self.state == SenderState::Catchup && self.flushed.is_none())
+        self.state == SenderState::Startup || (self.state == SenderState::Catchup && self.flushed.is_none())
     }
 }
 
