@@ -171,12 +171,23 @@ fn a_standby_asks_for_no_slot_that_is_not_there() {
     let (cluster, primary, standbys) = replicating();
     cluster.attributes.set_promoted(&["srv1"]);
     monitor(&standbys[0], "yes");
+    monitor(&standbys[0], "yes");
     assert_eq!(standbys[0].sql(NAME), "");
     cluster.attributes.take_calls();
     monitor(&standbys[0], "yes");
     assert_eq!(about_slots(&cluster), [""; 0]);
     monitor(&primary, "yes");
     standbys[0].call("notify").meta("notify_type", "post").meta("notify_operation", "promote").run().expect_code(0);
+    monitor(&standbys[0], "yes");
+    wait_until("the slot is in use", || primary.sql(ACTIVE) == "pgbaton_srv2");
+}
+
+#[test]
+fn a_standby_whose_monitor_came_before_the_primarys_takes_its_slot_at_the_next() {
+    let (cluster, primary, standbys) = replicating();
+    cluster.attributes.set_promoted(&["srv1"]);
+    monitor(&standbys[0], "yes");
+    monitor(&primary, "yes");
     monitor(&standbys[0], "yes");
     wait_until("the slot is in use", || primary.sql(ACTIVE) == "pgbaton_srv2");
 }

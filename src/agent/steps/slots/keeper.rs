@@ -199,7 +199,9 @@ pub(super) fn refresh_hold(
     let word = wal_retention::read_hold(keeper.cluster, keeper.deadline.at_most(QUESTION));
     let word = word.map_err(|error| warn_of_cluster(&mut keeper.notes, READ_HOLD, &error)).ok()?;
     keeper.notes.refused.remove(READ_HOLD);
-    if for_name {
+    // After a promotion, the first monitors of all nodes run at once: the primary may be just about to publish.
+    let is_first_miss = word.is_none() && keeper.notes.look_failed_ms.is_none();
+    if for_name && !is_first_miss {
         keeper.notes.name_asked_ms = Some(ms_since_boot());
     }
     if for_slots && word.is_some() {
