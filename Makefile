@@ -5,7 +5,7 @@
 ##   build            the release binary; the default
 ##   install          installs it, below DESTDIR and PREFIX
 ##   deb              a package of that binary, in target/deb (needs debhelper)
-##   docs             the generated parts of docs/, the completions and the manual pages
+##   docs             the generated parts of docs/, the completions, the manual pages and the lab's cluster
 ##   man              only the manual pages, from docs/*.md (installs pandoc)
 ##   lint             rustfmt, clippy and rustdoc; also cargo-deny and the oldest Rust, if installed
 ##
@@ -173,6 +173,7 @@ lint: has-cargo
 .PHONY: docs man
 docs: has-cargo
 	PGBATON_REWRITE_DOCS=1 $(CARGO) test --locked --package pgbaton --test manual reference
+	PGBATON_REWRITE_DOCS=1 $(CARGO) test --locked --package pgbaton --lib setup::sample
 	$(CARGO) run --locked --package pgbaton-generate
 	@$(MAKE) --no-print-directory man
 
@@ -206,7 +207,7 @@ lab-earlier:
 	ENTRY=$(EARLIER_TREE)/ocf/postgresql VERSION=0~earlier-1 $(PACK) $(EARLIER_TREE)/target/release $(EARLIER_TREE) >/dev/null
 
 # Random faults: FAULTS=20 or MINUTES=60; SEED repeats a run, and without one it is drawn and printed first.
-# AGENT=pgbaton, pgsqlms or pgsql. What the cluster is like: PROFILE=drawn (by the seed), plain, or choices like
+# AGENT=pgbaton, pgsqlms or pgsql. What the cluster is like: PROFILE=drawn (by the seed), plain, defaults, or choices like
 # slots=yes,rejoin=clone; NODES=2, 3 or 5 and SYNCHRONOUS=1 override it. WITHOUT=load,slips,sequences makes rounds easier.
 # SYNC=on or strict has the agent manage synchronous commits, with SYNC_STANDBYS=1 to 4 and SYNC_METHOD=any or first.
 # SBD=1 fences three nodes by watchdogs. LAB_DISKS=xfs gives the nodes another file system than ext4.

@@ -379,7 +379,7 @@ impl<'a> Plan<'a> {
         for node in new_among(nodes, &self.members) {
             self.stack.join(runner, &node, Equipment { sbd: sbd.as_ref(), ..self.foundation.equipment() })?;
         }
-        for (name, value) in [("stonith-enabled", "true"), ("start-failure-is-fatal", "false")] {
+        for (name, value) in resources::PROPERTIES {
             resources::set_property(runner, &self.cib, name, value)?;
         }
         runner.run("shorten the shutdown by a checkpoint", server.psql().args(["-c", "CHECKPOINT"]))?;

@@ -182,7 +182,7 @@ impl Fence {
     }
 }
 
-fn add_device(addition: &mut Addition, id: &str, agent: &str, node: &NodeName, parameters: &[(&str, &str)]) {
+pub(super) fn add_device(addition: &mut Addition, id: &str, agent: &str, node: &NodeName, parameters: &[(&str, &str)]) {
     let device = Element::new("primitive", &[("id", id), ("class", "stonith"), ("type", agent)])
         .with(set(id, "instance_attributes", parameters))
         .with(set(id, "meta_attributes", &RECOVERY))

@@ -17,6 +17,8 @@ mod prepare;
 mod remove;
 mod resources;
 mod runner;
+#[cfg(test)]
+mod sample;
 mod sbd;
 mod secrets;
 mod server;

@@ -12,6 +12,7 @@ use crate::instance::installation::not_installed;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::Options;
 use crate::operator::options::absolute;
+use crate::policy::setup::admission::OWN_NETWORKS;
 use crate::types::NodeName;
 
 /// Set up PostgreSQL and systemd on this machine, for pgbaton create or pgbaton node add
@@ -77,7 +78,7 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error> {
     let Arguments { role, address, network, .. } = arguments;
     let (machine, password) = (Machine::check(arguments.name.as_ref())?, &secrets::REPLICATION.choose()?);
-    let (server, own_networks) = (arguments.location.find()?, ["samenet".to_owned()]);
+    let (server, own_networks) = (arguments.location.find()?, [OWN_NETWORKS.to_owned()]);
     let (identity, networks) =
         (arguments.tls.stage(&server.owner)?, if network.is_empty() { &own_networks[..] } else { network });
     let wish = first::Wish { address: *address, networks, role, password, identity: identity.as_ref() };

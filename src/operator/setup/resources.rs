@@ -20,6 +20,8 @@ use crate::types::{NodeName, for_xml};
 pub(super) const RECOVERY: [(&str, &str); 3] =
     [("resource-stickiness", "10"), ("migration-threshold", "5"), ("failure-timeout", "60s")];
 
+pub(super) const PROPERTIES: [(&str, &str); 2] = [("stonith-enabled", "true"), ("start-failure-is-fatal", "false")];
+
 /// How clients find the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Layout {

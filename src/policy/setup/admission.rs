@@ -11,6 +11,8 @@
 
 use crate::types::hba::{Clients, Rule, lists};
 
+/// From where the role is admitted, unless the administrator names networks.
+pub(crate) const OWN_NETWORKS: &str = "samenet";
 /// The databases of the role's rules, by which a second run knows them.
 const OWN_DATABASES: [&str; 3] = ["replication", "replication,postgres", "all,replication"];
 const DATABASES: [&str; 2] = ["postgres", "replication"];

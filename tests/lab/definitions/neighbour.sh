@@ -1,5 +1,5 @@
 #!/bin/bash
-# A second database cluster on the nodes of pcs-examples/three-nodes-vip.sh: a port and a directory of its own, and no address.
+# A second database cluster on the same nodes: a port and a directory of its own, and no address.
 set -euo pipefail
 
 BINDIR=${BINDIR:-/usr/lib/postgresql/15/bin}
@@ -17,4 +17,5 @@ pcs resource create neighbour "$AGENT" bindir="$BINDIR" pgdata="$PGDATA" pgport=
     op monitor interval=2s timeout=10s role=Promoted \
     op monitor interval=10s timeout=10s role=Unpromoted \
     op notify timeout=60s \
+    meta resource-stickiness=10 migration-threshold=5 failure-timeout=60s \
     promotable promoted-max=1 notify=true

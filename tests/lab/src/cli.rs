@@ -30,13 +30,13 @@ pub(crate) struct WishArgs {
     /// Names of the nodes, parted by commas
     #[arg(long, value_delimiter = ',')]
     nodes: Option<Vec<String>>,
-    /// The cluster definition of pcs-examples/ to run, without .sh
+    /// The cluster definition of pcs-examples/ to run, without .sh, instead of that of pgbaton create
     #[arg(long, default_value = build::USUAL_EXAMPLE)]
     example: String,
     /// The resource agent to run
     #[arg(long, default_value = "ocf:pgbaton:postgresql")]
     agent: String,
-    /// What the cluster is like: plain, debian, careful, two-nodes, second-site, or choices like slots=yes,rejoin=clone
+    /// What the cluster is like: plain, defaults, debian, careful, two-nodes, second-site, or choices like slots=yes,rejoin=clone
     #[arg(long, default_value = "plain")]
     profile: Profile,
     /// The agent's package, which every node installs

@@ -2,6 +2,7 @@
 //! two sites a swap, the loss of a site and the way back.
 
 use crate::cluster::build::Wish;
+use crate::cluster::created::CREATED;
 use crate::error::Result;
 use crate::harness::pgbouncer::{Pgbouncer, Unharmed};
 use crate::harness::sites::{self, Site, eventually};
@@ -9,7 +10,11 @@ use crate::harness::sync::Rule;
 use crate::harness::{Lab, Report, full_strength};
 
 pub(crate) fn show(wish: &Wish) -> Result<()> {
-    println!("building a cluster of {} with pcs-examples/{}.sh ...", wish.nodes.join(", "), wish.example);
+    let how = match wish.example.as_str() {
+        CREATED => "as pgbaton node prepare and pgbaton create make it".to_owned(),
+        example => format!("with pcs-examples/{example}.sh"),
+    };
+    println!("building a cluster of {} {how} ...", wish.nodes.join(", "));
     let lab = full_strength::build_anew(wish)?;
     println!("setting sync=on, as the README does, and starting PgBouncer with packaging/examples/pgbouncer.ini ...");
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;

@@ -19,6 +19,7 @@ pub(crate) const PREFIX_LENGTH: u8 = 24;
 pub(crate) const NETWORK_CIDR: &str = "192.0.2.0/24";
 /// In the place of an example's name: no other scenario takes such a lab for its own.
 pub(crate) const BARE: &str = "bare";
+pub(crate) const PGBATON: &str = "ocf:pgbaton:postgresql";
 const FIRST_NODE: usize = 11;
 const WITNESS: usize = 50;
 const FIRST_CLIENT: usize = 200;
@@ -210,6 +211,11 @@ impl Plan {
     pub(crate) fn names(&self) -> String {
         let names: Vec<_> = self.nodes.iter().map(|node| node.name.as_str()).collect();
         names.join(", ")
+    }
+
+    /// Whether the agent keeps replication slots here.
+    pub(crate) fn has_slots(&self) -> bool {
+        self.agent == PGBATON && self.profile.uses_slots()
     }
 
     /// PAF cannot take a crashed primary back: its nodes boot without their cluster services after fencing,

@@ -124,7 +124,12 @@ impl Stage {
         if self.contender == Contender::Floor {
             start_unmanaged_servers(&lab)?;
         }
-        self.wait_until_ready(&lab, FIRST_LIMIT).map(|()| lab)
+        self.wait_until_ready(&lab, FIRST_LIMIT)?;
+        // A standby connects anew when it is given its slot.
+        if lab.plan.has_slots() {
+            lab.wait_for_slots()?;
+        }
+        Ok(lab)
     }
 
     /// Goes on with another version of this agent, in the cluster that is up.

@@ -11,6 +11,7 @@ use std::time::Duration;
 use nix::mount::{MntFlags, umount2};
 
 use super::configured::Configured;
+use super::created::{self, CREATED};
 use super::database::Database;
 use super::node_shell::{check_on, run_on};
 use super::{claim, instances, state::State};
@@ -29,12 +30,14 @@ const EXAMPLE_LIMIT: Duration = Duration::from_secs(240);
 const REMOVE_LIMIT: Duration = Duration::from_secs(60);
 /// corosync's authkey may have up to 4096 bytes; this is what corosync-keygen makes.
 const AUTHKEY_BYTES: usize = 256;
-/// The example that most labs are built by.
-pub(crate) const USUAL_EXAMPLE: &str = "three-nodes-vip";
+/// What most labs are built by.
+pub(crate) const USUAL_EXAMPLE: &str = CREATED;
+/// The script of `pcs-examples` for such a cluster.
+pub(crate) const PCS_EXAMPLE: &str = "three-nodes-vip";
 /// Pacemaker's promotable agent that only notes its role.
 pub(crate) const STATEFUL: &str = "ocf:pacemaker:Stateful";
 /// The definitions that are run often, and change nothing but the CIB.
-const CACHED: [&str; 3] = [USUAL_EXAMPLE, "paf", "shell-agent"];
+const CACHED: [&str; 3] = [PCS_EXAMPLE, "paf", "shell-agent"];
 /// The definition of the second database cluster.
 const NEIGHBOUR: &str = "neighbour";
 /// The definition that replaces the fence devices.
@@ -193,7 +196,7 @@ pub(super) fn prepare_run_directory(plan: &Plan) -> Result<()> {
 }
 
 fn prepare_disks(plan: &Plan) -> Result<()> {
-    let example = example(plan)?;
+    let example = if plan.example == CREATED { None } else { Some(example(plan)?) };
     prepare_run_directory(plan)?;
     let mut authkey = vec![0; AUTHKEY_BYTES];
     File::open("/dev/urandom")
@@ -207,7 +210,9 @@ fn prepare_disks(plan: &Plan) -> Result<()> {
             clock::install(&node.name, library)?;
         }
         let home = paths::upper(&node.name).join("root");
-        disk::write(&home.join(format!("{}.sh", plan.example)), &example)?;
+        if let Some(example) = &example {
+            disk::write(&home.join(format!("{}.sh", plan.example)), example)?;
+        }
         for name in [NEIGHBOUR, SBD] {
             disk::write(&home.join(format!("{name}.sh")), definition(name)?)?;
         }
@@ -221,8 +226,8 @@ fn example(plan: &Plan) -> Result<String> {
     if plan.agent == STATEFUL {
         return Ok(example.replace(r#"bindir="$BINDIR" pgdata="$PGDATA""#, ""));
     }
-    let (data, configuration) = (plan.pgdata().display().to_string(), plan.configuration().display().to_string());
-    let parameters = plan.profile.parameters(&data, &configuration);
+    let parameters: Vec<_> =
+        parameters_of_profile(plan).iter().map(|(name, value)| format!("{name}=\"{value}\"")).collect();
     if parameters.is_empty() {
         return Ok(example);
     }
@@ -231,6 +236,22 @@ fn example(plan: &Plan) -> Result<String> {
         Some(place) => Ok(example.replace(place, &format!("{place} {}", parameters.join(" ")))),
         None => unexpected(format!("the example {} has no place for '{}'", plan.example, parameters.join(" "))),
     }
+}
+
+fn parameters_of_profile(plan: &Plan) -> Vec<(String, String)> {
+    let (data, configuration) = (plan.pgdata().display().to_string(), plan.configuration().display().to_string());
+    let words = plan.profile.parameters(&data, &configuration);
+    words.iter().filter_map(|it| it.split_once('=')).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+/// All parameters of the agent.
+fn parameters(plan: &Plan) -> Vec<(String, String)> {
+    if plan.agent == STATEFUL {
+        return Vec::new();
+    }
+    let paths = [("bindir", plan.bindir()), ("pgdata", plan.pgdata_of_agent())];
+    let paths = paths.map(|(name, path)| (name.to_owned(), path.display().to_string()));
+    [paths.to_vec(), parameters_of_profile(plan)].concat()
 }
 
 /// It belongs to the servers' owner, whose number is the image's.
@@ -301,6 +322,10 @@ fn run_example(plan: &Plan) -> Result<()> {
     ];
     let run = || run_definition(plan, &plan.example, &settings);
     match names.first() {
+        Some(first) if plan.example == CREATED => {
+            created::define(plan, first, &parameters(plan))?;
+            verify(first)
+        }
         Some(first) if CACHED.contains(&plan.example.as_str()) => {
             Configured::by(plan, &example(plan)?, &settings)?.load_or(first, run)?;
             verify(first)

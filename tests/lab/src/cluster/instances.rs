@@ -3,21 +3,20 @@
 use std::process::Command;
 use std::time::Duration;
 
+use super::created;
 use super::database::Database;
 use super::node_shell::{check_on, run_on};
 use crate::error::{Error, Result};
 use crate::node::{disk, power_cut};
 use crate::plan::{Plan, VIP};
-use crate::profile::{Guard, Layout, MONITOR_ROLE, PASSWORD, Role};
+use crate::profile::{Guard, Layout, MONITOR_ROLE, PASSWORD, Role, Setup};
 use crate::{paths, run};
 
 const INITDB_LIMIT: Duration = Duration::from_secs(120);
 const BASEBACKUP_LIMIT: Duration = Duration::from_secs(120);
 
-/// The same on all nodes; what differs per node is in the file that is included. Everything else is as `initdb` makes it, and
-/// Debian's `pg_createcluster`: no WAL is kept for standbys, and timeouts are those of most clusters out there.
+/// The socket and the log. What replication needs, and what differs per node, is in the file that is included.
 const SETTINGS: &str = "\
-listen_addresses = '*'
 unix_socket_directories = '/var/run/postgresql'
 log_line_prefix = '%m [%p] %q%u@%d '
 log_replication_commands = on
@@ -31,18 +30,26 @@ log_truncate_on_rotation = off
 /// The last line, as pgbaton-settings(7) asks.
 const SHARED: &str = "include_if_exists = 'pgbaton_settings.conf'";
 
-/// What the client writes into, and who it is; what pg_rewind asks of its source's role. One statement per line, for the single-user server.
-const FIRST_STATEMENTS: &str = "\
-create role replicator login replication
-create role client login
-create schema lab authorization client
-create table lab.rows (client integer not null, n bigint not null)
-alter table lab.rows owner to client
-grant execute on function pg_catalog.pg_ls_dir(text, boolean, boolean) to replicator
-grant execute on function pg_catalog.pg_stat_file(text, boolean) to replicator
-grant execute on function pg_catalog.pg_read_binary_file(text) to replicator
-grant execute on function pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean) to replicator
+/// What the client writes into, and who it is.
+const CLIENT: &str = "\
+create role client login;
+create schema lab authorization client;
+create table lab.rows (client integer not null, n bigint not null);
+alter table lab.rows owner to client;
 ";
+
+/// The replication role with no more than pg_rewind asks of its source's.
+const ROLE_BY_HAND: &str = "\
+create role replicator login replication;
+grant execute on function pg_catalog.pg_ls_dir(text, boolean, boolean) to replicator;
+grant execute on function pg_catalog.pg_stat_file(text, boolean) to replicator;
+grant execute on function pg_catalog.pg_read_binary_file(text) to replicator;
+grant execute on function pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean) to replicator;
+";
+
+/// The server for the first statements. No standby is there that their commits could wait for.
+const ALONE: &str = "-k /tmp -p 5432 -c listen_addresses= -c synchronous_standby_names= -c archive_mode=off \
+                     -c logging_collector=off -c fsync=off";
 
 /// Makes the instance on the first node and copies it, cleanly stopped, to the others.
 pub(crate) fn make(plan: &Plan) -> Result<()> {
@@ -101,10 +108,9 @@ fn init(plan: &Plan, database: Database, node: &str) -> Result<()> {
     let bindir = plan.bindir().display().to_string();
     let pgdata = plan.data_of(database).display().to_string();
     let checksums = checksums_option(plan);
-    // No standby is there that the statements' commits could wait for (`synchronous_standby_names=`): since 15.13 a single-user server waits as well.
     let (statements, own) = match database {
         Database::First => (first_statements(plan), disk::NODE_CONF),
-        Database::Neighbour => (FIRST_STATEMENTS.to_owned(), disk::NEIGHBOUR_CONF),
+        Database::Neighbour => (format!("{ROLE_BY_HAND}{CLIENT}"), disk::NEIGHBOUR_CONF),
     };
     let volume = plan.volume().display().to_string();
     // Both are made before the server runs for the first time.
@@ -115,12 +121,14 @@ fn init(plan: &Plan, database: Database, node: &str) -> Result<()> {
         (Database::Neighbour, _) | (_, Layout::Together | Layout::Debian | Layout::DebianByDatadir) => String::new(),
     };
     let script = format!(
-        "set -e
+        "set -e; cd /
          {bindir}/initdb --pgdata={pgdata} {checksums} --auth-local=peer --auth-host=trust \
             --encoding=UTF8 --locale=C.UTF-8 --no-sync >/dev/null
          cat >> {pgdata}/postgresql.conf <<'END'\n{SETTINGS}include '{own}'\n{SHARED}\nEND
          {elsewhere}
-         {bindir}/postgres --single -D {pgdata} -c logging_collector=off -c synchronous_standby_names= postgres <<'END' >/dev/null\n{statements}END\n"
+         {bindir}/pg_ctl start --silent --pgdata={pgdata} -o '{ALONE}' --log=/tmp/first.log || {{ cat /tmp/first.log >&2; false; }}
+         {bindir}/psql -Xq -h /tmp -p 5432 -v ON_ERROR_STOP=1 -v role=replicator <<'END' >/dev/null\n{statements}END
+         {bindir}/pg_ctl stop --silent --pgdata={pgdata}\n"
     );
     let output = run_on(node, &["runuser", "-u", "postgres", "--", "bash", "-c", &script], INITDB_LIMIT)?;
     match output.code == 0 && !output.stderr.contains("ERROR") {
@@ -134,16 +142,24 @@ fn init(plan: &Plan, database: Database, node: &str) -> Result<()> {
 }
 
 fn first_statements(plan: &Plan) -> String {
-    let mut statements = FIRST_STATEMENTS.to_owned();
+    let mut statements = match plan.profile.setup {
+        Setup::Prepared => format!(
+            "{}set password_encryption = 'scram-sha-256';\nalter role replicator password '{}';\n",
+            created::ROLE,
+            created::PASSWORD
+        ),
+        Setup::ByHand => ROLE_BY_HAND.to_owned(),
+    };
+    statements += CLIENT;
     if plan.profile.has_role_of_its_own() {
         let password = if plan.profile.role == Role::Password { PASSWORD } else { "" };
-        statements += &format!("create role {MONITOR_ROLE} login password '{password}'\n");
-        statements += &format!("grant pg_monitor to {MONITOR_ROLE}\n");
+        statements += &format!("create role {MONITOR_ROLE} login password '{password}';\n");
+        statements += &format!("grant pg_monitor to {MONITOR_ROLE};\n");
     }
     if plan.profile.layout == Layout::Linked {
         let space = plan.volume().join("space");
-        statements += &format!("create tablespace elsewhere location '{}'\n", space.display());
-        statements += "alter table lab.rows set tablespace elsewhere\n";
+        statements += &format!("create tablespace elsewhere location '{}';\n", space.display());
+        statements += "alter table lab.rows set tablespace elsewhere;\n";
     }
     statements
 }

@@ -3,6 +3,7 @@
 pub(crate) mod build;
 pub(crate) mod claim;
 mod configured;
+pub(crate) mod created;
 pub(crate) mod database;
 pub(crate) mod instances;
 pub(crate) mod node_shell;

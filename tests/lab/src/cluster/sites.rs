@@ -7,8 +7,8 @@ use std::thread;
 
 use super::build::{self, Wish};
 use super::configured::Configured;
-use super::instances;
 use super::node_shell::check_on;
+use super::{created, instances};
 use crate::error::{Doing, Result, unexpected};
 use crate::net::NODES_OF_A_SITE;
 use crate::node::{disk, power_cut};
@@ -19,15 +19,8 @@ use crate::{package, paths, switch};
 pub(crate) const EXAMPLE: &str = "two-sites";
 /// A machine that belongs to neither site.
 pub(crate) const ARBITRATOR: &str = "arbitrator";
-/// That of the replication role. With `trust`, a program that runs as the wrong user would go unnoticed.
-pub(crate) const PASSWORD: &str = "database-secret";
-/// What the manual advises, with sizes that fit the lab.
-const SETTINGS: &str = "\
-wal_keep_size = '64MB'
-max_slot_wal_keep_size = '1GB'
-wal_retrieve_retry_interval = '500ms'
-wal_receiver_status_interval = '1s'
-";
+/// What the manual advises besides the settings of `node prepare`, with a size that fits the lab.
+const SETTINGS: &str = "wal_keep_size = '64MB'\n";
 
 /// The names and addresses of one site.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,8 +110,7 @@ fn prepare_disks(plan: &Plan) -> Result<()> {
             disk::write(&upper.join(format!("root/{EXAMPLE}.sh")), build::definition(EXAMPLE)?)?;
             let file = upper.join(disk::NODE_CONF.trim_start_matches('/'));
             let usual = fs::read_to_string(&file).doing(|| format!("read {}", file.display()))?;
-            let upstream = format!("{} tcp_user_timeout=10000", place.address);
-            disk::write(&file, format!("{SETTINGS}{}", usual.replace(VIP, &upstream)))?;
+            disk::write(&file, format!("{SETTINGS}{}", usual.replace(VIP, place.address)))?;
             disk::write(&upper.join("etc/postgresql/pg_hba.conf"), pg_hba())?;
         }
     }
@@ -127,28 +119,21 @@ fn prepare_disks(plan: &Plan) -> Result<()> {
 
 fn pg_hba() -> String {
     format!(
-        "local all all peer\n\
-         host replication replicator samehost reject\n\
-         host replication,postgres replicator {NETWORK_CIDR} scram-sha-256\n\
+        "{}local all all peer\n\
          host all client {NETWORK_CIDR} trust\n\
-         host all postgres 127.0.0.1/32 trust\n"
+         host all postgres 127.0.0.1/32 trust\n",
+        created::RULES
     )
 }
 
-/// The database on the first node, and its configuration and password on all.
+/// The database on the first node, and its configuration on all.
 fn make_database(plan: &Plan) -> Result<()> {
     let [first, _] = A.nodes;
     instances::make(&only(plan, &[first]))?;
-    let (bindir, configuration) = (plan.bindir().display().to_string(), plan.configuration().display().to_string());
-    let alter = format!("alter role replicator password '{PASSWORD}'; grant pg_monitor to replicator");
-    let single = format!("{bindir}/postgres --single -D {configuration} -c password_encryption=scram-sha-256 postgres");
+    let configuration = plan.configuration().display().to_string();
     let as_owner = |node, script: &str| check_on(node, &["runuser", "-u", "postgres", "--", "bash", "-ec", script]);
-    as_owner(first, &format!("{single} <<<\"{alter}\""))?;
     let settings = check_on(first, &["grep", "^[a-z]", &format!("{configuration}/postgresql.conf")])?;
-    let script = format!(
-        "cat >{configuration}/postgresql.conf <<'END'\n{settings}END\n\
-         umask 077; echo '*:*:*:replicator:{PASSWORD}' >~postgres/.pgpass"
-    );
+    let script = format!("cat >{configuration}/postgresql.conf <<'END'\n{settings}END\n");
     A.nodes.into_iter().chain(B.nodes).try_for_each(|node| as_owner(node, &script).map(drop))
 }
 

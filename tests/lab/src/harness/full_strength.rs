@@ -56,6 +56,9 @@ pub(crate) fn build_anew(wish: &Wish) -> Result<Lab> {
     build::up(wish)?;
     let lab = Lab::attach()?;
     wait_for(&lab, FIRST_LIMIT)?;
+    if lab.plan.has_slots() {
+        lab.wait_for_slots()?;
+    }
     Ok(lab)
 }
 
@@ -205,7 +208,9 @@ fn mend(lab: &Lab) -> Result<()> {
         lab.wait_until_sync_is_taken_back()?;
         wait_for(lab, MEND_LIMIT)?;
     }
-    if !lab.plan.profile.uses_slots() {
+    if lab.plan.has_slots() {
+        lab.wait_for_slots()?;
+    } else {
         lab.wait_until_slots_are_taken_back()?;
     }
     lab.nodes().iter().try_for_each(|node| lab.forget_what_was_kept(node))?;

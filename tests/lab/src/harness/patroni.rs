@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Lab;
+use crate::cluster::created::PASSWORD;
 use crate::error::Result;
 
 /// Returns its host and port.
@@ -31,7 +32,10 @@ pub(crate) fn configuration(lab: &Lab, scope: &str, node: &str, etcd: &str, dcs:
             "data_dir": lab.plan.pgdata(),
             "bin_dir": lab.plan.bindir(),
             "parameters": { "hba_file": "/etc/postgresql/pg_hba.conf", "unix_socket_directories": "/var/run/postgresql" },
-            "authentication": { "superuser": { "username": "postgres" }, "replication": { "username": "replicator" } },
+            "authentication": {
+                "superuser": { "username": "postgres" },
+                "replication": { "username": "replicator", "password": PASSWORD },
+            },
         },
     }))
 }

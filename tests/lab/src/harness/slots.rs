@@ -7,7 +7,7 @@ use crate::cluster::node_shell::sql_on;
 use crate::error::{Result, unexpected};
 use crate::wait::{self, Seen};
 
-/// A standby that was told of no slot asks again after a minute.
+/// A standby that was twice told of no slot asks again after a minute.
 const SLOTS_LIMIT: Duration = Duration::from_secs(150);
 /// WAL that makes a standby look whether slots can be moved: more than four segments.
 const MEGABYTES_OF_A_LOOK: u64 = 80;
@@ -37,7 +37,7 @@ impl Lab {
 
     // --- waiting ---------------------------------------------------------------------------------------------------
 
-    /// Makes these settings, which bound the slots, on all nodes for this scenario only, and waits until the agent uses
+    /// Makes these settings, with their bound for the slots, on all nodes for this scenario only, and waits until the agent uses
     /// slots. The primary comes first: a standby asks whether that has its slot, and not too often.
     pub(crate) fn use_slots(&self, settings: &str) -> Result<()> {
         let primary = self.primary()?;
@@ -59,15 +59,24 @@ impl Lab {
     }
 
     fn lack_of_slots(&self) -> Result<Option<String>> {
-        let primary = self.primary()?;
+        let (primary, others) = (self.primary()?, self.nodes().len() - 1);
         for node in self.nodes() {
-            let (wanted, there) = (self.slots_of_others(&node), sql_on(&node, AGENTS_SLOTS)?);
-            if there != wanted {
+            let there = sql_on(&node, AGENTS_SLOTS)?;
+            if !self.has_slots_of_others(&node, &there) {
                 return Ok(Some(format!("{node} has the slots '{there}'")));
             }
         }
         let used = sql_on(&primary, USED_SLOTS)?;
-        Ok((used != self.slots_of_others(&primary)).then(|| format!("of {primary}'s slots '{used}' are in use")))
+        Ok((used.split_whitespace().count() != others).then(|| format!("of {primary}'s slots '{used}' are in use")))
+    }
+
+    fn has_slots_of_others(&self, node: &str, there: &str) -> bool {
+        let nodes = self.nodes();
+        if nodes.iter().all(|name| name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit())) {
+            return there == self.slots_of_others(node);
+        }
+        // The other names get a hash, so that a node's own slot cannot be told from the rest.
+        there.split_whitespace().count() >= nodes.len() - 1
     }
 
     fn slots_of_others(&self, node: &str) -> String {

@@ -7,10 +7,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use super::{mounts, power_cut, sbd};
+use crate::cluster::created;
 use crate::cluster::database::Database;
 use crate::error::{Doing, Result, unexpected};
 use crate::plan::{Duty, NETWORK_CIDR, Node, Plan, VIP};
-use crate::profile::{MONITOR_ROLE, PASSWORD_IN_FILE, Role};
+use crate::profile::{MONITOR_ROLE, PASSWORD_IN_FILE, Role, Setup};
 use crate::{paths, run};
 
 const COPY_LIMIT: Duration = Duration::from_secs(30);
@@ -20,6 +21,12 @@ pub(crate) const NODE_CONF: &str = "/etc/postgresql/node.conf";
 pub(crate) const NEIGHBOUR_CONF: &str = "/etc/postgresql/neighbour.conf";
 const HBA: &str = "/etc/postgresql/pg_hba.conf";
 const NEIGHBOUR_HBA: &str = "/etc/postgresql/neighbour_hba.conf";
+/// What `pg_createcluster` sets, and `node prepare` then makes replication use.
+const DEBIANS_TLS: &str = "\
+ssl = on
+ssl_cert_file = '/etc/ssl/certs/ssl-cert-snakeoil.pem'
+ssl_key_file = '/etc/ssl/private/ssl-cert-snakeoil.key'
+";
 const SHELL_FUNCTIONS: &str = "usr/lib/ocf/lib/heartbeat/ocf-shellfuncs";
 /// How Debian 12's functions set a promotion score, and what its crm_attribute understands also for -INFINITY.
 const BROKEN_CALL: &str = "${HA_SBIN_DIR}/crm_attribute -p $@";
@@ -39,15 +46,15 @@ pub(crate) fn prepare(plan: &Plan, node: &Node, authkey: &[u8]) -> Result<()> {
     mounts::set_mode(&upper.join("etc/corosync/authkey"), 0o400)?;
     let own = |path: &str| upper.join(path.trim_start_matches('/'));
     write(&own(NODE_CONF), node_conf(plan, node))?;
-    write(&own(HBA), pg_hba(plan.profile.role))?;
+    write(&own(HBA), pg_hba(plan.profile.setup, plan.profile.role))?;
     let (image, directory) = (paths::image(&plan.suite), own("/etc/postgresql"));
     chown(&directory, Some(user_id(&image, "postgres")?), None)
         .doing(|| "give /etc/postgresql its owner".to_owned())?;
     write(&upper.join("etc/postgresql/pg_ident.conf"), format!("agent postgres {MONITOR_ROLE}\n"))?;
-    write_password(plan, &upper)?;
+    write_passwords(plan, &upper)?;
     if plan.profile.has_neighbour() {
         write(&own(NEIGHBOUR_CONF), neighbour_conf(plan, node))?;
-        write(&own(NEIGHBOUR_HBA), pg_hba(Role::Superuser))?;
+        write(&own(NEIGHBOUR_HBA), pg_hba(Setup::ByHand, Role::Superuser))?;
     }
     name_psql(plan, &upper)?;
     install_fence_agent(&upper)?;
@@ -93,13 +100,20 @@ fn make_machine(plan: &Plan, node: &Node) -> Result<()> {
 }
 
 /// In the file where `psql` looks for it. It counts only as long as nobody else may read it.
-fn write_password(plan: &Plan, upper: &Path) -> Result<()> {
-    if plan.profile.role != Role::Password {
+fn write_passwords(plan: &Plan, upper: &Path) -> Result<()> {
+    let mut lines = String::new();
+    if plan.profile.setup == Setup::Prepared {
+        lines += &format!("*:5432:*:replicator:{}\n", created::PASSWORD);
+    }
+    if plan.profile.role == Role::Password {
+        lines += &format!("*:*:*:{MONITOR_ROLE}:{PASSWORD_IN_FILE}\n");
+    }
+    if lines.is_empty() {
         return Ok(());
     }
     let (image, home) = (paths::image(&plan.suite), upper.join("var/lib/postgresql"));
     let file = home.join(".pgpass");
-    write(&file, format!("*:*:*:{MONITOR_ROLE}:{PASSWORD_IN_FILE}\n"))?;
+    write(&file, lines)?;
     mounts::set_mode(&file, 0o600)?;
     let (user, group) = (user_id(&image, "postgres")?, group_id(&image, "postgres")?);
     let give =
@@ -195,9 +209,15 @@ fn node_conf(plan: &Plan, node: &Node) -> String {
     let (name, upstream) = (&node.name, plan.upstream_of(&node.name));
     let nodes: Vec<_> = plan.cluster_nodes().map(|node| node.name.as_str()).collect();
     let profile: String = plan.profile.lines(&nodes, name).iter().map(|line| format!("{line}\n")).collect();
+    let setup = match plan.profile.setup {
+        Setup::Prepared => format!("{DEBIANS_TLS}{}", created::settings(name, upstream)),
+        Setup::ByHand => format!(
+            "listen_addresses = '*'\n\
+             primary_conninfo = 'host={upstream} user=replicator application_name={name} connect_timeout=3 keepalives_idle=10'\n"
+        ),
+    };
     format!(
-        "{profile}cluster_name = '{name}'\n\
-         primary_conninfo = 'host={upstream} user=replicator application_name={name} connect_timeout=3 keepalives_idle=10'\n\
+        "{setup}{profile}cluster_name = '{name}'\n\
          hba_file = '{HBA}'\n\
          ident_file = '/etc/postgresql/pg_ident.conf'\n\
          include_if_exists '/etc/postgresql/wal.conf'\n\
@@ -214,6 +234,7 @@ fn neighbour_conf(plan: &Plan, node: &Node) -> String {
     let others = others.collect::<Vec<_>>().join(", ");
     format!(
         "port = {port}\n\
+         listen_addresses = '*'\n\
          wal_keep_size = '512MB'\n\
          synchronous_standby_names = 'ANY 1 ({others})'\n\
          cluster_name = '{name}'\n\
@@ -222,19 +243,24 @@ fn neighbour_conf(plan: &Plan, node: &Node) -> String {
     )
 }
 
-/// Everybody in the lab's network may come in, but no instance may replicate from itself.
-fn pg_hba(role: Role) -> String {
+/// Every client in the lab's network may come in, but no instance may replicate from itself.
+fn pg_hba(setup: Setup, role: Role) -> String {
     let agent = match role {
         Role::Superuser => String::new(),
         Role::Monitor => format!("local all {MONITOR_ROLE} peer map=agent\n"),
         Role::Password => format!("local all {MONITOR_ROLE} scram-sha-256\n"),
     };
+    let replication = match setup {
+        Setup::Prepared => created::RULES.to_owned(),
+        Setup::ByHand => format!(
+            "host replication all {VIP}/32 reject\n\
+             host replication all samehost reject\n\
+             host replication replicator,postgres {NETWORK_CIDR} trust\n"
+        ),
+    };
     format!(
-        "{agent}local all all peer\n\
+        "{replication}{agent}local all all peer\n\
          local replication all peer\n\
-         host replication all {VIP}/32 reject\n\
-         host replication all samehost reject\n\
-         host replication replicator,postgres {NETWORK_CIDR} trust\n\
          host all all {NETWORK_CIDR} trust\n\
          host all all 127.0.0.1/32 trust\n"
     )

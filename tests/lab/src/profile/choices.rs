@@ -9,6 +9,7 @@ use super::sync::{SyncMethod, SyncMode, SyncStandbys};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub(crate) struct Profile {
+    pub setup: Setup,
     pub nodes: Nodes,
     pub wal: Wal,
     pub slots: Slots,
@@ -26,6 +27,17 @@ pub(crate) struct Profile {
     pub sync: SyncMode,
     pub sync_standbys: SyncStandbys,
     pub sync_method: SyncMethod,
+}
+
+/// Who has set PostgreSQL up for replication.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Setup {
+    /// `pgbaton node prepare`: its settings, its role with a password, and its rules.
+    #[default]
+    Prepared,
+    /// Somebody who has changed no default that replication can do with, and trusts the network.
+    ByHand,
 }
 
 /// How many nodes there are; two have a quorum device.
@@ -47,13 +59,13 @@ pub(crate) enum Wal {
     Much,
 }
 
-/// The agent's slots: none, `auto` with `max_slot_wal_keep_size`, or `yes` without.
+/// The agent's slots: `auto` with `max_slot_wal_keep_size`, none, or `yes` without a bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Slots {
     #[default]
-    Off,
     Bounded,
+    Off,
     Yes,
 }
 
@@ -190,21 +202,27 @@ impl Profile {
         let is_small = self.nodes == Nodes::Two;
         let (has_own_role, is_cascaded) = (self.has_role_of_its_own(), self.cascade == Cascade::Last);
         let table = [
-            (has_own_role && self.slots != Slots::Off, "slots need a superuser"),
+            (has_own_role && self.slots != Slots::Off, "slots need a superuser; add slots=off"),
             (has_own_role && self.follow == Follow::Promoted, "a change of primary_conninfo needs a superuser"),
             (is_small && is_cascaded, "a cascade needs three nodes"),
             (is_cascaded && self.follow == Follow::Promoted, "all follow the promoted node then, and nobody a standby"),
             (is_cascaded && self.commits != Commits::Alone, "a cascaded standby acknowledges no commit"),
-            (is_cascaded && self.slots != Slots::Off, "the primary's slot of a cascaded standby is never used"),
+            (is_cascaded && self.slots != Slots::Off, "a cascaded standby never uses its slot; add slots=off"),
             (is_small && self.constraint != Constraint::No, "with two nodes nobody is left for a failover"),
             (is_cascaded && self.constraint != Constraint::No, "the cascaded standby is not promoted anyhow"),
         ];
         table.into_iter().find_map(|(is_so, reason)| is_so.then_some(reason)).or_else(|| self.clash_with_sync())
     }
 
+    /// With PostgreSQL's defaults, under which the agent uses no slots.
+    pub(crate) fn with_defaults(self) -> Self {
+        Self { setup: Setup::ByHand, slots: Slots::Off, ..self }
+    }
+
     /// Whether it is a matter of PostgreSQL and its commits alone, on three nodes.
     pub(crate) fn is_for_any_agent(&self) -> bool {
-        *self == Self { wal: self.wal, guard: self.guard, commits: self.commits, ..Self::default() }
+        let Self { setup, wal, slots, guard, commits, .. } = *self;
+        slots != Slots::Yes && *self == Self { setup, wal, slots, guard, commits, ..Self::default() }
     }
 
     /// Whether the agent is no superuser.
@@ -241,10 +259,10 @@ mod tests {
     #[test]
     fn what_does_not_go_together_says_why() {
         let slots = Profile { role: Role::Monitor, slots: Slots::Yes, ..Profile::default() };
-        assert_eq!(slots.clash(), Some("slots need a superuser"));
+        assert_eq!(slots.clash(), Some("slots need a superuser; add slots=off"));
         let small = Profile { nodes: Nodes::Two, constraint: Constraint::Ban, ..Profile::default() };
         assert!(small.clash().is_some_and(|reason| reason.contains("failover")));
-        let cascade = |follow| Profile { cascade: Cascade::Last, follow, ..Profile::default() };
+        let cascade = |follow| Profile { cascade: Cascade::Last, slots: Slots::Off, follow, ..Profile::default() };
         assert!(cascade(Follow::Promoted).clash().is_some());
         assert_eq!(cascade(Follow::Conninfo).clash(), None);
     }

@@ -3,7 +3,7 @@
 
 use clap::ValueEnum;
 
-use super::Profile;
+use super::{Cascade, Profile, Slots};
 use crate::campaign::dice::{Dice, Purpose};
 
 impl Profile {
@@ -16,13 +16,13 @@ impl Profile {
                 break profile;
             }
         };
-        let later = Self { neighbour: choice(&mut dice), ..profile };
+        let later = Self { neighbour: choice(&mut dice), setup: choice(&mut dice), ..profile };
         if later.clash().is_none() { later } else { profile }
     }
 }
 
 fn drawn(dice: &mut Dice) -> Profile {
-    Profile {
+    let mut profile = Profile {
         nodes: choice(dice),
         wal: choice(dice),
         slots: choice(dice),
@@ -37,7 +37,13 @@ fn drawn(dice: &mut Dice) -> Profile {
         cascade: choice(dice),
         constraint: choice(dice),
         ..Profile::default()
+    };
+    // These would hardly ever be drawn if they had to wait for a draw without slots.
+    let excludes_slots = profile.has_role_of_its_own() || profile.cascade == Cascade::Last;
+    if excludes_slots && profile.slots == Slots::Bounded {
+        profile.slots = Slots::Off;
     }
+    profile
 }
 
 /// The plain one comes first.
@@ -51,7 +57,7 @@ fn choice<T: ValueEnum>(dice: &mut Dice) -> T {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::choices::Neighbour;
+    use super::super::choices::{Neighbour, Setup};
     use super::*;
 
     #[test]
@@ -66,7 +72,8 @@ mod tests {
     /// Whoever changes what a seed means sees it here: findings of old seeds can then no longer be repeated.
     #[test]
     fn seeds_keep_what_they_had_before_there_were_neighbours() {
-        let told = |seed| Profile { neighbour: Neighbour::No, ..Profile::draw(seed) }.to_string();
+        let told =
+            |seed| Profile { neighbour: Neighbour::No, setup: Setup::Prepared, ..Profile::draw(seed) }.to_string();
         let (two, six) =
             ("slots=yes,constraint=ban", "wal=much,guard=hints,commits=first,layout=debian,constraint=rule");
         // The first two of 14 were drawn in vain.
@@ -76,13 +83,23 @@ mod tests {
     }
 
     #[test]
+    fn many_seeds_have_the_settings_and_slots_of_create() {
+        let is_usual = |profile: &Profile| profile.setup == Setup::Prepared && profile.slots == Slots::Bounded;
+        let usual = (0..300).map(Profile::draw).filter(is_usual).count();
+        assert!(usual >= 75, "{usual} of 300");
+    }
+
+    #[test]
     fn every_word_is_drawn() {
         let texts: String = (0..300).map(|seed| format!("{},", Profile::draw(seed))).collect();
         let words: BTreeSet<&str> = texts.split(',').collect();
         let wanted = [
             "nodes=two",
             "nodes=five",
-            "slots=bounded",
+            "setup=by-hand",
+            "slots=off",
+            "role=monitor",
+            "cascade=last",
             "slots=yes",
             "layout=linked",
             "constraint=ban",

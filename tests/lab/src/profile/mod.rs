@@ -1,5 +1,5 @@
 //! What the clusters of the field are like: how people really set up PostgreSQL, the agent and Pacemaker around it. A lab has one
-//! profile; the plain one is PostgreSQL's and the agent's defaults.
+//! profile; the plain one is what `pgbaton node prepare` and `pgbaton create` make.
 //!
 //! | file | what |
 //! |---|---|
@@ -15,7 +15,7 @@ mod settings;
 mod sync;
 mod text;
 
-pub(crate) use choices::{Cascade, Commits, Constraint, Guard, Layout, Nodes, Profile, Rejoin, Role};
+pub(crate) use choices::{Cascade, Commits, Constraint, Guard, Layout, Nodes, Profile, Rejoin, Role, Setup};
 pub(crate) use settings::{ARCHIVE, MONITOR_ROLE, PASSWORD, PASSWORD_IN_FILE};
 pub(crate) use sync::{QUICK_RETRY, SyncMethod, SyncMode, SyncStandbys};
 

@@ -1,6 +1,6 @@
 //! What a profile means for PostgreSQL, the agent and the cluster.
 
-use super::{Archive, Cascade, Commits, Delay, Follow, Guard, Layout, Profile, QUICK_RETRY, Rejoin, Slots, Wal};
+use super::{Archive, Cascade, Commits, Delay, Follow, Guard, Layout, Profile, QUICK_RETRY, Rejoin, Setup, Slots, Wal};
 
 /// The role of its own, for an agent that is no superuser.
 pub(crate) const MONITOR_ROLE: &str = "pgbaton";
@@ -15,7 +15,7 @@ const ARCHIVE_COMMAND: &str = "cmp --silent %p /var/lib/archive/%f || \
 const RESTORE_COMMAND: &str = "cp /var/lib/archive/%f %p";
 
 impl Profile {
-    /// Lines of that node's `postgresql.conf`, `nodes` being all of them.
+    /// Lines of that node's `postgresql.conf`, `nodes` being all of them. They override those of `node prepare`.
     pub(crate) fn lines(&self, nodes: &[&str], node: &str) -> Vec<String> {
         let mut lines = Vec::new();
         let mut add = |is_wanted: bool, line: &str| {
@@ -25,10 +25,12 @@ impl Profile {
         };
         let is_last = nodes.last() == Some(&node);
         add(self.wal == Wal::Much, "wal_keep_size = '512MB'");
-        add(self.slots == Slots::Bounded, "max_slot_wal_keep_size = '1GB'");
+        let (is_prepared, is_bounded) = (self.setup == Setup::Prepared, self.slots == Slots::Bounded);
+        add(is_prepared && !is_bounded, "max_slot_wal_keep_size = -1");
+        add(!is_prepared && is_bounded, "max_slot_wal_keep_size = '1GB'");
         add(self.guard == Guard::Hints, "wal_log_hints = on");
         add(self.delay == Delay::Last && is_last, "recovery_min_apply_delay = '1min'");
-        add(self.has_sync(), QUICK_RETRY);
+        add(!is_prepared && self.has_sync(), QUICK_RETRY);
         if let Some(names) = self.synchronous_names(nodes, node) {
             add(true, &format!("synchronous_standby_names = '{names}'"));
         }
@@ -77,7 +79,7 @@ impl Profile {
         add(self.rejoin == Rejoin::Clone, "rejoin=clone".to_owned());
         add(self.follow == Follow::Promoted, "follow=promoted".to_owned());
         add(self.has_role_of_its_own(), format!("pguser={MONITOR_ROLE}"));
-        add(self.layout == Layout::Debian, format!("start_opts=\"-c config_file={configuration}/postgresql.conf\""));
+        add(self.layout == Layout::Debian, format!("start_opts=-c config_file={configuration}/postgresql.conf"));
         add(self.layout == Layout::DebianByDatadir, format!("datadir={data}"));
         parameters.extend(self.sync_parameters());
         parameters
@@ -129,6 +131,7 @@ mod tests {
     #[test]
     fn the_plain_profile_sets_nothing() {
         assert!(lines("plain", "a").is_empty());
+        assert!(lines("defaults", "a").is_empty());
         assert!(Profile::default().parameters("/d", "/c").is_empty());
     }
 
@@ -141,7 +144,7 @@ mod tests {
     fn one_standby_alone_is_delayed_or_cascaded() {
         assert!(lines("delay=last", "b").is_empty());
         assert_eq!(lines("delay=last", "c"), ["recovery_min_apply_delay = '1min'"]);
-        let cascade: Profile = "cascade=last".parse().unwrap();
+        let cascade: Profile = "cascade=last,slots=off".parse().unwrap();
         assert_eq!([cascade.upstream(&NODES, "b"), cascade.upstream(&NODES, "c")], [None, Some("b")]);
         assert_eq!(cascade.promotable(2), 1);
     }
@@ -149,14 +152,14 @@ mod tests {
     #[test]
     fn either_database_cluster_has_slots() {
         let told = |text: &str| text.parse::<Profile>().unwrap().neighbours_parameters();
-        assert_eq!(told("neighbour=yes"), ["slots=yes"]);
-        assert_eq!(told("neighbour=yes,slots=bounded,rejoin=clone"), ["slots=no", "rejoin=clone"]);
+        assert_eq!(told("neighbour=yes,slots=off"), ["slots=yes"]);
+        assert_eq!(told("neighbour=yes,rejoin=clone"), ["slots=no", "rejoin=clone"]);
     }
 
     #[test]
     fn debians_layout_is_told_to_the_agent_in_two_ways() {
         let told = |text: &str| text.parse::<Profile>().unwrap().parameters("/data", "/etc/pg");
-        assert_eq!(told("layout=debian"), ["start_opts=\"-c config_file=/etc/pg/postgresql.conf\""]);
+        assert_eq!(told("layout=debian"), ["start_opts=-c config_file=/etc/pg/postgresql.conf"]);
         assert_eq!(told("layout=debian-by-datadir"), ["datadir=/data"]);
     }
 }

@@ -126,7 +126,8 @@ mod tests {
         let profile: Profile = "sync=strict,sync_standbys=2".parse().unwrap();
         assert_eq!(profile.to_string(), "sync=strict,sync_standbys=2");
         assert_eq!(profile.parameters("/d", "/c"), ["sync=strict", "sync_standbys=2", "sync_method=any"]);
-        assert_eq!(profile.lines(&["a", "b", "c"], "a"), [QUICK_RETRY]);
+        assert!(profile.lines(&["a", "b", "c"], "a").is_empty());
+        assert_eq!(profile.with_defaults().lines(&["a", "b", "c"], "a"), [QUICK_RETRY]);
         assert!(profile.is_synchronous() && !profile.is_for_any_agent());
     }
 
@@ -134,10 +135,10 @@ mod tests {
     fn what_does_not_go_with_sync_says_why() {
         for (text, reason) in [
             ("sync_method=first", "need sync"),
-            ("sync=on,role=monitor", "ALTER SYSTEM"),
+            ("sync=on,role=monitor,slots=off", "ALTER SYSTEM"),
             ("sync=on,sync_standbys=3", "too few"),
             ("sync=on,nodes=two,delay=last", "too few"),
-            ("sync=strict,sync_standbys=2,cascade=last", "too few"),
+            ("sync=strict,sync_standbys=2,cascade=last,slots=off", "too few"),
         ] {
             assert!(text.parse::<Profile>().unwrap_err().contains(reason), "{text}");
         }

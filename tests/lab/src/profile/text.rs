@@ -8,11 +8,12 @@ use clap::ValueEnum;
 use super::Profile;
 
 /// Well-known ones.
-const NAMED: [(&str, &str); 5] = [
+const NAMED: [(&str, &str); 6] = [
     ("plain", ""),
-    ("debian", "layout=debian,guard=hints,slots=bounded"),
-    ("careful", "commits=any,slots=bounded,rejoin=clone,wal=much"),
-    ("two-nodes", "nodes=two,slots=bounded"),
+    ("defaults", "setup=by-hand,slots=off"),
+    ("debian", "layout=debian,guard=hints"),
+    ("careful", "commits=any,rejoin=clone,wal=much"),
+    ("two-nodes", "nodes=two"),
     ("second-site", "delay=last,constraint=rule,archive=primary"),
 ];
 
@@ -40,6 +41,7 @@ macro_rules! choices {
 }
 
 choices!(
+    setup,
     nodes,
     wal,
     slots,
@@ -108,6 +110,7 @@ mod tests {
         assert_eq!(profile.to_string().parse(), Ok(profile));
         assert_eq!(Profile::default().to_string(), "plain");
         assert_eq!("plain".parse(), Ok(Profile::default()));
+        assert_eq!("defaults".parse(), Ok(Profile::default().with_defaults()));
     }
 
     #[test]
@@ -121,7 +124,7 @@ mod tests {
     #[test]
     fn a_slip_is_told_with_what_there_is() {
         let told = |text: &str| text.parse::<Profile>().unwrap_err();
-        assert!(told("slots=maybe").contains("off, bounded, yes"));
+        assert!(told("slots=maybe").contains("bounded, off, yes"));
         assert!(told("colour=red").contains("nodes, wal, slots"));
         assert!(told("nonsense").contains("careful"));
         assert!(told("slots=yes,role=monitor").contains("superuser"));

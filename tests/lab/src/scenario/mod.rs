@@ -70,7 +70,7 @@ mod wal_volume_full;
 mod wrong_application_name;
 
 use crate::bench::contender::Contender;
-use crate::cluster::build::Wish;
+use crate::cluster::build::{PCS_EXAMPLE, Wish};
 use crate::error::Result;
 use crate::harness::{self, Lab};
 use crate::node::power_cut::Disks;
@@ -89,6 +89,8 @@ pub(crate) struct Scenario {
     nodes: Option<&'static [&'static str]>,
     /// The cluster definition it needs, when it is not the usual one.
     example: Option<&'static str>,
+    /// Whether its servers have PostgreSQL's defaults, instead of the settings of `node prepare`.
+    defaults: bool,
     /// Whether its instances have data checksums.
     checksums: bool,
     /// Whether it sets the clocks of its nodes.
@@ -128,6 +130,7 @@ const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
         tell,
         nodes: None,
         example: None,
+        defaults: false,
         checksums: true,
         clocks: false,
         systemd: false,
@@ -141,6 +144,11 @@ const fn scenario(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
         spoils: false,
         prepare: None,
     }
+}
+
+/// In the cluster of somebody who has followed the example for pcs, and left PostgreSQL's defaults alone.
+const fn by_hand(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
+    Scenario { example: Some(PCS_EXAMPLE), defaults: true, ..scenario(name, tell) }
 }
 
 const fn with_systemd(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario {
@@ -175,10 +183,10 @@ const fn at_two_sites(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario
     Scenario { prepare: Some(harness::sites::reach), ..scenario(name, tell) }
 }
 
-/// What `--short` runs, in this order: the promises of the README. All but the last five share one cluster.
+/// What `--short` runs, in this order: the promises of the README. All but the last six share one cluster.
 const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
-    "doctor_accepts_the_example",
+    "doctor_accepts_what_create_makes",
     "pgbouncer_switchover",
     "drain_and_return",
     "return_by_rewind",
@@ -201,6 +209,7 @@ const SHORT: &[&str] = &[
     "sync_degraded_primary_lost",
     "sync_saved_configuration_pushed",
     "restore_everything",
+    "doctor_accepts_the_example",
     "sbd_primary_cut_off",
     "sites_swap",
     "sites_disaster",
@@ -211,7 +220,7 @@ const SHORT: &[&str] = &[
 pub(crate) const ALL: &[Scenario] = &[
     scenario("cold_start", cold_start::cold_start),
     scenario("switchover_and_back", switchover_and_back::switchover_and_back),
-    scenario("doctor_accepts_the_example", operator::doctor::doctor_accepts_the_example),
+    scenario("doctor_accepts_what_create_makes", operator::doctor::doctor_accepts_what_create_makes),
     scenario("address_after_a_plan_given_up", address_after_a_plan_given_up::address_after_a_plan_given_up),
     scenario("sigkill_of_the_primarys_processes", sigkill_of_the_primarys_processes::sigkill_of_the_primarys_processes),
     scenario("power_loss_of_the_primarys_node", power_loss_of_the_primarys_node::power_loss_of_the_primarys_node),
@@ -492,6 +501,14 @@ pub(crate) const ALL: &[Scenario] = &[
         ..scenario("sites_booth", sites::booth::across_a_cut)
     },
     Scenario { prepare: Some(sites::patroni::machines), ..scenario("sites_from_patroni", sites::patroni::moves_in) },
+    // PostgreSQL's defaults, and the example for pcs.
+    by_hand("doctor_accepts_the_example", operator::doctor::doctor_accepts_the_example),
+    by_hand("by_hand_switchover_and_back", switchover_and_back::switchover_and_back),
+    by_hand("by_hand_return_by_rewind", return_by_rewind::return_by_rewind),
+    by_hand(
+        "by_hand_power_loss_while_a_standby_is_behind",
+        power_loss_while_a_standby_is_behind::power_loss_while_a_standby_is_behind,
+    ),
     // Instances of their own.
     Scenario {
         checksums: false,
@@ -547,9 +564,14 @@ pub(crate) const ALL: &[Scenario] = &[
         example: Some(three_nodes_without_vip::EXAMPLE),
         ..scenario("haproxy_follows", operator::monitoring::haproxy_follows)
     },
-    Scenario { converts: Some(Contender::Paf), ..scenario("convert_from_paf", operator::convert::convert) },
+    Scenario {
+        converts: Some(Contender::Paf),
+        defaults: true,
+        ..scenario("convert_from_paf", operator::convert::convert)
+    },
     Scenario {
         converts: Some(Contender::Shell),
+        defaults: true,
         ..scenario("convert_from_the_shell_agent", operator::convert::convert)
     },
     Scenario {
@@ -588,7 +610,7 @@ pub(crate) const ALL: &[Scenario] = &[
     spoiling("reads_delayed_standby", reads::delayed_standby, Version::AtLeast("13")),
     Scenario { fresh: true, ..scenario("doctor_in_a_failing_cluster", operator::doctor::doctor_in_a_failing_cluster) },
     Scenario { fresh: true, ..scenario("doctor_cures_the_cluster", operator::doctor::doctor_cures_the_cluster) },
-    Scenario { fresh: true, ..scenario("doctor_cures_postgresql", operator::doctor::doctor_cures_postgresql) },
+    Scenario { fresh: true, ..by_hand("doctor_cures_postgresql", operator::doctor::doctor_cures_postgresql) },
     spoiling("minor_upgrade", versions::upgrades::minor, Version::Exactly(versions::upgrades::MINOR[0])),
     Scenario { bare: true, ..before_upgrade("major_upgrade", versions::major::in_debians_layout) },
     Scenario {

@@ -8,9 +8,11 @@ use std::thread;
 use std::time::Duration;
 
 use super::Verdict;
+use crate::cluster::created;
 use crate::error::{Doing, Error, Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::doctor::DOCTOR;
+use crate::plan::VIP;
 use crate::{package, paths};
 
 pub(super) const NODES: &[&str] = &["srv1", "srv2", "srv3"];
@@ -37,6 +39,7 @@ pub(super) fn set_up(lab: &Lab) -> Result<String> {
 
 pub(super) fn readme_from_bare_machines(lab: &Lab) -> Verdict {
     let switchover = set_up(lab)?;
+    created::assert_is_like(&lab.plan, VIP)?;
     let client = lab.writing_client()?;
     client.wait_for_rows(50)?;
 

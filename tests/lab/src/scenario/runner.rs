@@ -63,6 +63,9 @@ fn run_one(scenario: &Scenario, wish: &Wish, released: Option<&Path>) -> Result<
     if let Some(example) = scenario.example {
         example.clone_into(&mut wish.example);
     }
+    if scenario.defaults {
+        wish.profile = wish.profile.with_defaults();
+    }
     wish.checksums = scenario.checksums;
     wish.clocks = scenario.clocks;
     wish.systemd |= scenario.systemd;

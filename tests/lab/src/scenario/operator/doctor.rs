@@ -6,16 +6,21 @@ use crate::harness::doctor::DOCTOR;
 use crate::harness::operator::assert_says;
 use crate::scenario::Verdict;
 
-/// The lab's instances keep PostgreSQL's default, which leaves slots without a bound.
-const KNOWN: &str = "--ignore slot-bound";
-
+/// In a cluster with PostgreSQL's defaults, which leave slots without a bound.
 pub(crate) fn doctor_accepts_the_example(lab: &Lab) -> Verdict {
+    lab.assert_doctor_is_content()?;
+    let node = &lab.a_standby()?;
+    assert_says(&lab.expect(node, &format!("pgbaton {DOCTOR} --strict"), &[1])?, &["warn slot-bound"])?;
+    lab.expect(node, &format!("pgbaton {DOCTOR} --strict --ignore slot-bound"), &[0]).map(drop)
+}
+
+pub(crate) fn doctor_accepts_what_create_makes(lab: &Lab) -> Verdict {
     let node = &lab.a_standby()?;
     lab.assert_doctor_is_content()?;
     let passed = ["instance", "replication", "self-replication", "rewind-rights", "timeouts", "reload-timeout"];
     lab.wait_for_grade(node, &passed, "ok")?;
     obstacles(lab, node)?;
-    assert_says(&lab.expect(node, &format!("pgbaton {DOCTOR} --strict"), &[1])?, &["warn slot-bound"])?;
+    lab.expect(node, &format!("pgbaton {DOCTOR} --strict"), &[0])?;
     assert_says(&lab.expect(node, "pgbaton doctor --ignore nonsense", &[64])?, &["no check 'nonsense'"])?;
 
     let watched = lab.expect(node, &format!("{} {DOCTOR}", lab.as_haclient(node)?), &[0])?;
@@ -70,7 +75,7 @@ pub(crate) fn doctor_in_a_failing_cluster(lab: &Lab) -> Verdict {
 /// The cures stay, so no other scenario can use this cluster.
 pub(crate) fn doctor_cures_the_cluster(lab: &Lab) -> Verdict {
     let (node, standby) = (&lab.primary()?, &lab.a_standby()?);
-    lab.expect(node, &format!("pgbaton {DOCTOR} --strict {KNOWN}"), &[0])?;
+    lab.expect(node, &format!("pgbaton {DOCTOR} --strict"), &[0])?;
     on_a_copy(lab, node)?;
     pacemaker(lab, node, standby)?;
     fence_device(lab, node, standby)?;
@@ -126,7 +131,7 @@ fn pacemaker(lab: &Lab, node: &str, standby: &str) -> Verdict {
         "crm_attribute --name start-failure-is-fatal --delete
          crm_attribute --name no-quorum-policy --update ignore
          crm_attribute --name stonith-enabled --update false
-         cibadmin --delete --xpath //rsc_defaults/meta_attributes
+         cibadmin --delete-all --force --xpath //primitive/meta_attributes
          modify op \"id='pgsql-stop-interval-0s' timeout='20s'\"
          modify op \"id='pgsql-demote-interval-0s' timeout='20s' on-fail='fence'\"
          for op in pgsql-monitor-interval-10s pgsql-reload-agent-interval-0s fence_{node}-monitor-interval-60s; do

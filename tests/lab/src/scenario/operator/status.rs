@@ -127,24 +127,19 @@ pub(crate) fn sees_what_pacemaker_does_not(lab: &Lab) -> Verdict {
         lab.wait_until_idle()?;
         lab.expect(&stray, &format!("{pg_ctl} start && {pg_ctl} promote"), &[0])?;
         let told = ask_a_stray(lab, &here, &stray, &pg_ctl);
-        lab.expect(&here, "rm -f ~postgres/.pgpass", &[0])?;
         lab.expect(&stray, &format!("{pg_ctl} stop"), &[0]).and(told)
     })
 }
 
 /// Anybody may be listening there, so the password is used only with channel binding.
 fn ask_a_stray(lab: &Lab, here: &str, stray: &str, pg_ctl: &str) -> Verdict {
-    const OPTIONS: &str = "-c hba_file=/tmp/hba -c ssl_cert_file=/etc/ssl/certs/ssl-cert-snakeoil.pem \
-                           -c ssl_key_file=/etc/ssl/private/ssl-cert-snakeoil.key";
     let (seen, unproven) = ("SEVERAL PRIMARIES", "not asked: something listens");
     assert_says(&lab.expect(here, "pgbaton status --primary", &[1])?, &[seen])?;
-    lab.sql(stray, "set password_encryption = 'scram-sha-256'; alter role replicator password 'secret'")?;
-    lab.expect(here, "echo '*:*:*:*:secret' | install -o postgres -m 600 /dev/stdin ~postgres/.pgpass", &[0])?;
     for (method, tls, words) in
         [("password", "on", unproven), ("scram-sha-256", "off", unproven), ("scram-sha-256", "on", seen)]
     {
         let admit = format!("echo 'host all,replication all all {method}' >/tmp/hba");
-        lab.expect(stray, &format!("{admit}; {pg_ctl} restart -o '{OPTIONS} -c ssl={tls}'"), &[0])?;
+        lab.expect(stray, &format!("{admit}; {pg_ctl} restart -o '-c hba_file=/tmp/hba -c ssl={tls}'"), &[0])?;
         assert_says(&lab.expect(here, "pgbaton status", &[1])?, &[words])?;
     }
     Ok(())
