@@ -1,7 +1,7 @@
 //! The executable: `pgbaton ocf ACTION` for Pacemaker, anything else for administrators.
 
 use pgbaton::ocf::{Environment, report};
-use pgbaton::operator::{Caller, CommandLine};
+use pgbaton::operator::Invocation;
 use pgbaton::types::Failure;
 use pgbaton::{agent, operator, sys};
 
@@ -38,13 +38,8 @@ fn exit_code() -> i32 {
         let word = arguments.next().unwrap_or_default();
         return ocf(&word.to_string_lossy());
     }
-    match operator::parse() {
-        Ok(CommandLine { caller: Caller::Operator(command), options }) => {
-            sys::start_command_log();
-            operator::run(&options, &command) as i32
-        }
-        Ok(CommandLine { caller: Caller::Ocf { action }, .. }) => ocf(&action),
-        Ok(CommandLine { caller: Caller::Rejoin { ticket }, .. }) => rejoin(ticket),
+    match Invocation::parse() {
+        Ok(invocation) => invocation.run(ocf, rejoin),
         Err(exit) => exit as i32,
     }
 }

@@ -156,10 +156,43 @@ impl NewerCommand {
     }
 }
 
-/// What the arguments ask for.
-enum Invocation {
+/// What this process's arguments ask for, whichever command that is.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Invocation(Asked);
+
+#[derive(Debug)]
+enum Asked {
     Released(Box<CommandLine>),
     Newer(NewerCommand, Options),
+}
+
+impl Invocation {
+    /// Reads the arguments, and runs nothing.
+    ///
+    /// # Errors
+    /// The exit code, after help or a complaint has been printed.
+    pub fn parse() -> Result<Self, Exit> {
+        read_arguments().map(Invocation).map_err(|error| explain_usage(&error))
+    }
+
+    /// Returns the exit code. What belongs to the agent is passed on to one of these two.
+    #[must_use]
+    pub fn run(self, ocf: fn(&str) -> i32, rejoin: fn(u64) -> i32) -> i32 {
+        match self.0 {
+            Asked::Newer(command, options) => run_logged(&options, |options| command.run(options)) as i32,
+            Asked::Released(line) => match line.caller {
+                Caller::Operator(command) => run_logged(&line.options, |options| command.run(options)) as i32,
+                Caller::Ocf { action } => ocf(&action),
+                Caller::Rejoin { ticket } => rejoin(ticket),
+            },
+        }
+    }
+}
+
+fn run_logged(options: &Options, command: impl FnOnce(&Options) -> Outcome) -> Exit {
+    crate::sys::start_command_log();
+    conclude(options, command(options))
 }
 
 /// The command line with all commands, for the help, the manual and the completions.
@@ -169,27 +202,24 @@ pub fn whole_command_line() -> clap::Command {
     NewerCommand::augment_subcommands(CommandLine::command())
 }
 
-/// Reads this process's arguments.
+/// Reads this process's arguments, for users of earlier releases of the library.
 ///
 /// # Errors
 /// The exit code, after help or a complaint has been printed. A command that [`Command`] has no variant for cannot be
 /// returned either; it is run, and this is its exit code.
 pub fn parse() -> Result<CommandLine, Exit> {
-    match read_arguments().map_err(|error| explain_usage(&error))? {
-        Invocation::Released(line) => Ok(*line),
-        Invocation::Newer(command, options) => {
-            crate::sys::start_command_log();
-            Err(conclude(&options, command.run(&options)))
-        }
+    match Invocation::parse()?.0 {
+        Asked::Released(line) => Ok(*line),
+        Asked::Newer(command, options) => Err(run_logged(&options, |options| command.run(options))),
     }
 }
 
-fn read_arguments() -> Result<Invocation, clap::Error> {
+fn read_arguments() -> Result<Asked, clap::Error> {
     let matches = whole_command_line().try_get_matches()?;
     if matches.subcommand_name().is_some_and(NewerCommand::has_subcommand) {
-        return Ok(Invocation::Newer(NewerCommand::from_arg_matches(&matches)?, Options::from_arg_matches(&matches)?));
+        return Ok(Asked::Newer(NewerCommand::from_arg_matches(&matches)?, Options::from_arg_matches(&matches)?));
     }
-    Ok(Invocation::Released(Box::new(CommandLine::from_arg_matches(&matches)?)))
+    Ok(Asked::Released(Box::new(CommandLine::from_arg_matches(&matches)?)))
 }
 
 /// Prints the help, or what is wrong with the arguments.
