@@ -33,6 +33,7 @@ pub(crate) mod site;
 pub mod state;
 pub(crate) mod table;
 pub(crate) mod tally;
+pub(crate) mod turn;
 pub(crate) mod upgrade;
 pub mod wal_retention;
 pub mod xml;

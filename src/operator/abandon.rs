@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::course::{self, Repeated};
+use super::course::{self, Reach, Repeated};
 use super::error::{Exit, Outcome};
 use super::options::Options;
 use super::output::{Output, Tone};
@@ -26,7 +26,7 @@ pub struct Arguments {
 
 /// It is run as root or as the instance's system user.
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::IsDone, || {
+    course::take_within(Reach::Nothing, options, Repeated::IsDone, || {
         course::begin_unasked()?;
         let (out, outcome) = (Output::new(options), abandon(&arguments.data)?);
         out.print(Tone::Plain, &outcome);

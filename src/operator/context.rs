@@ -143,8 +143,7 @@ impl Context {
     /// The person who changes something, as `alice@srv3`.
     #[must_use]
     pub fn who(&self) -> String {
-        let user = std::env::var("SUDO_USER").unwrap_or_else(|_| "root".to_owned());
-        format!("{user}@{}", self.snapshot.here.as_ref().map_or("?", NodeName::as_str))
+        user_at(self.snapshot.here.as_ref())
     }
 
     /// How a suggested command begins: `pgbaton`, with `-r` if there are several resources.
@@ -168,6 +167,12 @@ impl Context {
     pub fn shown(&self, exit: Exit) -> Exit {
         if self.snapshot.source == Source::Disk { Exit::NoCluster } else { exit }
     }
+}
+
+/// The person who has typed the command, with the node if that is known.
+pub(super) fn user_at(node: Option<&NodeName>) -> String {
+    let user = std::env::var("SUDO_USER").unwrap_or_else(|_| "root".to_owned());
+    format!("{user}@{}", node.map_or("?", NodeName::as_str))
 }
 
 /// Applies every rule of the table of findings.

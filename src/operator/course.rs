@@ -1,16 +1,17 @@
 //! The course of every command that changes something.
 //!
 //! 1. [`take`] waits while the same command line is still running on this node, as it is after a dropped connection.
+//!    Then it takes the cluster's [turn](super::turn), or refuses because another command has it.
 //! 2. The command checks, and shows what it would do. An interrupt ends it.
-//! 3. [`begin`] asks, and holds back Ctrl-C, SIGHUP and SIGTERM.
+//! 3. [`begin`] asks, and holds back Ctrl-C, SIGHUP and SIGTERM. Others may have the turn until the user has answered.
 //! 4. The command acts and verifies. After an interrupt it finishes, takes its change back, or stops where the database
 //!    can stay. It only stops watching what goes on without it ([`follow`]). A second Ctrl-C also ends the wait for a
 //!    promotion ([`is_given_up`]), but none that a check or a clean-up needs ([`wait_for`]).
 //! 5. [`take`] says in what state the database is, whatever the outcome.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
@@ -22,15 +23,27 @@ use super::error::{Error, Exit, Outcome, refused_unchanged};
 use super::options::Options;
 use super::output::{Output, Tone, complain, confirm};
 use super::status::report;
+pub(super) use super::turn::Reach;
+use super::turn::{Idle, RUNNING, Turn, open_lock};
+use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, Interrupts, Pace, interruptions, log_for_absent_user};
 use crate::types::stable_hash;
 
-/// It has a file for each command line that is running.
-const RUNNING: &str = "/run/pgbaton-commands";
 const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
 
 /// `Some` from the first change on.
 static ACTING: Mutex<Option<Interrupts>> = Mutex::new(None);
+
+/// `Some` while a command runs that needs the turn to act.
+static CONTENDER: Mutex<Option<Contender>> = Mutex::new(None);
+
+struct Contender {
+    options: Options,
+    reach: Reach,
+    turn: Option<Turn>,
+    /// While it has given the turn up for a question.
+    idle: Option<Idle>,
+}
 
 /// What a command does if the same one has succeeded while it was waiting for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,14 +54,24 @@ pub(super) enum Repeated {
     RunsAgain,
 }
 
-/// Runs a command that may change something.
+/// Runs a command that may change something, while no other in the cluster does.
 pub(super) fn take(options: &Options, repeated: Repeated, command: impl FnOnce() -> Outcome) -> Outcome {
+    take_within(Reach::Cluster, options, repeated, command)
+}
+
+/// The same for a command that keeps out fewer others.
+pub(super) fn take_within(
+    reach: Reach,
+    options: &Options,
+    repeated: Repeated,
+    command: impl FnOnce() -> Outcome,
+) -> Outcome {
     let out = Output::new(options);
     if std::env::args_os().any(|word| word == "--dry-run") {
         return command();
     }
-    let turn = loop {
-        match await_turn(out) {
+    let line = loop {
+        match await_same_line(out) {
             Ok(Awaited::Succeeded) if repeated == Repeated::IsDone => {
                 out.step("that command has succeeded, so nothing is left to do");
                 print_state(options);
@@ -56,35 +79,54 @@ pub(super) fn take(options: &Options, repeated: Repeated, command: impl FnOnce()
                 return Ok(Exit::Done);
             }
             Ok(Awaited::Succeeded | Awaited::Failed) => {}
-            Ok(Awaited::Free(turn)) => break Some(turn),
+            Ok(Awaited::Free(line)) => break Some(line),
             // Without root, the command says so itself.
             Err(_) => break None,
         }
     };
-    let outcome = command();
+    if reach != Reach::Nothing && is_root() && options.cib.is_none() {
+        *contender() = Some(Contender { options: options.clone(), reach, turn: None, idle: None });
+    }
+    let outcome = take_turn().and_then(|()| command());
+    contender().take();
     if is_acting() {
         conclude(options, &outcome);
     }
-    if let Some(turn) = turn {
-        turn.end(outcome == Ok(Exit::Done));
+    if let Some(line) = line {
+        line.end(outcome == Ok(Exit::Done));
     }
     acting().take();
     outcome
 }
 
-/// The right to run this command for this resource, with whatever arguments.
-pub(super) fn alone(command: &str, resource: &str) -> Result<Flock<File>, Error> {
-    let path = Path::new(RUNNING).join(format!("{command}-{resource}"));
-    let file =
-        open_turn(&path).map_err(|error| refused_unchanged(format!("cannot open {}: {error}", path.display())))?;
-    Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|_| {
-        refused_unchanged(format!("another {command} is running on this node; wait for it, or interrupt it"))
-    })
+fn contender() -> MutexGuard<'static, Option<Contender>> {
+    CONTENDER.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn open_turn(path: &Path) -> io::Result<File> {
-    DirBuilder::new().recursive(true).mode(0o700).create(RUNNING)?;
-    File::options().read(true).append(true).create(true).open(path)
+/// Has the turn afterwards, if the command needs one.
+pub(super) fn take_turn() -> Result<(), Error> {
+    if let Some(own) = contender().as_mut().filter(|own| own.turn.is_none()) {
+        own.turn = Some(Turn::take(&own.options, own.reach, own.idle.take())?);
+    }
+    Ok(())
+}
+
+/// Lets other commands run, for a long wait after which nothing rests on earlier checks. What the command has begun has
+/// to show in their checks. [`begin`] takes the turn again.
+pub(super) fn give_up_turn() {
+    if let Some(own) = contender().as_mut() {
+        own.turn = None;
+    }
+}
+
+/// The right to work on this node's directories for a major upgrade. The turn does not cover that: the agent starts a
+/// worker for another node's command, which may outlast it. Earlier releases take the same lock.
+pub(super) fn lock_upgrade(resource: &str) -> Result<Flock<File>, Error> {
+    let path = Path::new(RUNNING).join(format!("upgrade-{resource}"));
+    let file =
+        open_lock(&path).map_err(|error| refused_unchanged(format!("cannot open {}: {error}", path.display())))?;
+    Flock::lock(file, FlockArg::LockExclusiveNonblock)
+        .map_err(|_| refused_unchanged("another upgrade is running on this node; wait for it, or interrupt it"))
 }
 
 /// Asks the user to type `word` unless `--yes` was given, and then begins to act.
@@ -96,15 +138,21 @@ pub(super) fn begin(yes: bool, question: &str, word: &str) -> Result<(), Error> 
     begin_unasked()
 }
 
-/// An earlier step may have begun already, and Ctrl-C has to end a question.
+/// An earlier step may have begun already, and Ctrl-C has to end a question. The user may take any time, so other
+/// commands of the cluster may run meanwhile; [`take_turn`] refuses if one has.
 pub(super) fn before_question() -> Result<(), Error> {
     refuse_if_interrupted()?;
     acting().take();
+    let mut contender = contender();
+    if let Some(own) = contender.as_mut().filter(|own| own.turn.as_ref().is_some_and(Turn::is_in_cluster)) {
+        own.idle = own.turn.take().and_then(Turn::rest);
+    }
     Ok(())
 }
 
 /// Begins to act, where there is nothing to ask.
 pub(super) fn begin_unasked() -> Result<(), Error> {
+    take_turn()?;
     let mut acting = acting();
     if acting.is_none() {
         *acting =
@@ -118,14 +166,18 @@ pub(super) fn is_acting() -> bool {
     acting().is_some()
 }
 
-/// Whether the user wants the command to end. The first call that finds so tells them that they were heard.
+/// Whether the command has to end: its user wants that, or it has lost its turn. The first call that finds so says it.
 pub(super) fn is_interrupted() -> bool {
     static TOLD: Once = Once::new();
-    let is_interrupted = interruptions() > 0;
-    if is_interrupted {
-        TOLD.call_once(|| complain("interrupted; going on only as far as is safe"));
-    }
-    is_interrupted
+    let cause = if interruptions() > 0 {
+        "interrupted"
+    } else if contender().as_ref().and_then(|own| own.turn.as_ref()).is_some_and(Turn::is_lost) {
+        "another command has begun while this one was suspended"
+    } else {
+        return false;
+    };
+    TOLD.call_once(|| complain(&format!("{cause}; going on only as far as is safe")));
+    true
 }
 
 /// Whether the user wants that without waiting for anything.
@@ -187,23 +239,23 @@ fn print_state(options: &Options) -> Option<String> {
 }
 
 /// The right to run this command line.
-struct Turn {
+struct Line {
     file: Flock<File>,
     path: PathBuf,
 }
 
 enum Awaited {
-    Free(Turn),
+    Free(Line),
     Succeeded,
     Failed,
 }
 
 /// A command that was killed leaves its file, empty and unlocked.
-fn await_turn(out: Output) -> io::Result<Awaited> {
+fn await_same_line(out: Output) -> io::Result<Awaited> {
     let words: Vec<_> = std::env::args_os().skip(1).collect();
     let line = format!("{words:?} {:?}", std::env::var_os("PGBATON_RESOURCE"));
     let path = Path::new(RUNNING).join(format!("{:016x}", stable_hash(&line)));
-    let mut file = match Flock::lock(open_turn(&path)?, FlockArg::LockExclusiveNonblock) {
+    let mut file = match Flock::lock(open_lock(&path)?, FlockArg::LockExclusiveNonblock) {
         Ok(file) => file,
         Err((file, _)) => {
             out.step("the same command is still running on this node; waiting for it");
@@ -211,13 +263,13 @@ fn await_turn(out: Output) -> io::Result<Awaited> {
         }
     };
     if file.metadata()?.nlink() > 0 {
-        return Ok(Awaited::Free(Turn { file, path }));
+        return Ok(Awaited::Free(Line { file, path }));
     }
     let has_succeeded = file.read(&mut [0])? > 0;
     Ok(if has_succeeded { Awaited::Succeeded } else { Awaited::Failed })
 }
 
-impl Turn {
+impl Line {
     /// Only those that wait now can still read the file.
     fn end(mut self, has_succeeded: bool) {
         if fs::remove_file(&self.path).is_ok() && has_succeeded {

@@ -6,6 +6,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 
+use super::course;
 use super::error::{Error, Exit};
 
 /// How the lines begin that tell the user what is wrong.
@@ -19,6 +20,8 @@ pub(super) fn edit_until_accepted<T>(
     failure: Exit,
     accept: impl Fn(&str) -> Result<T, Error>,
 ) -> Result<T, Error> {
+    // The edited text is checked against the cluster as it is then.
+    course::give_up_turn();
     let (mut text, mut refusal) = (text.to_owned(), None::<Error>);
     loop {
         let head = refusal.as_ref().map(|error| {
@@ -28,7 +31,7 @@ pub(super) fn edit_until_accepted<T>(
         let edited = edit(name, &(head.unwrap_or_default() + &text)).map_err(|why| failure.because(why))?;
         let edited: String = edited.split_inclusive('\n').filter(|line| !line.starts_with(COMPLAINT)).collect();
         match (accept(&edited), refusal) {
-            (Ok(accepted), _) => return Ok(accepted),
+            (Ok(accepted), _) => return course::take_turn().map(|()| accepted),
             // An editor that is a script would make the same mistake for ever.
             (Err(error), _) if !io::stdin().is_terminal() => return Err(error),
             (Err(error), Some(_)) if edited == text => return Err(error),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::context::Context;
-use super::course::{self, Repeated};
+use super::course::{self, Reach, Repeated};
 use super::error::{Error, Exit, Outcome};
 use super::layout::paragraph;
 use super::options::Options;
@@ -58,7 +58,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     match &arguments.action {
         None | Some(Action::List) => Ok(context.shown(list(&context))),
         Some(Action::Show { path }) => show(&context, path.as_deref()),
-        Some(Action::Remove { path, yes }) => course::take(options, Repeated::IsDone, || remove(&context, path, *yes)),
+        Some(Action::Remove { path, yes }) => {
+            course::take_within(Reach::Nothing, options, Repeated::IsDone, || remove(&context, path, *yes))
+        }
     }
 }
 

@@ -34,6 +34,7 @@ pub mod site;
 pub mod status;
 pub mod switchover;
 mod time;
+mod turn;
 mod upgrade;
 mod usage;
 
@@ -216,6 +217,7 @@ pub fn parse() -> Result<CommandLine, Exit> {
 
 fn read_arguments() -> Result<Asked, clap::Error> {
     let matches = whole_command_line().try_get_matches()?;
+    turn::name_command(&matches);
     if matches.subcommand_name().is_some_and(NewerCommand::has_subcommand) {
         return Ok(Asked::Newer(NewerCommand::from_arg_matches(&matches)?, Options::from_arg_matches(&matches)?));
     }

@@ -91,6 +91,8 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
 }
 
 fn follow_to_end(context: &Context, node: &NodeName, source: Option<&str>, wait: Duration) -> Outcome {
+    // A clone may take hours, and the node's state tells other commands of it.
+    course::give_up_turn();
     follow(context, node, Deadline::after(wait))?;
     context.out.step(&format!("{node} streams. To see what it has kept aside: {} kept list", context.program()));
     context.json("reinit", json!({"node": node.as_str(), "from": source}));

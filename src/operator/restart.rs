@@ -60,7 +60,7 @@ pub struct Arguments {
 type Step = (NodeName, Manner);
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::IsDone, || restart(options, arguments))
+    course::take_within(arguments.when.reach(), options, Repeated::IsDone, || restart(options, arguments))
 }
 
 fn restart(options: &Options, arguments: &Arguments) -> Outcome {

@@ -11,10 +11,11 @@ use serde_json::{Value, json};
 
 use super::change::settled;
 use super::context::Context;
+use super::course::{self, Reach};
 use super::error::{Error, Exit, Outcome};
 use super::options::Options;
 use super::output::Tone;
-use super::{course, time};
+use super::time;
 use crate::cluster::{Cluster, schedule};
 use crate::policy::overview::schedule::{BEGUN, Scheduled};
 use crate::survey::snapshot::Snapshot;
@@ -30,6 +31,13 @@ pub(super) struct When {
     /// Cancel all that were scheduled, or the one --at that time
     #[arg(long)]
     pub(super) cancel: bool,
+}
+
+impl When {
+    /// The timetable can be changed while another command runs.
+    pub(super) fn reach(&self) -> Reach {
+        if self.cancel || self.at.is_some() { Reach::Nothing } else { Reach::Cluster }
+    }
 }
 
 /// What is to be scheduled.

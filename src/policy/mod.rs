@@ -30,6 +30,7 @@ pub mod slots;
 pub mod stream;
 pub mod succession;
 pub mod sync;
+pub(crate) mod turn;
 pub(crate) mod upgrade;
 pub mod wal_end;
 pub(crate) mod warnings;

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicI32, AtomicUsize};
 use std::time::Duration;
 
 use nix::libc;
-use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::signal::{SigSet, SigmaskHow, Signal, kill};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::unistd::Pid;
 
@@ -105,7 +105,7 @@ pub struct Interrupts {
 }
 
 impl Interrupts {
-    /// Begins to note them. No other thread may be running.
+    /// Begins to note them. No other thread may be running that takes these signals.
     ///
     /// # Errors
     /// When descriptors are short.
@@ -140,6 +140,15 @@ impl Interrupts {
         // lock.
         unsafe { command.pre_exec(move || Ok(held.thread_unblock()?)) }
     }
+}
+
+/// Starts a thread to which the kernel delivers none of these signals, so that it may run when they begin to be held.
+pub(crate) fn spawn_uninterrupted(work: impl FnOnce() + Send + 'static) -> io::Result<std::thread::JoinHandle<()>> {
+    // A thread begins with the mask of the one that starts it.
+    let before = signals().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
+    let thread = std::thread::Builder::new().spawn(work);
+    before.thread_set_mask()?;
+    thread
 }
 
 fn is_ignored(signal: Signal) -> bool {

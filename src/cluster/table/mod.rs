@@ -24,6 +24,7 @@ use crate::policy::overview::drain::Drain;
 use crate::policy::overview::schedule::Scheduled;
 use crate::policy::pgbouncer::Pause;
 use crate::policy::site::facts::Heard;
+use crate::policy::turn::Entry;
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
 use crate::types::{Ballot, Hold, Intent, Lsn, Order, Record, Score, Timeline};
@@ -237,6 +238,14 @@ attributes! {
         place: PropertyInOwnSet,
         if_newer: Ignored,
         effect: "The node is in an ordinary standby mode, and no other is drained.",
+    }
+
+    /// The command that a node runs, and whether it has the turn. It is the same for all resources.
+    TURN: Entry {
+        name: Fixed("pgbaton_turn"),
+        place: Private,
+        if_newer: Ignored,
+        effect: "That command keeps no other from running.",
     }
 
     /// The other site's last position, and the node's own.

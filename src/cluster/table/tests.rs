@@ -113,6 +113,9 @@ impl Released {
         let plan: String = plan.bytes().map(|byte| format!("{byte:02x}")).collect();
         self.texts(&UPGRADE_PLAN, "pgbaton_upgrade-pgsql", Private, &[&plan]);
         self.name(&UPGRADE_ANSWER, "pgbaton_upgrade_answer-pgsql", Private);
+        let stages = ["asks", "holds", "idle", "overtaken"];
+        let turns = stages.map(|stage| format!("{stage};3;1795489931;4711;alice@srv1;node drain srv2"));
+        self.texts(&TURN, "pgbaton_turn", Private, &turns.each_ref().map(String::as_str));
         self.name(&REASON, "pgbaton-pgsql-reason", Private);
         self.name(&LAG, "pgbaton-pgsql-lag", Private);
         self.name(&ABOUT, "pgbaton-pgsql-about", Private);

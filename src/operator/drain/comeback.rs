@@ -48,10 +48,16 @@ fn come_back(options: &Options, arguments: &Arguments) -> Outcome {
         course::begin(arguments.yes || !is_due, &format!("Return {node}?"), "yes")?;
         let end = Deadline::after(arguments.wait);
         // Standby mode lasts until the node is there, since it may boot once more on the way.
-        await_until(options, arguments, end, |now| {
-            (now.named.member.presence != Presence::Online).then(|| format!("{node} is not in the cluster"))
-        })?;
+        if before.named.member.presence != Presence::Online {
+            course::give_up_turn();
+            await_until(options, arguments, end, |now| {
+                (now.named.member.presence != Presence::Online).then(|| format!("{node} is not in the cluster"))
+            })?;
+            course::take_turn()?;
+        }
         end_drain(&check(options, arguments)?)?;
+        // The node may need another command, such as `reinit`, to catch up.
+        course::give_up_turn();
         let after = await_until(options, arguments, end, |now| now.all().find_map(lack))?;
         context.out.step(&format!("{node} is back in service"));
         warnings = cautions(&after);

@@ -10,6 +10,7 @@ use super::runner::{Call, Consent, Runner};
 use super::stack::{self, Choice};
 use super::{sbd, standbys};
 use crate::operator::context::Context;
+use crate::operator::course::Reach;
 use crate::operator::error::{Error, Outcome, refused};
 use crate::operator::options::{Options, duration};
 use crate::policy::overview::facts::Overview;
@@ -40,7 +41,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    Runner::command(options, arguments.consent, "node-add", |runner| {
+    Runner::command(options, Reach::Cluster, arguments.consent, "node-add", |runner| {
         let (node, nodes) = (&arguments.node, std::slice::from_ref(&arguments.node));
         let context = Context::to_change(options)?;
         let overview = context.overview(options.deadline(10))?;

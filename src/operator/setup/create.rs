@@ -18,6 +18,7 @@ use super::{existing, sbd, standbys};
 use crate::cluster::cib::Cib;
 use crate::cluster::own_name;
 use crate::cluster::xml::Element;
+use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
 use crate::policy::setup::configuration::{copying_slot, joining_slot};
@@ -95,7 +96,7 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
     {
         return Err(Exit::Usage.because(format!("{node} is named twice")));
     }
-    Runner::command(options, arguments.consent, "create", |runner| {
+    Runner::command(options, Reach::Cluster, arguments.consent, "create", |runner| {
         let first = &First::find(arguments, &resource)?;
         if !nodes.contains(&first.name) {
             let here = &first.name;

@@ -9,6 +9,7 @@ use super::server::{Location, Server};
 use super::source::{Login, Source};
 use super::{copy, first, secrets, tls};
 use crate::instance::installation::not_installed;
+use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::Options;
 use crate::operator::options::absolute;
@@ -68,7 +69,7 @@ fn role(text: &str) -> Result<String, &'static str> {
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    Runner::command(options, arguments.consent, "node-prepare", |runner| match &arguments.from {
+    Runner::command(options, Reach::Node, arguments.consent, "node-prepare", |runner| match &arguments.from {
         Some(host) => prepare_copy(runner, arguments, host.as_str()),
         None if arguments.address.is_some() || arguments.no_address => prepare_first(runner, arguments),
         None => Err(Exit::Usage.because("give --address or --no-address on the first node, and --from on the others")),

@@ -11,6 +11,7 @@ use super::{fencing, resources, standbys};
 use crate::cluster::cib::Cib;
 use crate::cluster::{Cluster, drain, members, scores};
 use crate::operator::context::Context;
+use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
 use crate::operator::options::{Options, duration};
 use crate::policy::overview::facts::Overview;
@@ -36,7 +37,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    Runner::command(options, arguments.consent, "node-remove", |runner| {
+    Runner::command(options, Reach::Cluster, arguments.consent, "node-remove", |runner| {
         let (nodes, names) = (&arguments.nodes, listed(&arguments.nodes, ", "));
         let resources = each_resource(options)?;
         let permit = || -> Result<Vec<String>, Error> {

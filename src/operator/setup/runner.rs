@@ -4,25 +4,22 @@ use std::cell::{Cell, RefCell};
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::secrets::HIDDEN;
-use crate::operator::course::{self, Repeated};
-use crate::operator::error::{Error, Exit, Outcome, refused};
+use crate::operator::course::{self, Reach, Repeated};
+use crate::operator::error::{Error, Exit, Outcome};
 use crate::operator::options::Options;
 use crate::operator::output::{Output, Tone};
 use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress, sync_filesystem_of};
 use crate::types::for_shell;
 
-const LOCK: &str = "/run/pgbaton-setup.lock";
 const AGAIN: &str = "run the same command again to go on";
 const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
 
@@ -180,6 +177,7 @@ impl Runner {
     /// Runs a command, whose result is what to tell the user at the end.
     pub(super) fn command(
         options: &Options,
+        reach: Reach,
         consent: Consent,
         name: &str,
         steps: impl FnOnce(&Runner) -> Result<String, Error>,
@@ -190,19 +188,15 @@ impl Runner {
         if !is_root() {
             return Err(Exit::Forbidden.because("only root may set up nodes; use sudo"));
         }
-        course::take(options, Repeated::IsDone, || Runner::alone(options, consent, name, steps))
+        course::take_within(reach, options, Repeated::IsDone, || Runner::run_steps(options, consent, name, steps))
     }
 
-    fn alone(
+    fn run_steps(
         options: &Options,
         consent: Consent,
         name: &str,
         steps: impl FnOnce(&Runner) -> Result<String, Error>,
     ) -> Outcome {
-        let lock = File::options().create(true).append(true).mode(0o600).open(LOCK);
-        let lock = lock.map_err(|error| refused(format!("cannot open {LOCK}: {error}")))?;
-        let _held = Flock::lock(lock, FlockArg::LockExclusiveNonblock)
-            .map_err(|_| refused("another pgbaton create or pgbaton node runs on this machine; wait for it"))?;
         let runner = Runner::new(Output::new(options), consent);
         let last = steps(&runner).map_err(|error| match error.exit {
             // That code promises that nothing was changed.

@@ -65,6 +65,7 @@ impl Password {
     fn ask(self, prompt: &str) -> Result<String, Error> {
         course::before_question()?;
         let typed = rpassword::prompt_password(prompt);
+        course::take_turn()?;
         typed.map_err(|error| Exit::Usage.because(format!("cannot ask for a password: {error}; set {}", self.variable)))
     }
 }

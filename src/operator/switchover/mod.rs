@@ -68,7 +68,7 @@ impl Arguments {
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
-    course::take(options, Repeated::IsDone, || switch_over(options, arguments))
+    course::take_within(arguments.when.reach(), options, Repeated::IsDone, || switch_over(options, arguments))
 }
 
 fn switch_over(options: &Options, arguments: &Arguments) -> Outcome {

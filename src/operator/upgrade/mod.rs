@@ -32,7 +32,7 @@ use crate::types::span;
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     course::take(options, Repeated::RunsAgain, || {
         // Each of them takes the other's directories for leftovers.
-        let _alone = course::alone("upgrade", Run::look(options, arguments)?.context.cluster.resource())?;
+        let _alone = course::lock_upgrade(Run::look(options, arguments)?.context.cluster.resource())?;
         let run = Run::look(options, arguments)?;
         let Some(to) = arguments.to else { return cancel(&run) };
         match progress::next(&run.facts(), to).map_err(refused)? {

@@ -49,7 +49,7 @@ fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<(), String> {
     // The worker of a command that was killed may still be at it.
     let mut pace = Pace::up_to(Duration::from_millis(200));
     let _alone = loop {
-        match course::alone("upgrade", resource) {
+        match course::lock_upgrade(resource) {
             Ok(alone) => break alone,
             Err(error) if !pace.step(deadline) => return Err(error.message),
             Err(_) => {}
