@@ -22,8 +22,13 @@ const COMMITTING: &str = "select (extract(epoch from pg_postmaster_start_time())
 
 /// Whether this node has the address. A `bind` would not tell under `ip_nonlocal_bind`.
 pub(crate) fn is_local(address: IpAddr) -> bool {
+    is_here(address, Deadline::after(ANSWER)) == Some(true)
+}
+
+/// The same, or `None` if that cannot be found out. All of 127.0.0.0/8 is local, though only one address is listed.
+pub(crate) fn is_here(address: IpAddr, deadline: Deadline) -> Option<bool> {
     let ip = Program::new("ip").args(["-o", "address", "show", "to", &address.to_string()]);
-    ip.run(Deadline::after(ANSWER)).is_ok_and(|found| !found.trim().is_empty())
+    Some(address.is_loopback() || !ip.run(deadline).ok()?.trim().is_empty())
 }
 
 /// The way to whichever server has an address.

@@ -1,5 +1,6 @@
 //! The server's processes: starting, watching and stopping them.
 
+pub(crate) mod connections;
 pub(crate) mod draining;
 pub mod environment;
 pub mod launch;

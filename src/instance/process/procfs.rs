@@ -103,7 +103,7 @@ pub(in crate::instance) fn is_outdated(pid: i32) -> bool {
 }
 
 /// Whether the process has been reaped. Until then the kernel and PostgreSQL consider its id in use.
-pub(super) fn is_gone(pid: i32) -> bool {
+pub(crate) fn is_gone(pid: i32) -> bool {
     !Path::new(&format!("/proc/{pid}")).exists()
 }
 

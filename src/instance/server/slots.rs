@@ -4,6 +4,7 @@
 //! or advances a slot checks its kind again, so a slot that was replaced in the meantime is left alone.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::error::SqlError;
@@ -98,6 +99,38 @@ pub fn advance_slot(session: &Session, name: &SlotName, to: Lsn, deadline: Deadl
         from_slot(name)
     );
     session.query(&sql, deadline).map(drop)
+}
+
+/// A WAL sender that holds one of the agent's slots.
+#[derive(Clone, Debug)]
+pub(crate) struct SlotSender {
+    pub(crate) pid: i32,
+    pub(crate) slot: SlotName,
+    pub(crate) client: SocketAddr,
+    /// The server's port.
+    pub(crate) port: u16,
+    /// It has sent WAL to which no reply has come for seconds, as far as the two clocks agree.
+    pub(crate) is_unanswered: bool,
+}
+
+/// Those with a TCP connection. A role without `pg_monitor` sees none.
+pub(crate) fn senders(session: &Session, deadline: Deadline) -> Result<Vec<SlotSender>, SqlError> {
+    let rows = session.query(
+        "select pid, slot_name, host(client_addr) as host, client_port, current_setting('port') as port, \
+         coalesce(sent_lsn > flush_lsn and abs(date_part('epoch', now() - reply_time)) > 3, true) as is_unanswered \
+         from pg_stat_replication join pg_replication_slots on pid = active_pid",
+        deadline,
+    )?;
+    let sender = |row: &Row| {
+        Some(SlotSender {
+            pid: row.get("pid")?,
+            slot: SlotName::recognized(row.text("slot_name")?)?,
+            client: SocketAddr::new(row.get("host")?, row.get("client_port")?),
+            port: row.get("port")?,
+            is_unanswered: row.is_true("is_unanswered"),
+        })
+    };
+    Ok(rows.iter().filter_map(sender).collect())
 }
 
 /// Terminates the process that uses a slot.

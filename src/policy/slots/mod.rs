@@ -5,6 +5,7 @@ pub mod hold;
 pub(crate) mod keep_size;
 pub mod plan;
 pub mod primary_slot;
+pub(crate) mod senders;
 pub mod view;
 
 // The paths of earlier releases.

@@ -11,7 +11,7 @@ use crate::agent::steps::election::reservation::{self, Reserved};
 use crate::agent::steps::server::overrides;
 use crate::agent::steps::server::recovery::{self, HELD_UP};
 use crate::agent::steps::server::relaunch::{self, Launching};
-use crate::agent::steps::slots::keep_size;
+use crate::agent::steps::slots::{keep_size, senders};
 use crate::instance::files::{data_directory, volume};
 use crate::instance::process::{processes, progress};
 use crate::instance::server::{loaded, replay};
@@ -162,6 +162,7 @@ fn promote_server(
         }
         // The checkpoint after the promotion removes WAL that the other nodes may still need.
         keep_size::ensure(cx, session);
+        senders::end_all_dead(cx, session);
     }
 
     // Noted before the request: however this action ends, a demotion has to know about it.

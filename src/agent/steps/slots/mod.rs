@@ -7,6 +7,7 @@ mod failover;
 pub(crate) mod keep_size;
 mod keeper;
 mod orders;
+pub(crate) mod senders;
 mod upkeep;
 
 pub(crate) use upkeep::{begin_withdrawing_hold, finish_withdrawing_hold, maintain};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::keeper::{self, Connection, Keeper, Surroundings, warn_once};
-use super::{failover, orders};
+use super::{failover, orders, senders};
 use crate::agent::context::Context;
 use crate::agent::notes::{SlotNotes, time_since};
 use crate::cluster::wal_retention;
@@ -42,6 +42,9 @@ fn look_after_slots(cx: &Context, role: Role, session: &Session, notes: &mut Slo
     let (wish, own) = (cx.request.parameters.slots()?, cx.node.name()?);
     let deadline = cx.deadline().at_most(TIME);
     let Some(facts) = slots::read(session, deadline).map_err(Failure::of)? else { return Ok(()) };
+    if own_slots(&facts.slots).iter().any(|own| own.slot.user.is_some()) {
+        senders::end_unanswered_dead(cx, session);
+    }
     notes.refused.retain(|_, since| time_since(*since) < REMEMBERED);
     let used = is_used(wish, facts.version, facts.bound.is_some());
     let mut keeper = Keeper {

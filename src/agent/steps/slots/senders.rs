@@ -1,0 +1,49 @@
+//! Ends the WAL senders whose connections are dead, so that their standbys get their slots again.
+
+use std::time::Duration;
+
+use crate::agent::context::Context;
+use crate::instance::process::{connections, processes, procfs};
+use crate::instance::server::slots::{self, SlotSender};
+use crate::instance::{Session, address};
+use crate::policy::slots::senders::{Death, death};
+use crate::survey::node::ONE_LOOK;
+use crate::sys::{Deadline, Pace};
+
+/// How long a terminated sender may take to exit.
+const EXITING: Duration = Duration::from_millis(500);
+
+/// Before a promotion. A demoted primary still has the virtual address for a moment, and the standbys connect to it.
+pub(crate) fn end_all_dead(cx: &Context, session: &Session) {
+    end_dead_among(cx, session, |_| true);
+}
+
+/// For a monitor, which spares itself the kernel's list while the standbys reply.
+pub(super) fn end_unanswered_dead(cx: &Context, session: &Session) {
+    end_dead_among(cx, session, |sender| sender.is_unanswered);
+}
+
+fn end_dead_among(cx: &Context, session: &Session, is_suspect: fn(&SlotSender) -> bool) {
+    let deadline = cx.deadline().at_most(ONE_LOOK);
+    let mut dead = Vec::new();
+    for sender in slots::senders(session, deadline).unwrap_or_default().into_iter().filter(is_suspect) {
+        if let Some(why) = examine(&sender, deadline) {
+            log::info!("terminating the WAL sender that holds the slot {}, process {}: {why}", sender.slot, sender.pid);
+            dead.push(sender.pid);
+        }
+    }
+    // After the first signal, a sender may block while it sends its last message.
+    let (mut pace, patience) = (Pace::up_to(Duration::from_millis(50)), cx.deadline().at_most(EXITING));
+    while !dead.is_empty() {
+        dead.iter().for_each(|pid| processes::terminate(cx.instance(), *pid));
+        if !pace.step(patience) {
+            return;
+        }
+        dead.retain(|pid| !procfs::is_gone(*pid));
+    }
+}
+
+fn examine(sender: &SlotSender, deadline: Deadline) -> Option<Death> {
+    let connection = connections::find(sender.client, sender.port)?;
+    death(&connection, address::is_here(connection.local.ip(), deadline))
+}
