@@ -30,7 +30,7 @@ use crate::survey::node::ONE_LOOK;
 use crate::sys::{Deadline, Pace, concurrently, ms_since_boot};
 use crate::types::{Claim, Lsn, NodeName, Nodes, Recorded, Role, SenderState, StandbyNames, SystemId, Timeline};
 
-/// The part of an action's time that the steps may take.
+/// The part of an action's time that the steps may take; while commits wait, each of them.
 const TIME: Duration = Duration::from_secs(4);
 
 /// More steps than any change needs.
@@ -51,6 +51,14 @@ struct Run {
 }
 
 impl Run {
+    /// On a slow node the looks and checks may use up [`TIME`]. What releases commits must not be left with the rest.
+    fn renew_deadline(&mut self, cx: &Context) -> Deadline {
+        if !self.look.waiters.is_empty() {
+            self.deadline = cx.deadline().at_most(TIME);
+        }
+        self.deadline
+    }
+
     fn plan(&mut self, known: &Known, running: Option<&Nodes>) -> Plan {
         let (now, named) = (ms_since_boot(), self.look.setting().unwrap_or(StandbyNames::NONE).names);
         self.look.awaits_replay = self.memory.warning.commit.1 == "remote_apply";
@@ -224,7 +232,7 @@ fn run_upkeep(
     };
     if result.as_ref().is_ok_and(|(plan, _)| plan.needs_reply) {
         // If that fails, the next monitor tries again.
-        if let Ok(barrier) = write_barrier(cx, deadline) {
+        if let Ok(barrier) = write_barrier(cx, run.renew_deadline(cx)) {
             run.memory.waits.grant_respite(barrier, wish.timeout, ms_since_boot());
         }
     }
@@ -261,14 +269,14 @@ fn take_steps(cx: &Context, run: &mut Run) -> Result<(Plan, Option<Problem>), Pr
     // A write that has failed may still take effect. So only a run without a step may rely on what it has read.
     run.memory.known = None;
     cx.notes.change(|notes| notes.sync.known = None);
-    let deadline = run.deadline;
+    let deadline = run.renew_deadline(cx);
     let (system, membership) =
         concurrently(|| survey::sync::system(&cx.node, deadline), || survey::sync::membership(&cx.node, deadline));
     let (system, running) = (system.map_err(problem)?, membership.map_err(problem)?.running);
     ask_about_senders(cx, run, &running);
     let mut taken = 0;
     loop {
-        let read = survey::sync::known(&cx.node, deadline).map_err(problem)?;
+        let read = survey::sync::known(&cx.node, run.deadline).map_err(problem)?;
         let known = Known { recorded: read.recorded.for_system(|| Some(system)), ..read.clone() };
         run.memory.has_record = read.recorded != Recorded::Absent;
         let plan = run.plan(&known, Some(&running));
@@ -276,10 +284,14 @@ fn take_steps(cx: &Context, run: &mut Run) -> Result<(Plan, Option<Problem>), Pr
             run.memory.known = (taken == 0).then_some(known);
             return Ok((plan, None));
         }
+        // A confirmation releases no commit.
+        if plan.step != Step::Confirm {
+            run.renew_deadline(cx);
+        }
         if let Err(problem) = take(cx, &plan, run, system, &read.recorded) {
             return Ok((plan, Some(problem)));
         }
-        run.look = look_at_standbys(cx, None, deadline)?;
+        run.look = look_at_standbys(cx, None, run.deadline)?;
         taken += 1;
     }
 }
@@ -322,7 +334,7 @@ fn take(cx: &Context, plan: &Plan, run: &mut Run, system: SystemId, recorded: &R
 fn set(cx: &Context, names: &StandbyNames, plan: &Plan, run: &mut Run, recorded: &Recorded) -> Result<(), Problem> {
     orders::require_lasting(cx, recorded, run.deadline)?;
     run.confirmed = None;
-    orders::set(cx, names, run.deadline).map_err(with_cure)?;
+    orders::set(cx, names, run.renew_deadline(cx)).map_err(with_cure)?;
     let written = write_barrier(cx, run.deadline);
     let (now, before) = (ms_since_boot(), run.look.setting().unwrap_or(StandbyNames::NONE));
     // The setting has changed even if nothing could be written. Then any WAL after the last look has to do.
