@@ -42,7 +42,9 @@
 //! |---|---|---|
 //! | 57P01 to 57P03 | not now | it starts, recovers or shuts down |
 //! | 58000, 58030, XX... | failing | its disk fails, or returns corrupt data |
-//! | 58P01, a file is missing | refused | a setting names a missing library; without its directory a server exits at its lock file check, every minute |
+//! | 58P01 or 55000 about shared memory | failing | its files were removed, as logind's `RemoveIPC` does; a restart cures that |
+//! | 58P01 about a catalog's file | failing | no setting causes that, and another node has the file |
+//! | any other 58P01, a file is missing | refused | a setting names a missing library; without its directory a server exits at its lock file check, every minute |
 //! | 53..., connections, memory, disk | refused | open sessions go on; without space for WAL the server exits |
 //! | everything else | refused | roles, databases, rules, passwords, settings: the server is healthy |
 //!
@@ -200,6 +202,15 @@ pub fn error_meaning(sqlstate: &str) -> ErrorMeaning {
         "58000" | "58030" => ErrorMeaning::Failing,
         code if code.starts_with("XX") => ErrorMeaning::Failing,
         _ => ErrorMeaning::LoginRefused,
+    }
+}
+
+/// The same, given the server's source file that has raised the error. Unlike the message, that is never translated.
+pub(crate) fn error_meaning_by_origin(sqlstate: &str, source_file: Option<&str>) -> ErrorMeaning {
+    match (sqlstate, source_file) {
+        ("58P01" | "55000", Some("dsm_impl.c" | "dsm.c" | "dsa.c")) => ErrorMeaning::Failing,
+        ("58P01", Some("relmapper.c" | "md.c")) => ErrorMeaning::Failing,
+        _ => error_meaning(sqlstate),
     }
 }
 

@@ -20,8 +20,8 @@ use crate::policy::overview::definition::Pairs;
 use crate::policy::overview::facts::{Overview, Silence, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::silence_kind::SilenceKind;
-use crate::sys::{Background, Deadline, Program, concurrently, read_text, selinux};
-use crate::types::NodeName;
+use crate::sys::{Background, Deadline, Owner, Program, concurrently, read_text, selinux};
+use crate::types::{NodeName, is_true};
 
 /// Adds all that only `doctor` examines.
 pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
@@ -46,6 +46,9 @@ pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
     facts.streaming = streaming;
     facts.rewinding = rewinding;
     facts.corosync = corosync;
+    if systemd.is_ok() {
+        facts.removes_ipc = removes_ipc(&facts.parameters, deadline.at_least(ONE_LOOK));
+    }
     facts.systemd = systemd;
 }
 
@@ -190,6 +193,19 @@ fn systemd(parameters: &Parameters, version: Option<u32>, deadline: Deadline) ->
         created: created_at_boot(),
         pacemaker: shown.map(|text| variables(&text)).map_err(|error| error.to_string()),
     })
+}
+
+/// logind spares system users. Its files show the default as a comment, and distributions differ in that.
+fn removes_ipc(parameters: &Parameters, deadline: Deadline) -> Known<bool> {
+    const LAST_SYSTEM_UID: u32 = 999;
+    if Owner::lookup(&parameters.system_user).map_err(|error| error.to_string())?.uid() <= LAST_SYSTEM_UID {
+        return Ok(false);
+    }
+    let files = Program::new("systemd-analyze").args(["cat-config", "systemd/logind.conf"]).run(deadline);
+    let files = files.map_err(|error| error.to_string())?;
+    let last =
+        |name: &str| files.lines().rev().find_map(|line| line.trim().strip_prefix(name)?.trim().strip_prefix('='));
+    Ok(last("RemoveIPC").or_else(|| last("#RemoveIPC")).is_none_or(|value| is_true(value.trim())))
 }
 
 /// `postgresql@15-main.service` for an instance that is configured in `/etc/postgresql/15/main`.

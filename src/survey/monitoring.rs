@@ -9,7 +9,7 @@ use crate::instance::listener::{Socket, instance_at};
 use crate::instance::peer::{Route, SQL};
 use crate::instance::process::{draining, mandate, processes, progress};
 use crate::instance::server::observe::{self, observe};
-use crate::instance::server::{loaded, standbys, upstream};
+use crate::instance::server::{connect, loaded, standbys, upstream};
 use crate::instance::{Following, Instance, Observation, Sending, Session, SqlError, Upstream};
 use crate::policy::health::{Facts, Replication, Wanted};
 use crate::policy::warnings::{self, CertificateMemory};
@@ -76,9 +76,13 @@ fn serving(instance: &Instance, deadline: Deadline) -> Result<(Role, Result<Sess
     match state {
         State::Running(role) => Ok((role, session.ok_or_else(String::new))),
         State::Restricted { role, why } => Ok((role, Err(why))),
-        // Its clients have nowhere else to go, and Pacemaker's monitor decides whether it is more than slow.
+        // Its clients have nowhere else to go, and Pacemaker's monitor decides whether it is more than slow. One that
+        // answers every login with an error serves none of them.
         State::Silent { was: Role::Primary, why } if !processes::is_postmaster_suspended(instance) => {
-            Ok((Role::Primary, Err(why)))
+            match connect::connect(instance, deadline) {
+                Err(SqlError::Failing(_)) => Err(why),
+                Ok(_) | Err(_) => Ok((Role::Primary, Err(why))),
+            }
         }
         State::Absent(why) | State::Silent { why, .. } => Err(why),
         State::Starting => Err("the server is starting or recovering".to_owned()),

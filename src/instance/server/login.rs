@@ -14,7 +14,7 @@ use std::time::Duration;
 use postgres::{Client, Config, NoTls};
 
 use super::error::SqlError;
-use crate::policy::login::{ErrorMeaning, PassfileKey, error_meaning, password};
+use crate::policy::login::{ErrorMeaning, PassfileKey, error_meaning_by_origin, password};
 
 /// The name of the password file in the owner's home, where `psql` looks for it, too. Pacemaker sets no PGPASSFILE.
 const PASSWORD_FILE: &str = ".pgpass";
@@ -135,7 +135,7 @@ impl Login {
     pub(super) fn classify(&self, error: &postgres::Error) -> SqlError {
         if let Some(server) = error.as_db_error() {
             let text = server.message().to_owned();
-            return match error_meaning(server.code().code()) {
+            return match error_meaning_by_origin(server.code().code(), server.file()) {
                 ErrorMeaning::NotNow => SqlError::NotNow(text),
                 ErrorMeaning::LoginRefused => SqlError::Refused(text),
                 ErrorMeaning::Failing => SqlError::Failing(text),

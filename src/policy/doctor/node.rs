@@ -92,6 +92,24 @@ pub(crate) fn socket_directory(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
+pub(crate) fn remove_ipc(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    const DROP_INS: &str = "/etc/systemd/logind.conf.d";
+    facts.systemd.as_ref()?;
+    if *facts.removes_ipc.as_ref()? {
+        sheet
+            .warn(format!(
+                "RemoveIPC of logind is on, and {} is no system user: when it logs out, the server loses its shared \
+                 memory",
+                facts.parameters.system_user
+            ))
+            .cure(format!(
+                "mkdir -p {DROP_INS} && printf '[Login]\\nRemoveIPC=no\\n' >{DROP_INS}/pgbaton.conf && \
+                 systemctl try-restart systemd-logind"
+            ));
+    }
+    Ok(())
+}
+
 fn below_run(path: &str) -> Option<&str> {
     path.strip_prefix("/var").unwrap_or(path).trim_end_matches('/').strip_prefix("/run/")
 }

@@ -78,6 +78,7 @@ pub(crate) fn healthy() -> Facts {
         local: Ok(healthy_instance()),
         corosync: Ok(healthy_corosync()),
         systemd: Ok(healthy_systemd()),
+        removes_ipc: Ok(false),
         sbd: Ok(pairs("SBD_WATCHDOG_TIMEOUT=10")),
         ..Facts::of(overview, "pgbaton".to_owned())
     }
@@ -180,6 +181,7 @@ const FAULTS: &[Case] = &[
         let tables = vec![("shop".to_owned(), 1, "public.cache".to_owned())];
         it.unlogged = Unlogged { tables, unknown: Some("refused".to_owned()) };
     }),
+    ("logind removes shared memory", |it| it.removes_ipc = Ok(true)),
     ("no dbname", |it| local(it).lacks_database = true),
     ("no primary", |it| it.overview.status.members.clear()),
     ("on the primary", |it| it.overview.here = Some(node("srv1"))),

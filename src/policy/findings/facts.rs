@@ -69,6 +69,8 @@ pub(crate) struct Facts {
     pub(crate) unlogged: Unlogged,
     pub(crate) corosync: Known<Corosync>,
     pub(crate) systemd: Known<Systemd>,
+    /// Whether logind removes the system user's shared memory when its last session ends.
+    pub(crate) removes_ipc: Known<bool>,
     /// The variables in this node's configuration of SBD.
     pub(crate) sbd: Known<Pairs>,
     /// Whether the watchdog that it names is the kernel's own.
@@ -123,6 +125,7 @@ impl Facts {
             unlogged: Unlogged::default(),
             corosync: Err(unknown()),
             systemd: Err(unknown()),
+            removes_ipc: Err(unknown()),
             sbd: Err(unknown()),
             has_softdog: false,
             poolers: None,

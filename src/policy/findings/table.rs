@@ -205,6 +205,7 @@ pub(crate) static TABLE: &[Row] = &[
     local("systemd", node::units, "Pacemaker started at boot, and PostgreSQL not"),
     local("socket-directory", node::socket_directory, "a socket directory that is created at boot"),
     local("memory", node::memory, "no memory limit for Pacemaker, and OOMPolicy=continue"),
+    local("remove-ipc", node::remove_ipc, "shared memory that logind leaves alone"),
     // The setup of two sites, and of PgBouncer.
     setup("site-ticket", site::ticket, "a ticket constraint that demotes the primary").only(WithTwoSites),
     setup("site-address", site::address, "a site_address that also runs without a primary").only(WithTwoSites),
