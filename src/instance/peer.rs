@@ -13,13 +13,16 @@ use super::rejoin::source;
 use super::server::{connect, upstream};
 use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
-use crate::policy::overview::silence_kind::{NO_ANSWER_WITHIN, SilenceKind, UNPROVEN};
+use crate::policy::overview::silence_kind::{NO_ANSWER_WITHIN, SilenceKind, THIS_NODE, UNPROVEN};
 use crate::policy::site::upstream::with_local_port;
-use crate::sys::{Deadline, Program, ProgramError};
+use crate::sys::{Deadline, Program, ProgramError, concurrently};
 use crate::types::{Conninfo, Follow, span};
 
 /// The time limit for resolving a host name.
 const LOOKUP: Duration = Duration::from_secs(2);
+
+/// A server that has had less time is not said to be silent: on a busy machine, `psql` needs much of that to start.
+const FAIR: Duration = Duration::from_secs(1);
 
 /// Without the first two, the owner of the database could choose the functions and the role. With the third,
 /// `transaction_read_only` tells whether the server is a standby. A standby refuses serializable transactions.
@@ -143,10 +146,14 @@ impl Route {
     /// # Errors
     /// That a password is missing, else why the first kind was refused, or that time ran out.
     pub fn ask(&self, instance: &Instance, kinds: &[&str], sql: &[String], limit: Deadline) -> Result<Answer, String> {
-        let (patience, mut refusal) = (limit.remaining(), None);
+        let (mut patience, mut refusal) = (limit.remaining(), None);
         for kind in kinds {
             let statements = sql.iter().filter(|statement| is_understood(kind, statement)).flat_map(|it| ["-c", it]);
-            match self.psql(instance, kind, limit)?.args(statements).output(limit) {
+            let psql = self.psql(instance, kind, limit).map_err(|why| format!("{THIS_NODE} cannot ask: {why}"))?;
+            if refusal.is_none() {
+                patience = limit.remaining();
+            }
+            match psql.args(statements).output(limit) {
                 Ok(output) if output.status.code() == Some(2) => {
                     let why = cause(&output.stderr);
                     // A missing password outranks an earlier refusal: with one, this kind of connection may work.
@@ -156,10 +163,10 @@ impl Route {
                 }
                 Ok(output) => return Ok(answer(&output.stdout)),
                 Err(ProgramError::Timeout(_)) => break,
-                Err(error) => return Err(error.to_string()),
+                Err(error) => return Err(format!("{THIS_NODE} cannot ask: {error}")),
             }
         }
-        Err(refusal.unwrap_or_else(|| format!("{NO_ANSWER_WITHIN} {}", span(patience))))
+        Err(refusal.unwrap_or_else(|| unanswered(patience)))
     }
 
     fn psql(&self, instance: &Instance, kind: &str, deadline: Deadline) -> Result<Program, String> {
@@ -177,6 +184,15 @@ impl Route {
         let password =
             self.0.get("password").map(str::to_owned).or_else(|| as_owner::run(instance, find, deadline).ok()?);
         Ok(password.into_iter().fold(psql, |psql, password| psql.variable("PGPASSWORD", password)))
+    }
+}
+
+/// The complaint about a server that has had so much time.
+pub(crate) fn unanswered(patience: Duration) -> String {
+    if patience < FAIR {
+        format!("{THIS_NODE} had only {} left for the question; it or its name resolver may be slow", span(patience))
+    } else {
+        format!("{NO_ANSWER_WITHIN} {}", span(patience))
     }
 }
 
@@ -218,7 +234,7 @@ pub fn conninfo_to(instance: &Instance, present: &Conninfo, host: &str, deadline
 fn addresses_like(present: &Conninfo, host: &str, deadline: Deadline) -> Vec<String> {
     let known = present.get("hostaddr").or(present.get("host")).unwrap_or_default();
     let find = |name: &str| addresses_of(name, deadline.at_most(LOOKUP));
-    let (mut addresses, known) = (find(host), find(known.split(',').next().unwrap_or_default()));
+    let (mut addresses, known) = concurrently(|| find(host), || find(known.split(',').next().unwrap_or_default()));
     let is_long = |address: &String| address.contains(':');
     addresses.sort_by_key(|address| known.first().is_some_and(|known| is_long(known) != is_long(address)));
     addresses

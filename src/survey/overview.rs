@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use super::snapshot::{Snapshot, is_root};
 use crate::cluster::{Cluster, ClusterError, ballots, pause, promotion_history, reports, reserved, scheduler};
-use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL};
+use crate::instance::files::pidfile;
+use crate::instance::peer::{Answer, BOTH, PHYSICAL, Route, SQL, addresses_of, unanswered};
 use crate::instance::{Instance, portrait};
 use crate::policy::overview::definition::{Definition, RESTORED_ON};
 use crate::policy::overview::facts::{Overview, Published, Server, Silence, Source};
@@ -13,7 +14,7 @@ use crate::policy::overview::pacemaker::Status;
 use crate::policy::overview::pacemaker::{Member, Planned, Presence};
 use crate::policy::overview::silence_kind::SilenceKind::{self, Unproven};
 use crate::sys::{Background, Deadline, concurrently, now};
-use crate::types::NodeName;
+use crate::types::{Follow, NodeName};
 
 /// How long to look for a server that runs where Pacemaker knows of none, as after a boot. Its node is usually off.
 const STRAY: Duration = Duration::from_millis(500);
@@ -74,11 +75,11 @@ fn held_back(snapshot: &Snapshot, Overview { status, .. }: &Overview, deadline: 
     if status.has_unwatched() { scheduler::plan(&pause::all_managed(&snapshot.cib), &[], deadline).ok() } else { None }
 }
 
-/// A server that refuses this node's login is alive, and may be perfectly well.
+/// A server that refuses this node's login, or whose name this node cannot resolve, may be perfectly well.
 fn portraits(overview: &Overview, members: &[&Member], limit: Deadline) -> Vec<(NodeName, Result<Server, Silence>)> {
     let read = |answer| match answer {
         Ok(answer) => portrait::read(&answer).ok_or_else(|| Silence::NoAnswer("it names no position".to_owned())),
-        Err(it @ Silence::NoAnswer(_)) if it.is_refusal() => {
+        Err(it @ Silence::NoAnswer(_)) if it.is_refusal() || it.kind() == SilenceKind::NotResolved => {
             Err(Silence::NotAsked(format!("{}; see pgbaton doctor", it.why())))
         }
         Err(silence) => Err(silence),
@@ -149,6 +150,7 @@ pub fn ask_by(
     statements: &[String],
     deadline: Deadline,
 ) -> Vec<(NodeName, Result<Answer, Silence>)> {
+    let is_by_name = overview.definition.parameters().follow() == Ok(Follow::Promoted);
     let begin = |member: &&Member| {
         let (host, kinds) = match way {
             Way::Any if overview.here.as_ref() == Some(&member.name) => (None, vec![BOTH, SQL]),
@@ -157,10 +159,15 @@ pub fn ask_by(
         };
         let (source, definition, statements) = (overview.source, overview.definition.clone(), statements.to_vec());
         let how = if host.is_none() || member.holds_its_port() { Route::ask } else { Route::ask_warily };
-        let silence = |why: String| {
-            if SilenceKind::of(&why) == Unproven { Silence::NotAsked(why) } else { Silence::NoAnswer(why) }
+        let ask = move |it| {
+            let route = route(&it, host.as_deref(), deadline)?;
+            let question = || how(&route, &it, &kinds, &statements, deadline);
+            match host.filter(|_| is_by_name) {
+                Some(host) => allowing_for_lookup(&host, deadline, question),
+                None => question(),
+            }
+            .map_err(Silence::of)
         };
-        let ask = move |it| how(&route(&it, host, deadline)?, &it, &kinds, &statements, deadline).map_err(silence);
         let work = move || instance(source, &definition).and_then(ask);
         (member.name.clone(), Background::begin(work))
     };
@@ -186,10 +193,32 @@ pub fn instance(source: Source, definition: &Definition) -> Result<Instance, Sil
     Err(Silence::NotAsked(why.to_owned()))
 }
 
-fn route(instance: &Instance, host: Option<String>, limit: Deadline) -> Result<Route, Silence> {
-    match host {
-        Some(host) => Ok(Route::upstream(instance, limit).map_err(Silence::NotAsked)?.to(instance, &host, limit)),
-        None => Route::local(instance).ok_or_else(|| Silence::NoAnswer("the server does not run".to_owned())),
+fn route(instance: &Instance, host: Option<&str>, limit: Deadline) -> Result<Route, Silence> {
+    if let Some(host) = host {
+        return Ok(Route::upstream(instance, limit).map_err(Silence::NotAsked)?.to(instance, host, limit));
+    }
+    Route::local(instance).ok_or_else(|| match pidfile::unreadable(instance) {
+        Some(why) => Silence::NotAsked(why),
+        None => Silence::NoAnswer("the server does not run".to_owned()),
+    })
+}
+
+/// For a question whose `psql` resolves the name itself. The server has not had the time that this takes.
+fn allowing_for_lookup(
+    host: &str,
+    deadline: Deadline,
+    question: impl FnOnce() -> Result<Answer, String>,
+) -> Result<Answer, String> {
+    let host = host.to_owned();
+    let lookup = Background::begin(move || {
+        addresses_of(&host, deadline);
+        deadline.remaining()
+    });
+    match question() {
+        Err(why) if SilenceKind::of(&why) == SilenceKind::Timeout => {
+            Err(unanswered(lookup.wait(deadline).unwrap_or_default()))
+        }
+        answer => answer,
     }
 }
 

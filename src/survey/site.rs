@@ -121,7 +121,7 @@ pub(crate) fn view(snapshot: &Snapshot, definition: &Definition, deadline: Deadl
         Source::Disk | Source::File => BTreeMap::new(),
     };
     let durable = snapshot.cib.durable(&cluster).unwrap_or_default();
-    let ask = move || judged(&overview::instance(source, &owned)?, &durable, deadline).map_err(Silence::NoAnswer);
+    let ask = move || judged(&overview::instance(source, &owned)?, &durable, deadline).map_err(Silence::of);
     let stuck = || Err(Silence::NotAsked("this node's own files cannot be read in time".to_owned()));
     Some(View {
         site: site::read(&snapshot.cib, definition),

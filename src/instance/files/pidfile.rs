@@ -45,6 +45,13 @@ pub fn read(instance: &Instance) -> Option<PidFile> {
     Some(PidFile::parse(&read_small(&instance.data_directory().join("postmaster.pid")).ok()?))
 }
 
+/// The system's error, if the file may be there and cannot be read.
+pub(crate) fn unreadable(instance: &Instance) -> Option<String> {
+    let path = instance.data_directory().join("postmaster.pid");
+    let error = read_small(&path).err().filter(|error| error.kind() != std::io::ErrorKind::NotFound)?;
+    Some(format!("cannot read {}: {error}", path.display()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -56,6 +56,15 @@ pub enum Silence {
 }
 
 impl Silence {
+    /// From the complaint about a connection.
+    pub(crate) fn of(why: String) -> Self {
+        if matches!(SilenceKind::of(&why), SilenceKind::Unproven | SilenceKind::NotAsked) {
+            Silence::NotAsked(why)
+        } else {
+            Silence::NoAnswer(why)
+        }
+    }
+
     /// The cause, for decisions.
     pub(crate) fn kind(&self) -> SilenceKind {
         SilenceKind::of(self.why())

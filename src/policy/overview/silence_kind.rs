@@ -10,6 +10,16 @@ pub const NO_PASSWORD: &str = "fe_sendauth";
 /// How the complaint begins when the agent's own time limit has passed.
 pub(crate) const NO_ANSWER_WITHIN: &str = "no answer within";
 
+/// How it begins when this node could not put the question, or not in time for a fair answer.
+pub(crate) const THIS_NODE: &str = "this node";
+
+/// From `ProcessStartupPacket` in postmaster.c.
+const RECOVERING: [&str; 3] = [
+    "the database system is starting up",
+    "the database system is in recovery mode",
+    "is not yet accepting connections",
+];
+
 /// The cause of a failed connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SilenceKind {
@@ -25,6 +35,12 @@ pub(crate) enum SilenceKind {
     ConnectionRefused,
     /// Time ran out.
     Timeout,
+    /// The server starts or recovers, and accepts no connections yet.
+    Recovering,
+    /// The cause lies on the node that asks.
+    NotAsked,
+    /// The node that asks cannot resolve the host's name.
+    NotResolved,
     /// A listener wants a password, and has not shown that it is the server.
     Unproven,
     /// Anything else, a message in another language included. It says nothing about whether a server runs.
@@ -37,6 +53,12 @@ impl SilenceKind {
         let says = |words: &str| complaint.contains(words);
         if complaint == UNPROVEN {
             Self::Unproven
+        } else if complaint.starts_with(THIS_NODE) {
+            Self::NotAsked
+        } else if says("could not translate host name") {
+            Self::NotResolved
+        } else if RECOVERING.into_iter().any(says) {
+            Self::Recovering
         } else if says(NO_PASSWORD) {
             Self::NoPassword
         } else if says("pg_hba.conf") {
@@ -58,7 +80,13 @@ impl SilenceKind {
     pub(crate) fn is_login_refused(self) -> bool {
         match self {
             Self::NoHbaEntry | Self::NoPassword | Self::WrongPassword | Self::NotAuthenticated => true,
-            Self::ConnectionRefused | Self::Timeout | Self::Unproven | Self::Other => false,
+            Self::ConnectionRefused
+            | Self::Timeout
+            | Self::Recovering
+            | Self::NotAsked
+            | Self::NotResolved
+            | Self::Unproven
+            | Self::Other => false,
         }
     }
 }
@@ -81,7 +109,7 @@ mod tests {
             ("timeout expired", Timeout, false),
             ("no answer within 2 s", Timeout, false),
             (UNPROVEN, Unproven, false),
-            ("the database system is starting up", Other, false),
+            ("the database system is starting up", Recovering, false),
             ("", Other, false),
         ] {
             let found = SilenceKind::of(complaint);
