@@ -16,6 +16,7 @@ use crate::policy::overview::forecast::{Election, promotes};
 use crate::policy::overview::outlook::recounted;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::schedule::Scheduled;
+use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::site::{self, facts::View};
 use crate::policy::sync::zones::Zones;
 use crate::survey::snapshot::is_root;
@@ -67,6 +68,7 @@ impl Report {
             }
             _ if self.overview.commits_wait(primary) => "is the primary but COMMITS WAIT",
             Some(Ok(_)) => "takes writes",
+            Some(Err(silence)) if silence.kind() == SilenceKind::Recovering => "is promoted but RECOVERS",
             Some(Err(Silence::NoAnswer(_))) => "is promoted but DOES NOT ANSWER",
             _ => "is promoted",
         }
@@ -129,6 +131,9 @@ impl Report {
             Some(Ok(_)) => trouble.or(Some(Activity::NotStreaming.into())),
             _ if member.has_failed || member.is_given_up => return "failed".to_owned(),
             _ if member.role.is_none() && overview.has_status() => return "stopped".to_owned(),
+            Some(Err(silence)) if trouble.is_none() && silence.kind() == SilenceKind::Recovering => {
+                return "recovering".to_owned();
+            }
             Some(Err(Silence::NoAnswer(_))) if trouble.is_none() => return "no answer".to_owned(),
             Some(Err(_)) | None => shown,
         };

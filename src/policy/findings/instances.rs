@@ -8,6 +8,7 @@ use crate::policy::election::scores::GRACE;
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::overview::facts::Silence;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
+use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::rejoin::refusal::StartRefusal;
 use crate::policy::site::report::follows;
 use crate::types::{Promotion, Role, Score, excerpt, for_shell, size};
@@ -105,8 +106,9 @@ pub(super) fn hidden_trouble(facts: &Facts, sheet: &mut Sheet) -> Checked {
 pub(super) fn silence(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
     for member in online(facts) {
-        if let Some(Err(Silence::NoAnswer(why))) = facts.overview.answer(&member.name) {
-            trouble(facts, sheet, member, format!("{} could not be asked: {why}", member.name));
+        if let Some(Err(silence @ Silence::NoAnswer(why))) = facts.overview.answer(&member.name) {
+            let what = if silence.kind() == SilenceKind::Recovering { "recovers" } else { "could not be asked" };
+            trouble(facts, sheet, member, format!("{} {what}: {why}", member.name));
         }
     }
     Ok(())
