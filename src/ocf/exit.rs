@@ -55,7 +55,11 @@ fn summary(reason: &str) -> String {
     let beginnings = condensed.char_indices().rev().filter(|(at, _)| *at <= SHOWN);
     let (words, characters): (Vec<_>, Vec<_>) = beginnings.partition(|(at, c)| *c == ' ' && *at > SHOWN / 4);
     let cut = words.into_iter().chain(characters).map(|(at, _)| format!("{}{ELLIPSIS}", &condensed[..at]));
-    let mut texts = clauses.chain([condensed.clone()]).chain(cut);
+    // The server's details and hints stand in parentheses, and are left out whole.
+    let without_details = condensed.rmatch_indices(" (").map(|(at, _)| condensed[..at].to_owned());
+    let is_whole = |text: &String| text.matches('(').count() <= text.matches(')').count();
+    let whole = clauses.chain([condensed.clone()]).chain(without_details.filter(|text| text.len() > SHOWN / 4));
+    let mut texts = whole.filter(is_whole).chain(cut);
     texts.find_map(|text| with_pointer(&text, reason)).unwrap_or_default()
 }
 
@@ -120,7 +124,7 @@ mod tests {
             (wordy.clone(), wordy.as_str()),
             (format!("key \"{path}/server.key\" has world access"), "key \".../server.key\" has world access ["),
             (format!("cannot create {path}: Permission denied"), "cannot create .../volume: Permission denied ["),
-            (format!("cannot bind: Address already in use ({wordy})"), "cannot bind: Address already in use (word"),
+            (format!("cannot bind: Address already in use ({wordy})"), "cannot bind: Address already in use ["),
             (format!("{wordy}: No space left on device"), "No space left on device: word word"),
         ] {
             let line = shown(&format!("{cause}; and here is the cure"));
@@ -143,5 +147,13 @@ mod tests {
                 assert_eq!(line.contains(words), reason.contains(words), "{words}: {line}");
             }
         }
+    }
+
+    #[test]
+    fn a_hint_that_does_not_fit_is_left_out_whole() {
+        let error = "FATAL: could not map anonymous shared memory: Cannot allocate memory";
+        let reason =
+            format!("{error} (This error usually means that the request was too large; reduce shared_buffers)");
+        assert_eq!(shown(&reason), format!("{error}{}", POINTERS[0]));
     }
 }

@@ -40,6 +40,9 @@ const OF_RECEIVER: [&str; 7] = [
 /// How many characters of a message are kept.
 const LONGEST: usize = 400;
 
+/// The room for the level before a message, and for the parentheses around a detail.
+const FRAME: usize = 16;
+
 #[derive(Debug)]
 struct Message {
     level: String,
@@ -48,8 +51,16 @@ struct Message {
 }
 
 impl Message {
+    /// Of a long detail or hint it has the whole sentences that fit.
     fn in_full(&self) -> String {
-        self.details.iter().fold(self.text.clone(), |text, detail| format!("{text} ({})", detail.trim_end_matches('.')))
+        let mut text = self.text.clone();
+        for detail in &self.details {
+            let ends = detail.match_indices(". ").map(|(at, _)| at).chain([detail.trim_end_matches('.').len()]);
+            if let Some(end) = ends.filter(|end| text.len() + end + FRAME <= LONGEST).last() {
+                text += &format!(" ({})", &detail[..end]);
+            }
+        }
+        text
     }
 
     fn is_error(&self) -> bool {
@@ -69,10 +80,10 @@ pub(crate) fn failure(log: &str) -> Option<String> {
     let error = format!("{}: {}", all[at].level, all[at].in_full());
     let cause =
         all[..at].iter().rfind(|it| it.level == "LOG" && !ROUTINE.iter().any(|words| it.text.starts_with(words)));
-    Some(shortened(&match cause.filter(|_| all[at].is_summary()) {
-        Some(cause) => format!("{}; {error}", cause.in_full()),
-        None => error,
-    }))
+    Some(match cause.filter(|_| all[at].is_summary()) {
+        Some(cause) => format!("{}; {}", shortened(&cause.in_full()), shortened(&error)),
+        None => shortened(&error),
+    })
 }
 
 /// For a log without an error: the end of a process, else what was printed before logging began, else the last message.
@@ -130,8 +141,17 @@ fn shortened(text: &str) -> String {
 
 fn messages(log: &str) -> Vec<Message> {
     let mut all: Vec<Message> = Vec::new();
-    for found in log.lines().filter_map(message) {
-        match all.last_mut().filter(|_| DETAILS.contains(&found.level.as_str())) {
+    let mut is_in_detail = false;
+    for line in log.lines() {
+        // The further lines of a text begin with a tab.
+        let detail = all.last_mut().and_then(|last| last.details.last_mut()).filter(|_| is_in_detail);
+        if let Some((detail, rest)) = detail.zip(line.strip_prefix('\t')) {
+            *detail += &format!(" {}", rest.trim());
+            continue;
+        }
+        let Some(found) = message(line) else { continue };
+        is_in_detail = DETAILS.contains(&found.level.as_str());
+        match all.last_mut().filter(|_| is_in_detail) {
             Some(last) => last.details.push(found.text),
             None => all.push(found),
         }
@@ -208,6 +228,13 @@ mod tests {
         let killed = "startup process (PID 6) was terminated by signal 9: Killed";
         let log = format!("{noise}[5] LOG:  {killed}\n[5] LOG:  database system is shut down\n");
         assert_eq!((failure(&log), last_sign(&log).as_deref()), (None, Some(killed)));
+    }
+
+    #[test]
+    fn a_hint_ends_with_a_sentence() {
+        let hint = |rest: &str| failure(&format!("FATAL:  no memory\nHINT:  Ask for\n\tless. Or {rest}.\n")).unwrap();
+        assert_eq!(hint("buy more"), "FATAL: no memory (Ask for less. Or buy more)");
+        assert_eq!(hint(&"buy more ".repeat(50)), "FATAL: no memory (Ask for less)");
     }
 
     proptest! {
