@@ -11,6 +11,7 @@ use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::rejoin::refusal::StartRefusal;
 use crate::policy::site::report::follows;
+use crate::policy::upgrade::progress::UPGRADE;
 use crate::types::{Promotion, Role, Score, excerpt, for_shell, size};
 
 pub(super) fn not_listening(facts: &Facts, sheet: &mut Sheet) -> Checked {
@@ -26,6 +27,27 @@ pub(super) fn not_listening(facts: &Facts, sheet: &mut Sheet) -> Checked {
             ))
             .on(name)
             .cure(cures::listen_everywhere_now(facts, name, Some(Role::Primary)));
+    }
+    Ok(())
+}
+
+/// The CIB has no trace of that upgrade, so only the nodes' refusals tell of it. No cleanup helps.
+pub(super) fn upgrade_unknown_to_cib(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    only_if(facts.meta(UPGRADE).is_empty())?;
+    let mut down: Vec<_> = online(facts).filter(|member| member.role.is_none()).collect();
+    // Any node that was upgraded can set the paths again.
+    down.sort_by_key(|member| !facts.is_here(&member.name));
+    for member @ Member { name, .. } in down {
+        let Some((refusal, failure)) = standing_refusal(facts, member) else { continue };
+        if refusal == StartRefusal::UnfinishedUpgrade {
+            let cause = format!("an upgrade is unfinished on {name}, so its instance does not start");
+            sheet.error(cause).on(name).cure(facts.own("upgrade --cancel"));
+        } else if let (StartRefusal::OldPaths, Some(to)) = (refusal, StartRefusal::upgraded_to(&failure.reason)) {
+            let cause = format!("this CIB is from before the upgrade to PostgreSQL {to}, and has the old paths");
+            sheet.error(cause).on(name).cure(facts.own(&format!("upgrade --to {to}")));
+            break;
+        }
     }
     Ok(())
 }
@@ -66,7 +88,7 @@ pub(super) fn need_of_clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
         let by_start = by_start.and_then(|(_, failure)| failure.reason.split(';').next()).map(str::to_owned);
         let Some(why) = by_state.or(by_start) else { continue };
         if !streams(facts, member) {
-            let why = reason(facts, member).unwrap_or(&why);
+            let why = reason(facts, member).unwrap_or_else(|| told_by(name.as_str(), &why));
             let cure = facts.own(&format!("reinit {name}"));
             sheet.warn(format!("{name} cannot follow {upstream}: {why}")).about(name).cure(cure);
         }
@@ -218,6 +240,7 @@ pub(super) fn failures(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let (status, definition) = (&facts.overview.status, &facts.overview.definition);
     for failure in status.failures.iter().filter(|it| definition.concerns(&it.resource)) {
         let FailedAction { resource, action, node, reason, .. } = failure;
+        let reason = told_by(node, reason);
         let finding = match status.member(node).filter(|member| last_failure(facts, member) == Some(failure)) {
             Some(member) => {
                 let given_up = if member.is_given_up { ", too often to be tried again" } else { "" };
@@ -248,9 +271,14 @@ pub(super) fn with_reason(facts: &Facts, member: &Member, cause: String) -> Stri
     }
 }
 
-fn reason<'a>(facts: &'a Facts, member: &Member) -> Option<&'a str> {
+fn reason(facts: &Facts, member: &Member) -> Option<String> {
     let (state, reason) = facts.reasons.get(&member.name)?;
-    (member.state.as_ref() == Some(state)).then_some(reason)
+    (member.state.as_ref() == Some(state)).then(|| told_by(member.name.as_str(), reason))
+}
+
+/// An agent's words are read on other nodes, too.
+fn told_by(node: &str, words: &str) -> String {
+    words.replace("this node", node)
 }
 
 /// Enters a trouble that only the node itself can tell more about.

@@ -449,3 +449,16 @@ fn the_manual_lists_every_issue() {
     }
     assert_eq!(listed, ids);
 }
+
+#[test]
+fn an_old_cib_is_cured_by_the_upgrade_and_no_cleanup() {
+    let down: Change = |it| _ = stop(it, 1);
+    let old: Change = |it| {
+        fail(it, "this database was upgraded, and the resource has the old paths again; run pgbaton upgrade --to 17");
+    };
+    assert_eq!(advice(&facts(&[down, old])), "unfinished-upgrade on srv2: pgbaton upgrade --to 17");
+    let unfinished: Change = |it| fail(it, "an upgrade is unfinished here; run pgbaton upgrade --cancel on this node");
+    let facts = facts(&[down, unfinished]);
+    assert_eq!(advice(&facts), "unfinished-upgrade on srv2: pgbaton upgrade --cancel");
+    assert!(issues(&facts)[1].finding.cause.ends_with("--cancel on srv2"));
+}

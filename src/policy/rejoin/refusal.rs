@@ -10,6 +10,8 @@
 //! |---|---|---|
 //! | `No space left` | a write has failed | space |
 //! | `bytes free` | the agent has found too little space | space |
+//! | `has the old paths again` | the CIB is from before a major upgrade | that upgrade's command |
+//! | `an upgrade is unfinished here` | the CIB no longer knows of one | cancelling it |
 //! | `another cluster` | the instance or its source is foreign | an administrator's: `pgdata` may be wrong |
 //! | `this instance cannot follow` | it has diverged, is too far behind, or is empty | a clone |
 //! | `it is half ` | a rewind or clone cannot be finished | a clone |
@@ -24,6 +26,9 @@ pub(crate) enum StartRefusal {
     NoSpace,
     /// Follows the number of bytes, when the agent has measured too few.
     LowSpace,
+    /// Precedes the command that sets the new ones.
+    OldPaths,
+    UnfinishedUpgrade,
     /// The instance and the primary have different system identifiers.
     AnotherCluster,
     /// Precedes the primary's name.
@@ -37,6 +42,7 @@ pub(crate) enum StartRefusal {
 impl StartRefusal {
     /// A full volume comes first, because a clone would fail on it too.
     const OF_SPACE: [Self; 2] = [Self::NoSpace, Self::LowSpace];
+    const OF_UPGRADE: [Self; 2] = [Self::OldPaths, Self::UnfinishedUpgrade];
     /// A foreign instance comes first, because it must not be cloned although it cannot follow.
     const OF_REJOIN: [Self; 4] = [Self::AnotherCluster, Self::CannotFollow, Self::HalfMade, Self::ReinitAdvised];
 
@@ -44,6 +50,8 @@ impl StartRefusal {
         match self {
             Self::NoSpace => "No space left",
             Self::LowSpace => "bytes free",
+            Self::OldPaths => "has the old paths again",
+            Self::UnfinishedUpgrade => "an upgrade is unfinished here",
             Self::AnotherCluster => "another cluster",
             Self::CannotFollow => "this instance cannot follow",
             Self::HalfMade => "it is half ",
@@ -59,14 +67,19 @@ impl StartRefusal {
 
     /// The kind that the reason would have if it said nothing about space.
     pub(crate) fn parse_ignoring_space(reason: &str) -> Option<Self> {
-        Self::OF_REJOIN.into_iter().find(|kind| reason.contains(kind.phrase()))
+        Self::OF_UPGRADE.into_iter().chain(Self::OF_REJOIN).find(|kind| reason.contains(kind.phrase()))
+    }
+
+    /// The version that a reason of the kind [`Self::OldPaths`] ends with.
+    pub(crate) fn upgraded_to(reason: &str) -> Option<u32> {
+        reason.rsplit_once("--to ")?.1.trim().parse().ok()
     }
 
     /// Whether the node needs a new copy.
     pub(crate) fn is_cured_by_clone(self) -> bool {
         match self {
             Self::CannotFollow | Self::HalfMade | Self::ReinitAdvised => true,
-            Self::NoSpace | Self::LowSpace | Self::AnotherCluster => false,
+            Self::NoSpace | Self::LowSpace | Self::OldPaths | Self::UnfinishedUpgrade | Self::AnotherCluster => false,
         }
     }
 

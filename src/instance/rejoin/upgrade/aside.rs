@@ -15,6 +15,7 @@ use crate::instance::files::io::{beside, sync_directory, sync_parent};
 use crate::instance::process::processes;
 use crate::instance::rejoin::paths::is_there;
 use crate::instance::rejoin::{kept, outside};
+use crate::policy::rejoin::refusal::StartRefusal;
 use crate::policy::upgrade::plan::Method;
 use crate::policy::upgrade::progress::Phase;
 use crate::types::{Lsn, Timeline};
@@ -26,10 +27,11 @@ pub(crate) fn before_start(instance: &Instance) -> Result<(), String> {
         let to = upgrade.plan.new.major;
         return Err(if upgrade.phase == Phase::SetAside {
             format!(
-                "this database was upgraded, and the resource has the old paths again; run pgbaton upgrade --to {to}"
+                "this database was upgraded, and the resource {}; run pgbaton upgrade --to {to}",
+                StartRefusal::OldPaths
             )
         } else {
-            "an upgrade is unfinished here; run pgbaton upgrade --cancel on this node".to_owned()
+            format!("{}; run pgbaton upgrade --cancel on this node", StartRefusal::UnfinishedUpgrade)
         });
     }
     let Some(mut upgrade) = Upgrade::to_directory(data)? else { return Ok(()) };
