@@ -143,7 +143,10 @@ impl<'a> Run<'a> {
 
     /// Returns the cluster once no instance runs.
     pub(super) fn stop_all(&self) -> Result<Self, Error> {
-        self.again()?.hold()?;
+        let now = self.again()?;
+        // "Refused" promises that nothing was changed, and the instances may be stopped already.
+        let is_held = now.holder() == Some(self.node.as_str());
+        now.hold().map_err(|why| if is_held { self.unfinished(why) } else { why })?;
         let is_at_rest = || Ok(self.again()?.is_stopped() && change::settled(&self.context).is_ok());
         course::follow(self.arguments.wait, is_at_rest);
         let now = self.again().map_err(|why| self.unfinished(why))?;

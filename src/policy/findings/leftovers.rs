@@ -10,7 +10,14 @@ use crate::policy::overview::pacemaker::Presence;
 use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
 use crate::types::{Role, for_shell, joined, span};
 
-/// Once the instances run again, only statistics and a clean-up are left, which forbid nothing.
+/// A restore's own `target-role` would make it look as if the upgrade had stopped the instances.
+pub(super) fn upgrade_before_restore(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    upgrade(facts, sheet)?;
+    sheet.0.iter_mut().for_each(|finding| _ = finding.about_all_nodes());
+    Ok(())
+}
+
+/// Once the instances run again, only statistics and a clean-up are left, which forbid nothing but a restore.
 pub(super) fn upgrade(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let Some(Unfinished { node, to, is_committed }) = Unfinished::parse(facts.meta(UPGRADE)) else { return Ok(()) };
     let is_present = facts.overview.status.member(node.as_str()).is_some_and(|it| it.presence != Presence::Offline);

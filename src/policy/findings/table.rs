@@ -81,6 +81,7 @@ pub(crate) static TABLE: &[Row] = &[
         Reconfigure,
         Leave,
     ]),
+    obstacle("unfinished-upgrade", leftovers::upgrade_before_restore).forbids(&[Restore]),
     issue("unfinished-upgrade", instances::upgrade_unknown_to_cib, "no unfinished major upgrade"),
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
         .forbids(&[TakeOver, Promote, Leave]),

@@ -462,3 +462,10 @@ fn an_old_cib_is_cured_by_the_upgrade_and_no_cleanup() {
     assert_eq!(advice(&facts), "unfinished-upgrade on srv2: pgbaton upgrade --cancel");
     assert!(issues(&facts)[1].finding.cause.ends_with("--cancel on srv2"));
 }
+
+#[test]
+fn an_upgrade_that_gathers_statistics_forbids_only_a_restore() {
+    let facts = facts(&[|it| _ = it.definition.meta.insert("pgbaton-upgrade".into(), "srv1 17 committed".into())]);
+    assert_eq!(refusal(&facts, Operation::Restore(&node("srv2"))), "unfinished-upgrade");
+    assert_eq!(refusal(&facts, Operation::HandOver), "");
+}
