@@ -1,13 +1,19 @@
 //! What a restore and a major upgrade do in the CIB: stop all instances meanwhile, and then replace the records.
 
-use super::cib::{Cib, delete};
+use std::path::Path;
+use std::time::Duration;
+
+use super::cib::{Cib, ON_DISK, delete};
 use super::record::{announced_name, configuration_xml, modify, property_xml, record_name};
 use super::safety_records::{lacks_name, left_name};
 use super::table::Row;
 use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, claim};
-use crate::sys::{Deadline, Program};
+use crate::sys::{Deadline, Pace, Program, read_text};
 use crate::types::{Claim, Record};
+
+/// How long Pacemaker may take to write the CIB to disk.
+const SAVING: Duration = Duration::from_secs(30);
 
 /// A set of meta attributes on the primitive, whose `target-role` overrides the clone's. The administrator's own stays
 /// as it is.
@@ -114,4 +120,17 @@ pub(crate) fn sweep(cluster: &Cluster, deadline: Deadline) -> Result<(), Cluster
     let names = void_names(cluster).map(|name| format!("@name='{name}'")).join(" or ");
     let path = format!("/cib/configuration//nvpair[{names}][@value='']");
     Ok(Program::new("cibadmin").args(["--delete-all", "--xpath", &path, "--force"]).run(bounded(deadline)).map(drop)?)
+}
+
+/// Waits until this node's disk has an attribute with this value, since Pacemaker writes the CIB some time after a
+/// change. A node without a copy of the configuration has nothing to wait for.
+pub(crate) fn await_on_disk(value: &str) -> bool {
+    let (mut pace, deadline) = (Pace::up_to(Duration::from_millis(10)), Deadline::after(SAVING));
+    let wanted = format!("value=\"{value}\"");
+    while Path::new(ON_DISK).exists() && !read_text(ON_DISK).is_ok_and(|xml| xml.contains(&wanted)) {
+        if !pace.step(deadline) {
+            return false;
+        }
+    }
+    true
 }

@@ -1,20 +1,17 @@
 //! A major upgrade in the cluster: the plan for the nodes, the set of meta attributes that stops the resource, and the
 //! commit.
 
-use std::path::Path;
-use std::time::Duration;
-
 use super::cib::Cib;
-use super::held::{Hold, merge_into_primitive, replace_records};
+use super::held::{self, Hold, merge_into_primitive, replace_records};
 use super::parameter::Change;
 use super::record::{property_tool, record_name};
 use super::reports::field::plain;
 use super::table::{Codec, Place, UNFINISHED_UPGRADE, UPGRADE_ANSWER, UPGRADE_PLAN, UPGRADE_TARGET_ROLE};
-use super::xml::{Element, ON_DISK};
+use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::Unfinished;
-use crate::sys::{Deadline, Pace, read_text};
+use crate::sys::Deadline;
 use crate::types::{NodeName, Record, UpgradeStep, from_hex};
 
 /// JSON in hexadecimal digits, which no tool on the way changes.
@@ -137,16 +134,9 @@ pub(crate) fn commit_again(cluster: &Cluster, cib: &Cib, plan: &Plan, deadline: 
     merge_into_primitive(cluster, &parameters(cluster, cib, plan), deadline)
 }
 
-/// Waits until this node's disk has that state, since Pacemaker writes it some time after the change. A node without a
-/// copy of the configuration has nothing to wait for.
-pub(crate) fn await_on_disk(upgrade: &Unfinished, deadline: Deadline) -> bool {
-    let (mut pace, wanted) = (Pace::up_to(Duration::from_millis(10)), format!("value=\"{upgrade}\""));
-    while Path::new(ON_DISK).exists() && !read_text(ON_DISK).is_ok_and(|xml| xml.contains(&wanted)) {
-        if !pace.step(deadline) {
-            return false;
-        }
-    }
-    true
+/// Waits until this node's disk has that state.
+pub(crate) fn await_on_disk(upgrade: &Unfinished) -> bool {
+    held::await_on_disk(&upgrade.to_string())
 }
 
 #[cfg(test)]

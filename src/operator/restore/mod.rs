@@ -131,6 +131,10 @@ fn accept(run: &Run<'_>) -> Outcome {
     let now = run.again()?;
     now.refuse_if_it_ran()?;
     let record = now.accepted().map_or_else(|| now.commit(&mut restore), Ok).map_err(|why| run.unfinished(why))?;
+    // What follows cannot be cancelled, and after a loss of power an older CIB would offer that.
+    if !held::await_on_disk(&record.to_string()) {
+        return Err(Exit::Attention.because("Pacemaker has not written the CIB to this node's disk; try again"));
+    }
     held::sweep(cluster, options.deadline(10)).map_err(|why| run.unfinished(why))?;
     enter_in_history(run, &record, &state.wish.target);
     restore.finish(&record).map_err(|why| run.unfinished(why))?;

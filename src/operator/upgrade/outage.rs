@@ -21,8 +21,6 @@ use crate::survey::site;
 use crate::sys::{Deadline, Pace};
 use crate::types::{History, NodeName, Record, SystemId, Timeline};
 
-const ON_DISK: Duration = Duration::from_secs(30);
-
 fn state(run: &Run<'_>, upgrade: &Upgrade, is_committed: bool) -> Unfinished {
     Unfinished { node: run.node.clone(), to: upgrade.plan.new.major, is_committed }
 }
@@ -85,7 +83,7 @@ pub(super) enum Converted {
 pub(super) fn convert(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<Converted, Error> {
     let stopped = await_stop(run, upgrade)?;
     // Otherwise a power cut could bring back a CIB by which the other nodes go on, while this one looks lost.
-    if !in_cib::await_on_disk(&state(run, upgrade, false), Deadline::after(ON_DISK)) {
+    if !in_cib::await_on_disk(&state(run, upgrade, false)) {
         return Err(run.unfinished("Pacemaker has not written the CIB to this node's disk"));
     }
     let (system, primary) = if upgrade.method == Method::Upgrade {
@@ -146,7 +144,7 @@ pub(super) fn other_sites_system(run: &Run<'_>, to: u32) -> Result<SystemId, Err
 pub(super) fn start(run: &Run<'_>, committed: &Unfinished) -> Result<held::Started, Error> {
     let context = &run.context;
     // The starts set the old directories aside, which a CIB with the old paths could not go back on.
-    if !in_cib::await_on_disk(committed, Deadline::after(ON_DISK)) {
+    if !in_cib::await_on_disk(committed) {
         return Err(Exit::Attention.because("Pacemaker has not written the CIB to this node's disk; try again"));
     }
     sweep(&context.cluster, context.options.deadline(10))?;
