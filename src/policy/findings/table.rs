@@ -24,6 +24,8 @@ const SUCCESSOR: Check = check("successor", "a primary, and a standby that may b
 const ANY_STEP: &[Step] =
     &[TakeOver, Promote, Demote, Vote, Restart, Clone, Change, Stop, Restore, Reconfigure, Leave, StandIn, Return];
 const ANY_PROMOTION: &[Step] = &[TakeOver, Promote];
+/// The server is stopped, and is meant to start again.
+const ANY_STOP: &[Step] = &[Restart, Demote, Leave];
 
 pub(crate) static TABLE: &[Row] = &[
     // The two sites.
@@ -139,7 +141,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue("settings", changes::settings, "the parameter settings in effect on all nodes"),
     issue_under(HBA, "hba", changes::hba),
     issue("next-start", changes::next_start, "files with which each server would return from a restart")
-        .forbids(&[Restart, Demote]),
+        .forbids(ANY_STOP),
     issue("standby-shut-out", changes::shut_out_standbys, "a pg_hba.conf on each standby that admits the other nodes")
         .forbids(&[TakeOver]),
     issue("pending-restart", changes::pending_restart, "no setting that waits for a restart"),
@@ -153,7 +155,8 @@ pub(crate) static TABLE: &[Row] = &[
         "certificate-not-loaded",
         warnings::unloaded_certificates,
         "servers that use the certificates in their files",
-    ),
+    )
+    .forbids(ANY_STOP),
     issue("password-expires", warnings::passwords, "a password for replication that lasts another 14 days")
         .forbids(&[Restart, Demote]),
     issue("collation-versions", warnings::collations, "the same version of each locale on all nodes"),

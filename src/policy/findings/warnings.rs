@@ -1,5 +1,5 @@
 //! What will lead to an outage unless somebody acts. The nodes have applied the thresholds of
-//! [`crate::policy::warnings`] already. Only an expired password forbids anything.
+//! [`crate::policy::warnings`] already. Only an expired password and an unusable certificate forbid anything.
 
 use std::collections::BTreeMap;
 
@@ -217,11 +217,11 @@ pub(super) fn unloaded_certificates(facts: &Facts, sheet: &mut Sheet) -> Checked
                 sheet.add(grade, format!("the server on {node} has not loaded the new {path}{old}")).cure(reload);
             }
             NotLoadedCause::NoCertificate => {
-                sheet.add(grade, unusable(format!("it can read no certificate in {path}"))).see(reload);
+                sheet.add(grade, unusable(format!("it can read no certificate in {path}"))).about(node).see(reload);
             }
             NotLoadedCause::BadKey => {
                 let why = format!("{key} is not the key of {path}, or has a wrong owner or mode");
-                sheet.add(grade, unusable(why)).see(reload);
+                sheet.add(grade, unusable(why)).about(node).see(reload);
             }
         }
     }

@@ -3,6 +3,8 @@
 //! A server that cannot use a file logs that and goes on with the old one, so the mistake would show only when its next
 //! start fails. Therefore the files are checked first.
 
+use std::path::PathBuf;
+
 use super::configuration;
 use crate::agent::context::Context;
 use crate::instance::files::shared_hba::HbaFiles;
@@ -47,14 +49,8 @@ fn check(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> 
     let configured = settings::read(instance, &NAMES, deadline);
     let configured = configured.map_err(|error| format!("its configuration has a mistake: {error}"))?;
     check_hba(instance, session, value(&configured, "hba_file"), deadline)?;
-    if value(&configured, "ssl") != "on" {
-        return Ok(());
-    }
-    // Relative paths begin at the data directory.
-    let path = |name| instance.data_directory().join(value(&configured, name));
+    let Some(key) = check_certificates(instance, &configured, deadline)? else { return Ok(()) };
     let may_ask_passphrase = value(&configured, "ssl_passphrase_command_supports_reload") == "on";
-    let (certificate, key) = (path("ssl_cert_file"), path("ssl_key_file"));
-    validity::check(instance, &certificate, Some(&key), deadline)?;
     if !may_ask_passphrase && validity::has_passphrase(instance, &key, deadline) == Some(true) {
         return Err(format!(
             "{} has a passphrase, so a reload would keep the old certificate; set \
@@ -62,10 +58,32 @@ fn check(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> 
             key.display()
         ));
     }
-    if !value(&configured, "ssl_ca_file").is_empty() {
+    Ok(())
+}
+
+/// What a reload passes over keeps a server from starting.
+pub(super) fn check_certificates_for_start(instance: &Instance, deadline: Deadline) -> Result<(), String> {
+    let configured = settings::read(instance, &NAMES, deadline).map_err(|error| error.to_string())?;
+    check_certificates(instance, &configured, deadline).map(drop)
+}
+
+/// Returns the server's key, if it has TLS.
+fn check_certificates(
+    instance: &Instance,
+    configured: &Settings,
+    deadline: Deadline,
+) -> Result<Option<PathBuf>, String> {
+    if value(configured, "ssl") != "on" {
+        return Ok(None);
+    }
+    // Relative paths begin at the data directory.
+    let path = |name| instance.data_directory().join(value(configured, name));
+    let key = path("ssl_key_file");
+    validity::check(instance, &path("ssl_cert_file"), Some(&key), deadline)?;
+    if !value(configured, "ssl_ca_file").is_empty() {
         validity::check(instance, &path("ssl_ca_file"), None, deadline)?;
     }
-    Ok(())
+    Ok(Some(key))
 }
 
 /// The server's own view names the line. Where the agent may not see that, a second postmaster judges the rules.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::configuration;
+use super::{configuration, reload};
 use crate::agent::context::{Context, out_of_time};
 use crate::agent::steps::primary::origin;
 use crate::agent::steps::server::takeover::Check;
@@ -14,6 +14,7 @@ use crate::instance::server::error::SqlError;
 use crate::instance::server::{connect, observe};
 use crate::policy::change::orders::objection_to_restart;
 use crate::policy::election::origin::Origin;
+use crate::policy::next_start::Harm;
 use crate::survey::next_start;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
@@ -70,10 +71,11 @@ fn check_files(cx: &Context, session: Option<&Session>) -> Result<(), String> {
         None => Vec::new(),
     };
     let own = cx.node.name().map_err(|failure| failure.to_string())?;
-    match next.harm(&own, running.as_deref(), &addresses, next_start::binds_nonlocal(&addresses)) {
-        Some(harm) => Err(harm.to_string()),
-        None => Ok(()),
+    if let Some(harm) = next.harm(&own, running.as_deref(), &addresses, next_start::binds_nonlocal(&addresses)) {
+        return Err(harm.to_string());
     }
+    let checked = reload::check_certificates_for_start(cx.instance(), cx.deadline().at_most(4 * ONE_LOOK));
+    checked.map_err(|why| Harm::Mistake { node: own, why }.to_string())
 }
 
 fn check_primary(cx: &Context, session: &Session) -> Result<(), String> {
