@@ -15,14 +15,12 @@
 use super::election::rules::REPLAY_TOLERANCE;
 use super::findings::facts::Facts;
 use super::findings::gate::{self, Forbidden, Operation};
-use super::findings::successors::needs;
 use super::findings::views::Findings;
 use super::instance_state::Activity;
-use super::overview::facts::Overview;
+use super::overview::commits::{self, Commits, Wait};
 use super::overview::pacemaker::{Member, Presence};
 use super::overview::switchover::{self, choose_target, movable_primary};
-use super::setup::membership::{is_named_by_hand, synchronous_standbys};
-use crate::types::{NodeName, Rank, Score, SyncMode, size};
+use crate::types::{NodeName, Score, size};
 
 /// What happens if the node is a resource's primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,10 +63,8 @@ pub(crate) enum Refusal {
     Tie(NodeName),
     #[error("without {node}, {resource} might have no primary; see pgbaton -r {resource} explain --if-lost {node}")]
     NoPrimary { resource: String, node: NodeName },
-    #[error("with sync=strict, commits of {resource} would wait for {node}; set sync=on meanwhile")]
-    Strict { resource: String, node: NodeName },
-    #[error("by your synchronous_standby_names, commits of {resource} would wait for {node}; change it meanwhile")]
-    NeededByHand { resource: String, node: NodeName },
+    #[error("without {node}, {resource} could not commit: {why}")]
+    CommitsWouldWait { resource: String, node: NodeName, why: Wait },
 }
 
 /// One resource, and the node that is to leave or has returned.
@@ -106,24 +102,22 @@ impl Absence<'_> {
             Remains::NoQuorum => return Err(Refusal::NoQuorum(node)),
             Remains::Tie => return Err(Refusal::Tie(node)),
         }
-        match self.facts.parameters.sync() {
-            Ok(SyncMode::Strict) if self.lacks_standbys() => Err(Refusal::Strict { resource, node }),
-            Ok(SyncMode::Off) if self.is_needed_by_hand() => Err(Refusal::NeededByHand { resource, node }),
-            _ => Ok(self.warnings()),
+        for commits in self.commits() {
+            if let Commits::Wait(why) = commits {
+                return Err(Refusal::CommitsWouldWait { resource, node, why });
+            }
         }
+        Ok(self.warnings())
     }
 
     fn warnings(&self) -> Vec<String> {
-        let (overview, node) = (&self.facts.overview, &self.member.name);
+        let node = &self.member.name;
         let mut warnings = Vec::new();
         if self.staying().iter().filter(|it| it.role.is_some()).count() < 2 {
             warnings.push(format!("only one instance remains, so there is no failover until {node} is back"));
         }
-        if self.facts.parameters.sync() == Ok(SyncMode::On) && self.lacks_standbys() {
+        if self.commits().iter().any(|commits| matches!(commits, Commits::FewerCopies { .. })) {
             warnings.push(format!("commits will have fewer copies until {node} is back"));
-        }
-        if is_named_by_hand(overview, node) {
-            warnings.push("your synchronous_standby_names has this node, so commits may wait".to_owned());
         }
         warnings
     }
@@ -140,19 +134,10 @@ impl Absence<'_> {
         self.staying().into_iter().filter(|it| it.score.is_some_and(Score::allows_promotion)).collect()
     }
 
-    fn lacks_standbys(&self) -> bool {
-        self.next_primaries().into_iter().any(|primary| {
-            let (left, needed) = synchronous_standbys(&self.facts.overview, Some(primary), &self.staying());
-            left < needed
-        })
-    }
-
-    fn is_needed_by_hand(&self) -> bool {
-        let overview = &self.facts.overview;
-        self.next_primaries().into_iter().any(|primary| {
-            let setting = overview.server(&primary.name).and_then(|server| server.standby_names.as_deref());
-            setting.is_some_and(|setting| needs(setting, &self.member.name))
-        })
+    /// What becomes of commits on each of those.
+    fn commits(&self) -> Vec<Commits> {
+        let (overview, gone) = (&self.facts.overview, std::slice::from_ref(&self.member.name));
+        self.next_primaries().into_iter().map(|primary| commits::without(overview, &primary.name, gone)).collect()
     }
 
     /// What a node that has returned still lacks. Without a lack, the next node may leave.
@@ -184,7 +169,7 @@ impl Absence<'_> {
             Some(format!("{node} is still disqualified"))
         } else if !is_delayed && !member.score.is_some_and(Score::allows_promotion) {
             Some(format!("{node} has no promotion score yet"))
-        } else if self.is_meant_to_confirm(overview, primary) && !overview.holds_commits(node) {
+        } else if commits::is_meant_to_confirm(overview, &primary.name, node) && !overview.holds_commits(node) {
             Some(format!("{node} does not count for synchronous commits yet"))
         } else if self.is_state_outdated(primary) {
             Some(format!("{} does not report yet that its commits are in sync", primary.name))
@@ -195,17 +180,8 @@ impl Absence<'_> {
 
     /// The primary writes its record first, and its state at the end of a monitor. `status` goes by the state.
     fn is_state_outdated(&self, primary: &Member) -> bool {
-        let overview = &self.facts.overview;
-        let all: Vec<_> = overview.status.members.iter().collect();
-        let (found, needed) = synchronous_standbys(overview, Some(primary), &all);
-        found >= needed && (primary.shows(&Activity::NotInSync) || primary.shows(&Activity::CommitsWait))
-    }
-
-    fn is_meant_to_confirm(&self, overview: &Overview, primary: &Member) -> bool {
-        let node = &self.member.name;
-        matches!(self.facts.parameters.sync(), Ok(SyncMode::On | SyncMode::Strict))
-            && overview.durable.ranks.get(node) != Some(&Rank::Excluded)
-            && self.facts.zones.as_ref().is_none_or(|zones| zones.are_apart(&primary.name, node))
+        commits::without(&self.facts.overview, &primary.name, &[]) == Commits::GoOn
+            && (primary.shows(&Activity::NotInSync) || primary.shows(&Activity::CommitsWait))
     }
 }
 
@@ -254,9 +230,13 @@ mod tests {
             (&[TWO_NODES], 1, "yes [\"only one instance remains"),
             (&[STRICT, two_of_three], 0, "yes []"),
             (&[STRICT, two_of_three], 1, "yes []"),
-            (&[STRICT, two_of_three, TWO_NODES], 0, "no: with sync=strict"),
-            (&[STRICT, two_of_three, TWO_NODES], 1, "no: with sync=strict"),
-            (&[|it| server(it, 0).standby_names = Some("srv2".into())], 1, "no: by your synchronous_standby_names"),
+            (&[STRICT, two_of_three, TWO_NODES], 0, "no: without srv1, pgsql could not commit: with sync=strict"),
+            (&[STRICT, two_of_three, TWO_NODES], 1, "no: without srv2, pgsql could not commit: with sync=strict"),
+            (
+                &[|it| server(it, 0).standby_names = Some("srv2".into())],
+                1,
+                "no: without srv2, pgsql could not commit: by your",
+            ),
             (&[|it| server(it, 0).standby_names = Some("ANY 1 (srv2, srv3)".into())], 1, "yes [\"your sync"),
         ];
         for (changes, index, expected) in rows {
@@ -319,7 +299,7 @@ mod tests {
             (&[unscored], Some("no promotion score")),
             (&[STRICT], Some("synchronous commits")),
             (&[STRICT, two_of_three], None),
-            (&[STRICT, |it| _ = it.durable.ranks.insert(node("srv2"), Rank::Excluded)], None),
+            (&[STRICT, |it| _ = it.durable.ranks.insert(node("srv2"), crate::types::Rank::Excluded)], None),
         ];
         for (changes, expected) in rows {
             let facts = &facts(changes);

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use super::facts::Facts;
 use super::sheet::{Checked, Grade, Sheet, only_if};
+use crate::policy::overview::commits::{self, Commits, OwnSetting, Wait};
 use crate::policy::overview::outlook::keeps_quorum;
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::sync::guards::covers;
-use crate::policy::sync::target::Wish;
-use crate::types::{NodeName, Rank, Role, Score, SyncMode};
+use crate::types::{Role, Score, SyncMode};
 
 pub(super) fn no_failover(facts: &Facts, sheet: &mut Sheet) -> Checked {
     facts.require_status()?;
@@ -88,9 +88,8 @@ pub(super) fn outdated_password(facts: &Facts, sheet: &mut Sheet) -> Checked {
 /// The administrator's own setting may need this very node, as after a base backup of the primary.
 pub(super) fn waits_for_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
     only_if(facts.parameters.sync() == Ok(SyncMode::Off))?;
-    for (node, answer) in &facts.overview.servers {
-        let setting = answer.as_ref().ok().and_then(|server| server.standby_names.as_deref());
-        if setting.is_some_and(|setting| needs(setting, node)) {
+    for (node, _) in &facts.overview.servers {
+        if OwnSetting::of(&facts.overview, node).is_some_and(|setting| setting.needs(node)) {
             let cause = format!("commits on {node} would wait for itself; correct its synchronous_standby_names");
             sheet.normal(cause).about(node);
         }
@@ -98,27 +97,13 @@ pub(super) fn waits_for_itself(facts: &Facts, sheet: &mut Sheet) -> Checked {
     Ok(())
 }
 
-/// Whether this `synchronous_standby_names` cannot be satisfied without the node.
-pub(crate) fn needs(standby_names: &str, node: &NodeName) -> bool {
-    let (head, list) = standby_names.split_once('(').unwrap_or(("1", standby_names));
-    let count = head.split_whitespace().last().and_then(|count| count.parse().ok()).unwrap_or(1);
-    let names: Vec<_> = list.split(',').map(|name| name.trim_matches([' ', '"', ')'])).collect();
-    names.len() <= count && !names.contains(&"*") && names.iter().any(|name| node.is_named(name))
-}
-
 /// Under `sync=strict` with `sync_zone`, all commits would wait on a node that has too few standbys in other zones.
 pub(super) fn waits_for_zone(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let overview = &facts.overview;
-    let (Some(zones), Some(primary)) = (&facts.zones, overview.leader()) else { return only_if(false) };
-    let Ok(Some(Wish { is_strict: true, standbys: wanted, .. })) = Wish::of(&facts.parameters) else { return Ok(()) };
+    only_if(facts.zones.is_some() && overview.leader().is_some())?;
     for Member { name, .. } in &overview.status.members {
-        let may_confirm = |it: &&Member| {
-            let is_excluded = overview.durable.ranks.get(&it.name) == Some(&Rank::Excluded);
-            (*it == primary || overview.streams(it)) && !is_excluded && zones.are_apart(name, &it.name)
-        };
-        let found = overview.status.members.iter().filter(may_confirm).count();
-        if found < wanted {
-            let cause = format!("commits on {name} would wait: it has {found} of {wanted} standbys in other zones");
+        if let Commits::Wait(Wait::Strict { left, needed }) = commits::without(overview, name, &[]) {
+            let cause = format!("commits on {name} would wait: it has {left} of {needed} standbys in other zones");
             sheet.normal(cause).about(name).see(facts.own("doctor"));
         }
     }
@@ -138,20 +123,4 @@ pub(super) fn lacks_failover_slot(facts: &Facts, sheet: &mut Sheet) -> Checked {
         }
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::policy::overview::sample::node;
-
-    #[test]
-    fn a_setting_that_cannot_do_without_srv2() {
-        for setting in ["srv2", "FIRST 1 (\"srv2\")", "ANY 2 (srv2, srv3)", "2(srv3,srv2)"] {
-            assert!(needs(setting, &node("srv2")), "{setting}");
-        }
-        for setting in ["", "srv3", "srv2, srv3", "ANY 2 (srv1, srv2, srv3)", "2 (srv2, *)"] {
-            assert!(!needs(setting, &node("srv2")), "{setting}");
-        }
-    }
 }

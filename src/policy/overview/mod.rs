@@ -1,5 +1,6 @@
 //! The whole cluster as one node sees it, and what follows from that for an administrator.
 
+pub(crate) mod commits;
 pub mod definition;
 pub(crate) mod drain;
 pub mod facts;

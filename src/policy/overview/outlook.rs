@@ -1,11 +1,12 @@
 //! What a forecast means for quorum, commits and clients, and how far it can be trusted.
 
+use super::commits::{self, Commits, Wait};
 use super::facts::{Overview, Silence};
 use super::forecast::{Election, Forecast};
 use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::rules::Verdict;
 use crate::policy::instance_state::{Activity, InstanceState};
-use crate::types::{NodeName, Rank, Role, Score, SyncMode, Vote, size};
+use crate::types::{NodeName, Score, Vote, size};
 
 /// Whether quorum outlasts the loss; Pacemaker's simulation does not work that out. `spare` is how many votes Corosync
 /// has beyond quorum, each node counting as one. Without it, exactly half of the nodes may or may not be enough.
@@ -161,22 +162,17 @@ pub fn replay(overview: &Overview, winner: &NodeName, verdict: &Verdict) -> Stri
 /// What becomes of synchronous commits on this primary, old or new, when these nodes are gone.
 #[must_use]
 pub fn commits(overview: &Overview, primary: &NodeName, lost: &[NodeName]) -> Option<String> {
-    let parameters = overview.definition.parameters();
-    let may_confirm = |it: &&Member| {
-        let follows = if overview.leader().is_some() { overview.streams(it) } else { it.role == Some(Role::Standby) };
-        let is_excluded = overview.durable.ranks.get(&it.name) == Some(&Rank::Excluded);
-        follows && !is_excluded && it.name != *primary && !lost.contains(&it.name)
-    };
-    let are_enough = overview.status.members.iter().filter(may_confirm).count() >= parameters.sync_standbys().ok()?;
-    Some(match parameters.sync().ok()? {
-        SyncMode::Off => {
-            let names = overview.server(primary)?.standby_names.as_ref().filter(|names| !names.is_empty())?;
-            format!("wait for as long as synchronous_standby_names = '{names}' is not satisfied")
+    let is_unwatched = overview.status.is_unwatched(primary.as_str());
+    Some(match commits::without(overview, primary, lost) {
+        Commits::Asynchronous => return None,
+        Commits::GoOn => "go on: enough standbys remain".to_owned(),
+        Commits::FewerCopies { .. } if is_unwatched => "WAIT until the maintenance ends".to_owned(),
+        Commits::FewerCopies { .. } => "go on with fewer copies, after the fencing".to_owned(),
+        Commits::Wait(Wait::Strict { .. }) => "WAIT until another standby is back, because of sync=strict".to_owned(),
+        Commits::Wait(Wait::OwnSetting) => {
+            let names = overview.server(primary)?.standby_names.as_ref()?;
+            format!("WAIT for as long as synchronous_standby_names = '{names}' is not satisfied")
         }
-        _ if are_enough => "go on: enough standbys remain".to_owned(),
-        SyncMode::Strict => "WAIT until another standby is back, because of sync=strict".to_owned(),
-        SyncMode::On if overview.status.is_unwatched(primary.as_str()) => "WAIT until the maintenance ends".to_owned(),
-        SyncMode::On => "go on with fewer copies, after the fencing".to_owned(),
     })
 }
 

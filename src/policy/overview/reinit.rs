@@ -4,12 +4,13 @@
 //! cluster shows. A standby that streams is worth something, so it is not given up while another is being rebuilt, or
 //! while commits need it.
 
+use super::commits::{self, Commits, Wait};
 use super::facts::Overview;
 use super::pacemaker::Member;
 use crate::policy::findings::gate::{self, Forbidden, Operation};
 use crate::policy::findings::views::Findings;
 use crate::policy::site::facts::follows_other_site;
-use crate::types::{NodeName, Role, SyncMode};
+use crate::types::{NodeName, Role};
 
 // The path of earlier releases.
 #[doc(hidden)]
@@ -38,11 +39,8 @@ pub(crate) enum Refusal {
     NoPrimary(NodeName),
     #[error("{other} is being rewound or cloned, and {node} streams; wait until both do")]
     OtherIsUnfinished { other: NodeName, node: NodeName },
-    #[error(
-        "with sync=strict all commits would wait for the clone: sync_standbys is {needed}, and {left} would be left; \
-         bring back another standby, or set sync=on meanwhile"
-    )]
-    CommitsWouldWait { needed: usize, left: usize },
+    #[error(transparent)]
+    CommitsWouldWait(Wait),
 }
 
 /// Judges a new copy on `target`.
@@ -75,29 +73,28 @@ pub fn is_steady(member: &Member) -> bool {
 
 /// The consequences of losing a standby that streams.
 fn going_without(overview: &Overview, node: &NodeName, primary: &NodeName) -> Result<Vec<String>, Refusal> {
-    let (members, parameters) = (&overview.status.members, overview.definition.parameters());
+    let members = &overview.status.members;
     if let Some(Member { name, .. }) =
         members.iter().find(|it| it.name != *node && it.instance_state().is_some_and(|state| state.is_unfinished()))
     {
         return Err(Refusal::OtherIsUnfinished { other: name.clone(), node: node.clone() });
     }
-    let others = || members.iter().filter(|member| member.name != *node && overview.streams(member));
-    let on_record = |name: &NodeName| overview.durable.claim.claim().is_none_or(|claim| claim.nodes.contains(name));
-    let (left, needed) = (others().filter(|it| on_record(&it.name)).count(), parameters.sync_standbys().unwrap_or(1));
-    if parameters.sync() == Ok(SyncMode::Strict) && !primary.is_other_site() && on_record(node) && left < needed {
-        return Err(Refusal::CommitsWouldWait { needed, left });
+    let mut warnings = Vec::new();
+    // The commits of the other site do not wait for this one.
+    if !primary.is_other_site() {
+        match commits::without(overview, primary, std::slice::from_ref(node)) {
+            Commits::Wait(why) => return Err(Refusal::CommitsWouldWait(why)),
+            Commits::FewerCopies { left, needed } => {
+                warnings
+                    .push(format!("commits will wait for {left} standbys, not {needed}, until {node} counts again"));
+            }
+            Commits::Asynchronous | Commits::GoOn => {}
+        }
     }
-    let is_alone = others().next().is_none();
-    let names = overview.server(primary).and_then(|server| server.standby_names.as_deref());
-    let names = names.filter(|names| !names.is_empty() && parameters.sync() == Ok(SyncMode::Off));
-    let has_fewer_copies = overview.holds_commits(node) && left < needed;
-    let warnings = [
-        has_fewer_copies
-            .then(|| format!("commits will wait for {left} standbys, not {needed}, until {node} counts again")),
-        is_alone.then(|| format!("no other standby streams: nobody can replace {primary} until the clone is done")),
-        names.map(|names| format!("synchronous_standby_names is '{names}': commits wait if that needs {node}")),
-    ];
-    Ok(warnings.into_iter().flatten().collect())
+    if !members.iter().any(|member| member.name != *node && overview.streams(member)) {
+        warnings.push(format!("no other standby streams: nobody can replace {primary} until the clone is done"));
+    }
+    Ok(warnings)
 }
 
 #[cfg(test)]
@@ -113,18 +110,23 @@ mod tests {
         let strict: Change = |it| drop(it.definition.values.insert("sync".into(), "strict".into()));
         let (down, other_down): (Change, Change) = (|it| stop(it, 1).score = None, |it| stop(it, 2).score = None);
         let other_clones: Change = |it| it.status.members[2].state = Some("cloning 35 %".into());
-        let rows: [(&[Change], &str); 19] = [
+        let on: Change = |it| _ = it.definition.values.insert("sync".into(), "on".into());
+        let rows: [(&[Change], &str); 20] = [
             (&[|it| it.status.members[2].state = Some("cloning fails".into())], "Err(srv3 is being"),
             (&[|it| it.status.members[2].state = Some("recovering".into())], "Err(srv3 is being"),
             (&[], "Ok([])"),
-            (&[|it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv2")))], "Ok([commits will"),
+            (
+                &[on, |it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv2")))],
+                "Ok([commits will",
+            ),
             (&[strict], "Ok([])"),
             (&[other_down], "Ok([no other standby streams"),
             (&[other_down, strict], "Err(with sync=strict"),
             (&[other_down, strict, down], "Ok([commits that only srv2 has"),
             (&[other_clones], "Err(srv3 is being rewound or cloned"),
             (&[other_clones, down], "Ok([commits that only srv2 has"),
-            (&[|it| server(it, 0).standby_names = Some("*".into())], "Ok([synchronous_standby_names"),
+            (&[|it| server(it, 0).standby_names = Some("*".into())], "Ok([])"),
+            (&[|it| server(it, 0).standby_names = Some("srv2".into())], "Err(by your synchronous_standby_names"),
             (&[|it| server(it, 1).role = Role::Primary], "Err(srv2 is the primary"),
             (&[|it| server(it, 2).role = Role::Primary], "Err(no single primary"),
             (&[|it| it.servers[0].1 = Err(Silence::NoAnswer(String::new()))], "Err(no single primary"),

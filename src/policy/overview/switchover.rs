@@ -179,6 +179,10 @@ mod tests {
         for (sync, expected) in [("on", "srv2"), ("strict", "srv3")] {
             let mut overview = changed(&[]);
             overview.definition.values.insert("sync".to_owned(), sync.to_owned());
+            overview.definition.values.insert("sync_zone".to_owned(), "zone".to_owned());
+            for (index, zone) in [(0, "x"), (2, "y")] {
+                overview.status.members[index].attributes.insert("zone".to_owned(), zone.to_owned());
+            }
             let findings =
                 Findings::of(&Facts { zones: Some(zones.clone()), ..Facts::of(overview.clone(), String::new()) });
             assert_eq!(choose_target(&overview, &findings, &node("srv1")).unwrap().name, node(expected));

@@ -8,13 +8,14 @@
 //! | a node that goes is the primary, or this node | |
 //! | a node that goes is lost and not fenced | it may still write, and could not be fenced any more |
 //! | the others have no quorum without those that go | Corosync expects their votes until it is reloaded |
-//! | too few standbys stay for `sync=strict`, or the administrator's own setting names one that goes | commits would wait |
+//! | too few standbys stay for `sync=strict`, or for the administrator's own setting | commits would wait |
 
 use crate::policy::findings::gate::{self, Operation};
 use crate::policy::findings::views::Findings;
+use crate::policy::overview::commits::{self, Commits, OwnSetting};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::types::{NodeName, SyncMode};
+use crate::types::NodeName;
 
 /// What holds for adding and removing alike.
 pub(crate) fn permit_change(overview: &Overview, findings: &Findings, nodes: &[NodeName]) -> Result<(), String> {
@@ -45,42 +46,21 @@ pub(crate) fn permit_removal(
     if votes > 0 && spare_votes.map_or(voters <= going.len(), |spare| votes > spare) {
         return Err("the other nodes would lose quorum; remove one at a time, and those that are down first".to_owned());
     }
-    let parameters = overview.definition.parameters();
-    let standbys = || staying.iter().filter(|it| overview.streams(it));
-    let (left, needed) = synchronous_standbys(overview, overview.leader(), &staying);
-    if parameters.sync() == Ok(SyncMode::Strict) && left < needed {
-        return Err(format!(
-            "with sync=strict all commits would wait: sync_standbys is {needed}, and {left} would be left; add a node \
-             first, or set sync=on"
-        ));
+    let primary = overview.leader().map(|primary| &primary.name);
+    let commits = primary.map(|primary| commits::without(overview, primary, nodes));
+    if let Some(Commits::Wait(why)) = commits {
+        return Err(why.to_string());
     }
+    let setting = primary.and_then(|primary| OwnSetting::of(overview, primary));
+    let is_named = setting.is_some_and(|setting| nodes.iter().any(|node| setting.names(node)));
+    let standbys = || staying.iter().filter(|it| overview.streams(it));
     let warnings = [
         (standbys().count() == 0, "no standby that stays is streaming, so nobody can replace the primary"),
-        (parameters.sync() == Ok(SyncMode::On) && left < needed, "commits will have fewer copies than sync_standbys"),
+        (matches!(commits, Some(Commits::FewerCopies { .. })), "commits will have fewer copies than sync_standbys"),
+        (is_named, "your synchronous_standby_names has a node that goes; change it on all nodes"),
         (voters == 2, "two nodes stay, and may not survive the loss of either; add a node, or run pgbaton doctor"),
     ];
     Ok(warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect())
-}
-
-/// How many of these standbys can confirm a commit of that primary, and how many must.
-pub(crate) fn synchronous_standbys(overview: &Overview, primary: Option<&Member>, nodes: &[&Member]) -> (usize, usize) {
-    let parameters = overview.definition.parameters();
-    let zone = |member: &Member| member.attributes.get(&parameters.sync_zone).cloned();
-    let is_apart =
-        |it: &Member| parameters.sync_zone.is_empty() || (zone(it).is_some() && zone(it) != primary.and_then(zone));
-    // The record leaves out those in the present primary's zone.
-    let is_left_out = |it: &Member| zone(it).is_some() && zone(it) == overview.leader().and_then(zone);
-    let is_fit = |it: &Member| overview.holds_commits(&it.name) || is_left_out(it);
-    let counting =
-        nodes.iter().filter(|it| Some(**it) != primary && overview.streams(it) && is_fit(it) && is_apart(it));
-    (counting.count(), parameters.sync_standbys().unwrap_or(1))
-}
-
-pub(crate) fn is_named_by_hand(overview: &Overview, node: &NodeName) -> bool {
-    let names = overview.leader().and_then(|primary| overview.server(&primary.name)?.standby_names.as_deref());
-    let mut words = names.unwrap_or_default().split([' ', ',', '(', ')', '"']);
-    overview.definition.parameters().sync() == Ok(SyncMode::Off)
-        && words.any(|word| word.eq_ignore_ascii_case(node.as_str()))
 }
 
 fn obstacle(overview: &Overview, member: &Member) -> Option<String> {
@@ -91,8 +71,6 @@ fn obstacle(overview: &Overview, member: &Member) -> Option<String> {
         format!("{node} is the primary; move that role first: pgbaton switchover")
     } else if overview.here.as_ref() == Some(node) {
         format!("{node} is this node; run the command on one that stays")
-    } else if is_named_by_hand(overview, node) {
-        format!("your synchronous_standby_names has {node}, so commits might wait; change it on all nodes first")
     } else if member.is_remote {
         format!("{node} is a remote node; remove its resource instead")
     } else {
@@ -110,7 +88,7 @@ mod tests {
     fn removals() {
         let elsewhere: Change = |it| it.here = Some(node("srv1"));
         let rows: [(&str, Change, usize, &str); 10] = [
-            ("srv3", |it| server(it, 0).standby_names = Some("ANY 2 (srv2,SRV3)".into()), 1, "Err(your sync"),
+            ("srv3", |it| server(it, 0).standby_names = Some("ANY 2 (srv2,SRV3)".into()), 1, "Err(by your sync"),
             ("srv3", |_| (), 1, "Ok([two nodes stay"),
             ("srv1", |_| (), 1, "Err(srv1 is the primary"),
             ("srv3", |it| it.here = Some(node("srv3")), 1, "Err(srv3 is this node"),
