@@ -6,7 +6,7 @@ use super::context::{Context, Outcome};
 use super::notes::Notes;
 use super::steps::change::{configuration, next_start};
 use super::steps::election::{candidacy, final_position, unmonitored};
-use super::steps::primary::{origin, scoring};
+use super::steps::primary::{origin, promotion_history, scoring};
 use super::steps::report::{self, healthy};
 use super::steps::server::{recovery, takeover, unarchived};
 use super::steps::{archiving, follow, login_refused, rejoin, restored, site, slots, standby, sync, warnings};
@@ -172,6 +172,7 @@ fn look_after_primary(cx: &Context, session: &Session) -> Result<Option<Conditio
     let published = cx.notes.load().published.timeline;
     candidacy::note_here(cx, Role::Primary, published.map(Timeline));
     slots::maintain(cx, Role::Primary, session);
+    promotion_history::add_wait_for_address(cx);
     archiving::archive_past_partial(cx, session);
     archiving::archive_placeholders(cx, session);
     unarchived::look_after(cx, session, Role::Primary, false);

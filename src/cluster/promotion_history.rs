@@ -3,7 +3,8 @@
 //!
 //! Entries are separated by `;`, newest first, each as
 //! `<timeline> <node> <time> <how> <fork> <previous primary> <ms without a primary> <who> <why>`, with `-` for what is
-//! unknown. Only the promoted node writes it, in one change with the record, so it starts no transition of its own.
+//! unknown. Only the promoted node writes it, in one change with the record, so it starts no transition of its own. It
+//! writes it once more if the address was slow to follow.
 //!
 //! # The reason for a promotion
 //!
@@ -21,11 +22,13 @@ use std::time::Duration;
 
 use roxmltree::{Document, Node};
 
+use super::cib::Cib;
 use super::formats::{from_stored_words, stored_words};
 use super::record::{property_words, property_xml, record_name, set_name, write_properties};
 pub use super::table::Promotions;
 use super::table::{Codec, Decoded, HANDOVER, Handover, INTENT, LEDGER};
 use super::{Cluster, ClusterError, attributes, bounded, complete};
+use crate::policy::overview::definition::Definition;
 use crate::policy::succession::Causes;
 use crate::sys::{Deadline, Program};
 use crate::types::{Intent, NodeName, Promotion, Record, Succession, Timeline, Versioned, is_true};
@@ -199,6 +202,28 @@ pub fn write_with_record(
     let record = property_xml(cluster, record_id.as_deref(), &record_name(cluster), &record.to_string());
     let history = property_xml(cluster, history_id.as_deref(), &name(cluster), &LEDGER.encode(&promotions));
     write_properties(cluster, &(record + &history), deadline)
+}
+
+/// When the last of the resources that follow the primary had started on this node, since the Unix epoch. `None` while
+/// one has not.
+pub(crate) fn followers_started(cib: &Cib, definition: &Definition, node: &NodeName) -> Option<Duration> {
+    let state = cib.root.at("status/node_state").into_iter().find(|state| state.get("uname") == node.as_str())?;
+    let (results, mut last) = (state.all("lrm_rsc_op"), Duration::ZERO);
+    for id in &definition.followers {
+        // A group has no results of its own.
+        if !cib.root.all("primitive").iter().any(|primitive| primitive.get("id") == id) {
+            continue;
+        }
+        let result = results.iter().find(|result| result.get("id") == format!("{id}_last_0"))?;
+        if result.get("rc-code") != "0" || result.get("operation") == "stop" {
+            return None;
+        }
+        if result.get("operation") == "start" {
+            let number = |name| result.get(name).parse().unwrap_or(0);
+            last = last.max(Duration::from_secs(number("last-rc-change")) + Duration::from_millis(number("exec-time")));
+        }
+    }
+    Some(last)
 }
 
 /// Tells `successor` that the primary of a timeline is demoted at this time. `None` takes that back.

@@ -69,6 +69,18 @@ pub fn entry(record: &Record, before: Option<&Record>, facts: Facts) -> Promotio
     }
 }
 
+/// The time without a primary, if it grows by the wait for the resources that follow the primary. Pacemaker gives the
+/// beginning of a start in whole seconds, so less than a second is not told from its rounding.
+pub(crate) fn prolonged(
+    entry: &Promotion,
+    handovers: &[(Timeline, Duration)],
+    reachable: Duration,
+) -> Option<Duration> {
+    let known = entry.without?;
+    let handed_over = handovers.iter().filter(|(of, _)| *of < entry.timeline).max().map(|(_, at)| *at)?;
+    reachable.checked_sub(handed_over).filter(|felt| *felt >= known + Duration::from_secs(1))
+}
+
 fn how(own: &NodeName, previous: Option<&NodeName>, has_handed_over: bool) -> Succession {
     match previous {
         None => Succession::ColdStart,
@@ -128,5 +140,22 @@ mod tests {
     #[test]
     fn clocks_that_contradict_each_other_give_no_duration() {
         assert_eq!(told("srv2", |facts| facts.at = Duration::from_secs(97)), "switchover from srv1, alice, kernel");
+    }
+
+    #[test]
+    fn a_slow_address_prolongs_the_time_without_a_primary_once() {
+        let (seconds, node) = (Duration::from_secs, "srv2".parse().unwrap());
+        let (timeline, how, fork, without) =
+            (Timeline(8), Succession::Switchover, crate::types::Lsn(0), Some(seconds(2)));
+        let entry =
+            Promotion { timeline, node, at: Moment(102), how, fork, previous: None, without, who: None, why: None };
+        let handovers = [(Timeline(5), seconds(10)), (Timeline(7), seconds(100))];
+        assert_eq!(prolonged(&entry, &handovers, seconds(132)), Some(seconds(32)));
+        assert_eq!(prolonged(&entry, &handovers, seconds(102)), None);
+        assert_eq!(
+            prolonged(&Promotion { without: Some(seconds(32)), ..entry.clone() }, &handovers, seconds(132)),
+            None
+        );
+        assert_eq!(prolonged(&Promotion { without: None, ..entry }, &handovers, seconds(132)), None);
     }
 }

@@ -142,6 +142,8 @@ pub(crate) struct HistoryNotes {
     pub seen_promoted: Vec<String>,
     /// The node to which this primary has announced its handover.
     pub handover_to: Option<String>,
+    /// Since when the entry of this primary lacks the time until its address has started, in milliseconds since boot.
+    pub awaits_address_ms: Option<u64>,
 }
 
 /// A recovery or restart that outlasts an action; for `server`.

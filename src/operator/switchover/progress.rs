@@ -15,6 +15,7 @@ use crate::operator::{change, course};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::moves::{is_established, is_spent};
 use crate::policy::overview::switchover::{lack, setback};
+use crate::policy::succession::prolonged;
 use crate::survey::overview;
 use crate::sys::{Deadline, Interrupts};
 use crate::types::{Intent, NodeName, Role, span};
@@ -66,7 +67,8 @@ fn ask_and_follow(
         let why = setback.unwrap_or_else(|| "Pacemaker moved it again without the constraint".to_owned());
         return Err(Exit::Attention.because(format!("taken back: {primary} is the primary, because {why}")));
     }
-    let gap = run.await_old_primary()?.map(|gap| format!("; no primary for {}", span(gap))).unwrap_or_default();
+    let gap =
+        run.await_old_primary()?.map(|gap| format!("; clients had no primary for {}", span(gap))).unwrap_or_default();
     context.out.step(&format!("switched over to {primary} in {}{gap}", span(began.elapsed())));
     // A rolling restart must not go on after Ctrl-C.
     let outcome = held.and_then(|held| setback.map_or(Ok(held), Err));
@@ -178,13 +180,20 @@ impl Run<'_> {
                 }
                 if seen.status.member(from.as_str()).is_some_and(|old| seen.streams(old)) {
                     self.tell(format!("{from} streams from {to}"));
-                    let entry =
-                        overview::gather_published(&now.snapshot, &now.definition.resource, self.limit()).promotion;
-                    return Ok(entry.filter(|entry| entry.node == *to).and_then(|entry| entry.without));
+                    return Ok(self.outage(&now));
                 }
             }
             self.pause(&format!("{from} to stream from {to}, which is the primary"))?;
         }
+    }
+
+    /// The primary adds the wait for the address to the promotion history only with its next monitor.
+    fn outage(&self, now: &Context) -> Option<Duration> {
+        let entry = overview::gather_published(&now.snapshot, &now.definition.resource, self.limit()).promotion;
+        let entry = entry.filter(|entry| entry.node == self.plan.to)?;
+        let reachable = promotion_history::followers_started(&now.snapshot.cib, &now.definition, &entry.node);
+        let handovers = promotion_history::announced_handover(&now.cluster, self.limit()).unwrap_or_default();
+        reachable.and_then(|reachable| prolonged(&entry, &handovers, reachable)).or(entry.without)
     }
 
     fn look(&mut self) -> Option<(Context, Overview)> {

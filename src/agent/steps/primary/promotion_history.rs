@@ -4,13 +4,18 @@
 use std::time::Duration;
 
 use crate::agent::context::Context;
+use crate::agent::notes::time_since;
+use crate::cluster::cib::Cib;
 use crate::cluster::{ClusterError, promotion_history};
-use crate::policy::succession::{Facts, entry};
-use crate::sys::{Deadline, now};
-use crate::types::{NodeName, Record, Timeline};
+use crate::policy::succession::{Facts, entry, prolonged};
+use crate::sys::{Deadline, ms_since_boot, now};
+use crate::types::{NodeName, Promotion, Record, Timeline};
 
 /// The time limit for writing an attribute.
 const BRIEFLY: Duration = Duration::from_secs(1);
+
+/// An address that has not started by then is stopped for another reason.
+const ADDRESS: Duration = Duration::from_secs(300);
 
 /// Tells the successor that this primary has served until now.
 pub(crate) fn announce_handover(cx: &Context, successor: &NodeName) {
@@ -60,5 +65,37 @@ fn enter(
         intents: promotion_history::intents(cx.cluster(), deadline).unwrap_or_default(),
         causes: found.causes.clone(),
     };
-    promotion_history::write_with_record(cx.cluster(), &found, &entry(record, before, facts), record, deadline)
+    let entry = entry(record, before, facts);
+    cx.notes.change(|notes| notes.history.awaits_address_ms = entry.without.map(|_| ms_since_boot()));
+    promotion_history::write_with_record(cx.cluster(), &found, &entry, record, deadline)
+}
+
+/// For the monitors after a switchover: adds the time that clients have waited for the address.
+pub(crate) fn add_wait_for_address(cx: &Context) {
+    let Some(since) = cx.notes.load().history.awaits_address_ms else { return };
+    let is_settled = amend(cx, cx.deadline().at_most(2 * BRIEFLY)).unwrap_or_else(|error| {
+        log::warn!("the promotion history may lack the time until the address had started: {error}");
+        false
+    });
+    if is_settled || time_since(since) > ADDRESS {
+        cx.notes.change(|notes| notes.history.awaits_address_ms = None);
+    }
+}
+
+/// Returns false while the address has not started.
+fn amend(cx: &Context, deadline: Deadline) -> Result<bool, ClusterError> {
+    let (cluster, cib) = (cx.cluster(), Cib::query(deadline)?);
+    let own = cib.durable(cluster)?.record.filter(|record| cx.node.name().is_ok_and(|own| own == record.primary));
+    let Some((record, definition)) = own.zip(cib.definition(cluster.resource())) else { return Ok(true) };
+    let Some(reachable) = promotion_history::followers_started(&cib, &definition, &record.primary) else {
+        return Ok(false);
+    };
+    let history = promotion_history::parse(&cib.property(&promotion_history::name(cluster)).unwrap_or_default());
+    let Some(entry) = history.ok().and_then(|history| history.of(&record).cloned()) else { return Ok(true) };
+    if let Some(felt) = prolonged(&entry, &promotion_history::announced_handover(cluster, deadline)?, reachable) {
+        let found = promotion_history::read(cluster, &record.primary, &record.primary, deadline)?;
+        let entry = Promotion { without: Some(felt), ..entry };
+        promotion_history::write_with_record(cluster, &found, &entry, &record, deadline)?;
+    }
+    Ok(true)
 }

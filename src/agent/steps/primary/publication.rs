@@ -94,6 +94,7 @@ pub(crate) fn finish_withdrawing(cx: &Context, started: Vec<Running>) {
     }
     cx.notes.change(|notes| {
         (notes.published.timeline, notes.history.promoted_at_ms, notes.history.handover_to) = (None, None, None);
+        notes.history.awaits_address_ms = None;
         (notes.scoring.scores, notes.report.deep_interval_ms) = (None, None);
         // A node's absence from this primary says nothing about the next one.
         notes.absences.missing.clear();
