@@ -122,7 +122,7 @@ fn switch_over(options: &Options, arguments: &Arguments) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// Plans and makes a switchover without asking. Returns the new primary once the old one streams from it.
+/// Plans and makes a switchover without asking. Returns the new primary once the standbys stream from it.
 ///
 /// # Errors
 /// When it is refused, taken back, or still under way after `wait`.

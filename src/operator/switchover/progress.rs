@@ -14,7 +14,7 @@ use crate::operator::pgbouncer::hold::Hold;
 use crate::operator::{change, course};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::moves::{is_established, is_spent};
-use crate::policy::overview::switchover::{lack, setback};
+use crate::policy::overview::switchover::{awaited_of_standbys, lack, setback};
 use crate::policy::succession::prolonged;
 use crate::survey::overview;
 use crate::sys::{Deadline, Interrupts};
@@ -25,6 +25,8 @@ use crate::types::{Intent, NodeName, Role, span};
 const FIRST_LOOK: Duration = Duration::from_secs(2);
 const WHILE_SWITCHING: Duration = Duration::from_secs(1);
 const AFTERWARDS: Duration = Duration::from_millis(400);
+/// After so long without a line, the command says what it waits for.
+const QUIET: Duration = Duration::from_secs(5);
 
 /// Makes the switchover. Returns how long the clients of PgBouncer were held.
 pub(super) fn carry_out(
@@ -68,7 +70,7 @@ fn ask_and_follow(
         return Err(Exit::Attention.because(format!("taken back: {primary} is the primary, because {why}")));
     }
     let gap =
-        run.await_old_primary()?.map(|gap| format!("; clients had no primary for {}", span(gap))).unwrap_or_default();
+        run.await_standbys()?.map(|gap| format!("; clients had no primary for {}", span(gap))).unwrap_or_default();
     context.out.step(&format!("switched over to {primary} in {}{gap}", span(began.elapsed())));
     // A rolling restart must not go on after Ctrl-C.
     let outcome = held.and_then(|held| setback.map_or(Ok(held), Err));
@@ -170,9 +172,10 @@ impl Run<'_> {
         }
     }
 
-    /// Returns how long there was no primary, if the promotion history has it.
-    fn await_old_primary(&mut self) -> Result<Option<Duration>, Error> {
+    /// Returns how long clients had no primary, if the promotion history has it.
+    fn await_standbys(&mut self) -> Result<Option<Duration>, Error> {
         let Plan { from, to, .. } = self.plan;
+        let mut awaited = "the cluster to answer".to_owned();
         loop {
             if let Ok((seen, now)) = self.context.again().and_then(|now| Ok((now.overview(self.limit())?, now))) {
                 if let Some(lack) = lack(&self.plan.before, &seen, to) {
@@ -180,10 +183,16 @@ impl Run<'_> {
                 }
                 if seen.status.member(from.as_str()).is_some_and(|old| seen.streams(old)) {
                     self.tell(format!("{from} streams from {to}"));
-                    return Ok(self.outage(&now));
+                }
+                match awaited_of_standbys(&self.plan.before, &seen, to) {
+                    Some(what) => awaited = what,
+                    None => return Ok(self.outage(&now)),
+                }
+                if self.last.elapsed() > QUIET {
+                    self.tell(format!("waiting for {awaited}"));
                 }
             }
-            self.pause(&format!("{from} to stream from {to}, which is the primary"))?;
+            self.pause(&format!("{awaited}; {to} is the primary"))?;
         }
     }
 

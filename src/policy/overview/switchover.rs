@@ -4,7 +4,8 @@
 
 use std::cmp::Reverse;
 
-use super::facts::{Overview, Published};
+use super::commits::is_meant_to_confirm;
+use super::facts::{Overview, Published, Server};
 use super::forecast::{Election, promotes};
 use super::pacemaker::{Member, Planned, Presence};
 use crate::policy::election::scores::TOLERANCE;
@@ -132,6 +133,33 @@ pub fn lack(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> 
     stopped.map(|id| format!("{id} does not run"))
 }
 
+/// What the cluster still lacks of the strength that it had before: each standby of then, and the old primary, has to
+/// stream, and to count for a failover and for commits as it did. Then the next command finds what this one has found.
+pub(crate) fn awaited_of_standbys(before: &Overview, now: &Overview, to: &NodeName) -> Option<String> {
+    let from = &before.leader()?.name;
+    let is_candidate = |member: &Member| member.score.is_some_and(Score::allows_promotion);
+    for was in before.status.members.iter().filter(|it| it.name != *to && (it.name == *from || before.streams(it))) {
+        let node = &was.name;
+        let Some(member) = now.status.member(node.as_str()).filter(|member| now.streams(member)) else {
+            return Some(format!("{node} to stream from {to}"));
+        };
+        if now.server(node).is_some_and(|server| server.delay.is_some()) {
+            continue;
+        }
+        if is_candidate(was) && !is_candidate(member) {
+            return Some(format!("{node} to get a promotion score"));
+        }
+        let was_dropped = is_meant_to_confirm(before, from, node) && !before.holds_commits(node);
+        let is_named =
+            |primary: &Server| !primary.senders.iter().any(|(it, state)| node.is_named(it) && state == "async");
+        let confirms = now.holds_commits(node) && now.server(to).is_none_or(is_named);
+        if is_meant_to_confirm(now, to, node) && !was_dropped && !confirms {
+            return Some(format!("{node} to be a synchronous standby"));
+        }
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -234,5 +262,30 @@ mod tests {
         for (change, expected) in table {
             assert_eq!(setback(&changed(&[]), &changed(&[asked, *change]), &node("srv2")).as_deref(), *expected);
         }
+    }
+
+    #[test]
+    fn a_switchover_ends_when_all_standbys_count_again() {
+        use crate::policy::overview::sample::two_of_three;
+        use crate::types::{Claim, Recorded, SystemId};
+        let sync: Change = |it| _ = it.definition.values.insert("sync".into(), "on".into());
+        let swapped: Change = |it| {
+            let (old, new) = (it.status.members[0].clone(), it.status.members[1].clone());
+            it.status.members[0] = Member { name: old.name.clone(), ..new.clone() };
+            it.status.members[1] = Member { name: new.name, ..old };
+            (it.servers[0].1, it.servers[1].1) = (it.servers[1].1.clone(), it.servers[0].1.clone());
+        };
+        let shut_out: Change = |it| server(it, 2).streams = Some(false);
+        let alone: Change = |it| it.durable.claim = Recorded::Claim(SystemId(7), Claim::alone(&node("srv2")));
+        let awaited = |before: Change, after: Change| {
+            let (before, now) =
+                (changed(&[sync, two_of_three, before]), changed(&[sync, two_of_three, swapped, after]));
+            awaited_of_standbys(&before, &now, &node("srv2")).unwrap_or_default()
+        };
+        assert_eq!(awaited(|_| (), |_| ()), "");
+        assert_eq!(awaited(|_| (), shut_out), "srv3 to stream from srv2");
+        assert_eq!(awaited(shut_out, shut_out), "");
+        assert_eq!(awaited(|_| (), |it| it.status.members[0].score = None), "srv1 to get a promotion score");
+        assert_eq!(awaited(|_| (), alone), "srv1 to be a synchronous standby");
     }
 }
