@@ -8,7 +8,7 @@
 //! | has diverged, or is being rewound or cloned | minus infinity |
 //! | lacks WAL of this site's own last primary | minus infinity |
 //! | is the standby leader, has lost its stream, and another node has more WAL | 500: the address moves |
-//! | is the standby leader | at least 1000: the address stays |
+//! | is the standby leader | 1000: the address stays. A primary's score would draw it back after a move |
 //! | any other | 990, but not before the standby leader has its score |
 
 use crate::policy::instance_state::{Activity, InstanceState};
@@ -40,7 +40,7 @@ pub(crate) fn score(part: Part, now: Option<Score>) -> Score {
     match part {
         Part::Unfit => Score::NEVER,
         Part::Overtaken => Score::LAST,
-        Part::Leader => now.max(Score::of_rank(0)),
+        Part::Leader => Score::of_rank(0),
         Part::Follower(leader) if leader > Some(Score::CANDIDATE) => Score::of_rank(1),
         Part::Follower(_) => now.max(Score::CANDIDATE),
     }
