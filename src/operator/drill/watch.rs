@@ -10,7 +10,9 @@ use crate::operator::context::Context;
 use crate::operator::course;
 use crate::operator::error::{Error, Exit, refused};
 use crate::policy::drill::{MAY_ANSWER, Progress, Situation, may_have_reset_itself};
-use crate::types::{NodeName, is_true, listed};
+use crate::types::{NodeName, is_true, listed, span};
+
+const BETWEEN_REPORTS: Duration = Duration::from_secs(60);
 
 /// What a drill measures the time until.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -108,9 +110,20 @@ pub(super) fn fence(context: &Context, before: &Situation, node: &NodeName, wait
         Ok(has_ended(&progress) || watch.silence.since().is_some())
     });
     if !has_ended(&progress) {
+        let mut told = None;
         course::follow(wait, || {
             progress = watch.look()?;
-            Ok(has_ended(&progress))
+            let awaited = match progress {
+                Progress::Away => "to boot and start Pacemaker",
+                Progress::Booted => "to stream, and to count for a failover and for commits",
+                Progress::Counts | Progress::StillRuns | Progress::OthersHit(_) => return Ok(true),
+            };
+            if told.is_none_or(|(what, at): (&str, Instant)| what != awaited || at.elapsed() >= BETWEEN_REPORTS) {
+                let left = span(wait.saturating_sub(watch.fenced_at().elapsed()));
+                context.out.step(&format!("waiting for {node} {awaited}, {left} at most"));
+                told = Some((awaited, Instant::now()));
+            }
+            Ok(false)
         });
     }
     watch.conclude(progress)
