@@ -97,6 +97,8 @@ impl Resources {
 /// The switchover that precedes the node's absence.
 #[derive(Clone, Copy)]
 pub(super) struct Handover<'a> {
+    /// The successor, if one was announced.
+    pub(super) to: Option<&'a NodeName>,
     /// For the promotion history.
     pub(super) reason: &'a str,
     /// What becomes of the node afterwards, as in "fenced".
@@ -113,8 +115,9 @@ impl Handover<'_> {
         before: &Resources,
         check: impl Fn() -> Result<Resources, Error>,
     ) -> Result<(Resources, Option<Duration>), Error> {
-        let Handover { reason, fate, pausing, wait } = self;
-        let (new, held) = switchover::carry_out_pausing(&before.named.context, None, reason, wait, pausing)?;
+        let Handover { to, reason, fate, pausing, wait } = self;
+        let to = to.map(NodeName::as_str);
+        let (new, held) = switchover::carry_out_pausing(&before.named.context, to, reason, wait, pausing)?;
         let mut last = Err(refused("the command was interrupted"));
         course::follow(wait, || {
             last = check();

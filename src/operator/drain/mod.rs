@@ -17,6 +17,7 @@ use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
 use super::output::Tone;
 use super::pgbouncer::plan::{PausePlan, Pausing, await_end_of_pause};
+use super::switchover;
 use crate::cluster::{drain, preference};
 use crate::policy::absence::IfPrimary;
 use crate::policy::doctor::node::units;
@@ -81,17 +82,17 @@ fn drain(options: &Options, arguments: &Arguments) -> Outcome {
     let (Examined { context, facts, member, .. }, node) = (&before.named, before.node());
     let pausing = Pausing::of(arguments.no_pause || !before.is_primary(), false, arguments.dry_run);
     let pause = PausePlan::make(context, &facts.overview, pausing)?;
-    let is_due = !member.in_standby_mode;
+    let (is_due, mut successor) = (!member.in_standby_mode, None);
     if is_due {
         done.warnings.extend(cautions(&before));
         done.warnings.iter().for_each(|warning| context.out.labelled(Tone::Warning, "warn  ", warning));
         pause.present(context);
-        show_plan(&before, arguments)?;
+        successor = show_plan(&before, arguments)?;
     }
     if !arguments.dry_run {
         course::begin(arguments.yes || !is_due, &format!("Drain {node}?"), "yes")?;
         if is_due {
-            let ready = get_ready(options, arguments, &before, pausing, &mut done);
+            let ready = get_ready(options, arguments, &before, (successor.as_ref(), pausing), &mut done);
             ready.map_err(|error| take_back(&before, &done, error))?;
             drain::set_standby_mode(node, true, options.deadline(10))?;
             context.out.step(&format!("{node} is in standby mode; waiting for its resources to stop"));
@@ -152,20 +153,24 @@ fn of_systemd(context: &Context, overview: &Overview) -> Vec<Finding> {
     sheet.0
 }
 
-fn show_plan(resources: &Resources, arguments: &Arguments) -> Result<(), Error> {
+/// Returns the next primary, if the node has the present one.
+fn show_plan(resources: &Resources, arguments: &Arguments) -> Result<Option<NodeName>, Error> {
     let (context, node) = (&resources.named.context, resources.node());
     let plan = |text: &str| context.out.labelled(Tone::Plain, "plan  ", text);
+    let (mut successor, mut cib) = (None, context.snapshot.cib.clone());
     if resources.is_primary() {
-        plan(&format!("move the primary away from {node}, which ends the direct connections to it"));
+        let (to, moved) = switchover::foresee(context)?;
+        plan(&format!("move the primary away from {node} to {to}, which ends the direct connections to it"));
+        (successor, cib) = (Some(to), moved);
     }
     plan(&format!("take {node} out of the health checks, and give its queries {}", span(arguments.grace)));
     plan(&format!("put {node} into standby mode, which stops its server"));
-    let mut others = context.plan_of(&drain::supposing_standby_mode(&context.snapshot.cib, node))?;
+    let mut others = context.plan_of(&drain::supposing_standby_mode(&cib, node))?;
     others.retain(|step| resources.all().all(|it| it.facts.resource() != step.resource));
     if !others.is_empty() {
         plan(&format!("Pacemaker would also {}", in_words(&others)));
     }
-    Ok(())
+    Ok(successor)
 }
 
 /// Everything up to standby mode. Each step may take long, and so may the answer to the question, so a check follows each.
@@ -173,7 +178,7 @@ fn get_ready(
     options: &Options,
     arguments: &Arguments,
     before: &Resources,
-    pausing: Pausing,
+    (to, pausing): (Option<&NodeName>, Pausing),
     done: &mut Done,
 ) -> Result<(), Error> {
     let (context, node) = (&before.named.context, before.node());
@@ -198,7 +203,7 @@ fn get_ready(
         }
         let reason = &format!("drain of {node}{reason}");
         (ready, done.held) =
-            Handover { reason, fate: "drained", pausing, wait: arguments.wait }.carry_out(&ready, check)?;
+            Handover { to, reason, fate: "drained", pausing, wait: arguments.wait }.carry_out(&ready, check)?;
         done.has_moved = true;
     }
     done.has_left_health_checks = true;

@@ -120,7 +120,7 @@ fn get_ready(options: &Options, arguments: &Arguments, was_primary: bool) -> Res
         return Ok(ready);
     }
     let reason = &format!("drill of {}", ready.node());
-    let handover = Handover { reason, fate: "fenced", pausing: Pausing::Now, wait: SWITCHOVER };
+    let handover = Handover { to: None, reason, fate: "fenced", pausing: Pausing::Now, wait: SWITCHOVER };
     handover.carry_out(&ready, check).map(|(moved, _)| moved)
 }
 

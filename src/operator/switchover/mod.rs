@@ -15,6 +15,7 @@ use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
 use super::pgbouncer::plan::{Pausing, await_end_of_pause};
 use super::schedule::{self, Request, When};
+use crate::cluster::cib::Cib;
 use crate::types::NodeName;
 use plan::Plan;
 
@@ -120,6 +121,12 @@ fn switch_over(options: &Options, arguments: &Arguments) -> Outcome {
     let object = json!({"from": from, "to": to, "dry_run": arguments.dry_run, "warnings": warnings});
     context.json("switchover", plan.pause.added_to(object, held));
     Ok(Exit::Done)
+}
+
+/// The node that a switchover would choose, and the CIB with the constraint for it.
+pub(super) fn foresee(context: &Context) -> Result<(NodeName, Cib), Error> {
+    let plan = Plan::make(context, None, LIFETIME, Pausing::No)?;
+    Ok((plan.to, plan.preference.in_copy(&context.snapshot.cib, true)))
 }
 
 /// Plans and makes a switchover without asking. Returns the new primary once the standbys stream from it.
