@@ -9,6 +9,23 @@ pub fn paragraph(label: &str, text: &str) -> String {
     fill(label, text.split(' '), "")
 }
 
+/// The same for a text that may end with a command of pgbaton's. If it is too wide, that gets lines of its own, so that
+/// it can be pasted.
+pub(super) fn advice(label: &str, text: &str) -> String {
+    let is_too_wide = label.len() + text.len() > WIDTH;
+    match text.rsplit_once(": pgbaton ") {
+        Some((reason, arguments)) if is_too_wide && !arguments.contains("; ") && !arguments.contains(", ") => {
+            let indent = " ".repeat(label.len() + 2);
+            format!(
+                "{}\n{}",
+                paragraph(label, &format!("{reason}:")),
+                command(&indent, &format!("pgbaton {arguments}"))
+            )
+        }
+        Some(_) | None => paragraph(label, text),
+    }
+}
+
 /// The same for a command, so that a shell still takes it: lines end with a backslash, and not within quotes.
 /// Only XML is broken there, between its attributes, where a line break means no more than a blank.
 #[must_use]
@@ -121,5 +138,12 @@ mod tests {
         let wide = table("", &["N", "WHY"], &[vec!["n".repeat(80), "word ".repeat(40)]]).join("\n");
         assert!(wide.lines().all(|line| line.len() <= WIDTH));
         assert_eq!((wide.matches('n').count(), wide.matches("word").count()), (80, 40));
+    }
+
+    #[test]
+    fn an_advised_command_is_not_broken_like_prose() {
+        let (reason, typed) = ("word ".repeat(16) + "there", "pgbaton node prepare --from srv1");
+        assert_eq!(advice("", &format!("{reason}: {typed}")), format!("{reason}:\n  {typed}"));
+        assert_eq!(advice("", &format!("there: {typed}")), format!("there: {typed}"));
     }
 }

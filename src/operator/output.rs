@@ -66,7 +66,7 @@ impl Output {
 
     /// Prints a paragraph that hangs from a label.
     pub fn labelled(self, tone: Tone, label: &str, text: &str) {
-        self.print(tone, &layout::paragraph(label, &text.replace('\n', " ")));
+        self.print(tone, &layout::advice(label, &text.replace('\n', " ")));
     }
 
     /// Prints a command to be typed.
@@ -113,7 +113,7 @@ pub(super) fn write_failure() -> Option<&'static io::Error> {
 pub fn complain(message: &str) {
     let line = for_terminal(&message.replace('\n', " "));
     let _ = match io::stderr().is_terminal() {
-        true => writeln!(io::stderr(), "{}", layout::paragraph("pgbaton: ", &line)),
+        true => writeln!(io::stderr(), "{}", layout::advice("pgbaton: ", &line)),
         false => writeln!(io::stderr(), "pgbaton: {line}"),
     };
 }

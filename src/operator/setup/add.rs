@@ -2,13 +2,17 @@
 
 use std::time::Duration;
 
+use super::copy_command::CopyCommand;
 use super::fencing::{Circumstances, Fence};
 use super::foundation::{self, Equipment};
 use super::machine::{self, plain_name};
 use super::resources::{self, Addition, joining_ban};
+use super::runner::soon;
 use super::runner::{Call, Consent, Runner};
 use super::stack::{self, Choice};
 use super::{sbd, standbys};
+use crate::instance::Instance;
+use crate::instance::server::upstream;
 use crate::operator::context::Context;
 use crate::operator::course::Reach;
 use crate::operator::error::{Error, Outcome, refused};
@@ -121,8 +125,17 @@ fn check_new(overview: &Overview, node: &NodeName) -> Result<(), Error> {
         .iter()
         .any(|(name, count)| is_primary(name) && *count == Some(1))
     {
-        format!("{node} has no finished copy of the present primary; there: pgbaton node prepare --from PRIMARY")
+        format!("{node} has no finished copy of the present primary; there: {}", copy_command(overview, node))
     } else {
         return Ok(());
     }))
+}
+
+fn copy_command(overview: &Overview, node: &NodeName) -> CopyCommand {
+    let parameters = overview.definition.parameters();
+    let instance = Instance::new(&parameters, &overview.definition.resource);
+    let conninfo = upstream::read_from_files(&instance, soon()).ok().and_then(|upstream| upstream.conninfo.ok());
+    let primary = overview.leader().map_or("PRIMARY", |primary| primary.address.as_str());
+    let role = conninfo.as_ref().and_then(|conninfo| conninfo.get("user"));
+    CopyCommand::new(primary, parameters.pgport().unwrap_or(5432), role).for_node(node, instance.owner().ok().as_ref())
 }

@@ -6,6 +6,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use super::copy_command::CopyCommand;
 use super::fencing::{Circumstances, Fence, NewDevices};
 use super::foundation::{Equipment, Foundation, Foundations};
 use super::machine::{self, Belonging, plain_name};
@@ -295,7 +296,7 @@ fn check_database(First { server, follows, .. }: &First, arguments: &Arguments) 
     Ok(())
 }
 
-fn check_copy(server: &Server, here: &NodeName, node: &NodeName) -> Result<(), Error> {
+fn check_copy(First { server, name, conninfo, .. }: &First, node: &NodeName) -> Result<(), Error> {
     let (finished, copying) = (joining_slot(node), copying_slot(node));
     let sql = format!(
         "SELECT slot_name = '{finished}' AND NOT active FROM pg_replication_slots \
@@ -303,9 +304,11 @@ fn check_copy(server: &Server, here: &NodeName, node: &NodeName) -> Result<(), E
     );
     match server.query(&sql)?.as_str() {
         "t" => Ok(()),
-        "" => Err(refused(format!(
-            "{node} has no copy, or one that is too old; there: pgbaton node prepare --from {here} --name {node}"
-        ))),
+        "" => {
+            let command = CopyCommand::new(name.as_str(), server.socket().1, conninfo.get("user"));
+            let command = command.for_node(node, Some(&server.owner));
+            Err(refused(format!("{node} has no copy, or one that is too old; there: {command}")))
+        }
         _ => {
             Err(refused(format!("{node} has not finished its copy; wait for pgbaton node prepare there, or repeat it")))
         }
@@ -343,7 +346,7 @@ impl<'a> Plan<'a> {
         let parameters = parameters(first, &arguments.sync, shared)?;
         let others = || nodes.iter().filter(|node| *node != here);
         if server.runs() {
-            others().try_for_each(|node| check_copy(server, here, node))?;
+            others().try_for_each(|node| check_copy(first, node))?;
             check_database(first, arguments)?;
         }
         validate(here, &parameters)?;

@@ -6,6 +6,7 @@
 mod add;
 mod adoption;
 mod copy;
+mod copy_command;
 pub(super) mod create;
 mod crmsh;
 mod existing;

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use super::copy_command::{CopyCommand, DEFAULT_ROLE};
 use super::machine::{Machine, plain_name};
 use super::runner::{Consent, Runner};
 use super::server::{Location, Server};
@@ -39,7 +40,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "CIDR", value_parser = network)]
     network: Vec<String>,
     /// The replication role
-    #[arg(long, default_value = "replicator", value_parser = role)]
+    #[arg(long, default_value = DEFAULT_ROLE, value_parser = role)]
     role: String,
     /// This node's name in the cluster [default: the host name]
     #[arg(long, value_parser = plain_name)]
@@ -84,7 +85,7 @@ fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error
         (arguments.tls.stage(&server.owner)?, if network.is_empty() { &own_networks[..] } else { network });
     let wish = first::Wish { address: *address, networks, role, password, identity: identity.as_ref() };
     first::prepare(runner, &machine, &server, &wish)?;
-    Ok(for_the_others(&machine.name, server.socket().1, role, identity.is_some()))
+    Ok(for_the_others(&machine.name, server.socket().1, role, identity.as_ref()))
 }
 
 fn prepare_copy(runner: &Runner, arguments: &Arguments, host: &str) -> Result<String, Error> {
@@ -98,12 +99,18 @@ fn prepare_copy(runner: &Runner, arguments: &Arguments, host: &str) -> Result<St
     let wish = copy::Wish { waldir: waldir.as_deref(), identity: identity.as_ref(), site_address: *address };
     copy::prepare(runner, &machine, &source, &installed, wish)?;
     Ok(match address {
-        Some(_) => for_the_others(&machine.name, *port, role, identity.is_some()),
+        Some(_) => for_the_others(&machine.name, *port, role, identity.as_ref()),
         None => format!("{} is ready. On the first node: pgbaton create, or pgbaton node add", machine.name),
     })
 }
 
-fn for_the_others(name: &NodeName, port: u16, role: &str, has_tls: bool) -> String {
-    let tls = if has_tls { ", with its own certificate" } else { "" };
-    format!("{name} is ready. On each other node{tls}: pgbaton node prepare --from {name} --port {port} --role {role}")
+fn for_the_others(name: &NodeName, port: u16, role: &str, identity: Option<&tls::Identity>) -> String {
+    let command = CopyCommand::new(name.as_str(), port, Some(role));
+    match identity {
+        Some(identity) => {
+            let command = command.with_files_like(identity.given(), name);
+            format!("{name} is ready. On each other node, with its own certificate: {command}")
+        }
+        None => format!("{name} is ready. On each other node: {command}"),
+    }
 }

@@ -7,6 +7,7 @@ use std::net::{IpAddr, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
+use super::copy_command::CopyCommand;
 use super::resources::{self, Addition, Layout, site_constraints, ticket_name};
 use super::runner::{Call, Runner, soon};
 use super::server::{NODE_FILE, Server};
@@ -80,7 +81,8 @@ impl<'a> Other<'a> {
         if TcpStream::connect_timeout(&place, Duration::from_secs(5)).is_err() {
             return Ok(());
         }
-        let cure = format!("for a second site, begin with: pgbaton node prepare --from {host} --address IP");
+        let command = CopyCommand::new(host, self.server.socket().1, self.conninfo.get("user")).with_address();
+        let cure = format!("for a second site, begin with: {command}");
         match self.reach()?.describe() {
             Ok(other) if other.is_standby => Ok(()),
             Ok(_) => Err(refused(format!("{host} takes writes too; {cure}"))),

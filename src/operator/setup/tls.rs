@@ -58,6 +58,10 @@ impl Files {
 }
 
 impl Identity {
+    pub(super) fn given(&self) -> &[PathBuf; 3] {
+        &self.given
+    }
+
     pub(super) fn directory(&self) -> &'static str {
         STAGE
     }
