@@ -118,8 +118,8 @@ release-deps: has-cargo lab-deps
 # Programs that the lab needs on the machine itself. None of them brings a service.
 APT_INSTALL = apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends
 lab-deps: lab-check
-	@(command -v mmdebstrap && command -v ip && command -v dh && command -v mkfs.ext4 && command -v xfs_io && apt-get indextargets | grep '^Origin: Debian') >/dev/null || \
-		{ $(APT_INSTALL) mmdebstrap iproute2 e2fsprogs xfsprogs debhelper debian-archive-keyring; }
+	@(command -v mmdebstrap && command -v ip && command -v dh && command -v mkfs.ext4 && command -v xfs_io && command -v vde_switch && command -v wirefilter && apt-get indextargets | grep '^Origin: Debian') >/dev/null || \
+		{ $(APT_INSTALL) mmdebstrap iproute2 e2fsprogs xfsprogs vde-switch vde-wirefilter debhelper debian-archive-keyring; }
 
 lab-build: has-cargo
 	$(RELEASE_BUILD) --package pgbaton-lab
@@ -208,7 +208,8 @@ lab-earlier:
 
 # Random faults: FAULTS=20 or MINUTES=60; SEED repeats a run, and without one it is drawn and printed first.
 # AGENT=pgbaton, pgsqlms or pgsql. What the cluster is like: PROFILE=drawn (by the seed), plain, defaults, or choices like
-# slots=yes,rejoin=clone; NODES=2, 3 or 5 and SYNCHRONOUS=1 override it. WITHOUT=load,slips,sequences makes rounds easier.
+# slots=yes,rejoin=clone; NODES=2, 3 or 5 and SYNCHRONOUS=1 override it.
+# WITHOUT=load,slips,sequences,conditions makes rounds easier.
 # SYNC=on or strict has the agent manage synchronous commits, with SYNC_STANDBYS=1 to 4 and SYNC_METHOD=any or first.
 # SBD=1 fences three nodes by watchdogs. LAB_DISKS=xfs gives the nodes another file system than ext4.
 # Ends with an error when something is found.
@@ -256,7 +257,7 @@ lab-scenarios: lab-ready
 # A short campaign of a seed that draws nearly every kind of fault. Results and evidence: target/lab/campaign/pgbaton-12
 .PHONY: lab-faults
 lab-faults:
-	@$(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=plain NODES= SEED=12 FAULTS=20 MINUTES= SYNCHRONOUS= SYNC= SYNC_STANDBYS= SYNC_METHOD= WITHOUT=load,slips,sequences
+	@$(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=plain NODES= SEED=12 FAULTS=20 MINUTES= SYNCHRONOUS= SYNC= SYNC_STANDBYS= SYNC_METHOD= WITHOUT=load,slips,sequences,conditions
 
 .PHONY: has-cargo
 has-cargo:

@@ -146,7 +146,41 @@ pub(crate) fn cut(port: &str) -> Result<()> {
 }
 
 pub(crate) fn heal(port: &str) -> Result<()> {
-    ip(&["link", "set", port, "master", &bridge_for(port)?])
+    let [detour, ..] = detour_of(port);
+    ip(&["link", "set", port, "master", &if exists(&detour)? { detour } else { bridge_for(port)? }])
+}
+
+/// The names of a port's own bridge, of the tap on that, and of the tap on the others' bridge.
+fn detour_of(port: &str) -> [String; 3] {
+    ["via", "near", "far"].map(|part| format!("{part}-{port}"))
+}
+
+/// Makes a bridge for this port alone. Returns the two taps between which a program has to carry the packets.
+pub(crate) fn make_detour(port: &str) -> Result<[String; 2]> {
+    let [detour, near, far] = detour_of(port);
+    add_bridge(&detour)?;
+    for (tap, bridge) in [(&near, detour), (&far, bridge_for(port)?)] {
+        ip(&["tuntap", "add", "dev", tap, "mode", "tap"])?;
+        ip(&["link", "set", "dev", tap, "master", &bridge, "up"])?;
+    }
+    Ok([near, far])
+}
+
+/// A bridge passes packets to a tap only some time after a program has opened it.
+pub(crate) fn forwards(tap: &str) -> Result<bool> {
+    Ok(run::run(Command::new("bridge").args(["link", "show", "dev", tap]), LIMIT)?.stdout.contains("state forwarding"))
+}
+
+/// Moves the port there, unless it is cut or has no cable.
+pub(crate) fn use_detour(port: &str) -> Result<()> {
+    if exists(port)? && !is_cut(port)? { heal(port) } else { Ok(()) }
+}
+
+pub(crate) fn end_detour(port: &str) -> Result<()> {
+    if exists(port)? && !is_cut(port)? {
+        ip(&["link", "set", port, "master", &bridge_for(port)?])?;
+    }
+    detour_of(port).iter().try_for_each(|device| unplug(device))
 }
 
 pub(crate) fn is_cut(port: &str) -> Result<bool> {

@@ -13,6 +13,7 @@ pub(crate) enum Purpose {
     Load = 2,
     Slips = 3,
     Sequences = 4,
+    Conditions = 5,
 }
 
 /// Random numbers that mean the same everywhere. The stream of `ChaCha` is a published cipher's, `rand_chacha` documents its

@@ -7,7 +7,7 @@ use super::Clock;
 use super::clients::Clients;
 use super::hand::Hand;
 use super::load::Load;
-use super::record::{Micros, Strike};
+use super::record::Micros;
 use crate::harness::{Lab, full_strength};
 
 /// How long the cluster may take to be at full strength without a hand.
@@ -37,9 +37,14 @@ pub(super) struct Healing {
 }
 
 /// Waits until the cluster is at full strength and stays there for a moment, in which the clients have to be served: what
-/// Pacemaker shows is not all.
-pub(super) fn wait(lab: &Lab, clock: Clock, strikes: &[Strike], clients: &Clients, load: &Load) -> Healing {
-    let last_end = strikes.iter().map(|strike| strike.ended).max().unwrap_or_default();
+/// Pacemaker shows is not all. `last_end` is that of the faults, and `delay` what each move of the address takes.
+pub(super) fn wait(
+    lab: &Lab,
+    clock: Clock,
+    (last_end, delay): (Micros, Duration),
+    clients: &Clients,
+    load: &Load,
+) -> Healing {
     let mut hand = Hand::new(lab, load);
     let mut whole_since = None;
     let probation = if lab.plan.profile.has_sync() { PROBATION } else { Duration::ZERO };
@@ -58,7 +63,7 @@ pub(super) fn wait(lab: &Lab, clock: Clock, strikes: &[Strike], clients: &Client
         }
         if let Some(missing) = shortfall {
             let limit = if hand.is_at_work() { LIMIT_WITH_A_HAND } else { LIMIT };
-            if now.saturating_sub(last_end) > micros(limit + probation) {
+            if now.saturating_sub(last_end) > micros(limit + probation + 3 * delay) {
                 return hand.healing(None, Some(missing));
             }
             if now.saturating_sub(last_end) > micros(LOADED) {

@@ -93,6 +93,7 @@ fn empty(survivor: &str) -> MadeUp {
         views: Vec::new(),
         promotions: Vec::new(),
         load_mb: 0,
+        condition: None,
         aftermath,
     };
     let nodes = ["db1", "db2", "db3"].map(str::to_owned).to_vec();

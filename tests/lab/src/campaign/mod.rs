@@ -5,6 +5,7 @@ mod aftermath;
 mod checker;
 mod clients;
 mod compare;
+mod conditions;
 pub(crate) mod dice;
 pub(crate) mod draw;
 pub(crate) mod fault;

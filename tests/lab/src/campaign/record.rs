@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fault::{Fault, Kind};
 use crate::cluster::claim::Claim;
+use crate::harness::conditions::Condition;
 use crate::profile::Profile;
 
 /// Microseconds since the campaign's start, by the machine's monotonic clock: one clock for clients, nodes and faults.
@@ -59,6 +60,9 @@ pub(crate) struct Round {
     /// Megabytes of WAL that were written beside the clients.
     #[serde(default)]
     pub load_mb: u64,
+    /// What made the round slow, and on which node.
+    #[serde(default)]
+    pub condition: Option<(Condition, String)>,
     pub aftermath: Aftermath,
 }
 

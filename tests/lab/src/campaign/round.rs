@@ -4,7 +4,7 @@ use std::thread;
 
 use super::aftermath::{self, Before};
 use super::clients::Clients;
-use super::fault::{Fault, Kind};
+use super::fault::Fault;
 use super::healing;
 use super::load::Load;
 use super::neighbour::Neighbour;
@@ -14,9 +14,18 @@ use super::watch::Watch;
 use super::{Clock, promotions, strike};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
+use crate::harness::conditions::Condition;
 
 /// Rows of each client before the first fault.
 const ROWS: usize = 50;
+
+/// What is drawn for a round.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Script {
+    pub(super) faults: Vec<Fault>,
+    pub(super) load_mb: u64,
+    pub(super) condition: Option<(Condition, String)>,
+}
 
 /// A round, and what it leaves to be put back.
 #[derive(Debug)]
@@ -27,8 +36,11 @@ pub(super) struct Played {
 }
 
 /// An error says that the round could not be played; nothing follows from it about the agent.
-pub(super) fn play(lab: &Lab, clock: Clock, number: usize, faults: &[Fault], load_mb: u64) -> Result<Played> {
+pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script) -> Result<Played> {
+    let (faults, condition) = (&script.faults, script.condition.clone());
     let small_volume = strike::prepare(lab, faults)?;
+    let imposed = condition.as_ref().map(|(condition, node)| lab.impose(*condition, node)).transpose()?;
+    let delay = condition.as_ref().map(|(condition, _)| condition.delay_of_address()).unwrap_or_default();
     let before = Before::note(lab)?;
     let began = clock.now();
     let clients = Clients::start(lab, clock);
@@ -36,19 +48,34 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, faults: &[Fault], loa
     let watch = Watch::start(lab, clock);
     clients.wait_for_rows(ROWS)?;
     let views = Views::start(lab, clock, clients.progress.clone());
-    let load = Load::start(lab, load_mb);
+    let load = Load::start(lab, script.load_mb);
     let strikes = strike_all(lab, clock, faults)?;
-    let healing = healing::wait(lab, clock, &strikes, &clients, &load);
+    let last_end = strikes.iter().map(|strike| strike.ended).max().unwrap_or_default();
+    let healing = healing::wait(lab, clock, (last_end, delay), &clients, &load);
     let numbers = clients.numbers.clone();
     let (writes, reads) = clients.stop()?;
     let sights = watch.stop();
     let views = views.map(Views::stop).unwrap_or_default();
     let load_mb = load.stop();
     let ended = clock.now();
+    drop(imposed);
     refuse_lost_volume(lab, &before, small_volume.as_deref())?;
     let promotions = promotions::promotions(lab, before.timeline, ended, (&writes, &reads, &sights));
     let aftermath = aftermath::look(lab, &before, &numbers, neighbour, healing);
-    let round = Round { number, began, ended, strikes, writes, reads, sights, views, promotions, load_mb, aftermath };
+    let round = Round {
+        number,
+        began,
+        ended,
+        strikes,
+        writes,
+        reads,
+        sights,
+        views,
+        promotions,
+        load_mb,
+        condition,
+        aftermath,
+    };
     Ok(Played { round, small_volume })
 }
 
@@ -88,7 +115,9 @@ impl Round {
         };
         let outage = outage.map_or("not known".to_owned(), |outage| format!("{outage} ms"));
         let load = if self.load_mb > 0 { format!(" under {} MB of WAL", self.load_mb) } else { String::new() };
-        format!("{}{load}: outage {outage}, {healed}{steps}", strikes.join(" + "))
+        let condition =
+            self.condition.as_ref().map(|(it, node)| format!(" with {} ({node})", name(it))).unwrap_or_default();
+        format!("{}{load}{condition}: outage {outage}, {healed}{steps}", strikes.join(" + "))
     }
 }
 
@@ -103,7 +132,7 @@ fn told(strike: &Strike) -> String {
 }
 
 /// As it is in the record.
-fn name(kind: Kind) -> String {
+fn name(kind: impl serde::Serialize) -> String {
     serde_json::to_string(&kind).unwrap_or_default().trim_matches('"').to_owned()
 }
 

@@ -13,8 +13,8 @@ use super::files::{self, Files};
 use super::outage::outage_ms;
 use super::record::{Campaign, Finding, Round, Run};
 use super::report::Summary;
-use super::round::{self, Played};
-use super::{Clock, checker, draw, load, sequences};
+use super::round::{self, Played, Script};
+use super::{Clock, checker, conditions, draw, load, sequences};
 use crate::bench::contender::Contender;
 use crate::cluster::build::Wish;
 use crate::error::{Doing, Result, unexpected};
@@ -124,6 +124,8 @@ enum Extra {
     Slips,
     /// Faults before full strength is back
     Sequences,
+    /// Slow links, addresses and nodes
+    Conditions,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -268,19 +270,22 @@ impl Runner {
         // Programs are a little slower for it.
         self.wish.clocks =
             self.wanted_rounds(args).take(wanted.min(ROUNDS_LOOKED_AT)).any(|(_, faults)| sets_a_clock(&faults));
+        let mut conditions = conditions::draw(self.campaign.seed, self.wish.nodes.clone());
         for (number, faults) in self.wanted_rounds(args) {
             if made >= wanted || deadline.is_some_and(|deadline| Instant::now() > deadline) {
                 break;
             }
             let lab = self.lab(number)?;
-            let load = match args.without.contains(&Extra::Load) {
-                true => 0,
-                false => load::megabytes(self.campaign.seed, number, &faults),
-            };
-            let count = match round::play(&lab, self.clock, number, &faults, load) {
+            let condition = conditions.next().flatten().filter(|_| !args.without.contains(&Extra::Conditions));
+            // Such a link carries some megabytes a second, and a standby would take minutes to catch up.
+            let is_thin = condition.as_ref().is_some_and(|(condition, _)| condition.is_of_link());
+            let has_load = !is_thin && !args.without.contains(&Extra::Load);
+            let load_mb = if has_load { load::megabytes(self.campaign.seed, number, &faults) } else { 0 };
+            let script = Script { faults, load_mb, condition };
+            let count = match round::play(&lab, self.clock, number, &script) {
                 Ok(played) => self.judge(&lab, played)?,
                 Err(error) => {
-                    println!("round {number}: {faults:?} could not be played: {error}");
+                    println!("round {number}: {script:?} could not be played: {error}");
                     self.lab = None;
                     0
                 }

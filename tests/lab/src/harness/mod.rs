@@ -7,6 +7,7 @@ mod changes;
 mod cib;
 pub(crate) mod client;
 mod commits;
+pub(crate) mod conditions;
 mod constraints;
 pub(crate) mod doctor;
 pub(crate) mod evidence;

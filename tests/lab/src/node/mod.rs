@@ -9,6 +9,7 @@ pub(crate) mod loop_devices;
 pub(crate) mod mounts;
 pub(crate) mod power_cut;
 mod preload;
+pub(crate) mod resolver;
 pub(crate) mod sbd;
 pub(crate) mod syslog;
 pub(crate) mod systemd;

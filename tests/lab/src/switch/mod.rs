@@ -6,6 +6,7 @@
 mod power;
 mod serve;
 mod watchdog;
+mod wire;
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;

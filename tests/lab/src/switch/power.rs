@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::serve::log_file;
+use super::wire::Wire;
 use crate::cgroup::Group;
 use crate::error::{Doing, Result, unexpected};
 use crate::net::{self, Leak};
@@ -39,6 +40,7 @@ struct Outlet {
     after_fencing: AfterFencing,
     /// Counts how often it was switched: whoever wants to boot it later can tell whether somebody else was at it.
     switched: u64,
+    wire: Option<Wire>,
 }
 
 #[derive(Debug)]
@@ -53,7 +55,7 @@ impl Board {
             true => AfterFencing::Boots,
             false => AfterFencing::BootsWithoutServices,
         };
-        let outlet = || Mutex::new(Outlet { boot: None, after_fencing, switched: 0 });
+        let outlet = || Mutex::new(Outlet { boot: None, after_fencing, switched: 0, wire: None });
         let outlets = plan.nodes.iter().map(|node| (node.name.clone(), outlet())).collect();
         Self { plan, outlets }
     }
@@ -169,6 +171,16 @@ impl Board {
     pub(super) fn stop_leaks(&self, name: &str) -> Result<String> {
         net::stop_leaks(&self.plan.node(name)?.port());
         Ok("stopped".to_owned())
+    }
+
+    /// `word` is `slow`, `lossy` or `sound`.
+    pub(super) fn set_wire(&self, name: &str, word: &str) -> Result<String> {
+        let mut outlet = self.outlet(name)?;
+        outlet.wire = None;
+        if word != "sound" {
+            outlet.wire = Some(Wire::lay(&self.plan.node(name)?.port(), word)?);
+        }
+        Ok(word.to_owned())
     }
 
     pub(super) fn is_cut(&self, name: &str) -> Result<bool> {

@@ -85,6 +85,7 @@ fn obey(board: &Arc<Board>, line: &str) -> Result<String> {
         ["leak", node, word] => board.leak(node, word),
         ["stop-leak", node, word] => board.stop_leak(node, word),
         ["stop-leaks", node] => board.stop_leaks(node),
+        ["wire", node, word] => board.set_wire(node, word),
         ["is-cut", node] => board.is_cut(node).map(|cut| cut.to_string()),
         ["after-fencing", node, word] => board.set_after_fencing(node, word),
         ["fence-off", node] => board.off(node),

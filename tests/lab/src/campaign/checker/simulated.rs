@@ -259,7 +259,20 @@ fn blank(number: usize, began: Micros) -> Round {
     };
     let (strikes, writes, reads) = (Vec::new(), Vec::new(), Vec::new());
     let (sights, views, promotions) = (Vec::new(), Vec::new(), Vec::new());
-    Round { number, began, ended: began, strikes, writes, reads, sights, views, promotions, load_mb: 0, aftermath }
+    Round {
+        number,
+        began,
+        ended: began,
+        strikes,
+        writes,
+        reads,
+        sights,
+        views,
+        promotions,
+        load_mb: 0,
+        condition: None,
+        aftermath,
+    }
 }
 
 // --- defects, put into the first round that can have them ------------------------------------------------------------
