@@ -242,4 +242,6 @@ pub(crate) enum Verdict {
     Neighbour,
     Hung,
     Refused,
+    /// Under the agent's `sync`, a row that a client has read is gone.
+    Vanished,
 }

@@ -15,8 +15,8 @@ mod settings;
 mod sync;
 mod text;
 
-pub(crate) use choices::{Cascade, Commits, Constraint, Guard, Layout, Nodes, Profile, Rejoin, Role, Setup};
+pub(crate) use choices::{Cascade, Commits, Constraint, Follow, Guard, Layout, Nodes, Profile, Rejoin, Role, Setup};
 pub(crate) use settings::{ARCHIVE, MONITOR_ROLE, PASSWORD, PASSWORD_IN_FILE};
 pub(crate) use sync::{QUICK_RETRY, SyncMethod, SyncMode, SyncStandbys};
 
-use choices::{Archive, Delay, Follow, Slots, Wal};
+use choices::{Archive, Delay, Slots, Wal};

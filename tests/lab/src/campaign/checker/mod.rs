@@ -14,6 +14,7 @@
 //! | neighbour | the second database cluster on the same nodes has lost a row, or one of the two has something of the other |
 //! | hung | under the agent's `sync`: a commit that waited longer than promised |
 //! | refused | under the agent's `sync`: no primary for too long, while the instances that run cover the record |
+//! | vanished | under the agent's `sync`: a row that a client has read on the primary is gone |
 //!
 //! Where the record has a gap, nothing is reported: a finding is a proof. What this cannot see is said at each rule.
 
@@ -33,11 +34,12 @@ mod split;
 mod stale;
 mod stretch;
 mod unhealed;
+mod vanished;
 
 use self::case::Case;
 use super::record::{Campaign, Finding, Round};
 
-const RULES: [fn(&Case<'_>) -> Vec<Finding>; 11] = [
+const RULES: [fn(&Case<'_>) -> Vec<Finding>; 12] = [
     lost::findings,
     invented::findings,
     doubled::findings,
@@ -49,6 +51,7 @@ const RULES: [fn(&Case<'_>) -> Vec<Finding>; 11] = [
     neighbour::findings,
     hung::findings,
     refused::findings,
+    vanished::findings,
 ];
 
 /// All findings of all rounds, in the order of the rounds.

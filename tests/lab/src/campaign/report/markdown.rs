@@ -169,6 +169,7 @@ fn word(verdict: Verdict) -> &'static str {
         Verdict::Unhealed => "unhealed",
         Verdict::Destroyed => "destroyed",
         Verdict::Neighbour => "neighbour",
+        Verdict::Vanished => "read and gone",
         Verdict::Hung => "hung",
         Verdict::Refused => "refused though covered",
     }
