@@ -17,6 +17,7 @@
 ##   lab-upgrades     upgrades a running cluster from each release, and downgrades it again
 ##   lab-faults       20 random faults of a fixed seed
 ##   campaign         random faults: SEED, FAULTS or MINUTES, AGENT, PROFILE, NODES, SYNC, SBD
+##   campaign-commands  random commands in a row, at once and beside faults: SEED, COMMANDS, SYNC, PGBOUNCER
 ##   campaign-sites   random faults, swaps and activations of two sites: SEED, FAULTS
 ##   bench            pgbaton beside two other agents, Patroni and Pacemaker alone; EARLIER=COMMIT
 ##                    adds that version, SYNC=on adds sync=on, GOALS=1 runs only goals and charts
@@ -151,6 +152,8 @@ test-long: lab-ready
 	@$(MAKE) --no-print-directory lab-scenarios
 	@$(MAKE) --no-print-directory lab-upgrades RELEASES="$(filter-out $(RELEASED),$(RELEASES))"
 	@$(MAKE) --no-print-directory lab-faults
+	@$(MAKE) --no-print-directory campaign-commands SEED=51 SYNC=on PGBOUNCER=1
+	@$(MAKE) --no-print-directory campaign-commands SEED=52
 	@$(MAKE) --no-print-directory campaign-sites SEED=1 FAULTS=30
 	@for nodes in 2 3 5; do $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=drawn NODES=$$nodes SEED=4$$nodes FAULTS=40 MINUTES= || exit 1; done
 	@LAB_DISKS=xfs $(MAKE) --no-print-directory campaign AGENT=pgbaton PROFILE=plain NODES= SBD=1 SYNC=on SEED=46 FAULTS=20 MINUTES=
@@ -223,6 +226,14 @@ CAMPAIGN_OPTIONS = --agent $(AGENT) --profile $(PROFILE) $(if $(NODES),--nodes $
 .PHONY: campaign
 campaign: lab-ready
 	@status=0; $(LAB) campaign --install $(DEB) $(CAMPAIGN_OPTIONS) || status=$$?; $(LAB) down; exit $$status
+
+# The usual cluster, unless PROFILE is given.
+COMMANDS ?= 60
+.PHONY: campaign-commands
+campaign-commands: lab-ready
+	@status=0; $(LAB) campaign --install $(DEB) --commands $(COMMANDS) --profile $(if $(filter file,$(origin PROFILE)),plain,$(PROFILE)) \
+		$(if $(SEED),--seed $(SEED)) $(if $(SYNC),--sync $(SYNC)) $(if $(PGBOUNCER),--pgbouncer) $(if $(WITHOUT),--without $(WITHOUT)) \
+		|| status=$$?; $(LAB) down; exit $$status
 
 .PHONY: campaign-sites
 campaign-sites: lab-ready

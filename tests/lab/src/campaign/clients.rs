@@ -39,6 +39,9 @@ const SILENCE_PAUSE: Duration = Duration::from_millis(300);
 const ROWS_PER_NODE: i64 = 200;
 const READ_PAUSE: Duration = Duration::from_millis(100);
 
+/// The target of the rows that go through it.
+pub(super) const PGBOUNCER: &str = "pgbouncer";
+
 /// The timeline on which an instance writes, or from which it receives.
 pub(super) const TIMELINE: &str = "case when pg_is_in_recovery() \
     then coalesce((select received_tli from pg_stat_wal_receiver), (select timeline_id from pg_control_checkpoint())) \
@@ -89,8 +92,8 @@ pub(super) struct Tour {
 }
 
 impl Clients {
-    /// Two writers and a reader through the address, one of each without it.
-    pub(super) fn start(lab: &Lab, clock: Clock) -> Self {
+    /// Two writers and a reader through the address, one of each without it, and a writer through PgBouncer if there is one.
+    pub(super) fn start(lab: &Lab, clock: Clock, pgbouncer: Option<&str>) -> Self {
         let mut clients = Self {
             stop: Arc::default(),
             numbers: Vec::new(),
@@ -101,6 +104,12 @@ impl Clients {
         let patience = if lab.plan.profile.has_sync() { COMMIT_LIMIT } else { ANSWER_LIMIT };
         for aims in [address("client"), address("client"), nodes(lab, "client", true)] {
             clients.add_writer(clock, Tour { patience, ..Tour::of(aims) });
+        }
+        if let Some(address) = pgbouncer {
+            let mut config = line::config(address, "postgres", "campaign");
+            config.port(6432).password("pooled");
+            let aims = vec![Aim { target: PGBOUNCER.to_owned(), config }];
+            clients.add_writer(clock, Tour { patience: COMMIT_LIMIT, ..Tour::of(aims) });
         }
         for aims in [address("postgres"), nodes(lab, "postgres", false)] {
             clients.add_reader(clock, aims);

@@ -14,6 +14,7 @@ pub(crate) enum Purpose {
     Slips = 3,
     Sequences = 4,
     Conditions = 5,
+    Commands = 6,
 }
 
 /// Random numbers that mean the same everywhere. The stream of `ChaCha` is a published cipher's, `rand_chacha` documents its

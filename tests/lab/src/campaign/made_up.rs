@@ -1,13 +1,14 @@
 //! Made-up campaigns of one round, for the tests: a healthy one to begin with, and what can be wrong with it. Times are
 //! milliseconds from the first client's start.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::checker::{check, rows_lost};
 use crate::cluster::claim::Claim;
 use crate::profile::Profile;
 
+use super::commands::record::{Command, Picture, Server, Session, Status, Typed};
 use super::fault::{Fault, Kind, Victim};
 use super::record::{
     Aftermath, Campaign, Finding, KeptAside, Lsn, Micros, Outcome, Promotion, Read, Round, Sight, Strike, Verdict,
@@ -16,7 +17,7 @@ use super::record::{
 
 /// Where timeline 1 ends in a failover: the end of row 10.
 pub(super) const FORK: Lsn = 0x500_1234;
-const ADDRESS: &str = "10.0.0.100";
+const ADDRESS: &str = crate::plan::VIP;
 /// When a new primary is first seen, in a failover.
 const SEEN: u64 = 2_000;
 /// WAL of one row, in bytes.
@@ -94,6 +95,7 @@ fn empty(survivor: &str) -> MadeUp {
         promotions: Vec::new(),
         load_mb: 0,
         condition: None,
+        session: Session::default(),
         aftermath,
     };
     let nodes = ["db1", "db2", "db3"].map(str::to_owned).to_vec();
@@ -108,7 +110,45 @@ fn empty(survivor: &str) -> MadeUp {
     })
 }
 
+/// A primary, with the standbys that stream from it and confirm its commits.
+pub(super) fn picture(primary: &str, standbys: &[&str]) -> Picture {
+    let streaming: BTreeSet<_> = names(standbys).into_iter().collect();
+    let mut servers: BTreeMap<_, _> = streaming.iter().map(|node| (node.clone(), Server::default())).collect();
+    servers.insert(
+        primary.to_owned(),
+        Server { is_primary: true, confirming: streaming.clone(), streaming, ..Server::default() },
+    );
+    Picture { servers, ..Picture::default() }
+}
+
 impl MadeUp {
+    /// In the place of the faults, a command on db1, which is the primary of a whole cluster before.
+    pub(super) fn typed(self, command: Command, code: i32, ms: Range<u64>, after: Picture) -> Self {
+        let (node, before) = ("db1".to_owned(), picture("db1", &["db2", "db3"]));
+        let (began, ended, code, said) = (micros(ms.start), micros(ms.end), Some(code), String::new());
+        self.with(|round| {
+            round.strikes.clear();
+            round.session.typed.push(Typed {
+                command,
+                administrator: 0,
+                node,
+                began,
+                ended,
+                code,
+                said,
+                before,
+                after,
+            });
+        })
+    }
+
+    /// On db2, naming db1 as the primary.
+    pub(super) fn status(self, ms: u64, code: i32, summary: &str) -> Self {
+        let (node, summary, primary) = ("db2".to_owned(), summary.to_owned(), Some("db1".to_owned()));
+        let status = Status { node, asked: micros(ms), answered: micros(ms + 100), code, summary, primary };
+        self.with(|round| round.session.statuses.push(status))
+    }
+
     pub(super) fn findings_of(&self, verdict: Verdict) -> Vec<Finding> {
         check(&self.0).into_iter().filter(|finding| finding.verdict == verdict).collect()
     }
@@ -133,6 +173,11 @@ impl MadeUp {
         let place = u64::try_from(n).unwrap();
         let sent = offset + 10 * place;
         self = self.acknowledged(1, n, sent, sent + 5, node, timeline).told_lsn(n, Some(before + place * ROW));
+        self.through_address()
+    }
+
+    /// The last row was sent to the address.
+    pub(super) fn through_address(self) -> Self {
         self.with(|round| round.writes.last_mut().unwrap().target = ADDRESS.to_owned())
     }
 

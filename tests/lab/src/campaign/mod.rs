@@ -4,6 +4,7 @@
 mod aftermath;
 mod checker;
 mod clients;
+mod commands;
 mod compare;
 mod conditions;
 pub(crate) mod dice;

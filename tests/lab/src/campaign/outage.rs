@@ -7,7 +7,8 @@ use super::record::{Campaign, Micros, Outcome, Round, Write};
 /// round that did not heal: who cannot connect does not get so far as to an attempt. `None` when there was no such client, or
 /// no strike.
 pub(crate) fn outage_ms(campaign: &Campaign, round: &Round) -> Option<u64> {
-    let struck = round.strikes.iter().map(|strike| strike.began).min()?;
+    let struck =
+        round.strikes.iter().map(|strike| strike.began).chain(round.session.typed.iter().map(|it| it.began)).min()?;
     let to_address: Vec<&Write> = round.writes.iter().filter(|write| !campaign.nodes.contains(&write.target)).collect();
     let last = to_address.iter().map(|write| write.settled()).max()?;
     let mut moments: Vec<Micros> = to_address.iter().filter_map(|write| acknowledged(write)).collect();

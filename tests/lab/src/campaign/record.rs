@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::commands::record::Session;
 use super::fault::{Fault, Kind};
 use crate::cluster::claim::Claim;
 use crate::harness::conditions::Condition;
@@ -63,6 +64,9 @@ pub(crate) struct Round {
     /// What made the round slow, and on which node.
     #[serde(default)]
     pub condition: Option<(Condition, String)>,
+    /// What administrators have typed.
+    #[serde(default)]
+    pub session: Session,
     pub aftermath: Aftermath,
 }
 
@@ -244,4 +248,12 @@ pub(crate) enum Verdict {
     Refused,
     /// Under the agent's `sync`, a row that a client has read is gone.
     Vanished,
+    /// A command's exit code is not what it has done.
+    Untrue,
+    /// A command has left commits with one copy.
+    OneCopy,
+    /// Commands alone have made clients wait or fail.
+    Disturbed,
+    /// `status` contradicts the clients, or its advice leads nowhere.
+    Misleading,
 }

@@ -4,6 +4,7 @@ use std::thread;
 
 use super::aftermath::{self, Before};
 use super::clients::Clients;
+use super::commands::draw::Administrator;
 use super::fault::Fault;
 use super::healing;
 use super::load::Load;
@@ -11,7 +12,7 @@ use super::neighbour::Neighbour;
 use super::record::{Micros, Round, Strike};
 use super::views::Views;
 use super::watch::Watch;
-use super::{Clock, promotions, strike};
+use super::{Clock, commands, promotions, strike};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::conditions::Condition;
@@ -23,6 +24,7 @@ const ROWS: usize = 50;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Script {
     pub(super) faults: Vec<Fault>,
+    pub(super) administrators: Vec<Administrator>,
     pub(super) load_mb: u64,
     pub(super) condition: Option<(Condition, String)>,
 }
@@ -36,22 +38,24 @@ pub(super) struct Played {
 }
 
 /// An error says that the round could not be played; nothing follows from it about the agent.
-pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script) -> Result<Played> {
+pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script, pgbouncer: Option<&str>) -> Result<Played> {
     let (faults, condition) = (&script.faults, script.condition.clone());
     let small_volume = strike::prepare(lab, faults)?;
     let imposed = condition.as_ref().map(|(condition, node)| lab.impose(*condition, node)).transpose()?;
     let delay = condition.as_ref().map(|(condition, _)| condition.delay_of_address()).unwrap_or_default();
     let before = Before::note(lab)?;
     let began = clock.now();
-    let clients = Clients::start(lab, clock);
+    let clients = Clients::start(lab, clock, pgbouncer);
     let neighbour = Neighbour::start(lab, clock);
     let watch = Watch::start(lab, clock);
     clients.wait_for_rows(ROWS)?;
     let views = Views::start(lab, clock, clients.progress.clone());
     let load = Load::start(lab, script.load_mb);
-    let strikes = strike_all(lab, clock, faults)?;
-    let last_end = strikes.iter().map(|strike| strike.ended).max().unwrap_or_default();
-    let healing = healing::wait(lab, clock, (last_end, delay), &clients, &load);
+    let (session, strikes) =
+        commands::play(lab, clock, (&script.administrators, delay), || strike_all(lab, clock, faults))?;
+    let ends = strikes.iter().map(|strike| strike.ended).chain(session.typed.iter().map(|typed| typed.ended));
+    let mut healing = healing::wait(lab, clock, (ends.max().unwrap_or_default(), delay), &clients, &load);
+    healing.failures.extend(session.failures.clone());
     let numbers = clients.numbers.clone();
     let (writes, reads) = clients.stop()?;
     let sights = watch.stop();
@@ -74,6 +78,7 @@ pub(super) fn play(lab: &Lab, clock: Clock, number: usize, script: &Script) -> R
         promotions,
         load_mb,
         condition,
+        session,
         aftermath,
     };
     Ok(Played { round, small_volume })
@@ -104,7 +109,12 @@ impl Round {
 
     /// One line for whoever watches; the outage in milliseconds.
     pub(super) fn told(&self, outage: Option<u64>) -> String {
-        let strikes: Vec<_> = self.strikes.iter().map(told).collect();
+        let typed = self.session.typed.iter().map(|typed| {
+            let (line, code) = (typed.command.line(), typed.code.unwrap_or(-1));
+            let words = line.split(' ').skip(1).take_while(|word| !["--wait", "--grace", "add"].contains(word));
+            format!("{} ({}, {code})", words.collect::<Vec<_>>().join(" "), typed.node)
+        });
+        let strikes: Vec<_> = typed.chain(self.strikes.iter().map(told)).collect();
         let healed = match self.aftermath.healed_after {
             Some(after) => format!("healed after {:.1} s", seconds(after)),
             None => "not healed".to_owned(),
@@ -143,6 +153,7 @@ fn seconds(time: Micros) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::campaign::fault::Kind;
 
     #[test]
     fn kinds_are_told_as_they_are_written() {

@@ -14,10 +14,12 @@ use super::outage::outage_ms;
 use super::record::{Campaign, Finding, Round, Run};
 use super::report::Summary;
 use super::round::{self, Played, Script};
-use super::{Clock, checker, conditions, draw, load, sequences};
+use super::{Clock, checker, commands, conditions, draw, load, sequences};
 use crate::bench::contender::Contender;
 use crate::cluster::build::Wish;
 use crate::error::{Doing, Result, unexpected};
+use crate::harness::conditions::Condition;
+use crate::harness::machine::Machine;
 use crate::harness::{Lab, full_strength};
 use crate::node::power_cut::Disks;
 use crate::profile::{Commits, Nodes, Profile, SyncMethod, SyncMode, SyncStandbys};
@@ -48,6 +50,12 @@ pub(crate) struct CampaignArgs {
     /// So many faults (20 unless minutes are given)
     #[arg(long, conflicts_with = "minutes")]
     faults: Option<usize>,
+    /// So many commands of administrators instead: in a row, two at once, and beside a fault
+    #[arg(long, conflicts_with_all = ["faults", "only", "agent"])]
+    commands: Option<usize>,
+    /// One more client writes through PgBouncer, which the commands pause
+    #[arg(long, requires = "commands")]
+    pgbouncer: bool,
     /// No new round begins after so many minutes
     #[arg(long)]
     minutes: Option<u64>,
@@ -158,6 +166,8 @@ struct Runner {
     wish: Wish,
     clock: Clock,
     lab: Option<Lab>,
+    /// That lab's PgBouncer, if one is wanted.
+    pgbouncer: Option<Machine>,
     campaign: Campaign,
     findings: Vec<Finding>,
     files: Files,
@@ -174,6 +184,7 @@ pub(crate) fn run(args: &CampaignArgs) -> Result<ExitCode> {
     let mut runner = Runner {
         clock: Clock::start(),
         lab: None,
+        pgbouncer: None,
         campaign: empty(args, seed, &wish)?,
         wish,
         findings: Vec::new(),
@@ -265,24 +276,18 @@ fn wish(args: &CampaignArgs, profile: Profile) -> Result<Wish> {
 impl Runner {
     fn play_all(&mut self, args: &CampaignArgs) -> Result<()> {
         let deadline = args.minutes.map(|minutes| Instant::now() + Duration::from_secs(60 * minutes));
-        let wanted = args.faults.unwrap_or(if deadline.is_some() { usize::MAX } else { FAULTS });
+        let wanted = args.commands.or(args.faults).unwrap_or(if deadline.is_some() { usize::MAX } else { FAULTS });
         let (mut made, mut fruitless) = (0, 0);
         // Programs are a little slower for it.
         self.wish.clocks =
-            self.wanted_rounds(args).take(wanted.min(ROUNDS_LOOKED_AT)).any(|(_, faults)| sets_a_clock(&faults));
-        let mut conditions = conditions::draw(self.campaign.seed, self.wish.nodes.clone());
-        for (number, faults) in self.wanted_rounds(args) {
+            self.scripts(args).take(wanted.min(ROUNDS_LOOKED_AT)).any(|(_, it)| sets_a_clock(&it.faults));
+        for (number, script) in self.scripts(args) {
             if made >= wanted || deadline.is_some_and(|deadline| Instant::now() > deadline) {
                 break;
             }
-            let lab = self.lab(number)?;
-            let condition = conditions.next().flatten().filter(|_| !args.without.contains(&Extra::Conditions));
-            // Such a link carries some megabytes a second, and a standby would take minutes to catch up.
-            let is_thin = condition.as_ref().is_some_and(|(condition, _)| condition.is_of_link());
-            let has_load = !is_thin && !args.without.contains(&Extra::Load);
-            let load_mb = if has_load { load::megabytes(self.campaign.seed, number, &faults) } else { 0 };
-            let script = Script { faults, load_mb, condition };
-            let count = match round::play(&lab, self.clock, number, &script) {
+            let lab = self.lab(number, args.pgbouncer)?;
+            let pgbouncer = self.pgbouncer.as_ref().map(|machine| machine.address.as_str());
+            let count = match round::play(&lab, self.clock, number, &script, pgbouncer) {
                 Ok(played) => self.judge(&lab, played)?,
                 Err(error) => {
                     println!("round {number}: {script:?} could not be played: {error}");
@@ -299,7 +304,29 @@ impl Runner {
         Ok(())
     }
 
-    /// Those that were asked for, with their numbers.
+    /// All that is drawn for each round that was asked for, with its number.
+    fn scripts<'a>(&self, args: &'a CampaignArgs) -> impl Iterator<Item = (usize, Script)> + 'a {
+        let seed = self.campaign.seed;
+        let rounds: Box<dyn Iterator<Item = _>> = match args.commands {
+            Some(_) => Box::new((1..).zip(commands::draw::rounds(seed))),
+            None => Box::new(self.wanted_rounds(args).map(|(number, faults)| (number, (Vec::new(), faults)))),
+        };
+        let script = move |((number, (administrators, faults)), condition): (
+            (usize, (Vec<_>, Vec<_>)),
+            Option<(Condition, _)>,
+        )| {
+            let condition = condition.filter(|_| !args.without.contains(&Extra::Conditions));
+            // Such a link carries some megabytes a second, and a standby would take minutes to catch up. Commands are
+            // refused for a standby that lags.
+            let is_thin = condition.as_ref().is_some_and(|(condition, _)| condition.is_of_link());
+            let has_load = !is_thin && administrators.is_empty() && !args.without.contains(&Extra::Load);
+            let load_mb = if has_load { load::megabytes(seed, number, &faults) } else { 0 };
+            (number, Script { faults, administrators, load_mb, condition })
+        };
+        rounds.zip(conditions::draw(seed, self.wish.nodes.clone())).map(script)
+    }
+
+    /// The faults of those that were asked for, with their numbers.
     fn wanted_rounds<'a>(&self, args: &'a CampaignArgs) -> impl Iterator<Item = (usize, Vec<Fault>)> + 'a {
         (1..).zip(self.rounds(args)).filter_map(|(number, faults)| Some((number, wanted(faults, &args.only)?)))
     }
@@ -319,13 +346,14 @@ impl Runner {
     }
 
     /// The lab at full strength. Between rounds nobody puts a hand to it, unless the round before left it broken.
-    fn lab(&mut self, number: usize) -> Result<Lab> {
+    fn lab(&mut self, number: usize, has_pgbouncer: bool) -> Result<Lab> {
         let lab = match self.lab.take() {
             Some(lab) => lab,
             None => {
                 let lab = full_strength::reach(&self.wish)?;
                 lab.sql(&lab.primary()?, INDEX)?;
                 full_strength::wait_for(&lab, FORGET_LIMIT)?;
+                self.pgbouncer = if has_pgbouncer { lab.pgbouncer_machines(&[""])?.pop() } else { None };
                 lab
             }
         };
@@ -338,10 +366,11 @@ impl Runner {
         Ok(lab)
     }
 
-    /// Checks one round, keeps the evidence of what was found, and says how many faults it made.
+    /// Checks one round, keeps the evidence of what was found, and says how many commands or else faults it has made.
     fn judge(&mut self, lab: &Lab, played: Played) -> Result<usize> {
         let Played { round, small_volume } = played;
-        let (number, made) = (round.number, round.made());
+        let (number, typed) = (round.number, round.session.typed.len());
+        let made = if typed > 0 { typed } else { round.made() };
         let is_healed = round.aftermath.healed_after.is_some();
         let has_failures = !round.aftermath.failures.is_empty();
         self.files.note(&round)?;
@@ -377,8 +406,10 @@ impl Runner {
             println!("FOUND   round {}, {:?}: {}", finding.round, finding.verdict, finding.text);
         }
         let faults: usize = self.campaign.rounds.iter().map(Round::made).sum();
+        let typed: usize = self.campaign.rounds.iter().map(|round| round.session.typed.len()).sum();
+        let commands = if typed > 0 { format!("{typed} commands and ") } else { String::new() };
         println!(
-            "{faults} faults in {} rounds, {} findings; seed {}, profile {}, results in {}",
+            "{commands}{faults} faults in {} rounds, {} findings; seed {}, profile {}, results in {}",
             self.campaign.rounds.len(),
             self.findings.len(),
             self.campaign.seed,

@@ -20,7 +20,7 @@ mod kept;
 mod kills;
 pub(crate) mod lab;
 mod logged;
-mod machine;
+pub(crate) mod machine;
 mod neighbour;
 pub(crate) mod operator;
 mod outside_pgbench;

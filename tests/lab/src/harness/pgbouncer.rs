@@ -38,6 +38,13 @@ pub(crate) struct Unharmed {
 impl Lab {
     /// Starts one for each text that is added to the example, and names them in the resource. Their clients run on `node`.
     pub(crate) fn pgbouncers<const N: usize>(&self, node: &str, additions: [&str; N]) -> Result<[Pgbouncer<'_>; N]> {
+        let all = self.pgbouncer_machines(&additions)?.into_iter();
+        let all: Vec<_> = all.map(|machine| Pgbouncer { lab: self, node: node.to_owned(), machine }).collect();
+        all.try_into().or_else(|_| unexpected("a PgBouncer is missing"))
+    }
+
+    /// The same for clients that do not run on a node.
+    pub(crate) fn pgbouncer_machines(&self, additions: &[&str]) -> Result<Vec<Machine>> {
         for node in self.nodes() {
             self.run(&node, &["runuser", "-u", "postgres", "--", "sh", "-c", PASSWORD])?;
         }
@@ -45,13 +52,15 @@ impl Lab {
         let mut all = Vec::new();
         for addition in additions {
             let machine = Machine::start(&["sh", "-c", START, "pgbouncer", addition])?;
-            let pooler = Pgbouncer { lab: self, node: node.to_owned(), machine };
-            wait::until_true("PgBouncer", LIMIT, || pooler.console("SHOW VERSION").map(|_| true))?;
-            all.push(pooler);
+            let console = format!("host={} port=6432 dbname=pgbouncer user=pgbaton password=pooled", machine.address);
+            wait::until_true("PgBouncer", LIMIT, || {
+                self.run_somewhere(&["psql", "-Xc", "SHOW VERSION", &console]).map(|_| true)
+            })?;
+            all.push(machine);
         }
-        self.change_sync(&[("pgbouncer", &all.iter().map(Pgbouncer::address).collect::<Vec<_>>().join(","))])?;
+        self.change_sync(&[("pgbouncer", &all.iter().map(|it| it.address.as_str()).collect::<Vec<_>>().join(","))])?;
         self.wait_for_full_strength()?;
-        all.try_into().or_else(|_| unexpected("a PgBouncer is missing"))
+        Ok(all)
     }
 }
 

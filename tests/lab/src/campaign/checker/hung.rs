@@ -64,9 +64,9 @@ fn promised(case: &Case<'_>) -> Micros {
     }
 }
 
-/// The round's one fault, if it hit one standby and no other node failed.
+/// The round's one fault, if it hit one standby, no other node failed, and no command was typed.
 fn only_fault_of_a_standby<'a>(case: &Case<'a>) -> Option<&'a Strike> {
-    let [strike] = &case.round.strikes[..] else { return None };
+    let ([strike], []) = (&case.round.strikes[..], &case.round.session.typed[..]) else { return None };
     let [victim] = &strike.nodes[..] else { return None };
     let aftermath = &case.round.aftermath;
     let needed_a_person = |node: &String| aftermath.manual_steps.iter().any(|step| step.contains(node));

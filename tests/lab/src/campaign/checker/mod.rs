@@ -15,16 +15,22 @@
 //! | hung | under the agent's `sync`: a commit that waited longer than promised |
 //! | refused | under the agent's `sync`: no primary for too long, while the instances that run cover the record |
 //! | vanished | under the agent's `sync`: a row that a client has read on the primary is gone |
+//! | untrue | a command's exit code is not what it has done |
+//! | one copy | under the agent's `sync`: a command has left no standby that confirms commits |
+//! | disturbed | commands alone have made clients wait or fail |
+//! | misleading | `status` contradicts the clients, or its advice leads nowhere |
 //!
 //! Where the record has a gap, nothing is reported: a finding is a proof. What this cannot see is said at each rule.
 
 mod case;
 mod destroyed;
+mod disturbed;
 mod doubled;
 mod explained;
 mod hung;
 mod invented;
 mod lost;
+mod misleading;
 mod neighbour;
 mod out_of_order;
 mod refused;
@@ -34,12 +40,13 @@ mod split;
 mod stale;
 mod stretch;
 mod unhealed;
+mod untrue;
 mod vanished;
 
 use self::case::Case;
 use super::record::{Campaign, Finding, Round};
 
-const RULES: [fn(&Case<'_>) -> Vec<Finding>; 12] = [
+const RULES: [fn(&Case<'_>) -> Vec<Finding>; 15] = [
     lost::findings,
     invented::findings,
     doubled::findings,
@@ -52,6 +59,9 @@ const RULES: [fn(&Case<'_>) -> Vec<Finding>; 12] = [
     hung::findings,
     refused::findings,
     vanished::findings,
+    untrue::findings,
+    disturbed::findings,
+    misleading::findings,
 ];
 
 /// All findings of all rounds, in the order of the rounds.

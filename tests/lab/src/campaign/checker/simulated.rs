@@ -271,6 +271,7 @@ fn blank(number: usize, began: Micros) -> Round {
         promotions,
         load_mb: 0,
         condition: None,
+        session: Default::default(),
         aftermath,
     }
 }

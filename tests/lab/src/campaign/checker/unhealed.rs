@@ -5,6 +5,7 @@
 
 use super::case::{Case, position};
 use super::explained::is_explained;
+use crate::campaign::commands::record::Command;
 use crate::campaign::record::{Finding, KeptAside, Promotion, Verdict};
 use crate::profile::Rejoin;
 
@@ -31,7 +32,10 @@ fn without_reason(kept: &KeptAside) -> String {
 /// Whether there was something to be kept. Before a clone the whole directory is, whatever it has.
 fn is_due(case: &Case<'_>, kept: &KeptAside) -> bool {
     let is_remade = || case.round.aftermath.manual_steps.iter().any(|step| step.starts_with(&kept.node));
-    if kept.whole && (case.campaign.profile.rejoin == Rejoin::Clone || is_remade()) {
+    let session = &case.round.session;
+    let is_asked_for = session.typed.iter().any(|typed| typed.command == Command::Reinit(kept.node.clone()))
+        || session.followed.iter().any(|line| line.contains(&format!("reinit {}", kept.node)));
+    if kept.whole && (case.campaign.profile.rejoin == Rejoin::Clone || is_remade() || is_asked_for) {
         return true;
     }
     let mut own = case.round.sights.iter().filter(|sight| sight.node == kept.node && sight.timeline == kept.timeline);

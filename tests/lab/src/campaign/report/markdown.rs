@@ -170,6 +170,10 @@ fn word(verdict: Verdict) -> &'static str {
         Verdict::Destroyed => "destroyed",
         Verdict::Neighbour => "neighbour",
         Verdict::Vanished => "read and gone",
+        Verdict::Untrue => "untrue exit code",
+        Verdict::OneCopy => "one copy",
+        Verdict::Disturbed => "disturbed by commands",
+        Verdict::Misleading => "misleading status",
         Verdict::Hung => "hung",
         Verdict::Refused => "refused though covered",
     }
