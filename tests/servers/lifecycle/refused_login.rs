@@ -660,3 +660,19 @@ fn a_standby_that_streams_from_itself_does_not_count_as_streaming() {
     }
     assert_eq!(cluster.attributes.state("srv1"), "streaming from itself");
 }
+
+/// The files of `mmap` stand in for those in /dev/shm, which the tests share. Before version 15 a login needs none.
+#[test]
+fn a_server_without_its_shared_memory_has_failed() {
+    if crate::support::node::major_version() < 15 {
+        return;
+    }
+    let node = Cluster::new().node("srv1");
+    node.configure("dynamic_shared_memory_type = mmap");
+    node.run_as_primary();
+    node.call("monitor").run().expect_code(8);
+    for file in fs::read_dir(node.data.join("pg_dynshmem")).unwrap() {
+        fs::remove_file(file.unwrap().path()).unwrap();
+    }
+    node.call("monitor").run().expect_code(9).expect_reason("shared memory");
+}

@@ -19,3 +19,4 @@ pub(super) mod restores;
 pub(super) mod settings;
 pub(super) mod status;
 pub(super) mod switchover;
+pub(super) mod together;
