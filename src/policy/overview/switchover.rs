@@ -140,10 +140,15 @@ pub(crate) fn awaited_of_standbys(before: &Overview, now: &Overview, to: &NodeNa
     let is_candidate = |member: &Member| member.score.is_some_and(Score::allows_promotion);
     for was in before.status.members.iter().filter(|it| it.name != *to && (it.name == *from || before.streams(it))) {
         let node = &was.name;
+        let is_delayed = [before, now].iter().any(|it| it.server(node).is_some_and(|server| server.delay.is_some()));
+        // Such a standby connects again only when it has replayed all that it has.
+        if node != from && (is_delayed || before.is_paused(was)) {
+            continue;
+        }
         let Some(member) = now.status.member(node.as_str()).filter(|member| now.streams(member)) else {
             return Some(format!("{node} to stream from {to}"));
         };
-        if now.server(node).is_some_and(|server| server.delay.is_some()) {
+        if is_delayed {
             continue;
         }
         if is_candidate(was) && !is_candidate(member) {
@@ -285,6 +290,8 @@ mod tests {
         assert_eq!(awaited(|_| (), |_| ()), "");
         assert_eq!(awaited(|_| (), shut_out), "srv3 to stream from srv2");
         assert_eq!(awaited(shut_out, shut_out), "");
+        assert_eq!(awaited(|it| server(it, 2).delay = Some("1h".into()), shut_out), "");
+        assert_eq!(awaited(|it| server(it, 2).is_paused = true, shut_out), "");
         assert_eq!(awaited(|_| (), |it| it.status.members[0].score = None), "srv1 to get a promotion score");
         assert_eq!(awaited(|_| (), alone), "srv1 to be a synchronous standby");
     }
