@@ -8,6 +8,7 @@ use crate::cluster::cib::Cib;
 use crate::cluster::pgbouncer;
 use crate::instance::Session;
 use crate::instance::files::settings::{self, SettingsError};
+use crate::instance::files::validity;
 use crate::instance::server::loaded;
 use crate::policy::next_start::{NextStart, PORT, names};
 use crate::sys::{Deadline, read_text};
@@ -38,11 +39,16 @@ fn without_token(complaint: &str) -> String {
     complaint.split(", near token").next().unwrap_or(complaint).to_owned()
 }
 
-/// The same, with the nodes that `pg_hba.conf` shuts out.
+/// The same, with the certificates and the nodes that `pg_hba.conf` shuts out.
 pub(crate) fn examine_all(node: &Node, session: Option<&Session>, deadline: Deadline) -> Option<NextStart> {
     let found = examine(node, session, deadline)?;
     let shuts_out = hba::shut_out_nodes(node, deadline).unwrap_or_default();
-    (!deadline.has_passed()).then_some(NextStart { shuts_out, ..found })
+    if deadline.has_passed() {
+        return None;
+    }
+    let mistake =
+        found.mistake.or_else(|| validity::fault_at_start(&node.instance, deadline.at_most(deadline.remaining() / 2)));
+    Some(NextStart { mistake, shuts_out, ..found })
 }
 
 /// The virtual addresses that go with the primary; none if the CIB cannot be read.

@@ -5,9 +5,10 @@ use std::fs::{self, File, Metadata};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use super::as_owner;
 use super::io::read_up_to;
+use super::{as_owner, settings};
 use crate::instance::Instance;
+use crate::policy::settings::Settings;
 use crate::policy::warnings::Examined;
 use crate::sys::{Deadline, Program, now};
 use crate::types::{Moment, stable_hash};
@@ -58,14 +59,50 @@ pub(crate) fn examine(
     Some((examined, look.changed_ms))
 }
 
-/// Fails with the cause if the server could not load these files.
-pub(crate) fn check(
+const NAMES: [&str; 4] = ["ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"];
+
+/// Why a certificate is not known to be usable.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Doubt {
+    #[error("{0}")]
+    Unusable(String),
+    #[error("{0}")]
+    Unexamined(String),
+}
+
+/// Why the server's certificates would keep it from starting. A reload passes over that. What cannot be examined is no
+/// fault, since `openssl` is optional.
+pub(crate) fn fault_at_start(instance: &Instance, deadline: Deadline) -> Option<String> {
+    let configured = settings::read(instance, &NAMES, deadline).ok()?;
+    match check_configured(instance, &configured, deadline) {
+        Err(Doubt::Unusable(why)) => Some(why),
+        Ok(_) | Err(Doubt::Unexamined(_)) => None,
+    }
+}
+
+/// Returns the server's key, if it has TLS.
+pub(crate) fn check_configured(
     instance: &Instance,
-    certificate: &Path,
-    key: Option<&Path>,
+    configured: &Settings,
     deadline: Deadline,
-) -> Result<(), String> {
-    let user = instance.owner().map_err(|error| error.to_string())?.name().to_owned();
+) -> Result<Option<PathBuf>, Doubt> {
+    let value = |name| configured.get(name).map_or("", String::as_str);
+    if value("ssl") != "on" {
+        return Ok(None);
+    }
+    // Relative paths begin at the data directory.
+    let path = |name| instance.data_directory().join(value(name));
+    let key = path("ssl_key_file");
+    let own = check(instance, &path("ssl_cert_file"), Some(&key), deadline);
+    if !value("ssl_ca_file").is_empty() && !matches!(own, Err(Doubt::Unusable(_))) {
+        check(instance, &path("ssl_ca_file"), None, deadline)?;
+    }
+    own.map(|()| Some(key))
+}
+
+/// Fails with the cause if the server could not load these files.
+fn check(instance: &Instance, certificate: &Path, key: Option<&Path>, deadline: Deadline) -> Result<(), Doubt> {
+    let user = instance.owner().map_err(|error| Doubt::Unexamined(error.to_string()))?.name().to_owned();
     let unusable = |path: &Path, is_key: bool| {
         let (named, user) = (path.to_owned(), user.clone());
         let look = move || {
@@ -77,20 +114,26 @@ pub(crate) fn check(
                 Some(_) => None,
             })
         };
-        let why = as_owner::run(instance, look, deadline).unwrap_or_else(|error| Some(format!("is unknown: {error}")));
-        why.map_or(Ok(()), |why| Err(format!("{} {why}", path.display())))
+        match as_owner::run(instance, look, deadline) {
+            Ok(None) => Ok(()),
+            Ok(Some(why)) => Err(Doubt::Unusable(format!("{} {why}", path.display()))),
+            Err(error) => Err(Doubt::Unexamined(format!("{} is unknown: {error}", path.display()))),
+        }
     };
     unusable(certificate, false)?;
     key.map_or(Ok(()), |key| unusable(key, true))?;
     let shown = certificate.display();
     let Some((examined, _)) = examine(instance, certificate, key, None, deadline) else {
-        return Err(format!("openssl has not examined {shown}; install it if it is missing, and try again"));
+        let why = format!("openssl has not examined {shown}; install it if it is missing, and try again");
+        return Err(Doubt::Unexamined(why));
     };
     if examined.ends.is_none() {
-        return Err(format!("{shown} has no certificate in PEM format"));
+        return Err(Doubt::Unusable(format!("{shown} has no certificate in PEM format")));
     }
     match key {
-        Some(key) if examined.has_bad_key => Err(format!("{} is not the key of {shown}", key.display())),
+        Some(key) if examined.has_bad_key => {
+            Err(Doubt::Unusable(format!("{} is not the key of {shown}", key.display())))
+        }
         _ => Ok(()),
     }
 }

@@ -3,8 +3,6 @@
 //! A server that cannot use a file logs that and goes on with the old one, so the mistake would show only when its next
 //! start fails. Therefore the files are checked first.
 
-use std::path::PathBuf;
-
 use super::configuration;
 use crate::agent::context::Context;
 use crate::instance::files::shared_hba::HbaFiles;
@@ -49,7 +47,8 @@ fn check(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> 
     let configured = settings::read(instance, &NAMES, deadline);
     let configured = configured.map_err(|error| format!("its configuration has a mistake: {error}"))?;
     check_hba(instance, session, value(&configured, "hba_file"), deadline)?;
-    let Some(key) = check_certificates(instance, &configured, deadline)? else { return Ok(()) };
+    let key = validity::check_configured(instance, &configured, deadline).map_err(|doubt| doubt.to_string())?;
+    let Some(key) = key else { return Ok(()) };
     let may_ask_passphrase = value(&configured, "ssl_passphrase_command_supports_reload") == "on";
     if !may_ask_passphrase && validity::has_passphrase(instance, &key, deadline) == Some(true) {
         return Err(format!(
@@ -59,31 +58,6 @@ fn check(instance: &Instance, session: Option<&Session>, deadline: Deadline) -> 
         ));
     }
     Ok(())
-}
-
-/// What a reload passes over keeps a server from starting.
-pub(super) fn check_certificates_for_start(instance: &Instance, deadline: Deadline) -> Result<(), String> {
-    let configured = settings::read(instance, &NAMES, deadline).map_err(|error| error.to_string())?;
-    check_certificates(instance, &configured, deadline).map(drop)
-}
-
-/// Returns the server's key, if it has TLS.
-fn check_certificates(
-    instance: &Instance,
-    configured: &Settings,
-    deadline: Deadline,
-) -> Result<Option<PathBuf>, String> {
-    if value(configured, "ssl") != "on" {
-        return Ok(None);
-    }
-    // Relative paths begin at the data directory.
-    let path = |name| instance.data_directory().join(value(configured, name));
-    let key = path("ssl_key_file");
-    validity::check(instance, &path("ssl_cert_file"), Some(&key), deadline)?;
-    if !value(configured, "ssl_ca_file").is_empty() {
-        validity::check(instance, &path("ssl_ca_file"), None, deadline)?;
-    }
-    Ok(Some(key))
 }
 
 /// The server's own view names the line. Where the agent may not see that, a second postmaster judges the rules.

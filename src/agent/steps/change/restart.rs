@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::{configuration, reload};
+use super::configuration;
 use crate::agent::context::{Context, out_of_time};
 use crate::agent::steps::primary::origin;
 use crate::agent::steps::server::takeover::Check;
 use crate::agent::steps::server::{startup, stopping};
 use crate::instance::Session;
-use crate::instance::files::signal_file;
+use crate::instance::files::{signal_file, validity};
 use crate::instance::process::{launch, progress};
 use crate::instance::server::error::SqlError;
 use crate::instance::server::{connect, observe};
@@ -74,8 +74,10 @@ fn check_files(cx: &Context, session: Option<&Session>) -> Result<(), String> {
     if let Some(harm) = next.harm(&own, running.as_deref(), &addresses, next_start::binds_nonlocal(&addresses)) {
         return Err(harm.to_string());
     }
-    let checked = reload::check_certificates_for_start(cx.instance(), cx.deadline().at_most(4 * ONE_LOOK));
-    checked.map_err(|why| Harm::Mistake { node: own, why }.to_string())
+    match validity::fault_at_start(cx.instance(), cx.deadline().at_most(4 * ONE_LOOK)) {
+        Some(why) => Err(Harm::Mistake { node: own, why }.to_string()),
+        None => Ok(()),
+    }
 }
 
 fn check_primary(cx: &Context, session: &Session) -> Result<(), String> {
