@@ -7,6 +7,7 @@ use super::server::upstream::{self, Upstream};
 use super::wal::segments::parse_segment_name;
 use super::{Instance, prepared};
 use crate::parameters::Endpoint;
+use crate::policy::overview::silence_kind::{SilenceKind, THIS_NODE};
 use crate::policy::site::adoption::Identity;
 use crate::policy::site::facts::Other;
 use crate::policy::site::upstream::to_other_site;
@@ -43,7 +44,10 @@ impl<'a> Client<'a> {
         if answers.iter().any(Result::is_ok) {
             return Ok(answers.into_iter().flatten().collect());
         }
-        Err(answers.into_iter().filter_map(Result::err).collect::<Vec<_>>().join("; "))
+        let mut complaints: Vec<_> = answers.into_iter().filter_map(Result::err).collect();
+        // The first one tells whether the site was asked at all.
+        complaints.sort_by_key(|why| is_own_fault(why));
+        Err(complaints.join("; "))
     }
 
     fn identify(&self, endpoint: &Endpoint, deadline: Deadline) -> Result<Other, String> {
@@ -84,8 +88,15 @@ impl<'a> Client<'a> {
             }
         }
         complaints.dedup();
+        if complaints.iter().all(|why| is_own_fault(why)) {
+            return Err(format!("{THIS_NODE} could not ask {to}: {}", complaints.join("; ")));
+        }
         Err(format!("{to}: {}", complaints.join("; ")))
     }
+}
+
+fn is_own_fault(complaint: &str) -> bool {
+    matches!(SilenceKind::of(complaint), SilenceKind::NotAsked | SilenceKind::NotResolved)
 }
 
 fn identity(answer: &Answer) -> Option<Identity> {
