@@ -19,6 +19,7 @@ use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::forecast::{Election, Forecast, promotes};
 use crate::policy::overview::outlook::{self, keeps_quorum, survivor};
 use crate::policy::overview::pacemaker::{Member, Planned, in_words};
+use crate::policy::overview::silence_kind::SilenceKind;
 use crate::policy::site::facts::View;
 use crate::policy::site::report::{is_standby, other_in_words};
 use crate::sys::Deadline;
@@ -192,7 +193,10 @@ impl Account<'_> {
     }
 
     fn result(&self) -> String {
+        let recovers =
+            |node| matches!(self.overview.answer(node), Some(Err(it)) if it.kind() == SilenceKind::Recovering);
         match (&self.stays, &self.forecast.winner) {
+            (Some(primary), _) if recovers(primary) => format!("none, but {primary} recovers"),
             (Some(primary), _) if self.overview.is_silent(primary) => format!("none, but {primary} does not answer"),
             (Some(primary), _) => format!("none: {primary} stays the primary"),
             (_, Some((node, Verdict::CatchUp { from, because, .. }))) => {
