@@ -290,7 +290,7 @@ fn what_was_not_seen_is_never_ok() {
     for answers in [&mut facts.servers, &mut facts.streaming, &mut facts.rewinding] {
         answers[0].1 = Err(Silence::NotAsked(why()));
     }
-    let by_configuration = "maintenance disabled constraints pgbouncer-paused unfinished-change fencing record \
+    let by_configuration = "maintenance constraints pgbouncer-paused unfinished-change fencing record \
                             parameters scheduled sync-standbys clone monitors timeouts reload-timeout \
                             start-failure thresholds address-order fence-devices";
     assert_eq!(with_grade(&facts, |grade| grade == Grade::Ok).join(" "), by_configuration);

@@ -6,6 +6,7 @@ use super::sheet::{Checked, Finding, Grade, Sheet, only_if};
 use crate::policy::election::rules::REPLAY_TOLERANCE;
 use crate::policy::election::scores::GRACE;
 use crate::policy::instance_state::{Activity, InstanceState};
+use crate::policy::overview::definition::RESTORED_ON;
 use crate::policy::overview::facts::Silence;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::policy::overview::silence_kind::SilenceKind;
@@ -47,6 +48,19 @@ pub(super) fn upgrade_unknown_to_cib(facts: &Facts, sheet: &mut Sheet) -> Checke
             let cause = format!("this CIB is from before the upgrade to PostgreSQL {to}, and has the old paths");
             sheet.error(cause).on(name).cure(facts.own(&format!("upgrade --to {to}")));
             break;
+        }
+    }
+    Ok(())
+}
+
+/// The same for a restore that was cancelled while its node was away.
+pub(super) fn restore_unknown_to_cib(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    facts.require_status()?;
+    only_if(facts.meta(RESTORED_ON).is_empty())?;
+    for member @ Member { name, .. } in online(facts).filter(|member| member.role.is_none()) {
+        if matches!(standing_refusal(facts, member), Some((StartRefusal::UnfinishedRestore, _))) {
+            let cause = format!("a restore is unfinished on {name}, so its instance does not start");
+            sheet.error(cause).on(name).cure(facts.own("restore --cancel"));
         }
     }
     Ok(())

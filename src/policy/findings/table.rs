@@ -87,6 +87,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue("unfinished-upgrade", instances::upgrade_unknown_to_cib, "no unfinished major upgrade"),
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
         .forbids(&[TakeOver, Promote, Leave]),
+    issue("disabled", instances::restore_unknown_to_cib, "no unfinished restore, and no target-role against a primary"),
     issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]),
     obstacle("banned", leftovers::bans).with(FirstOfNode).forbids(&[TakeOver, Restart, Clone, Change, Restore]),
     obstacle("unpromotable", leftovers::bans_of_the_primary).forbids(&[TakeOver, Restore]),

@@ -469,3 +469,9 @@ fn an_upgrade_that_gathers_statistics_forbids_only_a_restore() {
     assert_eq!(refusal(&facts, Operation::Restore(&node("srv2"))), "unfinished-upgrade");
     assert_eq!(refusal(&facts, Operation::HandOver), "");
 }
+
+#[test]
+fn a_restore_that_was_cancelled_elsewhere_is_cancelled_on_its_node() {
+    let unfinished: Change = |it| fail(it, "a restore is unfinished here; run pgbaton restore --cancel");
+    assert_eq!(advice(&facts(&[|it| _ = stop(it, 1), unfinished])), "disabled on srv2: pgbaton restore --cancel");
+}

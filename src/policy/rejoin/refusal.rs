@@ -11,7 +11,7 @@
 //! | `No space left` | a write has failed | space |
 //! | `bytes free` | the agent has found too little space | space |
 //! | `has the old paths again` | the CIB is from before a major upgrade | that upgrade's command |
-//! | `an upgrade is unfinished here` | the CIB no longer knows of one | cancelling it |
+//! | `an upgrade is unfinished here`, `a restore is unfinished here` | the CIB no longer knows of one | cancelling it |
 //! | `another cluster` | the instance or its source is foreign | an administrator's: `pgdata` may be wrong |
 //! | `this instance cannot follow` | it has diverged, is too far behind, or is empty | a clone |
 //! | `it is half ` | a rewind or clone cannot be finished | a clone |
@@ -29,6 +29,7 @@ pub(crate) enum StartRefusal {
     /// Precedes the command that sets the new ones.
     OldPaths,
     UnfinishedUpgrade,
+    UnfinishedRestore,
     /// The instance and the primary have different system identifiers.
     AnotherCluster,
     /// Precedes the primary's name.
@@ -42,7 +43,7 @@ pub(crate) enum StartRefusal {
 impl StartRefusal {
     /// A full volume comes first, because a clone would fail on it too.
     const OF_SPACE: [Self; 2] = [Self::NoSpace, Self::LowSpace];
-    const OF_UPGRADE: [Self; 2] = [Self::OldPaths, Self::UnfinishedUpgrade];
+    const OF_COMMANDS: [Self; 3] = [Self::OldPaths, Self::UnfinishedUpgrade, Self::UnfinishedRestore];
     /// A foreign instance comes first, because it must not be cloned although it cannot follow.
     const OF_REJOIN: [Self; 4] = [Self::AnotherCluster, Self::CannotFollow, Self::HalfMade, Self::ReinitAdvised];
 
@@ -52,6 +53,7 @@ impl StartRefusal {
             Self::LowSpace => "bytes free",
             Self::OldPaths => "has the old paths again",
             Self::UnfinishedUpgrade => "an upgrade is unfinished here",
+            Self::UnfinishedRestore => "a restore is unfinished here",
             Self::AnotherCluster => "another cluster",
             Self::CannotFollow => "this instance cannot follow",
             Self::HalfMade => "it is half ",
@@ -67,7 +69,7 @@ impl StartRefusal {
 
     /// The kind that the reason would have if it said nothing about space.
     pub(crate) fn parse_ignoring_space(reason: &str) -> Option<Self> {
-        Self::OF_UPGRADE.into_iter().chain(Self::OF_REJOIN).find(|kind| reason.contains(kind.phrase()))
+        Self::OF_COMMANDS.into_iter().chain(Self::OF_REJOIN).find(|kind| reason.contains(kind.phrase()))
     }
 
     /// The version that a reason of the kind [`Self::OldPaths`] ends with.
@@ -79,7 +81,12 @@ impl StartRefusal {
     pub(crate) fn is_cured_by_clone(self) -> bool {
         match self {
             Self::CannotFollow | Self::HalfMade | Self::ReinitAdvised => true,
-            Self::NoSpace | Self::LowSpace | Self::OldPaths | Self::UnfinishedUpgrade | Self::AnotherCluster => false,
+            Self::NoSpace
+            | Self::LowSpace
+            | Self::OldPaths
+            | Self::UnfinishedUpgrade
+            | Self::UnfinishedRestore
+            | Self::AnotherCluster => false,
         }
     }
 

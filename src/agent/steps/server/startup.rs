@@ -19,6 +19,7 @@ use crate::instance::wal::{first_segment, history_files};
 use crate::policy::lifecycle::overrides::Archive;
 use crate::policy::lifecycle::progress::STALLED;
 use crate::policy::lifecycle::start::{self, AfterExit, Recovery, Step, after_exit, is_left_to_itself};
+use crate::policy::rejoin::refusal::StartRefusal::UnfinishedRestore;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
 use crate::types::{ExitCode, Failure, State};
@@ -103,7 +104,7 @@ pub(crate) fn launch_standby(cx: &Context, check: Check, mut launched: Launching
 
 fn defer_to_restore_or_upgrade(cx: &Context) -> Result<(), Failure> {
     match restore::is_unfinished(cx.instance()) {
-        true => Err(Failure::generic("a restore is unfinished here; run pgbaton restore --cancel")),
+        true => Err(Failure::generic(format!("{UnfinishedRestore}; run pgbaton restore --cancel"))),
         false => upgrade::aside::before_start(cx.instance()).map_err(Failure::generic),
     }
 }
