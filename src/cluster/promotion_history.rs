@@ -27,7 +27,7 @@ use super::formats::{from_stored_words, stored_words};
 use super::record::{property_words, property_xml, record_name, set_name, write_properties};
 pub use super::table::Promotions;
 use super::table::{Codec, Decoded, HANDOVER, Handover, INTENT, LEDGER};
-use super::{Cluster, ClusterError, attributes, bounded, complete};
+use super::{Cluster, ClusterError, attributes, bounded, complete, pgbouncer};
 use crate::policy::overview::definition::Definition;
 use crate::policy::succession::Causes;
 use crate::sys::{Deadline, Program};
@@ -204,12 +204,13 @@ pub fn write_with_record(
     write_properties(cluster, &(record + &history), deadline)
 }
 
-/// When the last of the resources that follow the primary had started on this node, since the Unix epoch. `None` while
-/// one has not.
+/// When the last of the addresses that follow the primary had started on this node, since the Unix epoch. `None` while
+/// one has not. Without a known address, any resource that follows the primary may be one.
 pub(crate) fn followers_started(cib: &Cib, definition: &Definition, node: &NodeName) -> Option<Duration> {
     let state = cib.root.at("status/node_state").into_iter().find(|state| state.get("uname") == node.as_str())?;
     let (results, mut last) = (state.all("lrm_rsc_op"), Duration::ZERO);
-    for id in &definition.followers {
+    let addresses: Vec<_> = pgbouncer::addresses(cib, definition).into_iter().map(|(id, _)| id).collect();
+    for id in definition.followers.iter().filter(|id| addresses.is_empty() || addresses.contains(id)) {
         // A group has no results of its own.
         if !cib.root.all("primitive").iter().any(|primitive| primitive.get("id") == id) {
             continue;
