@@ -153,6 +153,9 @@ pub(super) fn before_question() -> Result<(), Error> {
 /// Begins to act, where there is nothing to ask.
 pub(super) fn begin_unasked() -> Result<(), Error> {
     take_turn()?;
+    if !is_acting() {
+        refuse_if_interrupted()?;
+    }
     let mut acting = acting();
     if acting.is_none() {
         *acting =

@@ -82,6 +82,7 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
     if plan.permit != first.permit {
         return Err(Exit::Refused.because("the primary or the standbys have changed meanwhile; run the command again"));
     }
+    course::refuse_if_interrupted()?;
     if plan.permit.needs_release {
         plan.release()?;
     }
