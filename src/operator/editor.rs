@@ -30,8 +30,9 @@ pub(super) fn edit_until_accepted<T>(
         });
         let edited = edit(name, &(head.unwrap_or_default() + &text)).map_err(|why| failure.because(why))?;
         let edited: String = edited.split_inclusive('\n').filter(|line| !line.starts_with(COMPLAINT)).collect();
-        match (accept(&edited), refusal) {
-            (Ok(accepted), _) => return course::take_turn().map(|()| accepted),
+        let outcome = accept(&edited).and_then(|accepted| course::take_turn().map(|()| accepted));
+        match (outcome, refusal) {
+            (Ok(accepted), _) => return Ok(accepted),
             // An editor that is a script would make the same mistake for ever.
             (Err(error), _) if !io::stdin().is_terminal() => return Err(error),
             (Err(error), Some(_)) if edited == text => return Err(error),
