@@ -13,6 +13,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::{Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
@@ -30,6 +31,9 @@ use crate::sys::{Deadline, Interrupts, Pace, interruptions, log_for_absent_user}
 use crate::types::stable_hash;
 
 const BETWEEN_LOOKS: Duration = Duration::from_millis(400);
+
+/// The variable with the process ID of a parent that holds the turn for this command.
+const LENDER: &str = "PGBATON_TURN_OF";
 
 /// `Some` from the first change on.
 static ACTING: Mutex<Option<Interrupts>> = Mutex::new(None);
@@ -84,7 +88,7 @@ pub(super) fn take_within(
             Err(_) => break None,
         }
     };
-    if reach != Reach::Nothing && is_root() && options.cib.is_none() {
+    if reach != Reach::Nothing && is_root() && options.cib.is_none() && !has_parents_turn() {
         *contender() = Some(Contender { options: options.clone(), reach, turn: None, idle: None });
     }
     let outcome = take_turn().and_then(|()| command());
@@ -109,6 +113,39 @@ pub(super) fn take_turn() -> Result<(), Error> {
         own.turn = Some(Turn::take(&own.options, own.reach, own.idle.take())?);
     }
     Ok(())
+}
+
+/// The same for a command that has nobody to repeat it, so it waits that long for another to end.
+pub(super) fn await_turn(out: Output, time: Duration) -> Result<(), Error> {
+    let mut outcome = take_turn();
+    if outcome.is_err() {
+        out.step("waiting for another command to end");
+        follow(time, || {
+            outcome = take_turn();
+            Ok(outcome.is_ok())
+        });
+    }
+    outcome
+}
+
+/// Runs `work` with the turn, for which it waits. A command that it starts with [`lend_turn`] acts in that turn.
+pub(super) fn in_awaited_turn<T>(
+    options: &Options,
+    time: Duration,
+    work: impl FnOnce() -> Result<T, Error>,
+) -> Result<T, Error> {
+    *contender() = Some(Contender { options: options.clone(), reach: Reach::Cluster, turn: None, idle: None });
+    let outcome = await_turn(Output::new(options), time).and_then(|()| work());
+    contender().take();
+    outcome
+}
+
+pub(super) fn lend_turn(child: &mut Command) {
+    child.env(LENDER, std::process::id().to_string());
+}
+
+fn has_parents_turn() -> bool {
+    std::env::var(LENDER).is_ok_and(|lender| lender == std::os::unix::process::parent_id().to_string())
 }
 
 /// Lets other commands run, for a long wait after which nothing rests on earlier checks. What the command has begun has

@@ -17,7 +17,7 @@ use super::options::Options;
 use super::output::Tone;
 use super::time;
 use crate::cluster::{Cluster, schedule};
-use crate::policy::overview::schedule::{BEGUN, Scheduled};
+use crate::policy::overview::schedule::{BEGUN, LATE, Scheduled};
 use crate::survey::snapshot::Snapshot;
 use crate::sys::{Deadline, Program, now};
 use crate::types::{Moment, NodeName, span};
@@ -164,7 +164,7 @@ fn carry_out(context: &Context, entry: &Scheduled) -> Outcome {
         schedule::write(&context.cluster, &entry, context.options.deadline(5))
     };
     note(BEGUN)?;
-    if let Err(error) = execute(context, entry) {
+    if let Err(error) = course::in_awaited_turn(&context.options, LATE, || execute(context, entry)) {
         note(&error.message)?;
         return Err(error);
     }
@@ -180,6 +180,7 @@ fn execute(context: &Context, entry: &Scheduled) -> Result<(), Error> {
     let mut command = Command::new("/proc/self/exe");
     command.args(["--json", "--resource", &context.definition.resource]).args(entry.command.split(' ')).arg("--yes");
     command.args(entry.reason.iter().map(|reason| format!("--reason={reason}"))).env("SUDO_USER", &entry.user);
+    course::lend_turn(&mut command);
     let output =
         command.stderr(Stdio::inherit()).output().map_err(|error| Exit::Attention.because(error.to_string()))?;
     let told: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
