@@ -5,8 +5,10 @@ use std::time::Duration;
 use super::resources::{self, joining_ban};
 use super::runner::{Runner, soon};
 use crate::operator::context::Context;
+use crate::operator::course;
 use crate::operator::error::{Error, Exit};
 use crate::operator::options::Options;
+use crate::operator::output::Output;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Member;
 use crate::policy::setup::configuration::joining_slot;
@@ -42,7 +44,15 @@ pub(super) fn admit(
                 return Ok(None);
             }
             check_starts(&overview, &waiting)?;
+            // That may take an hour, and the node's ban tells other commands of it.
+            course::give_up_turn();
             Ok(Some(states.into_iter().flatten().collect::<Vec<_>>().join("; ")))
+        })?;
+        course::await_turn(Output::new(options), end.remaining()).map_err(|error| {
+            Exit::UnderWay.because(format!(
+                "{} stays banned from promotion; repeat the command ({})",
+                waiting[ready], error.message
+            ))
         })?;
         let node = waiting.remove(ready);
         let path = format!("//rsc_location[@id=\"{}\"]", joining_ban(clone, &node).get("id"));

@@ -17,6 +17,8 @@ const LINKING: Duration = Duration::from_secs(120);
 
 /// `run` has the new paths.
 pub(super) fn finish(run: &Run<'_>, to: u32) -> Result<(), Error> {
+    // This may take hours, and a standby that fails meanwhile needs other commands.
+    course::give_up_turn();
     let (context, out) = (&run.context, run.context.out);
     let away = run.unfinished.as_ref().map(|it| &it.node).filter(|node| **node != run.node && !run.is_standby_site());
     if let Some(upgrade) = upgraded_here(run)? {
