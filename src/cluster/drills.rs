@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::cib::Cib;
 use super::safety_records::write_permanent;
 use super::table::DRILL;
-use super::{ClusterError, complete};
+use super::xml::Element;
+use super::{ClusterError, bounded, complete};
 use crate::sys::{Deadline, Program};
 use crate::types::{NodeName, pacemaker_timeout};
 
@@ -23,6 +24,14 @@ pub(crate) fn fence(cib: &Cib, node: &NodeName) -> Result<(), ClusterError> {
     // Pacemaker adds up the times of all levels, and ends the tool itself.
     Program::new("stonith_admin").args(order).run(Deadline::after(limit * 10))?;
     Ok(())
+}
+
+/// A node whose fencing is under way.
+pub(crate) fn pending(deadline: Deadline) -> Result<Option<String>, ClusterError> {
+    let text = Program::new("stonith_admin").args(["--history", "*", "--output-as=xml"]).run(bounded(deadline))?;
+    let history = Element::read(&text).map_err(|_| ClusterError::Output("stonith_admin"))?;
+    let event = history.all("fence_event").into_iter().find(|event| event.get("status") == "pending");
+    Ok(event.map(|event| event.get("target").to_owned()))
 }
 
 /// Sets the day of a node's last drill, or removes it.

@@ -18,7 +18,7 @@ use super::context::user_at;
 use super::error::{Error, Exit, refused_unchanged};
 use super::options::Options;
 use super::output::Output;
-use crate::cluster::{ClusterError, turn};
+use crate::cluster::{ClusterError, drills, turn};
 use crate::policy::overview::facts::Source;
 use crate::policy::turn::{Entries, Entry, Rivals, Stage, Verdict};
 use crate::survey::snapshot::{Snapshot, Unavailable};
@@ -37,6 +37,8 @@ const RECENTLY: Duration = Duration::from_secs(5);
 const LATE: u32 = 6;
 /// How long Corosync may take to deliver a request, which it does not while it loses a node.
 const DELIVERY: u64 = 15;
+/// The default of `stonith-timeout`.
+const FENCING: u64 = 60;
 
 static COMMAND: OnceLock<String> = OnceLock::new();
 
@@ -89,13 +91,17 @@ impl Turn {
         };
         let lock = lock_node(&entry)?;
         let Some(node) = here else { return Ok(Turn { holder: None, _lock: lock }) };
-        let holder = refuse_if_overtaken(options, idle)
-            .and_then(|()| ask(options, &node, &mut entry))
-            .and_then(|()| Holder::begin(node.clone(), entry));
+        let earlier = turn::read(options.deadline(5))?;
+        refuse_if_overtaken(&earlier, idle)?;
+        let holder = ask(options, &node, &mut entry).and_then(|()| Holder::begin(node.clone(), entry));
         if holder.is_err() {
             let _ = turn::write(&node, None, options.deadline(5));
         }
-        Ok(Turn { holder: Some(holder?), _lock: lock })
+        let turn = Turn { holder: Some(holder?), _lock: lock };
+        if earlier.values().any(|entry| entry.stage == Stage::Holds) {
+            await_fencing(options)?;
+        }
+        Ok(turn)
     }
 
     pub(super) fn is_in_cluster(&self) -> bool {
@@ -159,14 +165,25 @@ fn refusal(holder: impl std::fmt::Display) -> Error {
     refused_unchanged(format!("{holder}, and only one command runs at a time; wait for its end, or interrupt it"))
 }
 
-fn refuse_if_overtaken(options: &Options, idle: Option<Idle>) -> Result<(), Error> {
+fn refuse_if_overtaken(entries: &Entries, idle: Option<Idle>) -> Result<(), Error> {
     let Some(Idle(node, entry)) = idle else { return Ok(()) };
     // The question may have been answered before the entry was delivered.
     let is_untouched = |found: &Entry| found.pid == entry.pid && found.stage != Stage::Overtaken;
-    if turn::read(options.deadline(5))?.get(&node).is_some_and(is_untouched) {
+    if entries.get(&node).is_some_and(is_untouched) {
         return Ok(());
     }
     Err(refused_unchanged("another command has run while this one waited for the answer; repeat the command"))
+}
+
+/// The fencing that a killed drill has ordered goes on, and until it ends its target looks healthy to every check.
+fn await_fencing(options: &Options) -> Result<(), Error> {
+    let (deadline, mut pace) = (options.deadline(FENCING), Pace::up_to(BETWEEN_LOOKS));
+    while let Some(target) = drills::pending(options.deadline(5)).ok().flatten() {
+        if !pace.step(deadline) {
+            return Err(refused_unchanged(format!("{target} is being fenced; see stonith_admin --history {target}")));
+        }
+    }
+    Ok(())
 }
 
 /// Returns once no other command wants the turn.
