@@ -192,7 +192,7 @@ pub(crate) fn twice_at_once(lab: &Lab) -> Verdict {
             (one, two) if (one.code, two.code) == (107, 0) => (second, one.stderr),
             (one, two) => return unexpected(format!("not one drain and one refusal: {one:?} {two:?}")),
         };
-        assert_says(&refusal, &[&format!("{drained} is being drained")])?;
+        assert_says(&refusal, &[&format!("runs 'node drain {drained}'")])?;
         let state = lab.state()?;
         demand(state.standby_mode == [drained.clone()], format!("in standby mode: {:?}", state.standby_mode))?;
         bring_back(lab, primary, drained)?;
