@@ -38,6 +38,10 @@ impl<'a> Case<'a> {
         Self { campaign, round, acks: acks(round) }
     }
 
+    pub(super) fn delay_of_address(&self) -> Micros {
+        self.round.condition.as_ref().map_or(0, |(condition, _)| condition.delay_of_address().as_secs() * 1_000_000)
+    }
+
     pub(super) fn finding(&self, verdict: Verdict, text: String) -> Finding {
         Finding { round: self.round.number, verdict, text }
     }

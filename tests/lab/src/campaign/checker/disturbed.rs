@@ -28,10 +28,6 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
     texts.into_iter().flatten().map(|text| case.finding(Verdict::Disturbed, text)).collect()
 }
 
-fn delay_of_address(case: &Case<'_>) -> Micros {
-    case.round.condition.as_ref().map_or(0, |(condition, _)| condition.delay_of_address().as_secs() * SECOND)
-}
-
 fn longest_wait(case: &Case<'_>) -> Option<String> {
     let rows = case.round.writes.iter().filter(|write| write.target == VIP);
     let mut moments: Vec<_> =
@@ -49,7 +45,7 @@ fn promised(case: &Case<'_>, from: Micros, until: Micros) -> Micros {
         let mut primaries = [&typed.before, &typed.after].into_iter().filter_map(|picture| picture.primary_node());
         let confirming = typed.before.primary().map_or(0, |(_, primary)| primary.confirming.len());
         if primaries.any(|primary| typed.command.may_stop(primary)) {
-            MOVE + delay_of_address(case)
+            MOVE + case.delay_of_address()
         } else if profile.has_sync() && confirming <= profile.awaited_standbys() {
             SYNC_TIMEOUT_AND_MONITOR
         } else {
@@ -62,7 +58,7 @@ fn promised(case: &Case<'_>, from: Micros, until: Micros) -> Micros {
 }
 
 fn failure_behind_pgbouncer(case: &Case<'_>) -> Option<String> {
-    if delay_of_address(case) > 0 {
+    if case.delay_of_address() > 0 {
         return None;
     }
     let pooled = case.round.writes.iter().filter(|write| write.target == crate::campaign::clients::PGBOUNCER);

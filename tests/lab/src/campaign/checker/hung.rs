@@ -7,6 +7,8 @@
 //! | `sync=on`, one standby's node loses its power | 2 s from its fencing |
 //! | anything else | `sync_timeout` + 2 s |
 //!
+//! After a promotion no standby can connect before the address runs, so a slow one's time is added.
+//!
 //! Nothing is promised, and the time begins anew afterwards,
 //! - without quorum, in maintenance mode, or while a node is lost and not fenced;
 //! - while a fault is at work on the primary's node, its agent and Pacemaker's daemons included;
@@ -37,7 +39,8 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
     if !case.campaign.profile.has_sync() {
         return Vec::new();
     }
-    let promised = promised(case);
+    let moving = if case.round.promotions.is_empty() { 0 } else { case.delay_of_address() };
+    let promised = promised(case) + moving;
     let is_long = |time: Micros| time > promised + ALLOWANCE;
     let slow = case.round.writes.iter().filter(|write| is_long(write.settled().saturating_sub(write.sent)));
     let waits = slow.flat_map(|write| waits(case, write).into_iter().map(move |wait| (write, wait)));

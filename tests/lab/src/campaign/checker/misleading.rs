@@ -3,14 +3,14 @@
 //! | `status` | while through the address |
 //! |---|---|
 //! | exits with 0 | no row is acknowledged from [`BEFORE`] it until [`AFTER`] it, or none by the primary that it names |
-//! | says that nobody can write | one node acknowledges a row each second, since [`OUTDATED`] before it |
+//! | says that nobody can write | one node acknowledges a row each second and fails none, since [`OUTDATED`] before it |
 //!
 //! A node that a fault has hit may not know better.
 
 use super::case::{Case, moment};
 use super::stretch::SECOND;
 use crate::campaign::commands::record::Status;
-use crate::campaign::record::{Finding, Micros, Outcome, Verdict};
+use crate::campaign::record::{Finding, Micros, Outcome, Verdict, Write};
 use crate::plan::VIP;
 
 const BEFORE: Micros = 3 * SECOND;
@@ -55,6 +55,11 @@ fn contradicted(case: &Case<'_>, status: &Status) -> Option<&'static str> {
         return None;
     }
     let from = status.asked.saturating_sub(OUTDATED);
+    let has_failed = |write: &Write| !matches!(write.outcome, Outcome::Acknowledged { .. });
+    let mut meanwhile = case.round.writes.iter().filter(|write| (from..=status.answered).contains(&write.settled()));
+    if meanwhile.any(|write| write.target == VIP && has_failed(write)) {
+        return None;
+    }
     let mut rows = acknowledged(from, status.answered + SECOND);
     rows.sort_unstable();
     let (first, last) = (rows.first()?, rows.last()?);
