@@ -22,6 +22,7 @@ pub(crate) const BARE: &str = "bare";
 pub(crate) const PGBATON: &str = "ocf:pgbaton:postgresql";
 const FIRST_NODE: usize = 11;
 const WITNESS: usize = 50;
+const FIRST_MACHINE: usize = 150;
 const FIRST_CLIENT: usize = 200;
 const LAST_HOST: usize = 254;
 
@@ -255,6 +256,11 @@ impl Plan {
 pub(crate) fn client_address(number: usize) -> String {
     let last = FIRST_CLIENT + number % (LAST_HOST + 1 - FIRST_CLIENT);
     format!("{NETWORK}.{last}")
+}
+
+/// The address of a client's machine. It may outlast so many clients that their addresses are used again.
+pub(crate) fn machine_address(number: usize) -> String {
+    format!("{NETWORK}.{}", FIRST_MACHINE + number % (FIRST_CLIENT - FIRST_MACHINE))
 }
 
 /// The release of Debian that the nodes run: the machine's own, unless LAB_SUITE names another.

@@ -9,7 +9,7 @@ use nix::sched::{CloneFlags, setns};
 
 use super::client::Ticket;
 use crate::error::{Doing, Result, unexpected};
-use crate::plan::client_address;
+use crate::plan::machine_address;
 use crate::{net, paths, switch, wait};
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -28,7 +28,7 @@ impl Machine {
         command.current_dir(paths::repository().join("packaging/examples")).stdin(Stdio::null());
         let sandbox = command.spawn().doing(|| format!("start {program:?}"))?;
         let sequence = Ticket::draw().sequence;
-        let machine = Self { sandbox, address: client_address(sequence) };
+        let machine = Self { sandbox, address: machine_address(sequence) };
         let ours = fs::read_link("/proc/thread-self/ns/net").ok();
         wait::until_true("the machine's network", LIMIT, || Ok(fs::read_link(machine.network()).ok() != ours))?;
         switch::order(&format!("plug client{} {}", sequence % 1000, machine.sandbox.id()))?;
