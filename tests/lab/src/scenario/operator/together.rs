@@ -14,8 +14,7 @@ use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(60);
 const ONE_AT_A_TIME: &str = "only one command runs at a time";
-const CONFIRMING: &str = "select count(*) from pg_stat_replication join pg_replication_slots on active_pid = pid \
-    where sync_state = 'quorum'";
+const CONFIRMING: &str = "select count(*) from pg_stat_replication where sync_state = 'quorum'";
 
 /// The standbys connect to the demoted primary while it still has the address, and take their slots there.
 pub(crate) fn switchover_and_back(lab: &Lab) -> Verdict {
