@@ -13,6 +13,7 @@
 ##   test             real servers, and a real cluster for the README's promises; half an hour
 ##   test-long        all tests and scenarios, upgrades and random faults; hours (needs micromamba)
 ##   test-agent       only the tests that need no cluster; tests/agent.mk has the options
+##   test-properties  the property tests with a new seed, which is printed; SEED repeats one
 ##   lab-scenarios    all scenarios; SCENARIOS="a b" picks some, SHORT=1 those of make test
 ##   lab-upgrades     upgrades a running cluster from each release, and downgrades it again
 ##   lab-faults       20 random faults of a fixed seed
@@ -149,6 +150,7 @@ test: lab-ready
 test-long: lab-ready
 	@command -v micromamba >/dev/null || echo "make: micromamba is missing: the scenarios with other versions of PostgreSQL will fail" >&2
 	@$(MAKE) --no-print-directory test-agent
+	@$(MAKE) --no-print-directory test-properties
 	@$(MAKE) --no-print-directory lab-scenarios
 	@$(MAKE) --no-print-directory lab-upgrades RELEASES="$(filter-out $(RELEASED),$(RELEASES))"
 	@$(MAKE) --no-print-directory lab-faults

@@ -22,6 +22,13 @@ test-build:
 	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --no-run
 	MAKEFLAGS= nice -n 19 $(CARGO_TEST) --quiet --no-run --test servers
 
+# `cargo test` draws the same cases in every run. The property tests are among the library's unit tests.
+.PHONY: test-properties
+test-properties: has-cargo
+	@seed=$${SEED:-$$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')}; \
+		echo "property tests with seed $$seed; to repeat them: make test-properties SEED=$$seed"; \
+		PROPTEST_RNG_SEED=$$seed $(CARGO) test --locked --package pgbaton --lib --quiet
+
 .PHONY: test-agent
 test-agent: lab-deps lab-build
 ifeq ($(SUBJECT),)
