@@ -219,9 +219,16 @@ fn what_was_fetched_is_told_before_the_promotion() {
 /// What the best has replayed nothing of, and would not for an hour.
 #[test]
 fn what_the_best_delays_is_fetched_too() {
-    let case = behind_by(1000, "");
-    case.best.sql("alter system set recovery_min_apply_delay = '1h'");
-    case.best.sql("select pg_reload_conf()");
+    let (cluster, primary, best, behind) = three_nodes();
+    behind.stop_fast();
+    best.sql("alter system set recovery_min_apply_delay = '1h'");
+    best.sql("select pg_reload_conf()");
+    wait_until("the delay", || best.sql("show recovery_min_apply_delay") == "1h");
+    primary.sql("create table late as select generate_series(1, 1000) as row");
+    let received = format!("select pg_last_wal_receive_lsn() >= '{}'", primary.sql("select pg_current_wal_lsn()"));
+    wait_until("srv2 has received everything", || best.sql(&received) == "t");
+    let case = Behind::after_crash(cluster, &primary, best, behind, "");
+    assert_eq!(case.best.sql("select to_regclass('late') is null"), "t", "srv2 has replayed the table");
     case.insist().promote().expect_code(0);
     assert_eq!(case.behind.sql(ROWS), "1000");
 }
