@@ -1,7 +1,7 @@
 //! `create --sbd` and `--qdevice`, typed from their page into bare machines, and the failures of those clusters.
 
 use super::drill::passes;
-use super::sbd::{self, busy_client, end, resets};
+use super::sbd::{self, Comeback, busy_client, end, resets};
 use crate::harness::Lab;
 use crate::harness::sites::demand;
 use crate::harness::sync::Rule;
@@ -62,7 +62,7 @@ pub(crate) fn with_watchdogs(four: &Lab) -> Verdict {
     says(four, "srv1", "pgbaton node remove srv4 --yes", 0, &[])?;
     three.wait_until_all_in_sync(Rule::Any(1))?;
     four.assert_nobody_fenced(&boots)?;
-    sbd::cut_off_the_primary(three)
+    sbd::cut_off_the_primary(three, Comeback::AtOnce)
 }
 
 /// Two nodes. No disk that holds anything is overwritten, and a killed command goes on.
@@ -93,8 +93,8 @@ pub(crate) fn with_a_shared_disk(lab: &Lab) -> Verdict {
 
     says(lab, "srv1", &format!("blkdiscard -fz {used}; {}", with(used)), 107, &["sbd_srv1 uses other disks"])?;
     sbd::cut_off_or_fence_the_other(lab)?;
-    sbd::freeze_the_primary(lab)?;
-    sbd::fail_to_stop_the_primary(lab)?;
+    sbd::freeze_the_primary(lab, Comeback::AfterFailover)?;
+    sbd::fail_to_stop_the_primary(lab, Comeback::AtOnce)?;
     sbd::lose_the_disk(lab, disk)
 }
 
@@ -110,7 +110,7 @@ pub(crate) fn with_a_quorum_device(all: &Lab) -> Verdict {
     begin_to_serve(two)?;
     sbd::lose_the_quorum_device(two, "witness")?;
     let old = two.primary()?;
-    sbd::cut_off_the_primary(two)?;
+    sbd::cut_off_the_primary(two, Comeback::AtOnce)?;
     sbd::assert_corosync_has_waited(two, &old)
 }
 
@@ -139,7 +139,7 @@ fn fall_back_on_sbd(lab: &Lab) -> Verdict {
     let dead = format!("crm_resource -r fence_{primary} --set-parameter ip --parameter-value gone-ipmi");
     lab.expect(&primary, &dead, &[0])?;
     lab.wait_until_idle()?;
-    sbd::freeze_the_primary(lab)
+    sbd::freeze_the_primary(lab, Comeback::AtOnce)
 }
 
 /// All of it at once, and a node that joins later.

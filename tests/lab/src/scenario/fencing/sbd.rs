@@ -21,20 +21,29 @@ const BREAK_STOP: &str = r#"agent=/usr/lib/ocf/resource.d/pgbaton/postgresql; cp
     printf '%s\n' '#!/bin/sh' 'case $1 in demote|stop) exit 1; esac' 'exec /run/agent "$@"' >/run/broken
     chmod +x /run/broken; mount --bind /run/broken $agent"#;
 
+/// When a node that SBD has reset boots again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Comeback {
+    /// Only another node can become the primary.
+    AfterFailover,
+    /// It may be promoted again: the delay of its start ends about when its fencing does, and it has the most WAL.
+    AtOnce,
+}
+
 pub(crate) fn primary_cut_off(lab: &Lab) -> Verdict {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
-    cut_off_the_primary(lab)?;
+    cut_off_the_primary(lab, Comeback::AfterFailover)?;
     assert_guard_refuses(lab)
 }
 
 pub(crate) fn primary_frozen(lab: &Lab) -> Verdict {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
-    freeze_the_primary(lab)
+    freeze_the_primary(lab, Comeback::AfterFailover)
 }
 
 pub(crate) fn primary_fails_to_stop(lab: &Lab) -> Verdict {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
-    fail_to_stop_the_primary(lab)
+    fail_to_stop_the_primary(lab, Comeback::AfterFailover)
 }
 
 /// The third resets itself, although `no-quorum-policy=demote` would have it serve reads.
@@ -53,8 +62,8 @@ pub(crate) fn two_of_three_lost(lab: &Lab) -> Verdict {
     end(lab, client)
 }
 
-pub(super) fn cut_off_the_primary(lab: &Lab) -> Verdict {
-    lose_the_primary(lab, |old| lab.cut(old))
+pub(super) fn cut_off_the_primary(lab: &Lab, comeback: Comeback) -> Verdict {
+    lose_the_primary(lab, comeback, |old| lab.cut(old))
 }
 
 /// Two nodes that are cut apart both keep quorum. The random delay decides which one is reset.
@@ -69,22 +78,24 @@ pub(super) fn cut_off_or_fence_the_other(lab: &Lab) -> Verdict {
 }
 
 /// Only its watchdog can reset it.
-pub(super) fn freeze_the_primary(lab: &Lab) -> Verdict {
-    lose_the_primary(lab, |old| lab.freeze(old))
+pub(super) fn freeze_the_primary(lab: &Lab, comeback: Comeback) -> Verdict {
+    lose_the_primary(lab, comeback, |old| lab.freeze(old))
 }
 
-pub(super) fn fail_to_stop_the_primary(lab: &Lab) -> Verdict {
-    lose_the_primary(lab, |old| {
+pub(super) fn fail_to_stop_the_primary(lab: &Lab, comeback: Comeback) -> Verdict {
+    lose_the_primary(lab, comeback, |old| {
         lab.run(old, &["bash", "-ec", BREAK_STOP])?;
         lab.run(old, &["crm_attribute", "--lifetime=reboot", "--name=standby", "--update=on"]).map(drop)
     })
 }
 
-/// SBD has reset that node, and no other, before the next promotion. That may be its own: the delay of its start ends
-/// about when its fencing does, and it has the most WAL.
-fn lose_the_primary(lab: &Lab, fail: impl Fn(&str) -> Verdict) -> Verdict {
+/// SBD has reset that node, and no other, before the next promotion.
+fn lose_the_primary(lab: &Lab, comeback: Comeback, fail: impl Fn(&str) -> Verdict) -> Verdict {
     let (old, boots, client) = (lab.primary()?, lab.boots(), busy_client(lab)?);
     let (before, timeline) = (resets(&old)?, lab.timeline(&old)?);
+    if comeback == Comeback::AfterFailover {
+        lab.stays_off_after_fencing(&old)?;
+    }
     fail(&old)?;
     let is_promoted_again =
         || resets(&old).is_ok_and(|count| count > before) && lab.timeline(&old).is_ok_and(|now| now > timeline);
@@ -92,6 +103,12 @@ fn lose_the_primary(lab: &Lab, fail: impl Fn(&str) -> Verdict) -> Verdict {
         state.promoted.iter().any(|node| *node != old || is_promoted_again())
     })?;
     demand(resets(&old)? == before + 1, format!("SBD should have reset {old} once before the promotion"))?;
+    if comeback == Comeback::AfterFailover {
+        lab.wait_for_another_primary(&old)?;
+        client.wait_for_rows(50)?;
+        lab.boots_after_fencing(&old)?;
+        lab.power_on(&old)?;
+    }
     end(lab, client)?;
     lab.assert_only_fenced(&old, &boots)
 }
