@@ -48,7 +48,6 @@ pub(crate) fn failover_by_priority(lab: &Lab) -> Verdict {
     let name_from = |node: &str| {
         format!("exec 3<>/dev/tcp/{node}/8008; printf 'GET /primary-name HTTP/1.0\\r\\n\\r\\n' >&3; tail -1 <&3")
     };
-    lab.sql(&old, "grant pg_monitor to replicator")?;
     for node in [&old, &first] {
         lab.expect(node, "systemctl start pgbaton-health.socket", &[0])?;
         wait_for_words(lab, &preferred, &name_from(node), &old)?;

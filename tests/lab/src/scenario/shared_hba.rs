@@ -25,7 +25,7 @@ pub(crate) fn shared_hba(lab: &Lab) -> Verdict {
     on_primary("pgbaton hba add 'host all all all turst' --yes", 107, &["invalid authentication method"])?;
     types("echo local all all peer | pgbaton hba set - --yes", 107, &["shut out replication"])?;
     on_primary("pgbaton hba remove 'local all all peer' --yes", 107, &["shut out the agent"])?;
-    let edit = "EDITOR='sed -i s/trust/md5/' pgbaton hba edit --yes";
+    let edit = "EDITOR='sed -i s/scram-sha-256/ident/' pgbaton hba edit --yes";
     types(edit, 107, &["has other rules"])?;
     on_primary(edit, 107, &["streaming from", "taken back"])?;
     lab.expect(&primary, &format!("sed -n '$p' {FILE} | grep odd && sed -i '$d' {FILE}"), &[0])?;
