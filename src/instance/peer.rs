@@ -13,7 +13,7 @@ use super::rejoin::source;
 use super::server::{connect, upstream};
 use crate::policy::follow::{redirected, wanted};
 use crate::policy::overview::definition::Pairs;
-use crate::policy::overview::silence_kind::{NO_ANSWER_WITHIN, SilenceKind, THIS_NODE, UNPROVEN};
+use crate::policy::overview::silence_kind::{NO_ANSWER_WITHIN, SilenceKind, THIS_NODE, UNPROVEN, is_unprotected};
 use crate::policy::site::upstream::with_local_port;
 use crate::sys::{Deadline, Program, ProgramError, concurrently};
 use crate::types::{Conninfo, Follow, span};
@@ -123,7 +123,8 @@ impl Route {
     /// password in clear text, or relay SCRAM to a real server. Only channel binding prevents both, and it needs TLS.
     ///
     /// # Errors
-    /// [`UNPROVEN`] if the listener wants a password and has not shown that it is the server.
+    /// [`UNPROVEN`] if the listener wants a password, or lacks the TLS that is demanded, and so has not shown
+    /// that it is the server.
     pub fn ask_warily(
         &self,
         instance: &Instance,
@@ -136,6 +137,7 @@ impl Route {
                 let bound = Route(self.0.with("channel_binding", "require"));
                 bound.ask(instance, kinds, sql, limit).map_err(|_| UNPROVEN.to_owned())
             }
+            Err(why) if is_unprotected(&why) => Err(UNPROVEN.to_owned()),
             answer => answer,
         }
     }

@@ -20,6 +20,15 @@ const RECOVERING: [&str; 3] = [
     "is not yet accepting connections",
 ];
 
+/// libpq has reached a listener, and found it without the protection that the connection string demands.
+const UNPROTECTED: [&str; 4] =
+    ["channel binding", "server does not support SSL", "certificate verify failed", "does not match host name"];
+
+/// Whether a listener was turned down for `channel_binding` or `sslmode`.
+pub(crate) fn is_unprotected(complaint: &str) -> bool {
+    UNPROTECTED.into_iter().any(|words| complaint.contains(words))
+}
+
 /// The cause of a failed connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SilenceKind {
@@ -95,6 +104,13 @@ impl SilenceKind {
 mod tests {
     use super::SilenceKind::*;
     use super::*;
+
+    #[test]
+    fn a_listener_without_protection_is_told_from_none_at_all() {
+        assert!(is_unprotected("channel binding required but not supported by server's authentication request"));
+        assert!(is_unprotected("server does not support SSL, but SSL was required"));
+        assert!(!is_unprotected("Connection refused"));
+    }
 
     #[test]
     fn the_words_of_libpq_and_of_the_server_are_classified() {
