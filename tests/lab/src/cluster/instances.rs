@@ -30,7 +30,7 @@ log_truncate_on_rotation = off
 /// The last line, as pgbaton-settings(7) asks.
 const SHARED: &str = "include_if_exists = 'pgbaton_settings.conf'";
 
-/// What the client writes into, and who it is.
+/// What the client writes into, and who it is. A single-user server makes it, which `pgbaton upgrade` has to notice.
 const CLIENT: &str = "\
 create role client login;
 create schema lab authorization client;
@@ -48,8 +48,8 @@ grant execute on function pg_catalog.pg_read_binary_file(text, bigint, bigint, b
 ";
 
 /// The server for the first statements. No standby is there that their commits could wait for.
-const ALONE: &str = "-k /tmp -p 5432 -c listen_addresses= -c synchronous_standby_names= -c archive_mode=off \
-                     -c logging_collector=off -c fsync=off";
+const ALONE: &str = "-c unix_socket_directories=/tmp -c port=5432 -c listen_addresses= -c synchronous_standby_names= \
+                     -c archive_mode=off -c logging_collector=off -c fsync=off";
 
 /// Makes the instance on the first node and copies it, cleanly stopped, to the others.
 pub(crate) fn make(plan: &Plan) -> Result<()> {
@@ -110,7 +110,7 @@ fn init(plan: &Plan, database: Database, node: &str) -> Result<()> {
     let checksums = checksums_option(plan);
     let (statements, own) = match database {
         Database::First => (first_statements(plan), disk::NODE_CONF),
-        Database::Neighbour => (format!("{ROLE_BY_HAND}{CLIENT}"), disk::NEIGHBOUR_CONF),
+        Database::Neighbour => (ROLE_BY_HAND.to_owned(), disk::NEIGHBOUR_CONF),
     };
     let volume = plan.volume().display().to_string();
     // Both are made before the server runs for the first time.
@@ -126,6 +126,7 @@ fn init(plan: &Plan, database: Database, node: &str) -> Result<()> {
             --encoding=UTF8 --locale=C.UTF-8 --no-sync >/dev/null
          cat >> {pgdata}/postgresql.conf <<'END'\n{SETTINGS}include '{own}'\n{SHARED}\nEND
          {elsewhere}
+         {bindir}/postgres --single -D {pgdata} {ALONE} postgres <<'END' >/dev/null\n{CLIENT}END
          {bindir}/pg_ctl start --silent --pgdata={pgdata} -o '{ALONE}' --log=/tmp/first.log || {{ cat /tmp/first.log >&2; false; }}
          {bindir}/psql -Xq -h /tmp -p 5432 -v ON_ERROR_STOP=1 -v role=replicator <<'END' >/dev/null\n{statements}END
          {bindir}/pg_ctl stop --silent --pgdata={pgdata}\n"
@@ -150,7 +151,6 @@ fn first_statements(plan: &Plan) -> String {
         ),
         Setup::ByHand => ROLE_BY_HAND.to_owned(),
     };
-    statements += CLIENT;
     if plan.profile.has_role_of_its_own() {
         let password = if plan.profile.role == Role::Password { PASSWORD } else { "" };
         statements += &format!("create role {MONITOR_ROLE} login password '{password}';\n");
