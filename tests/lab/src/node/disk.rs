@@ -22,11 +22,11 @@ pub(crate) const NEIGHBOUR_CONF: &str = "/etc/postgresql/neighbour.conf";
 const HBA: &str = "/etc/postgresql/pg_hba.conf";
 const NEIGHBOUR_HBA: &str = "/etc/postgresql/neighbour_hba.conf";
 /// What `pg_createcluster` sets, and `node prepare` then makes replication use.
-const DEBIANS_TLS: &str = "\
-ssl = on
-ssl_cert_file = '/etc/ssl/certs/ssl-cert-snakeoil.pem'
-ssl_key_file = '/etc/ssl/private/ssl-cert-snakeoil.key'
-";
+pub(crate) const DEBIANS_TLS: [(&str, &str); 3] = [
+    ("ssl", "on"),
+    ("ssl_cert_file", "/etc/ssl/certs/ssl-cert-snakeoil.pem"),
+    ("ssl_key_file", "/etc/ssl/private/ssl-cert-snakeoil.key"),
+];
 const SHELL_FUNCTIONS: &str = "usr/lib/ocf/lib/heartbeat/ocf-shellfuncs";
 /// How Debian 12's functions set a promotion score, and what its crm_attribute understands also for -INFINITY.
 const BROKEN_CALL: &str = "${HA_SBIN_DIR}/crm_attribute -p $@";
@@ -210,7 +210,10 @@ fn node_conf(plan: &Plan, node: &Node) -> String {
     let nodes: Vec<_> = plan.cluster_nodes().map(|node| node.name.as_str()).collect();
     let profile: String = plan.profile.lines(&nodes, name).iter().map(|line| format!("{line}\n")).collect();
     let setup = match plan.profile.setup {
-        Setup::Prepared => format!("{DEBIANS_TLS}{}", created::settings(name, upstream)),
+        Setup::Prepared => {
+            let tls: String = DEBIANS_TLS.iter().map(|(name, value)| format!("{name} = '{value}'\n")).collect();
+            tls + &created::settings(name, upstream)
+        }
         Setup::ByHand => format!(
             "listen_addresses = '*'\n\
              primary_conninfo = 'host={upstream} user=replicator application_name={name} connect_timeout=3 keepalives_idle=10'\n"

@@ -636,7 +636,10 @@ pub(crate) const ALL: &[Scenario] = &[
         prepare: Some(harness::sites::build_anew),
         ..before_upgrade("major_upgrade_of_two_sites", versions::major::at_two_sites)
     },
-    Scenario { defaults: true, ..spoiling("subscriber_survives", versions::subscriber::survives, Version::AtLeast("17")) },
+    Scenario {
+        defaults: true,
+        ..spoiling("subscriber_survives", versions::subscriber::survives, Version::AtLeast("17"))
+    },
     spoiling("remote_node", remote_node::remote_node, Version::AtLeast("13")),
     on_bare_machines("create_adopts_a_server", setup::create_adopts_a_server),
     on_bare_machines("create_with_crmsh", setup::create_with_crmsh),

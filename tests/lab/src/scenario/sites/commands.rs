@@ -1,10 +1,12 @@
 //! What the administrator's commands say of two sites, and of mistakes in their configuration.
 
 use super::{assert_no_rewind_or_clone, kept_anywhere};
+use crate::cluster::created::PASSWORD;
 use crate::cluster::sites::ARBITRATOR;
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
 use crate::harness::sites::{REFUSED, Site, demand, eventually};
+use crate::node::disk::DEBIANS_TLS;
 use crate::scenario::Verdict;
 
 /// No machine of the lab has it.
@@ -116,11 +118,15 @@ fn without_ticket_constraint(site: &Site, meanwhile: impl FnOnce() -> Verdict) -
     site.change(&["cibadmin", "--create", "--scope", "constraints", "--xml-text", &constraint]).and(verdict)
 }
 
+/// It admits the replication role as the sites do.
 fn start_another_database(lab: &Lab) -> Verdict {
-    let script = "export PGDATA=/tmp/another; test ! -e $PGDATA || exit 0
-        $0/initdb --username=replicator --auth=trust --no-sync
-        echo 'host replication,all all samenet trust' >>$PGDATA/pg_hba.conf
-        $0/pg_ctl --log=$PGDATA/log --options='-h 0.0.0.0' start";
+    let tls = DEBIANS_TLS.map(|(name, value)| format!("-c {name}={value}")).join(" ");
+    let script = &format!(
+        "export PGDATA=/tmp/another; test ! -e $PGDATA || exit 0
+        $0/initdb --username=replicator --auth=scram-sha-256 --pwfile=<(echo {PASSWORD}) --no-sync
+        echo 'host replication,all all samenet scram-sha-256' >>$PGDATA/pg_hba.conf
+        $0/pg_ctl --log=$PGDATA/log --options='-h 0.0.0.0 {tls}' start"
+    );
     let bindir = lab.plan.bindir().display().to_string();
     lab.run(ARBITRATOR, &["runuser", "-u", "postgres", "--", "bash", "-ec", script, &bindir]).map(drop)
 }

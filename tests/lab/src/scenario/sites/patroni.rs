@@ -7,6 +7,7 @@ use crate::cluster::sites::{self, A, ARBITRATOR, B};
 use crate::error::{Result, unexpected};
 use crate::harness::sites::{Site, eventually};
 use crate::harness::{Lab, patroni};
+use crate::node::disk::DEBIANS_TLS;
 use crate::scenario::Verdict;
 
 const SLOT: &str = "to_pgbaton";
@@ -65,6 +66,9 @@ fn start_patroni(lab: &Lab, node: &str, etcd: &str) -> Verdict {
     let dcs = json!({ "loop_wait": 2, "slots": { SLOT: { "type": "physical" } } });
     let mut configuration = patroni::configuration(lab, "old", node, etcd, &dcs)?;
     configuration["postgresql"]["basebackup"] = json!({ "checkpoint": "fast" });
+    for (name, value) in DEBIANS_TLS {
+        configuration["postgresql"]["parameters"][name] = json!(value);
+    }
     let script = "echo \"$1\" >$0
         echo 'local replication replicator scram-sha-256' >>/etc/postgresql/pg_hba.conf
         test ! -e $2/PG_VERSION || install -o postgres -m 600 /dev/null $2/postgresql.conf

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::{ANY_ONE, ON, RECORD_IS_NOW, bring_back, lose_for_now, record_of_one, wait_for_refusal};
+use crate::cluster::created::PASSWORD;
 use crate::error::unexpected;
 use crate::harness::Lab;
 use crate::plan::VIP;
@@ -41,7 +42,7 @@ pub(crate) fn duplicate_name(lab: &Lab) -> Verdict {
     let (client, mark) = (lab.patient_client()?, lab.mark_logs()?);
 
     let program = lab.plan.bindir().join("pg_receivewal").display().to_string();
-    let connection = format!("host={VIP} user=replicator application_name={doubled}");
+    let connection = format!("host={VIP} user=replicator password={PASSWORD} application_name={doubled}");
     let pid = lab.run(other, &["bash", "-c", RECEIVE_WAL, "receive-wal", &program, &connection])?;
     let left_out = lab
         .wait_until_logged(&mark, &format!("receivers call themselves '{doubled}'"))
