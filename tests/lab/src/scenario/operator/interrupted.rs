@@ -9,7 +9,7 @@ use super::backups::{back_up, set_up};
 use crate::error::{Result, unexpected};
 use crate::harness::Lab;
 use crate::harness::operator::assert_says;
-use crate::harness::sites::Site;
+use crate::harness::sites::{Site, demand};
 use crate::scenario::Verdict;
 use crate::scenario::readme_from_bare_machines::PASSWORDS;
 use crate::scenario::setup::{assert_is_well, install_packages};
@@ -44,7 +44,7 @@ struct Row {
     /// Where it is typed.
     node: &'static str,
     line: &'static str,
-    /// Succeeds there once the command has done its work.
+    /// Succeeds there once the command has done its work, and fails before.
     proof: &'static str,
     /// Restores the state before it, so that its later steps are reached too. Without that, the runs only go on.
     undo: Option<&'static str>,
@@ -58,12 +58,24 @@ const CREATE: &str =
     "pgbaton create srv1 srv2 --sync on --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1 --yes";
 const ADD: &str = "pgbaton node add srv3 --fence fence_ipmilan ip=%n-ipmi username=admin lanplus=1";
 /// A command that has stopped watching leaves the rest to Pacemaker.
-const PROMOTED: &str = "timeout 60 sh -c 'until crm_mon -1 | grep Promoted:; do sleep 1; done'";
+const PROMOTED: &str = "timeout $PATIENCE sh -c 'until crm_mon -1 | grep Promoted:; do sleep 1; done'";
 const DRAIN: &str = "pgbaton node drain srv1 --grace 1s --yes";
 const RETURN: &str = "pgbaton node return srv1 --yes";
 const RESTORE: &str = "pgbaton restore --latest --yes";
 
-/// `sql` asks the node's own server.
+const RELOADED: &str = r#"everywhere "pg_conf_load_time() > '$(cat /run/before)'""#;
+const RESTARTED: &str = r#"everywhere "pg_postmaster_start_time() > '$(cat /run/before)'""#;
+const HAS_KEPT_ANOTHER: &str = "kept | grep -vxFf /run/kept";
+/// The server that shows a restore for inspection takes no client from the network.
+const RECOVERED: &str = r#"sql "current_setting('listen_addresses') = ''""#;
+/// For the rows: `sql` asks the node's own server, `everywhere` all three, and `kept` names what the node has kept aside.
+const FUNCTIONS: &str = r#"PATIENCE=60
+    sql() { runuser -u postgres -- psql -XAtc "select $1" | grep -x t; }
+    everywhere() { for n in srv1 srv2 srv3; do psql -h $n -U postgres -XAtc "select $1" | grep -x t || return; done; }
+    kept() { find /var/lib/postgresql/*/ -maxdepth 1 -type d -name 'main.kept*' | sort; }"#;
+/// Notes the state before a command, for its proof.
+const NOTE: &str = "date --iso-8601=ns | tr , . >/run/before; kept >/run/kept; true";
+
 #[rustfmt::skip]
 const TABLE: &[Row] = {
     use Stage::{Backups, Bare, Cluster, Drains, Sites};
@@ -71,16 +83,16 @@ const TABLE: &[Row] = {
         row(Cluster, "srv2", "pgbaton switchover --to srv2 --yes", "sql 'not pg_is_in_recovery()'", "pgbaton switchover --to srv1 --yes"),
         row(Cluster, "srv1", "pgbaton settings set work_mem=7MB --yes", "sql \"current_setting('work_mem') = '7MB'\"", "pgbaton settings unset work_mem --yes"),
         row(Cluster, "srv1", "pgbaton hba add 'host a b all md5' --yes", "sql \"exists (select from pg_hba_file_rules where user_name = '{b}')\"", "pgbaton hba unset --yes"),
-        row(Cluster, "srv1", "pgbaton reload", "pgbaton status", "true"),
+        row(Cluster, "srv1", "pgbaton reload", RELOADED, "true"),
         row(Cluster, "srv1", "pgbaton pause --yes", "pgbaton status | grep -i paused", "pgbaton resume"),
         row(Cluster, "srv1", "pgbaton resume", "! pgbaton status | grep -i paused", "pgbaton pause --yes"),
-        row(Cluster, "srv1", "pgbaton restart --yes", "pgbaton status", "true"),
+        row(Cluster, "srv1", "pgbaton restart --yes", RESTARTED, "true"),
         row(Cluster, "srv1", "pgbaton drill srv3 --yes", "crm_attribute -t nodes -N srv3 -n pgbaton_drilled -G", "crm_attribute -t nodes -N srv3 -n pgbaton_drilled -D"),
-        row(Cluster, "srv2", "pgbaton reinit srv2 --yes", "pgbaton kept list | grep kept", "true"),
-        row(Cluster, "srv2", "pgbaton kept remove $(ls -d /var/lib/postgresql/*/main.kept* | head -1) --yes", "true", ""),
+        row(Cluster, "srv2", "pgbaton reinit srv2 --yes", HAS_KEPT_ANOTHER, "true"),
+        row(Cluster, "srv2", "pgbaton kept remove $(head -1 /run/kept) --yes", "kept | diff - <(sed 1d /run/kept)", ""),
         row(Drains, "srv2", DRAIN, "pgbaton status | grep 'srv1 is drained'", RETURN),
-        row(Drains, "srv2", RETURN, "pgbaton status", DRAIN),
-        row(Backups, "srv1", RESTORE, "sql 'true'", "pgbaton restore --cancel --yes"),
+        row(Drains, "srv2", RETURN, "pgbaton status >/run/told && ! grep drained /run/told", DRAIN),
+        row(Backups, "srv1", RESTORE, RECOVERED, "pgbaton restore --cancel --yes"),
         row(Backups, "srv1", "pgbaton restore --cancel --yes", PROMOTED, RESTORE),
         row(Backups, "srv1", "pgbaton restore --accept --yes", PROMOTED, RESTORE),
         row(Sites, "b1", "pgbaton site activate --via 'ssh root@192.0.2.11' --yes", PROMOTED, "pgbaton site release --yes >/run/told && ssh root@192.0.2.11 pgbaton site activate --yes --token $(sed -n 's/^token: //p' /run/told)"),
@@ -154,8 +166,7 @@ fn while_a_device_is_checked(lab: &Lab, node: &str) -> Verdict {
 }
 
 fn shell(lab: &Lab, node: &str, line: &str) -> Result<String> {
-    let sql = r#"sql() { runuser -u postgres -- psql -XAtc "select $1" | grep -x t; }"#;
-    let output = lab.try_run(node, &["bash", "-c", &format!("{PASSWORDS}\n{sql}\n{line}")], LIMIT)?;
+    let output = lab.try_run(node, &["bash", "-c", &format!("{PASSWORDS}\n{FUNCTIONS}\n{line}")], LIMIT)?;
     let said = output.stdout + &output.stderr;
     if output.code == 0 {
         Ok(said)
@@ -171,6 +182,7 @@ fn take_rows(lab: &Lab, stage: Stage, settle: &dyn Fn(&Row) -> Verdict) -> Verdi
         // `create` also blocks them while it checks a fence device, and is rightly ended by one that follows the check.
         shell(lab, row.node, if stage == Stage::Bare { "echo beginning >/run/seen" } else { "rm -f /run/seen" })?;
         settle(row)?;
+        note_undone(lab, row)?;
         let mut count = 0;
         loop {
             let (was_interrupted, code) = interrupt(lab, row, SIGNALS[count % 2])?;
@@ -195,15 +207,24 @@ fn take_rows(lab: &Lab, stage: Stage, settle: &dyn Fn(&Row) -> Verdict) -> Verdi
                     if !was_interrupted {
                         break;
                     }
+                    note_undone(lab, row)?;
                 }
             }
         }
         if row.undo.is_none() {
             shell(lab, row.node, row.proof)?;
         }
+        demand(count > 0, format!("no signal has reached `{}`", row.line))?;
         lab.remark(format!("{count} in {}", row.line.split(' ').skip(1).take(2).collect::<Vec<_>>().join(" ")));
     }
     Ok(())
+}
+
+/// A proof that holds before its command would prove nothing.
+fn note_undone(lab: &Lab, row: &Row) -> Verdict {
+    shell(lab, row.node, NOTE)?;
+    let holds = shell(lab, row.node, &format!("PATIENCE=1\n{}", row.proof)).is_ok();
+    demand(!holds, format!("`{}` holds before `{}`", row.proof, row.line))
 }
 
 /// Returns whether there was a new step, and the exit code.
