@@ -195,6 +195,20 @@ fn record(overview: &mut Overview) {
 }
 
 #[test]
+fn a_reloaded_primary_that_was_not_asked_is_still_the_primary() {
+    let reloaded: Change = |it| {
+        record(it);
+        it.servers[0].1 = Err(Silence::NotAsked(String::new()));
+        let primary = &mut it.status.members[0];
+        (primary.role, primary.score, primary.state) =
+            (Some(Role::Standby), Some(Score::ELECTED), Some("primary".into()));
+    };
+    let lacks_primary = |changes| issues(&facts(changes)).iter().any(|it| it.row.id == "no-primary");
+    let demoted: Change = |it| it.status.members[0].state = Some("streaming".into());
+    assert_eq!([&[reloaded][..], &[reloaded, demoted]].map(lacks_primary), [false, true]);
+}
+
+#[test]
 fn only_a_server_that_is_known_to_run_gets_a_password_without_proof() {
     let doubts: [Change; 5] = [
         |it| it.status.members[1].role = None,

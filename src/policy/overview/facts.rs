@@ -146,7 +146,19 @@ impl Overview {
     /// The role of a node's instance: what its server says, else what Pacemaker believes.
     #[must_use]
     pub fn role(&self, member: &Member) -> Option<Role> {
-        self.server(&member.name).map(|server| server.role).or(member.role)
+        match self.answer(&member.name) {
+            Some(Ok(server)) => Some(server.role),
+            Some(Err(_)) if self.is_reloaded_primary(member) => Some(Role::Primary),
+            Some(Err(_)) | None => member.role,
+        }
+    }
+
+    /// After a reload, Pacemaker shows the primary as unpromoted until it has promoted it once more.
+    fn is_reloaded_primary(&self, member: &Member) -> bool {
+        member.role == Some(Role::Standby)
+            && member.score >= Some(Score::ELECTED)
+            && member.instance_state().is_some_and(|state| state.is_primary())
+            && self.durable.record.as_ref().is_some_and(|record| record.primary == member.name)
     }
 
     /// The nodes that are, or may still be, primaries.
