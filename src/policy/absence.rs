@@ -237,7 +237,7 @@ mod tests {
                 1,
                 "no: without srv2, pgsql could not commit: by your",
             ),
-            (&[|it| server(it, 0).standby_names = Some("ANY 1 (srv2, srv3)".into())], 1, "yes [\"your sync"),
+            (&[|it| server(it, 0).standby_names = Some("ANY 1 (srv2, srv3)".into())], 1, "yes []"),
         ];
         for (changes, index, expected) in rows {
             let verdict = verdict(&facts(changes), *index, Remains::Primary, IfPrimary::SwitchOver);
