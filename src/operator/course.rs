@@ -13,7 +13,6 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::{Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
@@ -128,7 +127,7 @@ pub(super) fn await_turn(out: Output, time: Duration) -> Result<(), Error> {
     outcome
 }
 
-/// Runs `work` with the turn, for which it waits. A command that it starts with [`lend_turn`] acts in that turn.
+/// Runs `work` with the turn, for which it waits. A command that it starts with the variable [`lent_turn`] acts in it.
 pub(super) fn in_awaited_turn<T>(
     options: &Options,
     time: Duration,
@@ -140,8 +139,8 @@ pub(super) fn in_awaited_turn<T>(
     outcome
 }
 
-pub(super) fn lend_turn(child: &mut Command) {
-    child.env(LENDER, std::process::id().to_string());
+pub(super) fn lent_turn() -> (&'static str, String) {
+    (LENDER, std::process::id().to_string())
 }
 
 fn has_parents_turn() -> bool {

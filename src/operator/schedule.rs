@@ -180,7 +180,7 @@ fn execute(context: &Context, entry: &Scheduled) -> Result<(), Error> {
     let mut command = Command::new("/proc/self/exe");
     command.args(["--json", "--resource", &context.definition.resource]).args(entry.command.split(' ')).arg("--yes");
     command.args(entry.reason.iter().map(|reason| format!("--reason={reason}"))).env("SUDO_USER", &entry.user);
-    course::lend_turn(&mut command);
+    command.envs([course::lent_turn()]);
     let output =
         command.stderr(Stdio::inherit()).output().map_err(|error| Exit::Attention.because(error.to_string()))?;
     let told: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
