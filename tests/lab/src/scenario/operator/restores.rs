@@ -129,6 +129,8 @@ pub(crate) fn with_barman(lab: &Lab) -> Verdict {
     let [_, _, host] = &lab.cast()?;
     for node in lab.nodes() {
         lab.run(&node, &["bash", "-ec", SSH, &lab.plan.node(host)?.address])?;
+        lab.expect(&node, "echo 'host replication postgres samenet trust' >>/etc/postgresql/pg_hba.conf", &[0])?;
+        lab.have_files_read(&node)?;
     }
     // Its checks make the directories that WAL is delivered to.
     lab.type_in(host, "barman check main")?;
