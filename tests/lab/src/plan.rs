@@ -222,7 +222,11 @@ impl Plan {
     /// PAF cannot take a crashed primary back: its nodes boot without their cluster services after fencing,
     /// as its documentation advises.
     pub(crate) fn agent_takes_crashed_primary_back(&self) -> bool {
-        !self.agent.ends_with(":pgsqlms")
+        !self.is_of_paf()
+    }
+
+    pub(crate) fn is_of_paf(&self) -> bool {
+        self.agent.ends_with(":pgsqlms")
     }
 
     /// In synchronous mode the shell agent makes one standby of several promotable.

@@ -212,7 +212,13 @@ fn node_conf(plan: &Plan, node: &Node) -> String {
     let setup = match plan.profile.setup {
         Setup::Prepared => {
             let tls: String = DEBIANS_TLS.iter().map(|(name, value)| format!("{name} = '{value}'\n")).collect();
-            tls + &created::settings(name, upstream)
+            let settings = tls + &created::settings(name, upstream);
+            // PAF leaves its server root's HOME, where libpq would look for the password.
+            if plan.is_of_paf() {
+                settings.replace(" user=", " passfile=/var/lib/postgresql/.pgpass user=")
+            } else {
+                settings
+            }
         }
         Setup::ByHand => format!(
             "listen_addresses = '*'\n\
