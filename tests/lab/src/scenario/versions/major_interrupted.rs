@@ -6,19 +6,20 @@ use super::major::{
 };
 use super::upgrades::{assert_all_run, install_everywhere};
 use crate::error::Result;
-use crate::harness::sites::demand;
+use crate::harness::sites::{REFUSED, demand};
 use crate::harness::sync::Rule;
 use crate::harness::{Client, Lab};
+use crate::run::Output;
 use crate::scenario::Verdict;
 use crate::scenario::setup::says;
 use crate::wait::{self, Seen};
 
 const UPGRADE: &str = "pgbaton upgrade --to 17 --yes";
 
-/// Runs the upgrade, and $1 as soon as $0 holds. It exits with 99 if the command ends before that.
+/// Runs the upgrade, and $1 as soon as $0 holds. If the command ends before that, it exits with 99, or with a refusal's code.
 const STRIKE: &str = r#"cd /var/lib/postgresql/15; said=/var/log/said; : >$said
     pgbaton upgrade --to 17 --yes >>$said 2>&1 &
-    until eval "$0"; do kill -0 $! 2>/dev/null || { cat $said; exit 99; }; sleep 0.005; done
+    until eval "$0"; do kill -0 $! 2>/dev/null || { cat $said; wait $!; exit $(($? == 107 ? 107 : 99)); }; sleep 0.005; done
     eval "$1"; wait $!; code=$?; cat $said; exit $code"#;
 
 /// The moments, as conditions for the shell.
@@ -49,24 +50,43 @@ fn set_up(lab: &Lab) -> Result<(String, Client)> {
 
 /// Returns the command's exit code and what it has said. A node that has just booted may refuse for a while.
 fn strike(lab: &Lab, node: &str, moment: &str, blow: &str) -> Result<(i32, String)> {
-    wait::until(&format!("the moment `{moment}`"), LIMIT, || {
+    let (code, said) = wait::until(&format!("the moment `{moment}`"), LIMIT, || {
         let boots = lab.boots();
         let output = lab.try_run(node, &["bash", "-c", STRIKE, moment, blow], LIMIT);
         if lab.boots().get(node) != boots.get(node) {
             return Ok(Seen::Yes((0, String::new())));
         }
         let output = output?;
-        Ok(if output.code == 99 { Seen::NotYet(output.stdout) } else { Seen::Yes((output.code, output.stdout)) })
-    })
+        Ok(unless_refused(output))
+    })?;
+    demand(code != 99, format!("the upgrade has ended before `{moment}`:\n{said}"))?;
+    Ok((code, said))
+}
+
+/// A refusal has changed nothing, so it is the only outcome after which a command is typed again.
+fn unless_refused(output: Output) -> Seen<(i32, String)> {
+    let said = output.stdout + &output.stderr;
+    if output.code == REFUSED { Seen::NotYet(said) } else { Seen::Yes((output.code, said)) }
+}
+
+/// The first attempt that is not refused has to succeed.
+fn succeeds(lab: &Lab, node: &str, line: &str) -> Verdict {
+    let attempt = || {
+        Ok(lab
+            .try_run(node, &["bash", "-c", line], LIMIT)
+            .map_or_else(|error| Seen::Yes((-1, error.to_string())), unless_refused))
+    };
+    let (code, said) = wait::until(&format!("`{line}` that is not refused"), LIMIT, attempt)?;
+    demand(code == 0, format!("`{line}` on {node} has ended with {code}:\n{said}"))
 }
 
 fn assert_is_upgraded(lab: &Lab, node: &str, before: &str, client: Client) -> Verdict {
-    wait::until("the end of the upgrade", LIMIT, || says(lab, node, UPGRADE, 0, &[]).map(Seen::Yes))?;
-    lab.clean_up_failures()?;
+    succeeds(lab, node, UPGRADE)?;
     lab.wait_for_full_strength_within(LIMIT)?;
     lab.wait_until_all_in_sync(Rule::Any(1))?;
     client.wait_for_rows(50)?;
     lab.finish(client)?;
+    lab.assert_no_failures()?;
     assert_all_run(lab, MIDDLE)?;
     assert_all_have_the_rows(lab, "/usr/lib/postgresql/17/bin", before)?;
     lab.wait_until_all_is_well(node)
@@ -129,12 +149,15 @@ pub(crate) fn cancelled(lab: &Lab) -> Verdict {
     let [lost, other, _] = lab.cast()?;
     lab.stays_off_after_fencing(&lost)?;
     strike(lab, &lost, LINKING, CUT_POWER)?;
-    wait::until("the cancellation", LIMIT, || cancel(&other).map(Seen::Yes))?;
+    succeeds(lab, &other, "pgbaton upgrade --cancel --yes")?;
     client.wait_for_rows(50)?;
     lab.power_on(&lost)?;
     lab.wait_for_failure("start", &lost)?;
     says(lab, &lost, UPGRADE, 107, &["--cancel first"])?;
     cancel(&lost)?;
+    let failures = lab.state()?.failures;
+    let is_its_start = |failure: &String| failure.starts_with(&format!("pgsql_start_0 on {lost}"));
+    demand(failures.iter().all(is_its_start), format!("only the start on {lost} should have failed: {failures:?}"))?;
     lab.clean_up_failures()?;
     assert_is_as_before()?;
 
