@@ -18,7 +18,6 @@ use super::{Clock, checker, commands, conditions, draw, load, sequences};
 use crate::bench::contender::Contender;
 use crate::cluster::build::Wish;
 use crate::error::{Doing, Result, unexpected};
-use crate::harness::conditions::Condition;
 use crate::harness::machine::Machine;
 use crate::harness::{Lab, full_strength};
 use crate::node::power_cut::Disks;
@@ -311,10 +310,8 @@ impl Runner {
             Some(_) => Box::new((1..).zip(commands::draw::rounds(seed))),
             None => Box::new(self.wanted_rounds(args).map(|(number, faults)| (number, (Vec::new(), faults)))),
         };
-        let script = move |((number, (administrators, faults)), condition): (
-            (usize, (Vec<_>, Vec<_>)),
-            Option<(Condition, _)>,
-        )| {
+        let drawn = rounds.zip(conditions::draw(seed, self.wish.nodes.clone()));
+        drawn.map(move |((number, (administrators, faults)), condition)| {
             let condition = condition.filter(|_| !args.without.contains(&Extra::Conditions));
             // Such a link carries some megabytes a second, and a standby would take minutes to catch up. Commands are
             // refused for a standby that lags.
@@ -322,8 +319,7 @@ impl Runner {
             let has_load = !is_thin && administrators.is_empty() && !args.without.contains(&Extra::Load);
             let load_mb = if has_load { load::megabytes(seed, number, &faults) } else { 0 };
             (number, Script { faults, administrators, load_mb, condition })
-        };
-        rounds.zip(conditions::draw(seed, self.wish.nodes.clone())).map(script)
+        })
     }
 
     /// The faults of those that were asked for, with their numbers.
