@@ -13,12 +13,13 @@ use crate::sys::{Deadline, Pace};
 /// How long a terminated sender may take to exit.
 const EXITING: Duration = Duration::from_millis(500);
 
-/// Before a promotion. A demoted primary still has the virtual address for a moment, and the standbys connect to it.
+/// For a standby. A demoted primary still has the virtual address for a moment, and the standbys connect to it. Their
+/// senders have nothing left to send, and each keeps a core busy once the timeline has ended (seen with 15).
 pub(crate) fn end_all_dead(cx: &Context, session: &Session) {
     end_dead_among(cx, session, |_| true);
 }
 
-/// For a monitor, which spares itself the kernel's list while the standbys reply.
+/// For the primary's monitor, which spares itself the kernel's list while the standbys reply.
 pub(super) fn end_unanswered_dead(cx: &Context, session: &Session) {
     end_dead_among(cx, session, |sender| sender.is_unanswered);
 }

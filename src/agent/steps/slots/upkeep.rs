@@ -43,7 +43,10 @@ fn look_after_slots(cx: &Context, role: Role, session: &Session, notes: &mut Slo
     let deadline = cx.deadline().at_most(TIME);
     let Some(facts) = slots::read(session, deadline).map_err(Failure::of)? else { return Ok(()) };
     if own_slots(&facts.slots).iter().any(|own| own.slot.user.is_some()) {
-        senders::end_unanswered_dead(cx, session);
+        match role {
+            Role::Primary => senders::end_unanswered_dead(cx, session),
+            Role::Standby => senders::end_all_dead(cx, session),
+        }
     }
     notes.refused.retain(|_, since| time_since(*since) < REMEMBERED);
     let used = is_used(wish, facts.version, facts.bound.is_some());

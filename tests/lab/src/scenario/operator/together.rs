@@ -13,6 +13,8 @@ use crate::scenario::Verdict;
 use crate::wait;
 
 const LIMIT: Duration = Duration::from_secs(60);
+/// Three monitors of a standby, and half of `wal_sender_timeout`.
+const BEFORE_TIMEOUT: Duration = Duration::from_secs(30);
 const ONE_AT_A_TIME: &str = "only one command runs at a time";
 const CONFIRMING: &str = "select count(*) from pg_stat_replication where sync_state = 'quorum'";
 
@@ -29,6 +31,10 @@ pub(crate) fn switchover_and_back(lab: &Lab) -> Verdict {
     }
     let refused = lab.server_log(&first)?.matches("is active for PID").count();
     demand(refused == 0, format!("{first} has refused a standby its slot {refused} times"))?;
+    let senders = "select count(*) from pg_stat_replication where application_name <> 'pgbaton'";
+    wait::until_true("the end of the former primary's WAL senders", BEFORE_TIMEOUT, || {
+        Ok(lab.sql(&second, senders)? == "0")
+    })?;
     lab.finish(client)?;
     lab.assert_no_failures()
 }
