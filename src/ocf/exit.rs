@@ -55,12 +55,19 @@ fn summary(reason: &str) -> String {
     let beginnings = condensed.char_indices().rev().filter(|(at, _)| *at <= SHOWN);
     let (words, characters): (Vec<_>, Vec<_>) = beginnings.partition(|(at, c)| *c == ' ' && *at > SHOWN / 4);
     let cut = words.into_iter().chain(characters).map(|(at, _)| format!("{}{ELLIPSIS}", &condensed[..at]));
-    // The server's details and hints stand in parentheses, and are left out whole.
+    // The server's details and hints stand in parentheses, and are cut after a sentence, or left out.
+    let ends = condensed.rmatch_indices(['.', '?']).filter(|(at, _)| condensed[at + 1..].starts_with(' '));
+    let sentences = ends.map(|(at, _)| &condensed[..=at]).filter(|text| is_in_parentheses(text));
+    let with_sentences = sentences.map(|text| format!("{text})"));
     let without_details = condensed.rmatch_indices(" (").map(|(at, _)| condensed[..at].to_owned());
-    let is_whole = |text: &String| text.matches('(').count() <= text.matches(')').count();
-    let whole = clauses.chain([condensed.clone()]).chain(without_details.filter(|text| text.len() > SHOWN / 4));
-    let mut texts = whole.filter(is_whole).chain(cut);
+    let shorter = with_sentences.chain(without_details.filter(|text| text.len() > SHOWN / 4));
+    let whole = clauses.chain([condensed.clone()]).chain(shorter);
+    let mut texts = whole.filter(|text| !is_in_parentheses(text)).chain(cut);
     texts.find_map(|text| with_pointer(&text, reason)).unwrap_or_default()
+}
+
+fn is_in_parentheses(beginning: &str) -> bool {
+    beginning.matches('(').count() > beginning.matches(')').count()
 }
 
 /// `None` if the text does not fit. The pointer may be left out for lack of room, unless it has to name what `status` looks
@@ -155,5 +162,12 @@ mod tests {
         let reason =
             format!("{error} (This error usually means that the request was too large; reduce shared_buffers)");
         assert_eq!(shown(&reason), format!("{error}{}", POINTERS[0]));
+    }
+
+    #[test]
+    fn a_hint_keeps_the_sentences_that_fit() {
+        let kept = "could not bind IPv4 address \"127.0.0.1\": Address already in use (Is another postmaster already \
+                    running on port 39541?";
+        assert_eq!(shown(&format!("{kept} If not, wait a few seconds and retry); FATAL")), format!("{kept})"));
     }
 }
