@@ -43,6 +43,9 @@ pub(crate) fn switchover_and_back(lab: &Lab) -> Verdict {
 pub(crate) fn two_drills(lab: &Lab) -> Verdict {
     let [primary, one, other] = lab.cast()?;
     let (boots, server) = (lab.boots(), lab.server_of(&primary)?);
+    // Each drill is typed on the other's target, whose terminal has to live until the refusal is printed. The lab's
+    // devices would cut its power sooner than a busy node can tell that the first command is alive.
+    delay_fencing(lab, [&one, &other], &["--set-parameter", "pcmk_delay_base", "--parameter-value", "10s"])?;
     lab.wait_until_all_is_well(&primary)?;
     let drill = |console: &str, node: &str| lab.type_in(console, &format!("pgbaton drill {node} --yes"));
     let (first, second) = thread::scope(|scope| {
@@ -58,7 +61,15 @@ pub(crate) fn two_drills(lab: &Lab) -> Verdict {
     };
     assert_says(&refusal, &[&format!("root@{console} runs 'drill {victim}' since"), ONE_AT_A_TIME])?;
     lab.assert_only_fenced(victim, &boots)?;
-    demand(lab.server_of(&primary)? == server, "the primary was restarted")
+    demand(lab.server_of(&primary)? == server, "the primary was restarted")?;
+    delay_fencing(lab, [&one, &other], &["--delete-parameter", "pcmk_delay_base"])
+}
+
+fn delay_fencing(lab: &Lab, nodes: [&str; 2], change: &[&str]) -> Verdict {
+    for node in nodes {
+        lab.run_somewhere(&[&["crm_resource", "-r", &format!("fence_{node}")], change].concat())?;
+    }
+    lab.wait_until_idle()
 }
 
 /// A drain with a long query waits, and holds the turn meanwhile.
