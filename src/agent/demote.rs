@@ -11,8 +11,8 @@ use super::steps::server::{startup, stopping};
 use super::steps::{slots, sync};
 use crate::instance::files::signal_file;
 use crate::instance::process::{progress, shutdown};
-use crate::instance::rejoin::upgrade::aside::is_stopping_for_upgrade;
 use crate::instance::server::observe;
+use crate::instance::upgrade::aside::is_stopping_for_upgrade;
 use crate::instance::{Ending, Session};
 use crate::policy::lifecycle::demote::{
     Manner, Promotion, Step, gone_counts_as_demoted, is_the_clusters_primary, next, promotion, recovering,

@@ -16,7 +16,7 @@ mod validate;
 use std::time::Duration;
 
 use crate::instance::process::mandate;
-use crate::instance::rejoin::upgrade::marker::awaits_database;
+use crate::instance::upgrade::marker::awaits_database;
 use crate::instance::{Instance, reconnection};
 use crate::ocf::{Action, Environment, Meta, Request, meta_data};
 use crate::sys::Timing;

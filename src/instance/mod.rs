@@ -1,10 +1,12 @@
 //! The local PostgreSQL: facts read from it, orders given to it. It knows nothing of the cluster.
 //!
-//! The modules are layers, and each uses only those before it: [`files`], [`process`], [`wal`], [`server`], [`rejoin`],
-//! [`position`]. [`peer`] and [`portrait`] use its credentials to ask the servers of other nodes.
+//! The modules are layers, and each uses only those before it: [`files`], [`process`], [`wal`], [`server`],
+//! `directories`, [`rejoin`], [`position`]. `restore` and `upgrade` stand beside the rejoin, whose worker fills their
+//! standbys. [`peer`] and [`portrait`] use its credentials to ask the servers of other nodes.
 
 pub(crate) mod address;
 pub mod checkup;
+pub(crate) mod directories;
 pub mod files;
 pub(crate) mod installation;
 pub mod listener;
@@ -17,8 +19,10 @@ pub(crate) mod prepared;
 pub mod process;
 pub(crate) mod reconnection;
 pub mod rejoin;
+pub(crate) mod restore;
 pub mod server;
 pub(crate) mod unit;
+pub(crate) mod upgrade;
 pub mod wal;
 
 pub use files::as_owner::AsOwnerError;

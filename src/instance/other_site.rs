@@ -2,8 +2,8 @@
 
 use super::files::data_directory;
 use super::peer::{Answer, PHYSICAL, Route, SQL};
-use super::rejoin::upgrade::marker::waiting_conninfo;
 use super::server::upstream::{self, Upstream};
+use super::upgrade::marker::waiting_conninfo;
 use super::wal::segments::parse_segment_name;
 use super::{Instance, prepared};
 use crate::parameters::Endpoint;

@@ -4,9 +4,10 @@
 use super::node::{Node, Unknown};
 use super::requirements::{Advice, advice_on_parent};
 use crate::instance::Instance;
+use crate::instance::directories::obstacles;
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
-use crate::instance::rejoin::{obstacles, supervisor};
+use crate::instance::rejoin::supervisor;
 use crate::instance::wal::reach;
 use crate::policy::rejoin::marker::{Change, Marked, Stage, Untouched, has_instance, holds_nothing};
 use crate::policy::rejoin::plan::Plan;

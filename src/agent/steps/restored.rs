@@ -3,8 +3,8 @@
 use crate::agent::context::Context;
 use crate::cluster::{members, safety_records};
 use crate::instance::Session;
+use crate::instance::directories::restored;
 use crate::instance::peer::{PHYSICAL, Route};
-use crate::instance::rejoin::restored;
 use crate::policy::election::durable::Durable;
 use crate::policy::follow::address;
 use crate::policy::restore::vote_of_restored;

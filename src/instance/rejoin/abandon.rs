@@ -8,9 +8,9 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use super::lock::take_lock;
 use super::marker::{Found, Marker, Phase, Task};
 use crate::instance::Instance;
+use crate::instance::directories::lock::take_lock;
 use crate::instance::files::as_owner;
 use crate::instance::files::io::{beside, sync_directory, sync_parent};
 use crate::instance::files::layout::{ABANDONED, VERSION, identity, marker_path};

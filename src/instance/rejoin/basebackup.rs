@@ -2,7 +2,7 @@
 //! WAL and tablespaces where this node had them.
 //!
 //! The order: check that the primary accepts this node, check everything else that could fail, move the old directory
-//! aside, make the copy in staging directories ([`super::staging`]), and move it into place once it is complete.
+//! aside, make the copy in staging directories ([`crate::instance::directories::staging`]), and move it into place once it is complete.
 
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -13,21 +13,22 @@ use nix::unistd::{AccessFlags, access};
 
 use super::abandon::keep_from_start;
 use super::complaints::{CloneFailure, Complaints};
+use super::from_backup;
 use super::hold::Hold;
-use super::kept::{self, SPARE, remove_oldest};
-use super::lock::Lock;
 use super::marker::{Marker, Phase};
-use super::outside::{self, Move, Outside};
-use super::paths::{self, resolve};
 use super::source::Source;
-use super::staging::{self, Staging};
-use super::tree::size_of;
-use super::upgrade::link;
-use super::upgrade::marker::{Upgrade, awaits_database};
-use super::{from_backup, own_files, restored, tablespaces};
 use crate::instance::Instance;
+use crate::instance::directories::kept::{self, SPARE, remove_oldest};
+use crate::instance::directories::lock::Lock;
+use crate::instance::directories::outside::{self, Move, Outside};
+use crate::instance::directories::paths::{self, resolve};
+use crate::instance::directories::staging::{self, Staging};
+use crate::instance::directories::tree::size_of;
+use crate::instance::directories::{own_files, restored, tablespaces};
 use crate::instance::files::io::sync_directory;
 use crate::instance::files::{control, layout, settings, signal_file, volume};
+use crate::instance::upgrade::link;
+use crate::instance::upgrade::marker::{Upgrade, awaits_database};
 use crate::instance::wal::unarchived;
 use crate::policy::rejoin::placing::{NewSite, Next, refusal_of_new};
 use crate::policy::restore::{backup_time, expanded, unusable};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::paths::entries;
+use crate::instance::directories::paths::entries;
 use crate::policy::rejoin::obstacles::holds_data;
 
 /// Why `pg_basebackup` has made no usable copy.

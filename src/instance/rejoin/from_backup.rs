@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
-use super::outside::{self, Outside, Places};
-use super::paths::{entries, resolve};
 use super::source::Source;
-use super::staging::Staging;
-use super::{own_files, restored, tree};
 use crate::instance::Instance;
+use crate::instance::directories::outside::{self, Outside, Places};
+use crate::instance::directories::paths::{entries, resolve};
+use crate::instance::directories::staging::Staging;
+use crate::instance::directories::{own_files, restored, tree};
 use crate::instance::files::io::{create_directories, read_bytes, read_small, remove_file, sync_directory};
 use crate::instance::files::{auto_conf, layout, settings};
 use crate::instance::process::shell;
@@ -27,7 +27,7 @@ const BETWEEN_REPORTS: Duration = Duration::from_secs(10);
 const LEFTOVERS: [&str; 5] = ["recovery.signal", "standby.signal", "promote", "postmaster.pid", "tablespace_map"];
 
 /// Whether the configuration of this directory can be read, and has no `restore_command`.
-pub(super) fn lacks_archive(instance: &Instance, data: &Path) -> bool {
+pub(in crate::instance) fn lacks_archive(instance: &Instance, data: &Path) -> bool {
     let read = settings::read_for(instance, data, &["restore_command"], Deadline::after(Duration::from_secs(30)));
     read.is_ok_and(|settings| settings.get("restore_command").is_none_or(String::is_empty))
 }
@@ -60,7 +60,7 @@ pub(super) fn run(instance: &Instance, command: &str, mut report: impl FnMut()) 
 
 /// Like [`run`], for an administrator who waits for it and may press Ctrl-C. `meanwhile` is called several times a
 /// second, and its error ends the command.
-pub(super) fn run_attended(
+pub(in crate::instance) fn run_attended(
     instance: &Instance,
     command: &str,
     timeline: Option<u32>,
@@ -104,7 +104,12 @@ fn cause_in(output: impl BufRead) -> String {
 
 /// Checks what the command has left, and makes it like a copy by `pg_basebackup`. `system` may be empty. Returns the
 /// external directories, with the tablespaces that only the backup has.
-pub(super) fn adopt(data: &Path, staging: &Staging, known: &Places, system: &str) -> Result<Places, String> {
+pub(in crate::instance) fn adopt(
+    data: &Path,
+    staging: &Staging,
+    known: &Places,
+    system: &str,
+) -> Result<Places, String> {
     let copy = &staging.of(&resolve(data));
     let needed = ["PG_VERSION", "backup_label", "global/pg_control"];
     if let Some(name) = needed.iter().find(|name| !copy.join(name).is_file()) {

@@ -14,10 +14,10 @@ use std::process::{Child, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use super::lock::Lock;
 use super::marker::Marker;
 use super::source::Source;
 use crate::instance::Instance;
+use crate::instance::directories::lock::Lock;
 use crate::instance::process::{processes, progress};
 use crate::instance::server::error::SqlError;
 use crate::instance::server::{connect, upstream};

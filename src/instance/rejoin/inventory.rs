@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::kept::{self, Kept, LIST, text_of_list};
 use super::marker::Marker;
-use super::paths::{names, resolve};
 use super::supervisor::{Rejoining, rejoining};
 use crate::instance::Instance;
+use crate::instance::directories::kept::{self, Kept, LIST, text_of_list};
+use crate::instance::directories::paths::{names, resolve};
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::sys::Deadline;
 use crate::types::KeptAside;
@@ -85,7 +85,9 @@ pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
     let (data, directory) = (instance.data_directory(), item.kept.directory());
     let why = match rejoining(instance) {
         Err(damaged) => return Some(damaged.to_string()),
-        _ if super::restore::is_unfinished(instance) => "a restore is unfinished here; accept or cancel it first",
+        _ if crate::instance::restore::is_unfinished(instance) => {
+            "a restore is unfinished here; accept or cancel it first"
+        }
         Ok(Rejoining::UnderWay(_)) => "a rewind or clone is running here; wait until this node streams",
         Ok(Rejoining::Interrupted(marker) | Rejoining::Done(marker)) if has_made(&marker, &directory) => {
             "the rewind or clone that made it is unfinished; wait until this node streams, or see pgbaton abandon"
@@ -103,7 +105,7 @@ pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
 /// A half rewound directory cannot be started. What an upgrade has set aside is no way back for this node alone, and its
 /// clone may need the space.
 fn lacks_database(data: &Path, rejoining: &Rejoining) -> bool {
-    if super::upgrade::marker::awaits_database(data) {
+    if crate::instance::upgrade::marker::awaits_database(data) {
         return false;
     }
     !data.join("PG_VERSION").exists() || matches!(rejoining, Rejoining::Interrupted(marker) if marker.touched)

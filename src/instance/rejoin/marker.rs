@@ -15,9 +15,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::control_file;
-use super::outside::{Move, Places};
-use super::paths::resolve;
+use crate::instance::directories::control_file;
+use crate::instance::directories::outside::{Move, Places};
+use crate::instance::directories::paths::resolve;
 use crate::instance::files::io::{beside, read_up_to, replace, sync_parent};
 use crate::instance::files::layout::{identity, marker_path};
 use crate::policy::rejoin::marker::{self, Control, Label, Origin, Traces, Version};

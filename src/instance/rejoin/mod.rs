@@ -7,30 +7,16 @@
 pub mod abandon;
 pub mod basebackup;
 mod complaints;
-mod control_file;
-mod from_backup;
+pub(super) mod from_backup;
 pub mod hold;
 pub mod inventory;
-pub mod keep_aside;
-mod kept;
-pub mod lock;
 pub mod marker;
-pub(crate) mod obstacles;
-pub mod outside;
-pub mod own_files;
 pub mod own_wal;
-mod paths;
-pub(crate) mod restore;
-pub(crate) mod restored;
 pub mod rewind;
 pub mod shape;
 pub mod source;
-pub mod staging;
 pub mod supervisor;
-mod tablespaces;
 pub mod target_archive;
-mod tree;
-pub(crate) mod upgrade;
 pub mod worker;
 
 pub use marker::{Found, Marker, Phase, Task};
@@ -39,5 +25,7 @@ pub use worker::work;
 // The paths of earlier releases.
 #[doc(hidden)]
 pub use self::source as passfile;
+#[doc(hidden)]
+pub use super::directories::{keep_aside, lock, outside, own_files, staging};
 #[doc(hidden)]
 pub use supervisor::Rejoining;

@@ -11,8 +11,9 @@ use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use super::keep_aside::{add_own_files, remove_own_files};
-use super::{own_files, shape, tree};
+use super::shape;
+use crate::instance::directories::keep_aside::{add_own_files, remove_own_files};
+use crate::instance::directories::{own_files, tree};
 use crate::instance::files::io::{beside, in_place_of, sync_directory, sync_parent};
 use crate::instance::files::volume::require_space_beside;
 use crate::instance::wal::segments::{is_written, parse_segment_name};
@@ -51,7 +52,7 @@ pub(super) fn begin(data: &Path) -> Result<(), String> {
 ///
 /// # Errors
 /// When there is not enough free space, with the sizes, or a file cannot be copied.
-pub(super) fn save(data: &Path, first: u64, segment_size: u64) -> Result<(), String> {
+pub(in crate::instance) fn save(data: &Path, first: u64, segment_size: u64) -> Result<(), String> {
     let kept = unfinished(data);
     let wanted = wanted(data, first, segment_size).map_err(|e| format!("cannot list the WAL: {e}"))?;
     let new: Vec<_> = wanted.into_iter().filter(|name| !is_same(data, &kept, name)).collect();
@@ -78,7 +79,7 @@ pub(super) fn save_earlier(data: &Path, kept: &Path, numbers: Range<u64>, segmen
 ///
 /// # Errors
 /// When a file cannot be copied.
-pub(super) fn finish(data: &Path, name: &Path, list: &str) -> Result<(), String> {
+pub(in crate::instance) fn finish(data: &Path, name: &Path, list: &str) -> Result<(), String> {
     let kept = unfinished(data);
     add_own_files(data, &kept, list)?;
     let add = || -> io::Result<()> {
@@ -305,7 +306,7 @@ fn sync_all(kept: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::instance::rejoin::keep_aside::{restore_own_files, restore_wal};
+    use crate::instance::directories::keep_aside::{restore_own_files, restore_wal};
 
     const SIZE: u64 = 16 << 20;
 

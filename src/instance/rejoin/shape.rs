@@ -11,8 +11,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use super::paths::{is_there, names};
-use super::tablespaces::{missing, refuse_missing_tablespace};
+use crate::instance::directories::paths::{is_there, names};
+use crate::instance::directories::tablespaces::{missing, refuse_missing_tablespace};
 use crate::instance::files::io::sync_directory;
 
 const NAME: &str = "shape";

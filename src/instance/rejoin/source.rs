@@ -7,9 +7,9 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::keep_aside::own_files_in;
 use super::marker::{Marker, Task};
-use super::paths::resolve;
+use crate::instance::directories::keep_aside::own_files_in;
+use crate::instance::directories::paths::resolve;
 use crate::instance::files::io::beside;
 use crate::instance::files::settings::{self, SettingsError};
 use crate::instance::files::{auto_conf, data_directory};
@@ -44,7 +44,7 @@ const WATCHED: [(&str, &str); 4] =
 const SETTINGS: &str = "-c search_path=pg_catalog -c statement_timeout=0";
 
 /// How to connect to the source. Secrets are held separately: they must not appear in an argument list.
-pub(super) struct Source {
+pub(in crate::instance) struct Source {
     conninfo: Conninfo,
     password: Option<String>,
     secrets: Option<SecretsFile>,
@@ -169,7 +169,7 @@ impl Source {
     }
 
     /// The same with a database, for SQL.
-    pub(super) fn conninfo_for_sql(&self) -> String {
+    pub(in crate::instance) fn conninfo_for_sql(&self) -> String {
         self.located().with("dbname", &self.database).expose().to_owned()
     }
 
@@ -280,7 +280,7 @@ impl Source {
     }
 
     /// One of PostgreSQL's programs that connects to the source.
-    pub(super) fn program(&self, instance: &Instance, owner: &Owner, name: &str) -> Program {
+    pub(in crate::instance) fn program(&self, instance: &Instance, owner: &Owner, name: &str) -> Program {
         let program = environment::as_server(instance, Program::new(instance.program(name)).owned_by(owner));
         let program = match &self.secrets {
             Some(file) => program.variable("PGSERVICEFILE", file.0.to_string_lossy()),
@@ -293,7 +293,7 @@ impl Source {
     }
 
     /// Runs one statement and returns its only value, even if clients have taken all connections.
-    pub(super) fn ask(
+    pub(in crate::instance) fn ask(
         &self,
         instance: &Instance,
         owner: &Owner,
@@ -376,7 +376,7 @@ fn service_of(conninfo: &Conninfo) -> String {
 }
 
 /// Appends `primary_conninfo` to `postgresql.auto.conf`, where the last setting wins.
-pub(super) fn append_conninfo(conninfo: &Conninfo, data: &Path) -> io::Result<()> {
+pub(in crate::instance) fn append_conninfo(conninfo: &Conninfo, data: &Path) -> io::Result<()> {
     auto_conf::append(data, &conninfo.as_setting())
 }
 

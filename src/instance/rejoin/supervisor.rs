@@ -7,8 +7,9 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 use super::marker::{Marker, Phase};
-use super::{basebackup, kept, lock, worker};
+use super::{basebackup, worker};
 use crate::instance::Instance;
+use crate::instance::directories::{kept, lock};
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::instance::files::data_directory;
 use crate::instance::files::layout::{self, identity};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::arguments::Step;
 use super::run::Run;
-use crate::instance::rejoin::restore::{self, State, Wish};
+use crate::instance::restore::{self, State, Wish};
 use crate::operator::error::{Error, refused};
 use crate::operator::output::Tone;
 use crate::operator::time;

@@ -16,8 +16,8 @@ use super::error::{Error, Exit, Outcome, refused, refused_unchanged};
 use super::options::Options;
 use super::output::Tone;
 use crate::cluster::{held, promotion_history};
-use crate::instance::rejoin::restore::ahead::{self, Fetched};
-use crate::instance::rejoin::restore::{self, Recovered, Restore, Sources, Wish};
+use crate::instance::restore::ahead::{self, Fetched};
+use crate::instance::restore::{self, Recovered, Restore, Sources, Wish};
 use crate::policy::restore::Target;
 use crate::types::{Promotion, Record, Succession};
 

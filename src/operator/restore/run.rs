@@ -6,7 +6,7 @@ use super::arguments::Arguments;
 use crate::cluster::{reserved, restore as in_cib, site};
 use crate::instance::Instance;
 use crate::instance::files::promise;
-use crate::instance::rejoin::restore::{self, Restore, State, Wish};
+use crate::instance::restore::{self, Restore, State, Wish};
 use crate::operator::context::Context;
 use crate::operator::course::{self};
 use crate::operator::error::{Error, Exit, refused};

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::run::Run;
 use crate::cluster::upgrade as in_cib;
-use crate::instance::rejoin::upgrade::marker::Upgrade;
-use crate::instance::rejoin::upgrade::{database, pg_upgrade};
+use crate::instance::upgrade::marker::Upgrade;
+use crate::instance::upgrade::{database, pg_upgrade};
 use crate::operator::course;
 use crate::operator::error::{Error, Exit};
 use crate::policy::upgrade::plan::Method;

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::arguments::Arguments;
 use crate::cluster::site;
 use crate::instance::Instance;
-use crate::instance::rejoin::upgrade::marker::Upgrade;
+use crate::instance::upgrade::marker::Upgrade;
 use crate::operator::context::Context;
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::held;

@@ -6,7 +6,7 @@ use clap::Parser;
 
 use crate::cluster::upgrade::{self as in_cib, Answer};
 use crate::instance::Instance;
-use crate::instance::rejoin::upgrade::prepare;
+use crate::instance::upgrade::prepare;
 use crate::operator::context::Context;
 use crate::operator::course;
 use crate::operator::error::{Exit, Outcome};

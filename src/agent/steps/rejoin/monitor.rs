@@ -17,7 +17,7 @@ use crate::instance::files::data_directory;
 use crate::instance::process::processes;
 use crate::instance::rejoin::marker::{Found, find};
 use crate::instance::rejoin::supervisor;
-use crate::instance::rejoin::upgrade::marker::Upgrade;
+use crate::instance::upgrade::marker::Upgrade;
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
 use crate::policy::rejoin::attempt::Attempt;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::instance::Instance;
+use crate::instance::directories::lock::Lock;
 use crate::instance::files::control::{self, ControlData};
 use crate::instance::files::settings;
-use crate::instance::rejoin::lock::Lock;
 use crate::instance::rejoin::marker::Marker;
 use crate::instance::rejoin::source::Source;
 use crate::policy::rejoin::attempt::RewindError;

@@ -24,11 +24,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::hold::Hold;
-use super::keep_aside::{clear_way, restore_after_rewind, restore_own_files, restore_wal};
-use super::kept::remove_oldest;
 use super::marker::{Marker, Phase};
-use super::tablespaces::refuse_missing_tablespace;
-use super::{control_file, obstacles, own_files, own_wal, shape};
+use super::{own_wal, shape};
+use crate::instance::directories::keep_aside::{clear_way, restore_after_rewind, restore_own_files, restore_wal};
+use crate::instance::directories::kept::remove_oldest;
+use crate::instance::directories::tablespaces::refuse_missing_tablespace;
+use crate::instance::directories::{control_file, obstacles, own_files};
 use crate::instance::files::layout::identity;
 use crate::instance::files::{auto_conf, settings, signal_file};
 use crate::instance::server::standbys::WRITE_A_RECORD;

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::context::{LONG, Rewind, SHORT};
+use crate::instance::directories::obstacles::{mounted_directories, of_mounted, refuse_bulk, shown, takes_no_files};
+use crate::instance::directories::tree::{self, Follow};
 use crate::instance::files::data_directory;
-use crate::instance::rejoin::obstacles::{mounted_directories, of_mounted, refuse_bulk, shown, takes_no_files};
-use crate::instance::rejoin::tree::{self, Follow};
 use crate::policy::rejoin::attempt::RewindError;
 use crate::policy::rejoin::obstacles::{Entry, Kind, NOT_COPIED, OPENS_EMPTY_FILES, is_in, to_rewind_from};
 use crate::sys::Deadline;

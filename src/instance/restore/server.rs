@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use super::files::{State as RestoreState, Wish};
+use crate::instance::directories::lock::Lock;
 use crate::instance::files::io::{beside, mode_for, read_small, remove_file, replace};
 use crate::instance::files::signal_file::has_recovery_signal;
 use crate::instance::files::{as_owner, control, data_directory, settings};
 use crate::instance::process::{launch, processes, shutdown};
-use crate::instance::rejoin::lock::Lock;
 use crate::instance::server::{connect, loaded, observe};
 use crate::instance::wal::{archive, history_files, timelines};
 use crate::instance::{Instance, Session};

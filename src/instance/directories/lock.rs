@@ -39,11 +39,11 @@ fn lock_unless_at_work(mut file: File) -> io::Result<Option<Flock<File>>> {
 }
 
 /// The lock of this process and of the programs that it runs.
-pub(super) struct Lock(Flock<File>);
+pub(in crate::instance) struct Lock(Flock<File>);
 
 impl Lock {
     /// Starts a program that does not inherit the lock: one that writes nothing here and may outlive the work.
-    pub(super) fn without<T>(&self, start: impl FnOnce() -> T) -> T {
+    pub(in crate::instance) fn without<T>(&self, start: impl FnOnce() -> T) -> T {
         let _ = fcntl(&*self.0, FcntlArg::F_SETFD(FdFlag::FD_CLOEXEC));
         let started = start();
         let _ = fcntl(&*self.0, FcntlArg::F_SETFD(FdFlag::empty()));
@@ -52,7 +52,7 @@ impl Lock {
 }
 
 /// Takes the lock. `None` when another worker has it.
-pub(super) fn take_lock(data: &Path) -> io::Result<Option<Lock>> {
+pub(in crate::instance) fn take_lock(data: &Path) -> io::Result<Option<Lock>> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create(true).truncate(false).mode(0o600).custom_flags(libc::O_NOFOLLOW);
     let Some(mut lock) = lock_unless_at_work(options.open(lock_path(data))?)? else { return Ok(None) };
@@ -63,7 +63,7 @@ pub(super) fn take_lock(data: &Path) -> io::Result<Option<Lock>> {
 }
 
 /// The leader of the worker's process group, while any process of the group holds the lock.
-pub(super) fn worker(data: &Path) -> Option<i32> {
+pub(in crate::instance) fn worker(data: &Path) -> Option<i32> {
     let mut options = OpenOptions::new();
     options.read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK);
     let file = options.open(lock_path(data)).ok()?;
@@ -79,14 +79,14 @@ pub(super) fn worker(data: &Path) -> Option<i32> {
 }
 
 /// The processes that hold the lock, workers or not.
-pub(super) fn holders(data: &Path) -> Vec<i32> {
+pub(in crate::instance) fn holders(data: &Path) -> Vec<i32> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     pids.filter(|pid| is_held_by(data, *pid)).collect()
 }
 
 /// Whether this process holds the lock.
-pub(super) fn is_held_by(data: &Path, pid: i32) -> bool {
+pub(in crate::instance) fn is_held_by(data: &Path, pid: i32) -> bool {
     fs::symlink_metadata(lock_path(data)).is_ok_and(|file| holds(pid, (file.dev(), file.ino())))
 }
 
@@ -105,7 +105,7 @@ fn holds(pid: i32, lock: (u64, u64)) -> bool {
 }
 
 /// Whether a process runs the agent, or a program of this directory. After an upgrade the link ends in ` (deleted)`.
-pub(super) fn is_ours(pid: i32, programs: &Path) -> bool {
+pub(in crate::instance) fn is_ours(pid: i32, programs: &Path) -> bool {
     let link = |path: String| {
         let text = fs::read_link(path).unwrap_or_default().to_string_lossy().into_owned();
         PathBuf::from(text.trim_end_matches(" (deleted)"))

@@ -10,11 +10,11 @@ use std::path::Path;
 
 use super::marker::{Upgrade, at, with_layout};
 use crate::instance::Instance;
+use crate::instance::directories::paths::is_there;
+use crate::instance::directories::{kept, outside};
 use crate::instance::files::data_directory;
 use crate::instance::files::io::{beside, sync_directory, sync_parent};
 use crate::instance::process::processes;
-use crate::instance::rejoin::paths::is_there;
-use crate::instance::rejoin::{kept, outside};
 use crate::policy::rejoin::refusal::StartRefusal;
 use crate::policy::upgrade::plan::Method;
 use crate::policy::upgrade::progress::Phase;

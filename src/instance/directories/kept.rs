@@ -17,7 +17,7 @@ use crate::types::{Lsn, Moment, Timeline};
 
 /// The name of a new kept directory, made of the time, the timeline and the LSN of the fork. If that is taken, by a
 /// rejoin within the same second or under a clock that was set back, it is that of the next free second.
-pub(super) fn new_name(data: &Path, timeline: Timeline, fork: Lsn) -> PathBuf {
+pub(in crate::instance) fn new_name(data: &Path, timeline: Timeline, fork: Lsn) -> PathBuf {
     let position = fork.to_string().replace('/', "-");
     let name = |time| beside(data, &format!(".kept-{}-{timeline}-{position}", Moment::from(time).compact()));
     let mut time = now();
@@ -29,7 +29,7 @@ pub(super) fn new_name(data: &Path, timeline: Timeline, fork: Lsn) -> PathBuf {
 
 /// Writes the `README.txt` that identifies the directory as the agent's. Its number is higher than all earlier ones,
 /// because a wrong clock would give a wrong order.
-pub(super) fn write_list(kept: &Path, data: &Path, list: &str) -> io::Result<()> {
+pub(in crate::instance) fn write_list(kept: &Path, data: &Path, list: &str) -> io::Result<()> {
     let number = all_kept(data).iter().map(|kept| kept.number).max().unwrap_or(0) + 1;
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(kept.join(LIST))?;
     file.write_all(format!("{FIRST_LINE}\n{NUMBER}{number}\n\n{list}\n").as_bytes())?;
@@ -38,11 +38,11 @@ pub(super) fn write_list(kept: &Path, data: &Path, list: &str) -> io::Result<()>
 
 /// A directory that the agent has kept aside.
 #[derive(Clone, Debug)]
-pub(super) struct Kept {
+pub(in crate::instance) struct Kept {
     /// Where it is; a link, when the data directory was one.
-    pub(super) path: PathBuf,
+    pub(in crate::instance) path: PathBuf,
     /// The data directory's path that its name begins with.
-    pub(super) data: PathBuf,
+    pub(in crate::instance) data: PathBuf,
     /// Its sequence number; 0 if an older agent made it.
     number: u64,
     /// It neither counts for `keep_aside` nor is removed for it.
@@ -50,17 +50,17 @@ pub(super) struct Kept {
     /// The primary had all of its data.
     is_spare: bool,
     /// It may hold commits that the primary lacks.
-    pub(super) has_commits: bool,
+    pub(in crate::instance) has_commits: bool,
 }
 
 impl Kept {
     /// Its path with symbolic links resolved.
-    pub(super) fn directory(&self) -> PathBuf {
+    pub(in crate::instance) fn directory(&self) -> PathBuf {
         fs::canonicalize(&self.path).unwrap_or_else(|_| self.path.clone())
     }
 
     /// Removes it. Its external directories go first: they can be found only while it exists.
-    pub(super) fn remove(&self) -> io::Result<()> {
+    pub(in crate::instance) fn remove(&self) -> io::Result<()> {
         let directory = self.directory();
         // Somebody may have copied the directory back, with links to the same external directories.
         let used: BTreeSet<_> = links(&self.data).iter().filter_map(|link| fs::canonicalize(link).ok()).collect();
@@ -79,7 +79,7 @@ impl Kept {
 }
 
 /// All kept directories of a data directory, oldest first. Only a directory with the agent's `README.txt` counts.
-pub(super) fn all_kept(data: &Path) -> Vec<Kept> {
+pub(in crate::instance) fn all_kept(data: &Path) -> Vec<Kept> {
     let mut homes = vec![data.to_owned()];
     homes.extend(Some(resolve(data)).filter(|home| home != data));
     let mut all: Vec<_> = homes.iter().flat_map(|home| kept_beside(home)).collect();
@@ -114,7 +114,7 @@ fn kept_beside(data: &Path) -> Vec<Kept> {
 ///
 /// # Errors
 /// When one cannot be removed.
-pub(super) fn remove_oldest(data: &Path, keep: u32, spared: &[&Path], used: &[PathBuf]) -> io::Result<()> {
+pub(in crate::instance) fn remove_oldest(data: &Path, keep: u32, spared: &[&Path], used: &[PathBuf]) -> io::Result<()> {
     // A removal can take long, so what is in use is looked up again for the second kind.
     for has_commits in [true, false] {
         let (all, facts): (Vec<_>, Vec<_>) = not_in_use(data, spared, used).into_iter().unzip();
@@ -131,7 +131,7 @@ pub(super) fn remove_oldest(data: &Path, keep: u32, spared: &[&Path], used: &[Pa
 ///
 /// # Errors
 /// When one cannot be removed.
-pub(super) fn remove_spare(data: &Path, spared: &[&Path], used: &[PathBuf]) -> io::Result<bool> {
+pub(in crate::instance) fn remove_spare(data: &Path, spared: &[&Path], used: &[PathBuf]) -> io::Result<bool> {
     let mut spare = not_in_use(data, spared, used);
     spare.retain(|(kept, facts)| kept.is_spare && !facts.is_current);
     for (kept, _) in &spare {
@@ -155,7 +155,7 @@ fn not_in_use(data: &Path, spared: &[&Path], used: &[PathBuf]) -> Vec<(Kept, asi
 
 /// The kept directories that are in use. Only root can see that for all processes, so the agent checks on the worker's
 /// behalf.
-pub(super) fn worked_in(data: &Path) -> Vec<PathBuf> {
+pub(in crate::instance) fn worked_in(data: &Path) -> Vec<PathBuf> {
     let used = working_directories();
     let directories = all_kept(data).into_iter().map(|kept| kept.directory());
     directories.filter(|directory| is_worked_in(directory, &used)).collect()
@@ -183,13 +183,13 @@ fn has_postmaster(directory: &Path) -> bool {
 }
 
 /// The suffix that a kept directory adds to the name of the data directory.
-pub(super) fn suffix(data: &Path, kept: &Path) -> Option<String> {
+pub(in crate::instance) fn suffix(data: &Path, kept: &Path) -> Option<String> {
     let name = |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned());
     name(kept)?.strip_prefix(&name(data)?).map(str::to_owned)
 }
 
 /// The external directories that the agent moved along with a kept directory: they have the same suffix.
-pub(super) fn moved_with(data: &Path, kept: &Path) -> Vec<PathBuf> {
+pub(in crate::instance) fn moved_with(data: &Path, kept: &Path) -> Vec<PathBuf> {
     let Some(suffix) = suffix(data, kept).filter(|suffix| suffix.starts_with(".kept-")) else { return Vec::new() };
     let mut moved = Vec::new();
     for place in links(kept).iter().filter_map(|link| fs::read_link(link).ok()) {
@@ -203,23 +203,23 @@ pub(super) fn moved_with(data: &Path, kept: &Path) -> Vec<PathBuf> {
 
 /// The `README.txt` of a kept-aside directory. It explains the directory to an administrator, and identifies it as one
 /// that the agent made. Other versions of the agent read its first lines, so they must not change.
-pub(super) const LIST: &str = "README.txt";
+pub(in crate::instance) const LIST: &str = "README.txt";
 
 /// The name that the node's own `README.txt` gets in a kept data directory.
 const OWN_LIST: &str = "README.txt.of-the-node";
-pub(super) const FIRST_LINE: &str = "Kept aside by pgbaton";
+pub(in crate::instance) const FIRST_LINE: &str = "Kept aside by pgbaton";
 const NUMBER: &str = "Number: ";
 
 /// The line for a directory whose data the primary also has.
-pub(super) const SPARE: &str = "The primary has all of it.";
+pub(in crate::instance) const SPARE: &str = "The primary has all of it.";
 
 /// The line for a directory that an administrator has had replaced. Only that person can tell what it is worth.
-pub(super) const ON_REQUEST: &str = "It stays until you remove it.";
+pub(in crate::instance) const ON_REQUEST: &str = "It stays until you remove it.";
 /// The line for a rewound directory that had no acknowledged commit beyond the fork.
-pub(super) const NO_COMMIT: &str = "No transaction was committed beyond the fork.";
+pub(in crate::instance) const NO_COMMIT: &str = "No transaction was committed beyond the fork.";
 
 /// Adds a note to the file, once, that the directory holds more than was counted.
-pub(super) fn add_commits_to_list(kept: &Path, words: &str) -> io::Result<()> {
+pub(in crate::instance) fn add_commits_to_list(kept: &Path, words: &str) -> io::Result<()> {
     let list = kept.join(LIST);
     let Some(text) = text_of_list(&list) else { return Ok(()) };
     let lines: Vec<_> = text.lines().filter(|line| *line != NO_COMMIT && *line != words).chain([words, ""]).collect();
@@ -228,24 +228,24 @@ pub(super) fn add_commits_to_list(kept: &Path, words: &str) -> io::Result<()> {
 
 /// Renames the node's own `README.txt` to make way for the agent's. An empty file is what a power loss has left of the
 /// agent's.
-pub(super) fn spare_own_list(data: &Path) -> io::Result<()> {
+pub(in crate::instance) fn spare_own_list(data: &Path) -> io::Result<()> {
     let list = data.join(LIST);
     let is_own = fs::symlink_metadata(&list).is_ok_and(|found| !found.is_dir() && found.len() > 0) && !is_list(&list);
     if is_own { fs::rename(list, data.join(OWN_LIST)) } else { Ok(()) }
 }
 
 /// Gives the node's own `README.txt` its name back.
-pub(super) fn restore_own_list(data: &Path) -> io::Result<()> {
+pub(in crate::instance) fn restore_own_list(data: &Path) -> io::Result<()> {
     let spared = data.join(OWN_LIST);
     if fs::symlink_metadata(&spared).is_ok() { fs::rename(spared, data.join(LIST)) } else { Ok(()) }
 }
 
 /// Whether this file is a `README.txt` that the agent wrote.
-pub(super) fn is_list(path: &Path) -> bool {
+pub(in crate::instance) fn is_list(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name == LIST) && text_of_list(path).is_some()
 }
 
-pub(super) fn text_of_list(list: &Path) -> Option<String> {
+pub(in crate::instance) fn text_of_list(list: &Path) -> Option<String> {
     crate::instance::files::io::read_small(list).ok().filter(|text| text.starts_with(FIRST_LINE))
 }
 

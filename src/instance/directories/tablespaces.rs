@@ -20,7 +20,7 @@ fn version_prefix(data: &Path) -> String {
 ///
 /// # Errors
 /// With the cure.
-pub(super) fn refuse_missing_tablespace(data: &Path) -> Result<(), String> {
+pub(in crate::instance) fn refuse_missing_tablespace(data: &Path) -> Result<(), String> {
     let own = version_prefix(data);
     let is_missing = |space: &PathBuf| !names(space).iter().any(|name| name.starts_with(&own));
     let spaces = entries(&data.join("pg_tblspc"));
@@ -28,20 +28,20 @@ pub(super) fn refuse_missing_tablespace(data: &Path) -> Result<(), String> {
 }
 
 /// An entry in one of the tablespaces that does not belong to this instance.
-pub(super) fn foreign_in_tablespaces(data: &Path) -> Option<PathBuf> {
+pub(in crate::instance) fn foreign_in_tablespaces(data: &Path) -> Option<PathBuf> {
     let spaces = entries(&data.join("pg_tblspc"));
     spaces.iter().find_map(|space| foreign_entry(data, space).map(|name| space.join(name)))
 }
 
 /// An entry of this tablespace other than the instance's own directory. Files of other instances must be neither moved
 /// nor removed.
-pub(super) fn foreign_entry(data: &Path, place: &Path) -> Option<String> {
+pub(in crate::instance) fn foreign_entry(data: &Path, place: &Path) -> Option<String> {
     let own = version_prefix(data);
     names(place).into_iter().find(|name| !name.starts_with(&own))
 }
 
 /// The message for a missing tablespace, given its entry in `pg_tblspc`.
-pub(super) fn missing(data: &Path, space: &Path) -> String {
+pub(in crate::instance) fn missing(data: &Path, space: &Path) -> String {
     let place = fs::read_link(space).unwrap_or_else(|_| space.to_owned());
     format!(
         "the tablespace {} is not at {}: mount its volume, or correct the link; if it was dropped, remove the link{}",
@@ -66,6 +66,6 @@ fn hint_to_create(data: &Path, place: &Path) -> Option<String> {
 }
 
 /// Quotes a path for a shell: the system user controls it, and root is asked to type it.
-pub(super) fn for_shell(path: &Path) -> String {
+pub(in crate::instance) fn for_shell(path: &Path) -> String {
     format!("'{}'", path.display().to_string().replace('\'', "'\\''"))
 }

@@ -52,7 +52,7 @@ impl From<Places> for String {
 
 impl Outside {
     /// The OID of the tablespace, if it is one.
-    pub(super) fn tablespace(&self) -> Option<&str> {
+    pub(in crate::instance) fn tablespace(&self) -> Option<&str> {
         self.link.strip_prefix("pg_tblspc").ok()?.to_str()
     }
 }
@@ -61,7 +61,7 @@ impl Outside {
 ///
 /// # Errors
 /// When a link dangles, or its target cannot be recorded in the marker.
-pub(super) fn find(data: &Path) -> Result<Places, String> {
+pub(in crate::instance) fn find(data: &Path) -> Result<Places, String> {
     let mut found = Vec::new();
     for path in links(data) {
         let link = path.strip_prefix(data).unwrap_or(&path).to_owned();
@@ -80,32 +80,32 @@ pub(super) fn find(data: &Path) -> Result<Places, String> {
 }
 
 /// A data directory that is to be moved aside.
-pub(super) struct Move<'a> {
+pub(in crate::instance) struct Move<'a> {
     /// Where it is.
-    pub(super) data: &'a Path,
+    pub(in crate::instance) data: &'a Path,
     /// Its new name; `None` when it is empty.
-    pub(super) kept: Option<&'a Path>,
+    pub(in crate::instance) kept: Option<&'a Path>,
     /// Its external directories.
-    pub(super) outside: &'a [Outside],
+    pub(in crate::instance) outside: &'a [Outside],
     /// The text for its `README.txt`.
-    pub(super) list: &'a str,
+    pub(in crate::instance) list: &'a str,
 }
 
 impl Move<'_> {
     /// Whether any of it has its new name already.
-    pub(super) fn has_begun(&self) -> bool {
+    pub(in crate::instance) fn has_begun(&self) -> bool {
         let moved = |outside: &Outside| self.aside(outside).is_some_and(|path| is_there(&path));
         self.kept.is_some_and(is_there) || self.outside.iter().any(moved)
     }
 
     /// Whether the old directory and all its external directories are still in place. False if a volume is not mounted.
-    pub(super) fn is_whole(&self) -> bool {
+    pub(in crate::instance) fn is_whole(&self) -> bool {
         self.data.join("PG_VERSION").exists() && aside::is_in_place(self.old(), &self.facts())
     }
 
     /// # Errors
     /// When one of the directories cannot be renamed, with the reason. Nothing is touched.
-    pub(super) fn refuse_what_cannot_be_moved(&self) -> Result<(), String> {
+    pub(in crate::instance) fn refuse_what_cannot_be_moved(&self) -> Result<(), String> {
         let mut all = vec![("the data directory", self.data)];
         for outside in self.outside {
             all.push((outside.link.to_str().unwrap_or_default(), &outside.place));
@@ -137,7 +137,7 @@ impl Move<'_> {
     ///
     /// # Errors
     /// When a step fails. Earlier steps are undone then, unless the data directory itself was already renamed.
-    pub(super) fn run(&self) -> Result<(), String> {
+    pub(in crate::instance) fn run(&self) -> Result<(), String> {
         loop {
             let step = next(self.old(), &self.facts());
             let Err(why) = self.take(step) else {
@@ -152,7 +152,7 @@ impl Move<'_> {
     }
 
     /// Takes one step.
-    pub(super) fn take(&self, step: Step) -> Result<(), String> {
+    pub(in crate::instance) fn take(&self, step: Step) -> Result<(), String> {
         let failed = |what: &Path| {
             let what = what.display().to_string();
             move |e: io::Error| format!("cannot move {what} aside: {e}")
@@ -177,7 +177,7 @@ impl Move<'_> {
     }
 
     /// Creates the directories again, empty, with the mode and the group that they had.
-    pub(super) fn recreate(&self) -> io::Result<()> {
+    pub(in crate::instance) fn recreate(&self) -> io::Result<()> {
         for (place, aside) in self.moved().into_iter().filter(|(place, _)| !is_there(place)) {
             let before = fs::metadata(aside)?;
             fs::create_dir(place)?;
@@ -190,12 +190,12 @@ impl Move<'_> {
     }
 
     /// Removes the directories in the old places, which must be empty.
-    pub(super) fn vacate(&self) -> io::Result<()> {
+    pub(in crate::instance) fn vacate(&self) -> io::Result<()> {
         self.moved().into_iter().map(|(place, _)| place).filter(|place| is_there(place)).try_for_each(fs::remove_dir)
     }
 
     /// Gives everything its old name back, once the places are vacant. It can be repeated.
-    pub(super) fn undo(&self) -> io::Result<()> {
+    pub(in crate::instance) fn undo(&self) -> io::Result<()> {
         if let Some(kept) = self.kept.filter(|kept| is_there(kept)) {
             fs::rename(kept, self.data)?;
             sync_parent(self.data)?;
@@ -223,7 +223,7 @@ impl Move<'_> {
         }
     }
 
-    pub(super) fn old(&self) -> Old {
+    pub(in crate::instance) fn old(&self) -> Old {
         match self.kept {
             None => Old::Nothing,
             Some(kept) if !is_there(kept) => Old::InPlace,
@@ -232,7 +232,7 @@ impl Move<'_> {
         }
     }
 
-    pub(super) fn facts(&self) -> Vec<aside::Outside> {
+    pub(in crate::instance) fn facts(&self) -> Vec<aside::Outside> {
         let fact = |outside: &Outside| {
             let aside = self.aside(outside);
             aside::Outside {
@@ -281,7 +281,7 @@ impl Move<'_> {
 
 /// Points a symbolic link of the directory elsewhere, atomically: the new link is created at the top of the directory
 /// and renamed.
-pub(super) fn lead(directory: &Path, link: &Path, to: &Path) -> io::Result<()> {
+pub(in crate::instance) fn lead(directory: &Path, link: &Path, to: &Path) -> io::Result<()> {
     let link = directory.join(link);
     let temporary = beside(&directory.join(link.file_name().unwrap_or_default()), ".pgbaton-new");
     replace_atomically(&link, &temporary, |new| symlink(to, new))?;
@@ -291,9 +291,9 @@ pub(super) fn lead(directory: &Path, link: &Path, to: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::instance::rejoin::kept::{moved_with, remove_oldest};
-    use crate::instance::rejoin::paths::resolve;
-    use crate::instance::rejoin::tablespaces::{for_shell, refuse_missing_tablespace};
+    use crate::instance::directories::kept::{moved_with, remove_oldest};
+    use crate::instance::directories::paths::resolve;
+    use crate::instance::directories::tablespaces::{for_shell, refuse_missing_tablespace};
 
     struct Scene {
         home: tempfile::TempDir,

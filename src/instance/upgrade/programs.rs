@@ -9,10 +9,10 @@ use nix::sys::signal::Signal;
 
 use super::marker::{Upgrade, as_owner, with_layout};
 use crate::instance::Instance;
+use crate::instance::directories::lock;
+use crate::instance::directories::paths::resolve;
 use crate::instance::files::io::beside;
 use crate::instance::process::{environment, shutdown};
-use crate::instance::rejoin::lock;
-use crate::instance::rejoin::paths::resolve;
 use crate::policy::lifecycle::stop::budget;
 use crate::policy::upgrade::checks::Database;
 use crate::policy::upgrade::plan::Layout;

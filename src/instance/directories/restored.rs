@@ -45,11 +45,11 @@ pub(crate) fn forget(instance: &Instance, deadline: Deadline) -> Result<(), AsOw
     as_owner::run(instance, move || remove(&data), deadline)
 }
 
-pub(super) fn write(data: &Path, needed: Option<Position>) -> io::Result<()> {
+pub(in crate::instance) fn write(data: &Path, needed: Option<Position>) -> io::Result<()> {
     let text = needed.map_or("1\n".to_owned(), |at| format!("1 {} {}\n", at.timeline, at.end));
     replace(&path(data), &beside(data, ".restored.new"), 0o600, text.as_bytes())
 }
 
-pub(super) fn remove(data: &Path) -> io::Result<()> {
+pub(in crate::instance) fn remove(data: &Path) -> io::Result<()> {
     remove_file(&path(data))
 }

@@ -11,12 +11,12 @@ use std::time::Duration;
 use super::bundle::{self, Manifest};
 use super::marker::{Upgrade, at, with_layout};
 use crate::instance::Instance;
+use crate::instance::directories::paths::resolve;
+use crate::instance::directories::staging::Staging;
 use crate::instance::files::control;
 use crate::instance::files::io::{create_directories, create_new, read_bytes, sync_parent};
 use crate::instance::rejoin::marker::Marker;
-use crate::instance::rejoin::paths::resolve;
 use crate::instance::rejoin::source::Source;
-use crate::instance::rejoin::staging::Staging;
 use crate::policy::upgrade::linking::{self, main_segment};
 use crate::policy::upgrade::plan::Layout;
 use crate::sys::{Deadline, Owner, sync_filesystem_of};
@@ -27,14 +27,14 @@ const SHORT: Duration = Duration::from_secs(60);
 const CHUNK: u32 = 4 << 20;
 
 /// How the primary is reached.
-pub(in crate::instance::rejoin) struct Primary<'a> {
-    pub(in crate::instance::rejoin) instance: &'a Instance,
-    pub(in crate::instance::rejoin) owner: &'a Owner,
-    pub(in crate::instance::rejoin) source: &'a Source,
+pub(in crate::instance) struct Primary<'a> {
+    pub(in crate::instance) instance: &'a Instance,
+    pub(in crate::instance) owner: &'a Owner,
+    pub(in crate::instance) source: &'a Source,
 }
 
 /// Fills the staging directories. After an error the old files are as they were, and the caller stages anew.
-pub(in crate::instance::rejoin) fn fill(
+pub(in crate::instance) fn fill(
     primary: &Primary<'_>,
     upgrade: &Upgrade,
     marker: &Marker,

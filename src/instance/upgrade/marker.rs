@@ -13,11 +13,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use serde::{Deserialize, Serialize};
 
 use crate::instance::Instance;
+use crate::instance::directories::outside::{Outside, Places};
+use crate::instance::directories::paths::is_there;
+use crate::instance::directories::tree;
 use crate::instance::files::io::{beside, read_small, read_up_to, remove_file, replace, sync_parent};
 use crate::instance::files::{as_owner, data_directory, layout, settings};
-use crate::instance::rejoin::outside::{Outside, Places};
-use crate::instance::rejoin::paths::is_there;
-use crate::instance::rejoin::tree;
 use crate::policy::upgrade::plan::{Layout, Method, Plan, sibling};
 use crate::policy::upgrade::progress::Phase;
 use crate::sys::{Deadline, selinux};
@@ -150,12 +150,12 @@ impl Upgrade {
     }
 
     /// Where a standby's own files wait for its new data directory.
-    pub(in crate::instance::rejoin) fn own_files(&self) -> PathBuf {
+    pub(in crate::instance) fn own_files(&self) -> PathBuf {
         self.work().join("own-files")
     }
 
     /// The external directories of the new database. A tablespace has a directory for each version.
-    pub(in crate::instance::rejoin) fn new_places(&self) -> Places {
+    pub(in crate::instance) fn new_places(&self) -> Places {
         let mut places = self.outside.clone();
         for wal in places.0.iter_mut().filter(|outside| outside.tablespace().is_none()) {
             wal.place = sibling(&wal.place, self.plan.old.major, self.plan.new.major);

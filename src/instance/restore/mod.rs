@@ -16,13 +16,14 @@ use reporter::Reporter;
 pub(crate) use server::Recovered;
 use server::{Server, soon};
 
-use super::lock::{self, Lock};
-use super::paths::{is_there, resolve};
-use super::supervisor::{Rejoining, rejoining, start_archiving};
-use super::{from_backup, obstacles, outside, restored, source, tablespaces, tree};
 use crate::instance::Instance;
+use crate::instance::directories::lock::{self, Lock};
+use crate::instance::directories::paths::{is_there, resolve};
+use crate::instance::directories::{obstacles, outside, restored, tablespaces, tree};
 use crate::instance::files::{control, data_directory, layout, promise, settings, signal_file, volume};
 use crate::instance::process::{processes, shell};
+use crate::instance::rejoin::supervisor::{Rejoining, rejoining, start_archiving};
+use crate::instance::rejoin::{from_backup, source};
 use crate::instance::server::connect;
 use crate::instance::wal::{archive, unarchived};
 use crate::policy::restore::{Target, backup_time, expanded, unusable};
@@ -303,8 +304,11 @@ impl<'a> Restore<'a> {
     }
 
     pub(crate) fn cancel(mut self) -> Result<(), Failure> {
-        if let Some(kept) =
-            self.state.kept.as_ref().filter(|it| super::kept::worked_in(self.instance.data_directory()).contains(it))
+        if let Some(kept) = self
+            .state
+            .kept
+            .as_ref()
+            .filter(|it| crate::instance::directories::kept::worked_in(self.instance.data_directory()).contains(it))
         {
             return Err(Failure::generic(format!(
                 "a server or a shell works in {}; stop or leave that first",

@@ -83,7 +83,7 @@ const LARGE: u64 = 1 << 20;
 ///
 /// # Errors
 /// When a directory cannot be read, with its path.
-pub(super) fn list(data: &Path) -> Result<Vec<PathBuf>, String> {
+pub(in crate::instance) fn list(data: &Path) -> Result<Vec<PathBuf>, String> {
     let led_to: BTreeSet<_> = links(data).iter().filter_map(|link| fs::canonicalize(link).ok()).collect();
     let mut found = Vec::new();
     list_below(data, Path::new(""), &led_to, &mut found)?;
@@ -139,7 +139,7 @@ fn is_unfinished(name: &Path) -> bool {
 }
 
 /// The bytes that a copy of these files beside the data directory takes. Hard links do not work across volumes.
-pub(super) fn size(data: &Path, list: &[PathBuf]) -> u64 {
+pub(in crate::instance) fn size(data: &Path, list: &[PathBuf]) -> u64 {
     let beside = data.parent().and_then(|parent| fs::metadata(parent).ok());
     let is_here = |found: &Metadata| beside.as_ref().is_some_and(|beside| beside.dev() == found.dev());
     let found = list.iter().filter_map(|name| fs::symlink_metadata(data.join(name)).ok());
@@ -151,7 +151,7 @@ pub(super) fn size(data: &Path, list: &[PathBuf]) -> u64 {
 ///
 /// # Errors
 /// When one cannot be copied, with its path.
-pub(super) fn bring(list: &[PathBuf], from: &Path, to: &Path) -> Result<(), String> {
+pub(in crate::instance) fn bring(list: &[PathBuf], from: &Path, to: &Path) -> Result<(), String> {
     DirBuilder::new().recursive(true).mode(0o700).create(to).map_err(|e| format!("{}: {e}", to.display()))?;
     let mut touched = BTreeSet::new();
     touched.insert(to.to_owned());
@@ -170,7 +170,7 @@ pub(super) fn bring(list: &[PathBuf], from: &Path, to: &Path) -> Result<(), Stri
 ///
 /// # Errors
 /// When it cannot be written.
-pub(super) fn bring_one(from: &Path, to: &Path) -> io::Result<()> {
+pub(in crate::instance) fn bring_one(from: &Path, to: &Path) -> io::Result<()> {
     if let Some(base) = to.parent().filter(|_| to.ends_with(TEMPORARY)) {
         DirBuilder::new().recursive(true).mode(0o700).create(base)?;
     }
@@ -221,7 +221,7 @@ fn mode_of_copy(found: &Metadata) -> u32 {
 }
 
 /// Whether the system user cannot copy an entry. Links are not followed.
-pub(super) fn is_unreadable(path: &Path) -> bool {
+pub(in crate::instance) fn is_unreadable(path: &Path) -> bool {
     let is_denied = |path: &Path| File::open(path).is_err_and(|e| e.kind() == ErrorKind::PermissionDenied);
     fs::symlink_metadata(path).is_ok_and(|found| match found.file_type() {
         // The dot also takes the permission to search it.
@@ -235,7 +235,7 @@ pub(super) fn is_unreadable(path: &Path) -> bool {
 ///
 /// # Errors
 /// When it cannot be written.
-pub(super) fn copy_durably(from: &Path, to: &Path) -> io::Result<()> {
+pub(in crate::instance) fn copy_durably(from: &Path, to: &Path) -> io::Result<()> {
     if let Some(parent) = to.parent() {
         DirBuilder::new().recursive(true).mode(0o700).create(parent)?;
     }
@@ -285,7 +285,7 @@ fn of_postgresql(data: &Path) -> Vec<(PathBuf, fs::FileType)> {
 }
 
 /// Lets the group read PostgreSQL's files if it may read the data directory, whatever modes the source has.
-pub(super) fn share_with_group(data: &Path) -> io::Result<()> {
+pub(in crate::instance) fn share_with_group(data: &Path) -> io::Result<()> {
     if fs::metadata(data)?.mode() & 0o040 == 0 {
         return Ok(());
     }
@@ -297,7 +297,7 @@ pub(super) fn share_with_group(data: &Path) -> io::Result<()> {
 }
 
 /// Makes what is in PostgreSQL's directories writable for `pg_rewind`, which overwrites or removes all of it.
-pub(super) fn clear_way_in_data(data: &Path) -> io::Result<()> {
+pub(in crate::instance) fn clear_way_in_data(data: &Path) -> io::Result<()> {
     for (name, kind) in of_postgresql(data).into_iter().filter(|(name, _)| !holds_data(name)) {
         let path = data.join(&name);
         if kind.is_file() && fs::metadata(&path)?.uid() != geteuid().as_raw() {
@@ -320,7 +320,7 @@ pub(super) fn clear_way_in_data(data: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// When one cannot be removed.
-pub(super) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path) -> io::Result<()> {
+pub(in crate::instance) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path) -> io::Result<()> {
     for name in list {
         let (here, there) = (data.join(name), kept.join(name));
         let Ok(found) = fs::symlink_metadata(&here) else { continue };
@@ -343,7 +343,7 @@ pub(super) fn clear_way(list: &[PathBuf], kept: &Path, data: &Path) -> io::Resul
 ///
 /// # Errors
 /// When a directory cannot be read.
-pub(super) fn that_came_along(own: &[PathBuf], data: &Path) -> Result<Vec<PathBuf>, String> {
+pub(in crate::instance) fn that_came_along(own: &[PathBuf], data: &Path) -> Result<Vec<PathBuf>, String> {
     let own: BTreeSet<&Path> = own.iter().map(PathBuf::as_path).collect();
     let is_needed = |name: &Path| name.to_str().is_some_and(|text| NEEDED.contains(&text));
     let all = list(data)?;
@@ -355,7 +355,7 @@ pub(super) fn that_came_along(own: &[PathBuf], data: &Path) -> Result<Vec<PathBu
 ///
 /// # Errors
 /// When the file cannot be written.
-pub(super) fn write_names(path: &Path, list: &[PathBuf]) -> io::Result<()> {
+pub(in crate::instance) fn write_names(path: &Path, list: &[PathBuf]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
     let names = list.iter().map(|name| name.display().to_string().replace('\n', "?") + "\n");
     file.write_all(names.collect::<String>().as_bytes())?;

@@ -22,7 +22,7 @@ const CATALOG: std::ops::Range<usize> = 12..16;
 const CATALOG_OF_13: u32 = 202_007_201;
 
 /// Compares the control file with the one in the `kept` directory.
-pub(super) fn compare(data: &Path, kept: &Path) -> Control {
+pub(in crate::instance) fn compare(data: &Path, kept: &Path) -> Control {
     let files = [data.join("global"), kept.to_owned()].map(|it| read_bytes(&it.join("pg_control"), LONGEST));
     let [Ok(now), Ok(before)] = files else { return Control::Unknown };
     let says = |state: u32| now.get(STATE) == Some(&state.to_ne_bytes());
@@ -37,7 +37,7 @@ pub(super) fn compare(data: &Path, kept: &Path) -> Control {
 }
 
 /// The catalog's version by the control file in this directory.
-pub(super) fn catalog_version(directory: &Path) -> Option<u32> {
+pub(in crate::instance) fn catalog_version(directory: &Path) -> Option<u32> {
     catalog_in(&read_bytes(&directory.join("pg_control"), LONGEST).ok()?)
 }
 
@@ -46,7 +46,7 @@ fn catalog_in(control: &[u8]) -> Option<u32> {
 }
 
 /// Gives `PG_VERSION` the time of the kept control file. `pg_rewind` never writes to it, and a restore does.
-pub(super) fn stamp(data: &Path, kept: &Path) -> io::Result<()> {
+pub(in crate::instance) fn stamp(data: &Path, kept: &Path) -> io::Result<()> {
     let file = File::open(data.join("PG_VERSION"))?;
     file.set_modified(fs::metadata(kept.join("pg_control"))?.modified()?)?;
     file.sync_all()

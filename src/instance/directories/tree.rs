@@ -9,7 +9,7 @@ use super::paths::links;
 
 /// Which symbolic links a walk follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Follow {
+pub(in crate::instance) enum Follow {
     /// `pg_wal` and the tablespaces.
     Data,
     /// All that lead somewhere, and not in a circle. Dangling ones are left out.
@@ -17,7 +17,7 @@ pub(super) enum Follow {
 }
 
 /// The entries below a data directory, each directory before its contents. What cannot be listed counts as empty.
-pub(super) fn walk(data: &Path, follow: Follow) -> Vec<(PathBuf, FileType)> {
+pub(in crate::instance) fn walk(data: &Path, follow: Follow) -> Vec<(PathBuf, FileType)> {
     let (mut found, mut pending, of_data) = (Vec::new(), vec![PathBuf::new()], links(data));
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(data.join(&directory)).into_iter().flatten().flatten() {
@@ -38,7 +38,7 @@ pub(super) fn walk(data: &Path, follow: Follow) -> Vec<(PathBuf, FileType)> {
 }
 
 /// Bytes of the files below a directory.
-pub(super) fn size_of(directory: &Path) -> u64 {
+pub(in crate::instance) fn size_of(directory: &Path) -> u64 {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let size = |entry: fs::DirEntry| match entry.metadata() {
         Ok(found) if found.is_dir() => size_of(&entry.path()),
@@ -53,7 +53,7 @@ fn is_circle(link: &Path) -> bool {
 }
 
 /// Adds permissions, and returns the earlier ones if that has changed them.
-pub(super) fn permit(path: &Path, bits: u32) -> io::Result<Option<Permissions>> {
+pub(in crate::instance) fn permit(path: &Path, bits: u32) -> io::Result<Option<Permissions>> {
     let found = fs::metadata(path)?;
     if found.mode() & bits == bits {
         return Ok(None);
@@ -62,14 +62,17 @@ pub(super) fn permit(path: &Path, bits: u32) -> io::Result<Option<Permissions>> 
 }
 
 /// Creates, renames or removes `path` although its directory may be read-only.
-pub(super) fn with_writable_parent(path: &Path, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+pub(in crate::instance) fn with_writable_parent(
+    path: &Path,
+    change: impl FnOnce() -> io::Result<()>,
+) -> io::Result<()> {
     let parent = path.parent().unwrap_or(path);
     let before = permit(parent, 0o200).unwrap_or_default();
     change().and(before.map_or(Ok(()), |before| fs::set_permissions(parent, before)))
 }
 
 /// Removes a file, a link, or a tree that may have read-only directories.
-pub(super) fn remove(path: &Path) -> io::Result<()> {
+pub(in crate::instance) fn remove(path: &Path) -> io::Result<()> {
     if !fs::symlink_metadata(path)?.is_dir() {
         return fs::remove_file(path);
     }

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use super::marker::{Upgrade, as_owner, at};
 use super::programs::Programs;
+use crate::instance::directories::{own_files, tree};
 use crate::instance::files::io::{beside, read_bytes, remove_file, replace};
 use crate::instance::files::{settings, shared_settings};
-use crate::instance::rejoin::{own_files, tree};
 use crate::policy::upgrade::checks::{self, WITH_PATHS};
 use crate::policy::upgrade::plan::Plan;
 use crate::types::SharedSettings;

@@ -9,13 +9,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::instance::Instance;
+use crate::instance::directories::outside::{self, Move, Places};
+use crate::instance::directories::paths::{entries, is_there, resolve};
+use crate::instance::directories::staging::{self, Staging};
+use crate::instance::directories::{kept, own_files, tree};
 use crate::instance::files::io::{beside, create_new, read_up_to, remove_file, replace, sync_directory, sync_parent};
 use crate::instance::files::signal_file::RECOVERY_SIGNAL;
 use crate::instance::files::{as_owner, auto_conf, layout};
-use crate::instance::rejoin::outside::{self, Move, Places};
-use crate::instance::rejoin::paths::{entries, is_there, resolve};
-use crate::instance::rejoin::staging::{self, Staging};
-use crate::instance::rejoin::{from_backup, kept, own_files, tree};
+use crate::instance::rejoin::from_backup;
 use crate::policy::rejoin::placing::Next;
 use crate::policy::restore::{Target, without_recovery};
 use crate::sys::{Deadline, selinux};

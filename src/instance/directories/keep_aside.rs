@@ -31,7 +31,7 @@ const REMOVED: &str = "config-removed";
 ///
 /// # Errors
 /// When there is not enough free space, with the sizes, or a file cannot be copied.
-pub(super) fn add_own_files(data: &Path, kept: &Path, list: &str) -> Result<(), String> {
+pub(in crate::instance) fn add_own_files(data: &Path, kept: &Path, list: &str) -> Result<(), String> {
     let own = own_files::list(data)?;
     require_space_beside(data, own_files::size(data, &own))?;
     own_files::bring(&own, data, &kept.join(CONFIG))
@@ -44,7 +44,7 @@ pub(super) fn add_own_files(data: &Path, kept: &Path, list: &str) -> Result<(), 
 }
 
 /// Removes the copies of the node's own files: they would bring back what an administrator deletes in the meantime.
-pub(super) fn remove_own_files(kept: &Path) -> io::Result<()> {
+pub(in crate::instance) fn remove_own_files(kept: &Path) -> io::Result<()> {
     let config = kept.join(CONFIG);
     if config.is_dir() { tree::remove(&config) } else { Ok(()) }
 }
@@ -54,7 +54,7 @@ pub(super) fn remove_own_files(kept: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// When a file cannot be copied or moved.
-pub(super) fn keep_own_files_again(data: &Path, kept: &Path) -> Result<(), String> {
+pub(in crate::instance) fn keep_own_files_again(data: &Path, kept: &Path) -> Result<(), String> {
     let (mut own, config) = (own_files::list(data)?, kept.join(CONFIG));
     own.retain(|name| is_there(&config.join(name)) || can_be_kept(data, name));
     own_files::bring(&own, data, &config)?;
@@ -82,7 +82,7 @@ fn can_be_kept(data: &Path, name: &PathBuf) -> bool {
 ///
 /// # Errors
 /// When a file cannot be put back.
-pub(super) fn restore_own_files(kept: &Path, data: &Path) -> Result<(), String> {
+pub(in crate::instance) fn restore_own_files(kept: &Path, data: &Path) -> Result<(), String> {
     take_away(kept, data, |from, to| {
         let moved = move_durably(data, from, to);
         moved.unwrap_or_else(|why| {
@@ -97,7 +97,7 @@ pub(super) fn restore_own_files(kept: &Path, data: &Path) -> Result<(), String> 
 ///
 /// # Errors
 /// When a file cannot be put back, or removed.
-pub(super) fn restore_after_rewind(kept: &Path, data: &Path) -> Result<(), String> {
+pub(in crate::instance) fn restore_after_rewind(kept: &Path, data: &Path) -> Result<(), String> {
     take_away_of_source(kept, data)?;
     put_back(kept, data)
 }
@@ -107,7 +107,7 @@ pub(super) fn restore_after_rewind(kept: &Path, data: &Path) -> Result<(), Strin
 ///
 /// # Errors
 /// When a file cannot be removed.
-pub(super) fn take_away_of_source(kept: &Path, data: &Path) -> Result<(), String> {
+pub(in crate::instance) fn take_away_of_source(kept: &Path, data: &Path) -> Result<(), String> {
     take_away(kept, data, |from, to| match is_there(to) || rename_durably(from, to).is_err() {
         true => tree::with_writable_parent(from, || fs::remove_file(from)).and_then(|()| sync_parent(from)),
         false => Ok(()),
@@ -166,7 +166,11 @@ fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// When a file cannot be removed.
-pub(super) fn clear_way(kept: &Path, data: &Path, is_directory: impl Fn(&Path) -> Option<bool>) -> Result<(), String> {
+pub(in crate::instance) fn clear_way(
+    kept: &Path,
+    data: &Path,
+    is_directory: impl Fn(&Path) -> Option<bool>,
+) -> Result<(), String> {
     let config = kept.join(CONFIG);
     let own = own_files::list(&config)?;
     let differs = |name: &&PathBuf| {
@@ -180,13 +184,13 @@ pub(super) fn clear_way(kept: &Path, data: &Path, is_directory: impl Fn(&Path) -
 
 /// The directory that holds the node's own files within a kept directory: that directory itself, if it is a whole data
 /// directory.
-pub(super) fn own_files_in(kept: &Path) -> PathBuf {
+pub(in crate::instance) fn own_files_in(kept: &Path) -> PathBuf {
     let config = kept.join(CONFIG);
     if kept.join("pg_control").is_file() && config.is_dir() { config } else { kept.to_owned() }
 }
 
 /// Restores the WAL and the control file, so that a rewind finds what it found the first time.
-pub(super) fn restore_wal(kept: &Path, data: &Path) -> io::Result<()> {
+pub(in crate::instance) fn restore_wal(kept: &Path, data: &Path) -> io::Result<()> {
     for entry in fs::read_dir(kept.join("pg_wal"))?.flatten() {
         copy_durably(&entry.path(), &data.join("pg_wal").join(entry.file_name()))?;
     }
@@ -198,7 +202,7 @@ pub(super) fn restore_wal(kept: &Path, data: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::instance::rejoin::kept::new_name;
+    use crate::instance::directories::kept::new_name;
     use crate::instance::rejoin::own_wal;
     use crate::types::{Lsn, Timeline};
 

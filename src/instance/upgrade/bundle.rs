@@ -14,9 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use super::marker::at;
 use crate::instance::ControlData;
+use crate::instance::directories::paths::is_there;
+use crate::instance::directories::{own_files, tree};
 use crate::instance::files::io::{create_directories, create_new};
-use crate::instance::rejoin::paths::is_there;
-use crate::instance::rejoin::{own_files, tree};
 use crate::policy::upgrade::linking::{End, Relation, main_segment, relation_and_suffix};
 
 const DIRECTORY: &str = "pgsql_tmp.upgrade";

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::files::on_disk;
 use crate::instance::Instance;
-use crate::instance::rejoin::staging::Staging;
+use crate::instance::directories::staging::Staging;
 use crate::sys::Deadline;
 use crate::types::size;
 

@@ -64,7 +64,10 @@ fn to_rewind_from(data: &Path, major: u32) -> Vec<String> {
 }
 
 /// Refuses files of a source that do not fit here. A rewind copies logs and dumps too, also behind links.
-pub(super) fn refuse_bulk<'a>(data: &Path, files: impl Iterator<Item = (&'a Path, u64)>) -> Result<(), String> {
+pub(in crate::instance) fn refuse_bulk<'a>(
+    data: &Path,
+    files: impl Iterator<Item = (&'a Path, u64)>,
+) -> Result<(), String> {
     let mounted = mounted_directories(data);
     let is_elsewhere = |name: &Path| {
         is_in(name, &["base", "pg_wal", "pg_tblspc"]) || mounted.iter().any(|place| name.starts_with(place))
@@ -84,7 +87,7 @@ pub(super) fn refuse_bulk<'a>(data: &Path, files: impl Iterator<Item = (&'a Path
 }
 
 /// What rules out a rewind of this directory, from whichever source.
-pub(super) fn to_rewind(data: &Path) -> Vec<String> {
+pub(in crate::instance) fn to_rewind(data: &Path) -> Vec<String> {
     let foreign: Vec<_> = foreign_in_wal(data).filter(|it| !is_cache(it)).chain(foreign_in_tablespaces(data)).collect();
     let in_words = |place: &PathBuf| {
         format!(
@@ -99,12 +102,12 @@ pub(super) fn to_rewind(data: &Path) -> Vec<String> {
 }
 
 /// Refuses directories that a clone could not rename.
-pub(super) fn refuse_unmovable(home: &Path) -> Result<(), String> {
+pub(in crate::instance) fn refuse_unmovable(home: &Path) -> Result<(), String> {
     Move { data: home, kept: None, outside: &outside::find(home)?.0, list: "" }.refuse_what_cannot_be_moved()
 }
 
 /// The mount points that a source may lack, and which `pg_rewind` would then remove.
-pub(super) fn mounted_directories(data: &Path) -> Vec<PathBuf> {
+pub(in crate::instance) fn mounted_directories(data: &Path) -> Vec<PathBuf> {
     let home = resolve(data);
     if !has_mount_point(&home) {
         return Vec::new();
@@ -116,13 +119,13 @@ pub(super) fn mounted_directories(data: &Path) -> Vec<PathBuf> {
     names.filter(|name| is_mount_point(&home.join(name))).collect()
 }
 
-pub(super) fn of_mounted(data: &Path, name: &Path) -> String {
+pub(in crate::instance) fn of_mounted(data: &Path, name: &Path) -> String {
     let path = shown(&data.join(name));
     format!("{path} is a mount point, which pg_rewind cannot remove; mount it elsewhere and link to it")
 }
 
 /// A path in one line.
-pub(super) fn shown(path: &Path) -> String {
+pub(in crate::instance) fn shown(path: &Path) -> String {
     path.display().to_string().replace(char::is_control, "?")
 }
 
@@ -168,7 +171,7 @@ fn is_changeable(path: &Path) -> bool {
 }
 
 /// Whether this is another user's directory, in which the system user cannot create a file.
-pub(super) fn takes_no_files(path: &Path) -> bool {
+pub(in crate::instance) fn takes_no_files(path: &Path) -> bool {
     let is_foreign = fs::symlink_metadata(path).is_ok_and(|found| found.is_dir() && found.uid() != geteuid().as_raw());
     is_foreign && access(path, AccessFlags::W_OK).is_err()
 }
@@ -176,7 +179,7 @@ pub(super) fn takes_no_files(path: &Path) -> bool {
 /// Refuses a network file system below the data directory: an archive that all nodes mount there would pass for this
 /// node's own files, or for files that a rewind copied. It may have been mounted since the last attempt. `pg_wal` is
 /// exempt.
-pub(super) fn refuse_shared_volume(data: &Path) -> Result<(), String> {
+pub(in crate::instance) fn refuse_shared_volume(data: &Path) -> Result<(), String> {
     let home = resolve(data);
     let shared = served_below(&home).into_iter().find(|place| *place != home.join("pg_wal"));
     shared.map_or(Ok(()), |place| {
@@ -189,12 +192,12 @@ pub(super) fn refuse_shared_volume(data: &Path) -> Result<(), String> {
 
 /// The directories in `pg_wal` that neither PostgreSQL nor the agent made: `pg_rewind` would remove them, or copy the
 /// target of the source's link.
-pub(super) fn foreign_in_wal(data: &Path) -> impl Iterator<Item = PathBuf> {
+pub(in crate::instance) fn foreign_in_wal(data: &Path) -> impl Iterator<Item = PathBuf> {
     let is_foreign = |path: &PathBuf| !["archive_status", "summaries", ASIDE].iter().any(|name| path.ends_with(name));
     entries(&data.join("pg_wal")).into_iter().filter(is_foreign).filter(|path| path.is_dir())
 }
 
 /// Whether this is a directory in which WAL-G or pg_probackup track archived or prefetched WAL. They recreate it.
-pub(super) fn is_cache(path: &Path) -> bool {
+pub(in crate::instance) fn is_cache(path: &Path) -> bool {
     ["walg_data", ".wal-g", "pbk_prefetch"].iter().any(|name| path.ends_with(name))
 }

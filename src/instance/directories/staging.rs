@@ -26,7 +26,7 @@ const LAST: &str = "PG_VERSION";
 ///
 /// # Errors
 /// When no random bytes can be read.
-pub(super) fn new_name() -> io::Result<String> {
+pub(in crate::instance) fn new_name() -> io::Result<String> {
     let mut bytes = [0; 8];
     File::open("/dev/urandom")?.read_exact(&mut bytes)?;
     Ok(format!("{PREFIX}{:016x}", u64::from_ne_bytes(bytes)))
@@ -34,43 +34,48 @@ pub(super) fn new_name() -> io::Result<String> {
 
 /// Identifies a directory, in case another takes its path later: a line `<inode>[m] <place>`, with `m` for a mount
 /// point.
-pub(super) fn claim(place: &Path) -> String {
+pub(in crate::instance) fn claim(place: &Path) -> String {
     let inode = fs::metadata(place).map(|found| found.ino()).unwrap_or_default();
     format!("{inode}{} {}", if is_mount_point(place) { "m" } else { "" }, place.display())
 }
 
 /// The staging directories of a clone. The external locations come first, the data directory last.
 #[derive(Clone, Debug)]
-pub(super) struct Staging {
-    pub(super) name: String,
-    pub(super) places: Vec<PathBuf>,
+pub(in crate::instance) struct Staging {
+    pub(in crate::instance) name: String,
+    pub(in crate::instance) places: Vec<PathBuf>,
 }
 
 impl Staging {
     /// The staging directory of this location.
-    pub(super) fn of(&self, place: &Path) -> PathBuf {
+    pub(in crate::instance) fn of(&self, place: &Path) -> PathBuf {
         place.join(&self.name)
     }
 
     /// Those of a data directory, given without links, and of its external directories.
-    pub(super) fn new(name: &str, outside: &Places, home: &Path) -> Staging {
+    pub(in crate::instance) fn new(name: &str, outside: &Places, home: &Path) -> Staging {
         let outside = outside.0.iter().map(|outside| outside.place.clone());
         Staging { name: name.to_owned(), places: outside.chain([home.to_owned()]).collect() }
     }
 
     /// The [`claim`] of each location.
-    pub(super) fn claims(&self) -> String {
+    pub(in crate::instance) fn claims(&self) -> String {
         self.places.iter().map(|place| claim(place) + "\n").collect()
     }
 
     /// The bytes copied so far.
-    pub(super) fn size(&self) -> u64 {
+    pub(in crate::instance) fn size(&self) -> u64 {
         self.places.iter().map(|place| tree::size_of(&self.of(place))).sum()
     }
 
     /// Makes a copy this node's: its modes, its links to the final locations, and its own files from `kept`.
     /// Tablespaces that the copy lacks are forgotten; their locations stay empty.
-    pub(super) fn fit(&self, copy: &Path, outside: &mut Places, kept: Option<&Path>) -> Result<(), String> {
+    pub(in crate::instance) fn fit(
+        &self,
+        copy: &Path,
+        outside: &mut Places,
+        kept: Option<&Path>,
+    ) -> Result<(), String> {
         own_files::share_with_group(copy).map_err(|e| format!("cannot read {}: {e}", copy.display()))?;
         outside.0.retain(|Outside { link, place }| {
             let is_used = fs::read_link(copy.join(link)).ok() == Some(self.of(place));
@@ -86,7 +91,7 @@ impl Staging {
     }
 
     /// The next step.
-    pub(super) fn next(&self, is_whole: bool, claims: &str) -> Next {
+    pub(in crate::instance) fn next(&self, is_whole: bool, claims: &str) -> Next {
         let places: Vec<_> = self.places.iter().map(|place| self.look_at(place, claims)).collect();
         placing::next(is_whole, &places)
     }
@@ -106,7 +111,7 @@ impl Staging {
     }
 
     /// Creates empty staging directories, and removes those of earlier attempts.
-    pub(super) fn make(&self) -> Result<(), String> {
+    pub(in crate::instance) fn make(&self) -> Result<(), String> {
         for place in &self.places {
             self.make_in(place)
                 .map_err(|e| format!("cannot create a staging directory in {}: {e}", place.display()))?;
@@ -115,7 +120,7 @@ impl Staging {
     }
 
     /// Removes the staging directories, including those of earlier attempts.
-    pub(super) fn remove(&self) -> io::Result<()> {
+    pub(in crate::instance) fn remove(&self) -> io::Result<()> {
         self.places.iter().try_for_each(|place| remove_in(place))
     }
 
@@ -127,7 +132,7 @@ impl Staging {
     }
 
     /// Moves the contents of one staging directory into place, and removes it.
-    pub(super) fn move_up(&self, place: &Path) -> Result<(), String> {
+    pub(in crate::instance) fn move_up(&self, place: &Path) -> Result<(), String> {
         let failed = |e: io::Error| format!("cannot move the copy into {}: {e}", place.display());
         while self.move_one_up(place).map_err(failed)? {}
         sync_directory(place).map_err(failed)?;
