@@ -22,6 +22,8 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
             Some(0) if is_alone => enter(Verdict::Untrue, undone(typed)),
             Some(REFUSED) if is_alone => enter(Verdict::Untrue, change(&typed.before, &typed.after)),
             Some(REFUSED) => enter(Verdict::Untrue, has_its_value(typed).then(|| "its value is in effect".to_owned())),
+            // It says so if a slow address has outlasted the pause of PgBouncer, and has to be done all the same.
+            Some(1) if is_alone && has_outlasted_pause(case, typed) => enter(Verdict::Untrue, undone(typed)),
             Some(_) if case.round.strikes.is_empty() && is_alone => {
                 enter(
                     Verdict::Untrue,
@@ -39,6 +41,10 @@ pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
         }
     }
     findings
+}
+
+fn has_outlasted_pause(case: &Case<'_>, typed: &Typed) -> bool {
+    case.delay_of_address() > 0 && typed.said.contains("raise pgbouncer_timeout")
 }
 
 fn is_undisturbed(case: &Case<'_>, typed: &Typed) -> bool {
