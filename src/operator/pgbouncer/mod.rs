@@ -4,7 +4,7 @@
 pub(super) mod checkpoint;
 pub(super) mod hold;
 pub(super) mod plan;
-mod reconnect;
+pub(super) mod reconnect;
 mod resume;
 
 use clap::Parser;

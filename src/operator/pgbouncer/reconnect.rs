@@ -38,6 +38,25 @@ pub(super) fn after_promotion(context: &Context, instance: &Instance) {
     concurrently(|| resume::watch(context, instance), || each_concurrently(&endpoints, look_after));
 }
 
+/// For when the next server has another major version, and the last one has stopped. A pool tells its clients the
+/// parameters of its first login, `server_version` too, until a `RECONNECT` (`tag_pool_dirty` in objects.c). Returns a
+/// warning for each PgBouncer that was not reached.
+pub(in crate::operator) fn forget_version(context: &Context, instance: &Instance) -> Vec<String> {
+    let Context { snapshot, definition, .. } = context;
+    let moving: Vec<_> = cluster::pgbouncer::addresses(&snapshot.cib, definition).iter().map(|it| it.1).collect();
+    let forget = |endpoint: &Endpoint| {
+        let pooler = pgbouncer::look(instance, endpoint, &moving, Deadline::after(ANSWER))?;
+        for database in pooler.ours() {
+            pgbouncer::repair(instance, endpoint, database, Repair::Reconnect, Deadline::after(ANSWER))
+                .map_err(|error| format!("PgBouncer {endpoint} does not reconnect {}: {error}", database.name))?;
+        }
+        Ok::<(), String>(())
+    };
+    let endpoints = definition.parameters().pgbouncer().unwrap_or_default();
+    let failures = each_concurrently(&endpoints, forget).into_iter().filter_map(Result::err);
+    failures.map(|why| format!("{why}; type RECONNECT there, or it tells its clients the former version")).collect()
+}
+
 /// The work on one PgBouncer.
 struct Visit<'a> {
     instance: &'a Instance,

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::nodes;
 use super::run::Run;
+use crate::cluster::ClusterError;
 use crate::cluster::held::sweep;
 use crate::cluster::upgrade as in_cib;
 use crate::instance::process::processes;
@@ -13,12 +14,13 @@ use crate::operator::error::{Error, Exit, refused, refused_unchanged};
 use crate::operator::held;
 use crate::operator::pgbouncer::hold::Hold;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
+use crate::operator::pgbouncer::reconnect;
 use crate::operator::{change, course};
 use crate::policy::findings::gate::Operation;
 use crate::policy::upgrade::plan::{Layout, Method};
 use crate::policy::upgrade::progress::{Phase, Unfinished, has_last_commits};
 use crate::survey::site;
-use crate::sys::{Deadline, Pace};
+use crate::sys::{Deadline, Pace, concurrently};
 use crate::types::{History, NodeName, Record, SystemId, Timeline};
 
 fn state(run: &Run<'_>, upgrade: &Upgrade, is_committed: bool) -> Unfinished {
@@ -149,7 +151,21 @@ pub(super) fn start(run: &Run<'_>, committed: &Unfinished) -> Result<held::Start
     }
     sweep(&context.cluster, context.options.deadline(10))?;
     let release = || in_cib::release(&context.cluster, context.options.deadline(10));
-    held::start_all(context, &run.overview, release, run.arguments.wait)
+    start_other_version(run, release)
+}
+
+/// Has Pacemaker start the instances by `release`, and PgBouncer forget the version that has stopped.
+pub(super) fn start_other_version(
+    run: &Run<'_>,
+    release: impl FnOnce() -> Result<(), ClusterError>,
+) -> Result<held::Started, Error> {
+    let (context, instance) = (&run.context, &run.instance);
+    let (warnings, started) = concurrently(
+        || reconnect::forget_version(context, instance),
+        || held::start_all(context, &run.overview, release, run.arguments.wait),
+    );
+    warnings.iter().for_each(|warning| run.warn(warning));
+    started
 }
 
 /// Makes this node as it was, and lets the instances start with the old paths.

@@ -118,6 +118,7 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     type_in(lab, &format!("{with_archive} | tee /var/log/upgrade.log"), "")?;
     lab.wait_for_transactions(20)?;
     lab.remark(pooler.stop_pgbench()?.to_string());
+    assert_says(&pooler.client(r"psql -XAtc '\echo :SERVER_VERSION_NAME'")?, &[MIDDLE])?;
     client.wait_for_rows(50)?;
     client.stop()?.assert_nothing_lost()?;
     says(lab, "srv1", "cat /var/log/upgrade.log", 0, &["comments: vacuum_defer_cleanup_age", "resumed PgBouncer"])?;
