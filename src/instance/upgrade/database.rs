@@ -12,8 +12,7 @@ use crate::sys::{Deadline, Group, Program, Progress};
 const OF_ALL: &str = "select (select rolname from pg_roles where oid = 10) as install_user, \
      pg_encoding_to_char(encoding) as encoding, datcollate, datctype, to_jsonb(d) ->> 'datlocprovider' as provider, \
      coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale') as locale, \
-     current_setting('data_directory_mode') as mode, (select count(*) > 0 from pg_subscription) as subscribes \
-     from pg_database d where datname = 'template0'";
+     current_setting('data_directory_mode') as mode from pg_database d where datname = 'template0'";
 
 /// As `pg_upgrade` lists them: those of C functions that `initdb` has not made.
 const LIBRARIES: &str =
@@ -52,7 +51,9 @@ fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -
     database.ctype = text("datctype");
     database.provider = row.text("provider").map(|provider| (provider.to_owned(), text("locale")));
     database.has_group_access = text("mode") != "0700";
-    database.has_subscriptions = row.is_true("subscribes");
+    let subscriptions =
+        "select format('%I.%I', datname, subname) from pg_subscription join pg_database d on d.oid = subdbid";
+    database.subscriptions = column(&session, subscriptions, deadline)?;
     let slots = "select slot_name from pg_replication_slots where slot_type = 'logical' and not temporary";
     database.logical_slots = column(&session, slots, deadline)?;
     let slots = "select slot_name from pg_replication_slots \

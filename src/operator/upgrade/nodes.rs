@@ -121,7 +121,7 @@ fn check_all(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
     run.context.out.step(&format!("{} {works}", run.node));
     ask_others(run, plan, UpgradeStep::Check, &works)?;
 
-    let mut cautions = checks::cautions(&tried.database, plan.old.major);
+    let mut cautions = checks::cautions(&tried.database);
     if !prepare::has_room_for_copy(&run.instance, &tried.upgrade) {
         cautions.push(format!(
             "{} has no room for a second copy of the data; on a node like it, a clone waits until you remove the old data",

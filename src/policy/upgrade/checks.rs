@@ -28,7 +28,7 @@ pub(crate) struct Database {
     pub(crate) foreign_slots: Vec<String>,
     /// A single-user server gives out such OIDs in a new database.
     pub(crate) tables_with_system_oids: Vec<String>,
-    pub(crate) has_subscriptions: bool,
+    pub(crate) subscriptions: Vec<String>,
     pub(crate) large_objects: u64,
 }
 
@@ -77,6 +77,11 @@ pub(crate) enum Obstacle {
     )]
     LogicalSlots(String),
     #[error(
+        "the subscriptions {0} would silently skip rows, since pg_upgrade keeps their state only from version 17 on; \
+         see \"Subscriptions\" in pgbaton-upgrades(7)"
+    )]
+    Subscriptions(String),
+    #[error(
         "pg_upgrade would silently empty {0}, since it leaves out tables with an OID below 16384, as from single-user \
          mode; copy the rows into new tables, and drop these"
     )]
@@ -110,6 +115,9 @@ pub(crate) fn of_contents(database: &Database, old: u32) -> Result<(), Obstacle>
     }
     if old < KEEPS_LOGICAL_REPLICATION && !database.logical_slots.is_empty() {
         return Err(Obstacle::LogicalSlots(joined(&database.logical_slots, ", ")));
+    }
+    if old < KEEPS_LOGICAL_REPLICATION && !database.subscriptions.is_empty() {
+        return Err(Obstacle::Subscriptions(joined(&database.subscriptions, ", ")));
     }
     Ok(())
 }
@@ -154,11 +162,8 @@ pub(crate) fn of_settings(plan: &Plan, old: &Settings, new: &Settings) -> Result
 }
 
 /// What the administrator should know before the question.
-pub(crate) fn cautions(database: &Database, old: u32) -> Vec<String> {
+pub(crate) fn cautions(database: &Database) -> Vec<String> {
     let mut cautions = Vec::new();
-    if database.has_subscriptions && old < KEEPS_LOGICAL_REPLICATION {
-        cautions.push("this database's subscriptions will be disabled, and lose their progress".to_owned());
-    }
     if !database.logical_slots.is_empty() {
         let slots = joined(&database.logical_slots, ", ");
         cautions
@@ -214,6 +219,13 @@ mod tests {
     fn logical_slots_survive_only_from_17_on() {
         let database = Database { logical_slots: vec!["shop".to_owned()], ..Database::default() };
         assert_eq!(of_contents(&database, 16), Err(Obstacle::LogicalSlots("shop".to_owned())));
+        assert_eq!(of_contents(&database, 17), Ok(()));
+    }
+
+    #[test]
+    fn subscriptions_survive_only_from_17_on() {
+        let database = Database { subscriptions: vec!["shop.orders".to_owned()], ..Database::default() };
+        assert_eq!(of_contents(&database, 16), Err(Obstacle::Subscriptions("shop.orders".to_owned())));
         assert_eq!(of_contents(&database, 17), Ok(()));
     }
 

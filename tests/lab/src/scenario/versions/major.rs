@@ -87,9 +87,9 @@ pub(super) fn linked(lab: &Lab) -> Result<Vec<String>> {
     Ok(linked)
 }
 
-/// The examples of the page: the upgrade, the same with an archive, and its cancellation.
-fn typed(version: &str) -> Result<[String; 3]> {
-    let all: [&str; 3] = examples(PAGE, "Major")?;
+/// The examples of the page: the upgrade, the same with an archive and with a subscription, and the way back.
+pub(super) fn typed(version: &str) -> Result<[String; 4]> {
+    let all: [&str; 4] = examples(PAGE, "Major")?;
     Ok(all.map(|commands| commands.replace("17", version).replace("\npgbaton upgrade", "\npgbaton upgrade --yes")))
 }
 
@@ -114,7 +114,7 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     let checksums = lab.sql("srv1", "show data_checksums")?;
     let client = lab.writing_client()?;
     pooler.start_pgbench(4)?;
-    let [_, with_archive, _] = typed("17")?;
+    let [_, with_archive, ..] = typed("17")?;
     type_in(lab, &format!("{with_archive} | tee /var/log/upgrade.log"), "")?;
     lab.wait_for_transactions(20)?;
     lab.remark(pooler.stop_pgbench()?.to_string());
