@@ -219,6 +219,11 @@ pub(super) fn is_interrupted() -> bool {
     true
 }
 
+/// For a long wait that an interrupt does not end, so that the user knows that it has arrived.
+pub(super) fn answer_interrupt() {
+    is_interrupted();
+}
+
 /// Whether the user wants that without waiting for anything.
 pub(super) fn is_given_up() -> bool {
     is_interrupted() && interruptions() > 1

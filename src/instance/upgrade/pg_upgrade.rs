@@ -17,6 +17,7 @@ use crate::instance::files::{control, layout};
 use crate::instance::process::{launch, processes};
 use crate::instance::wal::unarchived;
 use crate::instance::{ControlData, Instance};
+use crate::policy::upgrade::output::{self, Report};
 use crate::policy::upgrade::plan::{Layout, Plan};
 use crate::policy::upgrade::progress::Phase;
 use crate::sys::{Deadline, open_log_file, sync_filesystem_of};
@@ -40,7 +41,8 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    fn pg_upgrade(&self, more: &[&str]) -> Result<(), String> {
+    /// Returns what it has printed.
+    fn pg_upgrade(&self, more: &[&str]) -> Result<String, String> {
         let Run { programs, plan, .. } = self;
         let mut of_new = programs.settings_for_logins(&plan.new, self.new);
         of_new.push("archive_mode=off".to_owned());
@@ -53,43 +55,61 @@ impl Run<'_> {
             .args(["-o", &of_old, "-O", &for_pg_ctl(&of_new)?, "--new-port", PORT])
             .args(more);
         programs.admit_logins()?;
-        programs.run(&program).inspect_err(|_| self.keep_reports())
+        let ended = programs.run_to_end(&program, None)?;
+        if ended.has_succeeded {
+            return Ok(ended.output);
+        }
+        Err(programs.failure(&program, &output::failure(&ended.output, &self.keep_reports())))
     }
 
-    /// Its message names files in directories that are about to be removed.
-    fn keep_reports(&self) {
-        const LAST_BYTES: u64 = 4096;
-        let places = [self.programs.work.clone(), self.new.join("pg_upgrade_output.d")];
+    /// Copies the files that it names into the log, since their directories are about to be removed.
+    fn keep_reports(&self) -> Vec<Report> {
+        let (work, output) = (self.programs.work.clone(), self.new.join("pg_upgrade_output.d"));
         let collect = move || {
-            let mut text = Vec::new();
-            let [work, output] = places;
             let mut files: Vec<_> = layout::entries(&work).iter().map(|name| work.join(name)).collect();
             files.extend(tree::walk(&output, tree::Follow::Data).iter().map(|(name, _)| output.join(name)));
-            for path in files.iter().filter(|path| path.extension().is_some_and(|it| it == "txt" || it == "log")) {
-                let mut file = File::open(path)?;
-                if path.extension().is_some_and(|it| it == "log") {
-                    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LAST_BYTES)))?;
-                }
-                writeln!(text, "\n== {}", path.display())?;
-                file.take(1 << 20).read_to_end(&mut text)?;
-            }
-            Ok(text)
+            files.retain(|path| path.extension().is_some_and(|it| it == "txt" || it == "log"));
+            Ok(files.iter().filter_map(|path| read_report(path).ok()).collect::<Vec<_>>())
         };
-        if let Ok(text) = as_owner(&self.programs.old, collect) {
-            let _ = open_log_file(&log_file(&self.programs.old)).and_then(|mut log| log.write_all(&text));
+        let reports = as_owner(&self.programs.old, collect).unwrap_or_default();
+        if let Ok(mut log) = open_log_file(&log_file(&self.programs.old)) {
+            let _ = reports.iter().try_for_each(|Report { name, text }| writeln!(log, "\n== {name}\n{text}"));
         }
+        reports
     }
 }
 
-/// Has `pg_upgrade` check the running server, and then upgrade a copy of its schema, which the check does not restore.
-/// Returns how long that took.
-pub(crate) fn rehearse(instance: &Instance, tried: &Tried, say: &dyn Fn(&str)) -> Result<Duration, String> {
+/// A log names its database at the beginning, and its error at the end.
+fn read_report(path: &Path) -> io::Result<Report> {
+    const OF_LOG: u64 = 4096;
+    const OF_LIST: u64 = 1 << 20;
+    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    let (is_log, length) = (path.extension().is_some_and(|it| it == "log"), file.metadata()?.len());
+    (&file).take(if is_log { OF_LOG } else { OF_LIST }).read_to_end(&mut bytes)?;
+    if is_log && length > OF_LOG {
+        // The statement that has failed follows the error, and may be long.
+        file.seek(SeekFrom::Start(OF_LOG.max(length.saturating_sub(16 * OF_LOG))))?;
+        file.take(16 * OF_LOG).read_to_end(&mut bytes)?;
+    }
+    let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    Ok(Report { name, text: String::from_utf8_lossy(&bytes).into_owned() })
+}
+
+/// Has `pg_upgrade` check the running primary, and returns its warnings.
+pub(crate) fn check(instance: &Instance, tried: &Tried) -> Result<Vec<String>, String> {
     let Tried { upgrade, database, .. } = tried;
     let (programs, plan) = (&Programs::of(instance, upgrade, unlimited()), &upgrade.plan);
-    let real = Run { programs, plan, install_user: &database.install_user, old: &upgrade.home, new: plan.new.data() };
-    real.pg_upgrade(&["--check", "--old-port", &database::port(instance)?.to_string()])?;
-    say("pg_upgrade --check has passed; rehearsing with a copy of the schema");
+    let run = Run { programs, plan, install_user: &database.install_user, old: &upgrade.home, new: plan.new.data() };
+    // Otherwise it removes the lists that its warnings name.
+    let said = run.pg_upgrade(&["--check", "--retain", "--old-port", &database::port(instance)?.to_string()])?;
+    Ok(output::warnings(&said, &run.keep_reports()))
+}
 
+/// Has `pg_upgrade` upgrade a copy of the running server's schema, which its check does not restore. Returns how long
+/// that took.
+pub(crate) fn rehearse(instance: &Instance, tried: &Tried) -> Result<Duration, String> {
+    let Tried { upgrade, database, .. } = tried;
+    let (programs, plan) = (&Programs::of(instance, upgrade, unlimited()), &upgrade.plan);
     let old = make_scratch(programs, tried, &plan.old, "old")?;
     let new = make_scratch(programs, tried, &plan.new, "new")?;
     let schema = programs.work.join("schema.sql");
@@ -110,7 +130,9 @@ pub(crate) fn rehearse(instance: &Instance, tried: &Tried, say: &dyn Fn(&str)) -
 
     let began = Instant::now();
     let before = as_owner(instance, move || bundle::Before::of(&from, major, end))?;
-    Run { old: old.data_directory(), new: new.data_directory(), ..real }.pg_upgrade(&["--old-port", PORT])?;
+    let install_user = &database.install_user;
+    let run = Run { programs, plan, install_user, old: old.data_directory(), new: new.data_directory() };
+    run.pg_upgrade(&["--old-port", PORT])?;
     // Clients wait for this too, and it grows with the number of databases.
     if plan.linker.is_some() {
         as_owner(instance, move || bundle::write(&before, &to))?;
@@ -134,10 +156,11 @@ pub(crate) fn unarchived_files(instance: &Instance) -> usize {
     unarchived::count(&instance.data_directory().join("pg_wal"))
 }
 
-/// Makes the stopped instance as it was before an earlier attempt, and returns its control data.
-pub(crate) fn take_up(instance: &Instance, upgrade: &mut Upgrade) -> Result<ControlData, String> {
+/// Makes the stopped instance as it was before an earlier attempt, and returns its control data. A first Ctrl-C does
+/// not end it, and is for `on_interrupt` to answer.
+pub(crate) fn take_up(instance: &Instance, upgrade: &mut Upgrade, on_interrupt: fn()) -> Result<ControlData, String> {
     let mut programs = Programs::of(instance, upgrade, unlimited());
-    programs.on_interrupt = OnInterrupt::GoOn;
+    programs.on_interrupt = OnInterrupt::GoOn(on_interrupt);
     if upgrade.phase == Phase::Upgrading {
         prepare::undo(&programs, upgrade)?;
         prepare::renew(&programs, upgrade)?;
@@ -146,9 +169,14 @@ pub(crate) fn take_up(instance: &Instance, upgrade: &mut Upgrade) -> Result<Cont
 }
 
 /// Upgrades the stopped instance. `control` is what [`take_up`] has returned.
-pub(crate) fn run(instance: &Instance, upgrade: &mut Upgrade, control: &ControlData) -> Result<(), String> {
+pub(crate) fn run(
+    instance: &Instance,
+    upgrade: &mut Upgrade,
+    control: &ControlData,
+    on_interrupt: fn(),
+) -> Result<(), String> {
     let mut programs = Programs::of(instance, upgrade, unlimited());
-    programs.on_interrupt = OnInterrupt::GoOn;
+    programs.on_interrupt = OnInterrupt::GoOn(on_interrupt);
     if processes::is_running(&programs.old) {
         return Err("a server runs outside of Pacemaker; stop it".to_owned());
     }

@@ -15,6 +15,7 @@ use crate::instance::files::io::beside;
 use crate::instance::process::{environment, shutdown};
 use crate::policy::lifecycle::stop::budget;
 use crate::policy::upgrade::checks::Database;
+use crate::policy::upgrade::output;
 use crate::policy::upgrade::plan::Layout;
 use crate::sys::{Deadline, Group, Pace, ProcessHandle, Program, Progress, detach, open_log_file, server_log};
 use crate::types::{given_settings, split_words};
@@ -24,6 +25,9 @@ pub(super) const PORT: &str = "50432";
 
 /// How long programs that an earlier command has left may take to end.
 const ENDING: Duration = Duration::from_secs(600);
+
+/// How long a Ctrl-C may go unanswered.
+pub(super) const BETWEEN_ANSWERS: Duration = Duration::from_millis(500);
 
 /// Nothing leaves these servers, they wait for no standby, and they fit into memory beside the running one. Without a
 /// command WAL still waits for the archive, so the old one has no gap if the upgrade is cancelled.
@@ -43,10 +47,18 @@ const PRIVATE: [&str; 9] = [
 ];
 
 /// What a first Ctrl-C does to a program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum OnInterrupt {
     End,
-    GoOn,
+    /// The function is called again and again, so that the user gets an answer meanwhile.
+    GoOn(fn()),
+}
+
+/// A program that has ended by itself.
+pub(super) struct Ended {
+    pub(super) has_succeeded: bool,
+    /// The end of what it has printed.
+    pub(super) output: String,
 }
 
 /// The two versions on this node.
@@ -79,8 +91,17 @@ impl Programs {
         self.run_with(program, None)
     }
 
+    fn run_with(&self, program: &Program, input: Option<File>) -> Result<(), String> {
+        let Ended { has_succeeded, output } = self.run_to_end(program, input)?;
+        if has_succeeded { Ok(()) } else { Err(self.failure(program, &cause(&output))) }
+    }
+
+    pub(super) fn failure(&self, program: &Program, cause: &str) -> String {
+        format!("{cause}; {program} failed, see {}", log_file(&self.old).display())
+    }
+
     /// Runs it in the work directory. Its output goes to a file, so it does not end halfway when this process is killed.
-    pub(super) fn run_with(&self, program: &Program, input: Option<File>) -> Result<(), String> {
+    pub(super) fn run_to_end(&self, program: &Program, input: Option<File>) -> Result<Ended, String> {
         let path = log_file(&self.old);
         let unwritable = |error| format!("cannot write {}: {error}", path.display());
         let mut log = open_log_file(&path).map_err(unwritable)?;
@@ -94,16 +115,23 @@ impl Programs {
             }
         });
         let mut group = started.map_err(|cause| program.not_started(cause).to_string())?.terminated_on_interrupt();
-        if self.on_interrupt == OnInterrupt::GoOn {
+        if let OnInterrupt::GoOn(_) = self.on_interrupt {
             group = group.finished_on_interrupt();
         }
-        match group.wait(self.deadline).map_err(|error| error.to_string())? {
-            Progress::Exited(status) if status.success() => Ok(()),
-            Progress::Exited(_) => Err(format!("{}; {program} failed, see {}", cause(log, begin), path.display())),
-            Progress::Interrupted => Err("the command was interrupted".to_owned()),
-            Progress::Runs => {
-                group.end(Signal::SIGTERM);
-                Err(format!("{program} has not ended in time"))
+        loop {
+            match group.wait(self.deadline.at_most(BETWEEN_ANSWERS)).map_err(|error| error.to_string())? {
+                Progress::Exited(status) => {
+                    return Ok(Ended { has_succeeded: status.success(), output: output_since(log, begin) });
+                }
+                Progress::Interrupted => return Err("the command was interrupted".to_owned()),
+                Progress::Runs if self.deadline.has_passed() => {
+                    group.end(Signal::SIGTERM);
+                    return Err(format!("{program} has not ended in time"));
+                }
+                Progress::Runs => {}
+            }
+            if let OnInterrupt::GoOn(answer) = self.on_interrupt {
+                answer();
             }
         }
     }
@@ -218,19 +246,18 @@ pub(super) fn for_pg_ctl(settings: &[String]) -> Result<String, String> {
     Ok(settings.iter().map(|setting| format!("-c '{setting}'")).collect::<Vec<_>>().join(" "))
 }
 
-/// Why a program has failed, from what it has written to the log since `begin`.
-fn cause(mut log: File, begin: u64) -> String {
+/// The end of what was written to the log since `begin`.
+fn output_since(mut log: File, begin: u64) -> String {
     const LAST_BYTES: u64 = 1 << 16;
     let (mut bytes, length) = (Vec::new(), log.metadata().map_or(0, |file| file.len()));
     let _ = log.seek(SeekFrom::Start(begin.max(length.saturating_sub(LAST_BYTES))));
     let _ = log.take(LAST_BYTES).read_to_end(&mut bytes);
-    let text = String::from_utf8_lossy(&bytes);
-    server_log::failure(&text).unwrap_or_else(|| {
-        // `pg_upgrade` lists each step that has succeeded, and then explains in several lines.
-        let lines = text.lines().rev().take_while(|line| !line.ends_with(" ok")).collect::<Vec<_>>();
-        let words: Vec<_> = lines.iter().rev().flat_map(|line| line.split_whitespace()).collect();
-        words.join(" ").chars().take(600).collect()
-    })
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// `initdb` lists each step that has succeeded, and then explains in several lines.
+fn cause(output: &str) -> String {
+    server_log::failure(output).unwrap_or_else(|| output::failure(output, &[]))
 }
 
 #[cfg(test)]

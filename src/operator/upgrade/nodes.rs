@@ -135,7 +135,10 @@ fn check_all(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
     if method != Method::Upgrade {
         return Ok(Checked { rehearsal: None, cautions });
     }
-    let rehearsal = pg_upgrade::rehearse(&run.instance, &tried, &|text| run.context.out.step(text)).map_err(refused)?;
+    let warnings = pg_upgrade::check(&run.instance, &tried).map_err(refused)?;
+    cautions.extend(warnings.iter().map(|warning| format!("pg_upgrade warns: {warning}")));
+    run.context.out.step("pg_upgrade --check has passed; rehearsing with a copy of the schema");
+    let rehearsal = pg_upgrade::rehearse(&run.instance, &tried).map_err(refused)?;
     Ok(Checked { rehearsal: Some(rehearsal), cautions })
 }
 

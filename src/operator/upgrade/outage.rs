@@ -119,7 +119,7 @@ fn upgrade_primary(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<SystemId, Str
         was_last_primary(Timeline(upgrade.timeline))?;
     } else {
         let unarchived = if upgrade.phase == Phase::Stopping { pg_upgrade::unarchived_files(&run.instance) } else { 0 };
-        let control = pg_upgrade::take_up(&run.instance, upgrade)?;
+        let control = pg_upgrade::take_up(&run.instance, upgrade, course::answer_interrupt)?;
         was_last_primary(control.timeline)?;
         if unarchived > 0 {
             run.warn(&format!(
@@ -128,7 +128,7 @@ fn upgrade_primary(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<SystemId, Str
             ));
         }
         run.context.out.step("running pg_upgrade");
-        pg_upgrade::run(&run.instance, upgrade, &control)?;
+        pg_upgrade::run(&run.instance, upgrade, &control, course::answer_interrupt)?;
     }
     pg_upgrade::new_system(&run.instance, upgrade)
 }

@@ -3,5 +3,6 @@
 
 pub(crate) mod checks;
 pub(crate) mod linking;
+pub(crate) mod output;
 pub(crate) mod plan;
 pub(crate) mod progress;

@@ -258,12 +258,12 @@ pub(crate) fn refused(lab: &Lab) -> Verdict {
     lab.expect(&primary, &format!("rm {theirs}/theirs"), &[0])?;
 
     lab.sql(&primary, "create table uses_regproc (function regproc)")?;
-    refuses(&primary, &["reg* data type", "pg_upgrade failed"])?;
+    refuses(&primary, &["reg* data type", "postgres public.uses_regproc.function", "pg_upgrade failed"])?;
     says(lab, &primary, "cat /var/log/pgbaton/pgsql.log.upgrade", 0, &["uses_regproc"])?;
     lab.sql(&primary, "drop table uses_regproc")?;
     // Only the restore of the schema finds that this column has another name since version 16.
     lab.sql(&primary, "create view collations as select colliculocale from pg_collation")?;
-    refuses(&primary, &["pg_upgrade failed"])?;
+    refuses(&primary, &["database postgres, VIEW \"public.collations\": ERROR: column", "colliculocale"])?;
     says(lab, &primary, "cat /var/log/pgbaton/pgsql.log.upgrade", 0, &["colliculocale"])?;
     lab.sql(&primary, "drop view collations")?;
 
