@@ -45,18 +45,19 @@ pub(crate) fn plan(cluster: &Cluster, id: u64, deadline: Deadline) -> Result<Opt
     Ok(attributes::values(cluster, &UPGRADE_PLAN, deadline)?.into_iter().map(|(_, it)| it).find(|plan| plan.id == id))
 }
 
-/// What has come of a node's step: `<id> <step> done`, or `<id> <step> refused <why>`.
+/// What has come of a node's step: `<id> <step> done [<remark>]`, or `<id> <step> refused <why>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Answer {
     pub(crate) id: u64,
     pub(crate) step: UpgradeStep,
-    pub(crate) outcome: Result<(), String>,
+    pub(crate) outcome: Result<Option<String>, String>,
 }
 
 impl Answer {
     fn parse(text: &str) -> Option<Self> {
         let (id, step, outcome) = match text.splitn(4, ' ').collect::<Vec<_>>()[..] {
-            [id, step, "done"] => (id, step, Ok(())),
+            [id, step, "done"] => (id, step, Ok(None)),
+            [id, step, "done", remark] => (id, step, Ok(Some(remark.to_owned()))),
             [id, step, "refused", why] => (id, step, Err(why.to_owned())),
             _ => return None,
         };
@@ -65,7 +66,8 @@ impl Answer {
 
     fn print(&self) -> String {
         match &self.outcome {
-            Ok(()) => format!("{} {} done", self.id, self.step.word()),
+            Ok(None) => format!("{} {} done", self.id, self.step.word()),
+            Ok(Some(remark)) => format!("{} {} done {}", self.id, self.step.word(), plain(remark)),
             Err(why) => format!("{} {} refused {}", self.id, self.step.word(), plain(why)),
         }
     }
@@ -145,7 +147,9 @@ mod tests {
 
     #[test]
     fn an_answer_is_read_as_it_was_written() {
-        for text in ["7 check done", "7 prepare refused it is in use; remove it", "8 cancel done"] {
+        for text in
+            ["7 check done", "7 prepare refused it is in use; remove it", "8 cancel done", "9 check done a is b"]
+        {
             assert_eq!(Answer::parse(text).unwrap().print(), text);
         }
         assert_eq!(Answer::parse("v2 7 check done"), None);

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use super::marker::as_owner;
+use crate::instance::directories::tree;
 use crate::instance::files::{control, pidfile};
 use crate::instance::server::connect;
 use crate::instance::{Instance, Session, SqlError};
@@ -14,17 +16,27 @@ const OF_ALL: &str = "select (select rolname from pg_roles where oid = 10) as in
      coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale') as locale, \
      current_setting('data_directory_mode') as mode from pg_database d where datname = 'template0'";
 
+/// -2 marks one whose DROP was interrupted, which `pg_upgrade` reports.
+const DATABASES: &str = "select datname from pg_database where datallowconn and datconnlimit <> -2";
+
 /// As `pg_upgrade` lists them: those of C functions that `initdb` has not made.
 const LIBRARIES: &str =
     "select distinct probin from pg_proc where prolang = 13 and probin is not null and oid >= 16384";
+
+/// A login fails without them.
+const PRELOADED: &str = "select btrim(name, ' \"') from (select current_setting('session_preload_libraries') as list \
+     union select substr(setting, strpos(setting, '=') + 1) from pg_db_role_setting, unnest(setconfig) setting \
+     where starts_with(setting, 'session_preload_libraries=')) lists, unnest(string_to_array(list, ',')) name \
+     where btrim(name, ' \"') <> ''";
+
+const TEXT_INDEXES: &str = "select format('%I.%s', current_database(), indexrelid::regclass) from pg_index \
+     where exists (select from pg_opclass where oid = any (indclass::oid[]) and opcname ~ '^(tsvector|gi(n|st)_trgm)_ops$') \
+     and (select to_jsonb(d) ->> 'datlocprovider' in ('b', 'i') from pg_database d where datname = current_database())";
 
 /// `pg_upgrade` restores their definitions, but takes their files for those of catalogs, and leaves them out.
 const WITH_SYSTEM_OIDS: &str = "select format('%I.%I.%I', current_database(), nspname, relname) \
      from pg_class c join pg_namespace n on n.oid = relnamespace \
      where c.oid < 16384 and relkind in ('r', 'm') and nspname not in ('pg_catalog', 'information_schema')";
-
-const LARGE_OBJECTS: &str =
-    "select greatest(reltuples, 0)::bigint from pg_class where oid = 'pg_largeobject_metadata'::regclass";
 
 /// `node prepare` grants these where they exist, which depends on the version.
 const GRANTS: &str = "select format('grant %I to %I', granted.rolname, own.rolname) from pg_roles granted, pg_roles own \
@@ -36,8 +48,13 @@ const WITHOUT_WAITING: &str = "-c synchronous_commit=local -c statement_timeout=
 
 pub(crate) fn ask(instance: &Instance, deadline: Deadline) -> Result<Database, String> {
     let control = control::read(instance, deadline).map_err(|error| error.to_string())?;
-    let known =
-        Database { has_checksums: control.checksums, segment_size: control.segment_size, ..Database::default() };
+    let status = ["pg_xact", "pg_multixact"].map(|name| instance.data_directory().join(name));
+    let known = Database {
+        has_checksums: control.checksums,
+        segment_size: control.segment_size,
+        transaction_status: as_owner(instance, move || Ok(status.iter().map(|it| tree::size_of(it)).sum()))?,
+        ..Database::default()
+    };
     ask_server(instance, known, deadline).map_err(|error| format!("the server does not tell what it holds: {error}"))
 }
 
@@ -59,15 +76,22 @@ fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -
     let slots = "select slot_name from pg_replication_slots \
                  where slot_type = 'physical' and not temporary and not starts_with(slot_name, 'pgbaton_')";
     database.foreign_slots = column(&session, slots, deadline)?;
-    // -2 marks one whose DROP was interrupted, which pg_upgrade reports.
-    for name in column(&session, "select datname from pg_database where datallowconn and datconnlimit <> -2", deadline)?
-    {
+    database.libraries.extend(column(&session, PRELOADED, deadline)?);
+    for name in column(&session, DATABASES, deadline)? {
         let session = connect::to_database(instance, &name, deadline)?;
         database.libraries.extend(column(&session, LIBRARIES, deadline)?);
+        database.extensions.extend(column(&session, "select extname from pg_extension", deadline)?);
         database.tables_with_system_oids.extend(column(&session, WITH_SYSTEM_OIDS, deadline)?);
-        database.large_objects += session.value(LARGE_OBJECTS, deadline)?.and_then(|it| it.parse().ok()).unwrap_or(0);
+        database.text_indexes.extend(column(&session, TEXT_INDEXES, deadline)?);
+        database.large_objects += estimated_rows(&session, "pg_largeobject_metadata", deadline)?;
+        database.analyzed_columns += estimated_rows(&session, "pg_statistic", deadline)?;
     }
     Ok(database)
+}
+
+fn estimated_rows(session: &Session, catalog: &str, deadline: Deadline) -> Result<u64, SqlError> {
+    let sql = format!("select greatest(reltuples, 0)::bigint from pg_class where oid = '{catalog}'::regclass");
+    Ok(session.value(&sql, deadline)?.and_then(|rows| rows.parse().ok()).unwrap_or(0))
 }
 
 fn column(session: &Session, sql: &str, deadline: Deadline) -> Result<Vec<String>, SqlError> {

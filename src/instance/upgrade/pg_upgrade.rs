@@ -1,4 +1,4 @@
-//! `pg_upgrade` on the primary's node: the rehearsal beside the running server, and the real one.
+//! `pg_upgrade`: the rehearsal beside each node's running server, and the real one on the primary's node.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -18,9 +18,9 @@ use crate::instance::process::{launch, processes};
 use crate::instance::wal::unarchived;
 use crate::instance::{ControlData, Instance};
 use crate::policy::upgrade::output::{self, Report};
-use crate::policy::upgrade::plan::{Layout, Plan};
+use crate::policy::upgrade::plan::{Layout, Method, Plan};
 use crate::policy::upgrade::progress::Phase;
-use crate::sys::{Deadline, open_log_file, sync_filesystem_of};
+use crate::sys::{Deadline, Program, open_log_file, sync_filesystem_of};
 use crate::types::SystemId;
 
 /// The script that `pg_upgrade` writes if extensions have newer versions.
@@ -120,8 +120,9 @@ pub(crate) fn rehearse(instance: &Instance, tried: &Tried) -> Result<Duration, S
     settings.extend(["archive_mode=off", "fsync=off"].map(str::to_owned));
     programs.admit_logins()?;
     // The dump also creates the role that is there already, so errors do not end it.
-    let psql = programs.client(&old, "psql", database)?.args(["-Xq", "--dbname=template1", "--file"]).arg(&schema);
-    programs.while_running(&old, &settings, || programs.run(&psql))?;
+    let psql = programs.client(&old, "psql", database)?.args(["-Xq", "--dbname=template1", "--set=VERBOSITY=verbose"]);
+    let psql = psql.args(["--output=/dev/null", "--file"]).arg(&schema);
+    programs.while_running(&old, &settings, || load_schema(programs, &psql))?;
     let work = programs.work.clone();
     as_owner(instance, move || sync_filesystem_of(&work))?;
 
@@ -134,10 +135,19 @@ pub(crate) fn rehearse(instance: &Instance, tried: &Tried) -> Result<Duration, S
     let run = Run { programs, plan, install_user, old: old.data_directory(), new: new.data_directory() };
     run.pg_upgrade(&["--old-port", PORT])?;
     // Clients wait for this too, and it grows with the number of databases.
-    if plan.linker.is_some() {
+    if plan.linker.is_some() && upgrade.method == Method::Upgrade {
         as_owner(instance, move || bundle::write(&before, &to))?;
     }
     Ok(began.elapsed())
+}
+
+/// An object whose file the old version lacks on this node would be left out of the rehearsal.
+fn load_schema(programs: &Programs, psql: &Program) -> Result<(), String> {
+    let ended = programs.run_to_end(psql, None)?;
+    if let Some(error) = output::missing_file(&ended.output) {
+        return Err(format!("{error}; provide that file for both versions, on all nodes"));
+    }
+    if ended.has_succeeded { Ok(()) } else { Err(programs.failure(psql, "the copy of the schema cannot be loaded")) }
 }
 
 /// An empty database of this version in the work directory.

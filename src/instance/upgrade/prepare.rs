@@ -79,13 +79,28 @@ pub(crate) fn try_out(instance: &Instance, plan: &Plan, method: Method, deadline
     let mut settings = programs.private_settings(&plan.new, plan.new.data());
     settings.extend(["archive_mode=off", "fsync=off"].map(str::to_owned));
     programs.while_running(&programs.new, &settings, || Ok(()))?;
-    let loads: String = database.libraries.iter().map(|library| format!("LOAD {}\n", quoted(library))).collect();
-    // Before version 15 a single-user server preloads nothing, which some libraries insist on.
-    if !loads.is_empty() && plan.new.major >= 15 {
-        let loaded = programs.run_single(&programs.new, &settings, &loads);
-        loaded.map_err(|why| format!("{why}; install that extension for PostgreSQL {}", plan.new.major))?;
-    }
+    programs
+        .run_single(&programs.new, &settings, &trial_of_extensions(&database, plan.new.major))
+        .map_err(|why| format!("{why}; install that extension for PostgreSQL {}", plan.new.major))?;
     Ok(Tried { upgrade, database, unknown })
+}
+
+/// Statements that fail unless all libraries and control files are there. `pg_upgrade` does without the latter, but no
+/// dump of the new database could be restored.
+fn trial_of_extensions(database: &Database, major: u32) -> String {
+    let mut statements = String::new();
+    // Before version 15 a single-user server preloads nothing, which some libraries insist on.
+    if major >= 15 {
+        statements.extend(database.libraries.iter().map(|library| format!("LOAD E{}\n", quoted(library))));
+    }
+    for name in database.extensions.iter().map(|name| quoted(name)) {
+        let block = format!(
+            "BEGIN IF NOT EXISTS (SELECT FROM pg_available_extensions WHERE name = E{name}) \
+             THEN RAISE 'extension % is not available', E{name}; END IF; END"
+        );
+        statements += &format!("DO E{}\n", quoted(&block));
+    }
+    statements
 }
 
 /// Leaves all that this node needs once the resource has the new paths.

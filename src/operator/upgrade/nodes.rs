@@ -11,6 +11,7 @@ use crate::instance::upgrade::{pg_upgrade, prepare};
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::{change, course};
 use crate::policy::findings::gate::Operation;
+use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::upgrade::checks;
 use crate::policy::upgrade::linking;
 use crate::policy::upgrade::plan::{Layout, Method, Plan};
@@ -62,36 +63,53 @@ pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
     Ok(plan)
 }
 
-/// Has the other nodes take a step, all at once.
-fn ask_others(run: &Run<'_>, plan: &Plan, step: UpgradeStep, done: &str) -> Result<(), Error> {
-    let (context, nodes) = (&run.context, Vec::from_iter(run.others().map(|member| &member.name)));
+/// Has the other nodes take a step, all at once. Returns what they have to remark. A refusal names all that refuse.
+fn ask_others(run: &Run<'_>, plan: &Plan, step: UpgradeStep, done: &str) -> Result<Vec<String>, Error> {
+    let context = &run.context;
     in_cib::publish_plan(&context.cluster, Some(plan), context.options.deadline(5))?;
-    let ask = |node: &&NodeName| {
+    let ask = |member: &Member| {
         course::refuse_if_interrupted()?;
-        change::order(context, node, NodeTask::Upgrade(step, plan.id), change::ANSWERS)
+        change::order(context, &member.name, NodeTask::Upgrade(step, plan.id), change::ANSWERS)
     };
-    let hear = |node: &&NodeName| {
-        await_answer(run, node, step, plan.id)?;
-        context.out.step(&format!("{node} {done}"));
-        Ok(())
-    };
-    let asked = nodes.iter().try_for_each(ask).and_then(|()| nodes.iter().try_for_each(hear));
+    let heard = run.others().try_for_each(ask).and_then(|()| hear_others(run, step, plan.id, done));
     let _ = in_cib::publish_plan(&context.cluster, None, context.options.deadline(5));
-    asked
+    heard
 }
 
-fn await_answer(run: &Run<'_>, node: &NodeName, step: UpgradeStep, id: u64) -> Result<(), Error> {
+fn hear_others(run: &Run<'_>, step: UpgradeStep, id: u64, done: &str) -> Result<Vec<String>, Error> {
+    let (mut remarks, mut refusals) = (Vec::new(), Vec::new());
+    for Member { name, .. } in run.others() {
+        match await_answer(run, name, step, id) {
+            Ok(remark) => {
+                run.context.out.step(&format!("{name} {done}"));
+                remarks.extend(remark.map(|remark| format!("on {name}, {remark}")));
+            }
+            Err(error) => refusals.push(error.message),
+        }
+        course::refuse_if_interrupted()?;
+    }
+    if refusals.is_empty() { Ok(remarks) } else { Err(refused(joined(refusals, "; "))) }
+}
+
+fn await_answer(run: &Run<'_>, node: &NodeName, step: UpgradeStep, id: u64) -> Result<Option<String>, Error> {
     let mut outcome = None;
-    course::follow(STEP, || {
+    // A rehearsal takes as long as the schema is large.
+    let patience = if step == UpgradeStep::Check { run.patience().remaining() } else { STEP };
+    course::follow(patience, || {
         let answers = in_cib::answers(&run.context.cluster, run.context.options.deadline(5))?;
         outcome =
             answers.into_iter().find(|(of, it)| of == node && (it.id, it.step) == (id, step)).map(|it| it.1.outcome);
-        Ok(outcome.is_some())
+        Ok(outcome.is_some() || is_gone(run, node)?)
     });
     match outcome {
         Some(outcome) => outcome.map_err(|why| refused(format!("{node} refuses: {why}"))),
         None => course::refuse_if_interrupted().and(Err(refused(format!("{node} has not answered; see its log")))),
     }
+}
+
+fn is_gone(run: &Run<'_>, node: &NodeName) -> Result<bool, Error> {
+    let status = run.context.again()?.glance()?.status;
+    Ok(status.member(node.as_str()).is_none_or(|member| member.presence != Presence::Online))
 }
 
 fn new_id(run: &Run<'_>) -> u64 {
@@ -114,32 +132,30 @@ pub(super) fn check(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
 }
 
 fn check_all(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
-    let (method, to) = (plan.method(&run.node), plan.new.major);
+    let (is_primary, out) = (plan.method(&run.node) == Method::Upgrade, run.context.out);
     let here = |why| refused(format!("{} refuses: {why}", run.node));
-    let works = format!("can run PostgreSQL {to}");
-    let tried = prepare::try_out(&run.instance, plan, method, run.patience()).map_err(here)?;
-    run.context.out.step(&format!("{} {works}", run.node));
-    ask_others(run, plan, UpgradeStep::Check, &works)?;
-
-    let mut cautions = checks::cautions(&tried.database);
+    let tried = prepare::try_out(&run.instance, plan, plan.method(&run.node), run.patience()).map_err(here)?;
+    let mut cautions = checks::cautions(&tried.database, plan);
+    cautions.extend(checks::of_unknown_settings(&tried.unknown, plan));
     if !prepare::has_room_for_copy(&run.instance, &tried.upgrade) {
         cautions.push(format!(
             "{} has no room for a second copy of the data; on a node like it, a clone waits until you remove the old data",
             run.node
         ));
     }
-    if !tried.unknown.is_empty() {
-        let names = joined(&tried.unknown, ", ");
-        cautions.push(format!("PostgreSQL {to} does not know these settings, which become comments: {names}"));
+    if is_primary {
+        let warnings = pg_upgrade::check(&run.instance, &tried).map_err(refused)?;
+        cautions.extend(warnings.iter().map(|warning| format!("pg_upgrade warns: {warning}")));
+        out.step("pg_upgrade --check has passed");
     }
-    if method != Method::Upgrade {
-        return Ok(Checked { rehearsal: None, cautions });
-    }
-    let warnings = pg_upgrade::check(&run.instance, &tried).map_err(refused)?;
-    cautions.extend(warnings.iter().map(|warning| format!("pg_upgrade warns: {warning}")));
-    run.context.out.step("pg_upgrade --check has passed; rehearsing with a copy of the schema");
-    let rehearsal = pg_upgrade::rehearse(&run.instance, &tried).map_err(refused)?;
-    Ok(Checked { rehearsal: Some(rehearsal), cautions })
+    out.step("rehearsing with a copy of the schema, on each node");
+    let rehearsal = pg_upgrade::rehearse(&run.instance, &tried).map_err(here)?;
+    let works = format!("can run PostgreSQL {}", plan.new.major);
+    out.step(&format!("{} {works}", run.node));
+    let mut remarks = ask_others(run, plan, UpgradeStep::Check, &works)?;
+    remarks.retain(|remark| !cautions.iter().any(|own| remark.ends_with(own)));
+    cautions.extend(remarks);
+    Ok(Checked { rehearsal: is_primary.then_some(rehearsal), cautions })
 }
 
 /// Has every node make ready for the new paths. Returns this node's marker.

@@ -6,15 +6,16 @@ use clap::Parser;
 
 use crate::cluster::upgrade::{self as in_cib, Answer};
 use crate::instance::Instance;
-use crate::instance::upgrade::prepare;
+use crate::instance::upgrade::{pg_upgrade, prepare};
 use crate::operator::context::Context;
 use crate::operator::course;
 use crate::operator::error::{Exit, Outcome};
 use crate::operator::options::Options;
+use crate::policy::upgrade::checks;
 use crate::sys::{Deadline, Pace, flush_log, start_log};
 use crate::types::{LogFormat, UpgradeStep};
 
-/// How long a step may take.
+/// How long a step may take, besides its rehearsal.
 pub(super) const STEP: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Parser)]
@@ -44,7 +45,8 @@ pub(in crate::operator) fn work() -> Outcome {
     Ok(Exit::Done)
 }
 
-fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<(), String> {
+/// Returns what the administrator should know about this node.
+fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<Option<String>, String> {
     let (resource, deadline) = (&context.definition.resource, Deadline::after(STEP));
     // The worker of a command that was killed may still be at it.
     let mut pace = Pace::up_to(Duration::from_millis(200));
@@ -57,17 +59,18 @@ fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<(), String> {
     };
     let instance = &Instance::new(&context.definition.parameters(), resource);
     if step == UpgradeStep::Cancel {
-        return prepare::cancel_if_untouched(instance, deadline);
+        return prepare::cancel_if_untouched(instance, deadline).map(|()| None);
     }
     let plan = in_cib::plan(&context.cluster, id, context.options.deadline(10)).map_err(|error| error.to_string())?;
     let plan = plan.ok_or("its command has ended")?;
     let method = plan.method(context.snapshot.here.as_ref().ok_or("Pacemaker does not tell this node's name")?);
     if step == UpgradeStep::Prepare {
-        return prepare::make_ready(instance, &plan, method, deadline).map(drop);
+        return prepare::make_ready(instance, &plan, method, deadline).map(|_| None);
     }
-    let tried = prepare::try_out(instance, &plan, method, deadline);
-    for name in tried.iter().flat_map(|tried| &tried.unknown) {
-        log::warn!("PostgreSQL {} does not know the setting {name}, which will be a comment there", plan.new.major);
-    }
-    tried.and(prepare::cancel_if_untouched(instance, Deadline::after(STEP)))
+    let checked = prepare::try_out(instance, &plan, method, deadline).and_then(|tried| {
+        pg_upgrade::rehearse(instance, &tried)?;
+        Ok(checks::of_unknown_settings(&tried.unknown, &plan))
+    });
+    let removed = prepare::cancel_if_untouched(instance, Deadline::after(STEP));
+    checked.and_then(|remark| removed.map(|()| remark))
 }

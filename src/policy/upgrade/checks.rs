@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::plan::Plan;
 use crate::policy::settings::Settings;
-use crate::types::joined;
+use crate::types::{joined, size};
 
 /// What the running server says about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,8 +21,9 @@ pub(crate) struct Database {
     pub(crate) has_checksums: bool,
     pub(crate) segment_size: u64,
     pub(crate) has_group_access: bool,
-    /// What the functions of all databases load.
+    /// What the functions and the sessions of all databases load.
     pub(crate) libraries: BTreeSet<String>,
+    pub(crate) extensions: BTreeSet<String>,
     pub(crate) logical_slots: Vec<String>,
     /// Physical ones that are not the agent's.
     pub(crate) foreign_slots: Vec<String>,
@@ -30,6 +31,11 @@ pub(crate) struct Database {
     pub(crate) tables_with_system_oids: Vec<String>,
     pub(crate) subscriptions: Vec<String>,
     pub(crate) large_objects: u64,
+    pub(crate) analyzed_columns: u64,
+    /// The bytes in `pg_xact` and `pg_multixact`.
+    pub(crate) transaction_status: u64,
+    /// Indexes for full text search and `pg_trgm`, in databases whose locale is not libc's.
+    pub(crate) text_indexes: Vec<String>,
 }
 
 impl Database {
@@ -66,6 +72,14 @@ const KEEPS_LOGICAL_REPLICATION: u32 = 17;
 
 /// From so many on, `pg_upgrade` spends seconds on them.
 const MANY_LARGE_OBJECTS: u64 = 10_000;
+const MANY_ANALYZED_COLUMNS: u64 = 10_000;
+const MUCH_TRANSACTION_STATUS: u64 = 256 << 20;
+
+/// The first version whose `pg_upgrade` keeps statistics.
+pub(crate) const KEEPS_STATISTICS: u32 = 18;
+
+/// The first version whose text search goes by the database's locale provider, and no longer by libc.
+const SEARCHES_BY_PROVIDER: u32 = 18;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Obstacle {
@@ -162,7 +176,7 @@ pub(crate) fn of_settings(plan: &Plan, old: &Settings, new: &Settings) -> Result
 }
 
 /// What the administrator should know before the question.
-pub(crate) fn cautions(database: &Database) -> Vec<String> {
+pub(crate) fn cautions(database: &Database, plan: &Plan) -> Vec<String> {
     let mut cautions = Vec::new();
     if !database.logical_slots.is_empty() {
         let slots = joined(&database.logical_slots, ", ");
@@ -174,11 +188,30 @@ pub(crate) fn cautions(database: &Database) -> Vec<String> {
         cautions
             .push(format!("the physical slots {slots} will be gone; create them again, and begin their backups anew"));
     }
+    if !database.text_indexes.is_empty() && (plan.old.major + 1..=plan.new.major).contains(&SEARCHES_BY_PROVIDER) {
+        let indexes = joined(&database.text_indexes, ", ");
+        cautions.push(format!("the new version folds case otherwise in text search; afterwards REINDEX {indexes}"));
+    }
+    let mut unseen = Vec::new();
     if database.large_objects >= MANY_LARGE_OBJECTS {
-        let count = database.large_objects;
-        cautions.push(format!("the rehearsal lacks the {count} large objects, which make the outage longer"));
+        unseen.push(format!("the {} large objects", database.large_objects));
+    }
+    if database.analyzed_columns >= MANY_ANALYZED_COLUMNS && plan.new.major >= KEEPS_STATISTICS {
+        unseen.push(format!("the statistics of {} columns", database.analyzed_columns));
+    }
+    if database.transaction_status >= MUCH_TRANSACTION_STATUS {
+        unseen.push(format!("the {} in pg_xact and pg_multixact", size(database.transaction_status)));
+    }
+    if !unseen.is_empty() {
+        cautions.push(format!("the rehearsal lacks {}, which make the outage longer", joined(unseen, " and ")));
     }
     cautions
+}
+
+/// The caution about the settings of a node that the new version does not know.
+pub(crate) fn of_unknown_settings(names: &[String], plan: &Plan) -> Option<String> {
+    let (to, list) = (plan.new.major, joined(names, ", "));
+    (!names.is_empty()).then(|| format!("PostgreSQL {to} does not know these settings, which become comments: {list}"))
 }
 
 /// The outage to expect: the rehearsal, and what Pacemaker takes to stop and start the instances.
@@ -227,6 +260,18 @@ mod tests {
         let database = Database { subscriptions: vec!["shop.orders".to_owned()], ..Database::default() };
         assert_eq!(of_contents(&database, 16), Err(Obstacle::Subscriptions("shop.orders".to_owned())));
         assert_eq!(of_contents(&database, 17), Ok(()));
+    }
+
+    #[test]
+    fn what_only_version_18_does_is_told_only_on_the_way_there() {
+        let database = Database { text_indexes: vec!["i".to_owned()], analyzed_columns: 50_000, ..Database::default() };
+        let told = |old, new| {
+            let mut plan = plan_for(&[]);
+            (plan.old.major, plan.new.major) = (old, new);
+            let all = cautions(&database, &plan).join("; ");
+            [all.contains("REINDEX i"), all.contains("statistics of 50000 columns")]
+        };
+        assert_eq!([told(15, 17), told(17, 18), told(18, 19)], [[false, false], [true, true], [false, true]]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What an administrator has to read of `pg_upgrade`'s output. Nothing is decided by it.
+//! What an administrator has to read of `pg_upgrade`'s output, and of `psql`'s in the rehearsal.
 //!
 //! It prints little more than the names of files, and those are in directories that the command removes.
 
@@ -37,6 +37,11 @@ pub(crate) fn warnings(output: &str, reports: &[Report]) -> Vec<String> {
         }
     }
     warnings
+}
+
+/// The first error about a file in the output of a verbose `psql`: `config_file_error` or `undefined_file`.
+pub(crate) fn missing_file(output: &str) -> Option<&str> {
+    output.lines().find_map(|line| Some(line.split_once(" F0000: ").or(line.split_once(" 58P01: "))?.1))
 }
 
 fn named_in<'a>(text: &'a str, reports: &'a [Report], ending: &'a str) -> impl Iterator<Item = &'a Report> {

@@ -252,6 +252,8 @@ pub(crate) fn refused(lab: &Lab) -> Verdict {
     refuses(&primary, &[&format!("{first} refuses"), "pg_trgm", "install that extension"])?;
     lab.expect(&first, "mv /root/pg_trgm.so /usr/lib/postgresql/17/lib", &[0])?;
 
+    refuses_without_dictionary(lab, [&primary, &first, &second])?;
+
     let theirs = "/var/lib/postgresql/15/main-17";
     lab.expect(&primary, &format!("runuser -u postgres -- sh -c 'mkdir {theirs}; touch {theirs}/theirs'"), &[0])?;
     refuses(&primary, &["is in use"])?;
@@ -267,12 +269,29 @@ pub(crate) fn refused(lab: &Lab) -> Verdict {
     says(lab, &primary, "cat /var/log/pgbaton/pgsql.log.upgrade", 0, &["colliculocale"])?;
     lab.sql(&primary, "drop view collations")?;
 
+    lab.sql(&second, "alter system set vacuum_defer_cleanup_age = 0")?;
+    says(lab, &primary, "pgbaton upgrade --to 17 --check", 0, &[&format!("on {second}, PostgreSQL 17 does not know")])?;
     let checked = lab.json(&primary, "upgrade --to 17 --check")?;
     demand(checked["outcome"] == "checked" && checked["rehearsal_ms"].is_u64(), checked.to_string())?;
     assert_nothing_is_left(lab)?;
     client.stop()?.assert_nothing_lost()?;
     lab.assert_primary(&primary)?;
     lab.assert_no_failures()
+}
+
+/// The first standby lacks the file for the new version, and the second even for the old one.
+fn refuses_without_dictionary(lab: &Lab, [primary, first, second]: [&str; 3]) -> Verdict {
+    let provide = |node, version| {
+        let file = format!("$(/usr/lib/postgresql/{version}/bin/pg_config --sharedir)/tsearch_data/shop.syn");
+        lab.expect(node, &format!("echo 'couch sofa' >{file}"), &[0])
+    };
+    provide(primary, 15).and(provide(primary, 17)).and(provide(first, 15))?;
+    lab.sql(primary, "create text search dictionary shop (template = synonym, synonyms = shop)")?;
+    lab.wait_until_all_caught_up()?;
+    let of_first = format!("{first} refuses: database postgres, TEXT SEARCH DICTIONARY 'public.shop': ERROR");
+    let of_second = format!("{second} refuses: could not open synonym file");
+    says(lab, primary, "pgbaton upgrade --to 17 --yes", 107, &[&of_first, &of_second, "shop.syn"])?;
+    lab.sql(primary, "drop text search dictionary shop").map(drop)
 }
 
 /// Leaves 120 MB on a node's own volume, which is never the machine's.
