@@ -17,7 +17,7 @@ use crate::instance::rejoin::inventory::{self, Item};
 use crate::policy::overview::facts::Source;
 use crate::survey::snapshot::is_root;
 use crate::sys::Deadline;
-use crate::types::{KeptAside, NodeName, for_shell, listed, size};
+use crate::types::{KeptAside, NodeName, as_user, listed, size};
 
 /// How long a removal may take.
 const REMOVAL: Duration = Duration::from_secs(3600);
@@ -144,14 +144,10 @@ fn without_sizes(line: &str) -> String {
 /// The files are the system user's, so root is not told to parse them.
 fn waldump(context: &Context, item: &Item) -> Option<String> {
     let (fork, parameters) = (item.summary.fork()?, context.definition.parameters());
-    let [program, wal] = [parameters.bindir.join("pg_waldump"), item.path().join("pg_wal")]
-        .map(|path| for_shell(&path.to_string_lossy()));
-    Some(format!(
-        "runuser --pty -u {} -- {program} -p {wal} -t {} -s {}",
-        for_shell(&parameters.system_user),
-        fork.timeline,
-        fork.end
-    ))
+    let [program, wal] =
+        [parameters.bindir.join("pg_waldump"), item.path().join("pg_wal")].map(|path| path.display().to_string());
+    let (timeline, begin) = (fork.timeline.to_string(), fork.end.to_string());
+    Some(as_user(&parameters.system_user, &[program.as_str(), "-p", &wal, "-t", &timeline, "-s", &begin]))
 }
 
 fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {

@@ -47,6 +47,15 @@ pub fn for_shell(text: &str) -> String {
     if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r#"'"'"'"#)) }
 }
 
+/// A command line by which root runs a program as another user. With root's own terminal, that user could type into it.
+pub(crate) fn as_user(user: &str, words: &[impl AsRef<str>]) -> String {
+    let line = joined(words.iter().map(|word| for_shell(word.as_ref())), " ");
+    format!("runuser --pty -u {} -- {line}", for_shell(user))
+}
+
+/// The options for a `psql` in such a line. In a script its new terminal has no size, so a pager would wait after any row.
+pub(crate) const PSQL_OPTIONS: [&str; 3] = ["-X", "-P", "pager=off"];
+
 /// `512 B`, `18 kB`, `1.2 GB`; `0` for nothing. The units are powers of 1024, as in PostgreSQL.
 #[must_use]
 pub fn size(bytes: u64) -> String {

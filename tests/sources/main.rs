@@ -104,6 +104,16 @@ fn root_runs_only_programs_that_the_source_names() {
     assert_eq!(rules::unknown_programs_as_root(&Tree::of_the_crate()), NOTHING);
 }
 
+#[test]
+fn one_function_prints_commands_for_the_system_user() {
+    let printing = |tree: &Tree| {
+        let code = |text: &str| text.split("#[cfg(test)]").next().unwrap().contains("runuser ");
+        Vec::from_iter(tree.0.values().filter(|it| !it.is_tests() && code(&it.text)).map(|it| it.path.clone()))
+    };
+    assert_eq!(printing(&made_up(&[("agent/mod.rs", "const A: &str = \"runuser -u a\";")])), ["agent/mod.rs"]);
+    assert_eq!(printing(&Tree::of_the_crate()), ["types/text.rs"]);
+}
+
 /// An entry for what is short again fails, too.
 #[test]
 fn what_is_long_is_listed_with_its_reason() {

@@ -293,7 +293,7 @@ mod tests {
     use super::*;
     use crate::instance::directories::kept::{moved_with, remove_oldest};
     use crate::instance::directories::paths::resolve;
-    use crate::instance::directories::tablespaces::{for_shell, refuse_missing_tablespace};
+    use crate::instance::directories::tablespaces::refuse_missing_tablespace;
 
     struct Scene {
         home: tempfile::TempDir,
@@ -443,8 +443,10 @@ mod tests {
         let version = [&[0; 12][..], &202_209_061_u32.to_ne_bytes()].concat();
         fs::write(scene.data.join("global/pg_control"), version).unwrap();
         let why = refuse_missing_tablespace(&scene.data).unwrap_err();
-        let place = format!("-- mkdir -m 750 '{}/PG_15_202209061'", space.display());
-        assert!(why.contains("mount its volume") && why.contains("runuser -u ") && why.ends_with(&place), "{why}");
-        assert_eq!(for_shell(Path::new("/a'; reboot")), r"'/a'\''; reboot'");
+        let place = format!("-- mkdir -m 750 {}/PG_15_202209061", space.display());
+        assert!(
+            why.contains("mount its volume") && why.contains("runuser --pty -u ") && why.ends_with(&place),
+            "{why}"
+        );
     }
 }

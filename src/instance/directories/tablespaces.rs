@@ -8,6 +8,7 @@ use nix::unistd::User;
 
 use super::control_file;
 use super::paths::{entries, names};
+use crate::types::as_user;
 
 /// The prefix of the instance's own directory in a tablespace.
 fn version_prefix(data: &Path) -> String {
@@ -58,14 +59,7 @@ fn hint_to_create(data: &Path, place: &Path) -> Option<String> {
     let owner = User::from_uid(found.uid().into()).ok()??.name;
     let directory =
         place.join(format!("{}{}", version_prefix(data), control_file::catalog_version(&data.join("global"))?));
-    Some(format!(
-        "; if it only held temporary files, create its directory: runuser -u {owner} -- mkdir -m {:o} {}",
-        found.mode() & 0o777,
-        for_shell(&directory)
-    ))
-}
-
-/// Quotes a path for a shell: the system user controls it, and root is asked to type it.
-pub(in crate::instance) fn for_shell(path: &Path) -> String {
-    format!("'{}'", path.display().to_string().replace('\'', "'\\''"))
+    let (mode, directory) = (format!("{:o}", found.mode() & 0o777), directory.display().to_string());
+    let command = as_user(&owner, &["mkdir", "-m", &mode, &directory]);
+    Some(format!("; if it only held temporary files, create its directory: {command}"))
 }

@@ -18,7 +18,7 @@ use crate::operator::options::Options;
 use crate::operator::output::{Output, Tone};
 use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress, sync_filesystem_of};
-use crate::types::for_shell;
+use crate::types::{as_user, for_shell};
 
 const AGAIN: &str = "run the same command again to go on";
 const BETWEEN_REPORTS: Duration = Duration::from_secs(5);
@@ -90,8 +90,10 @@ impl Call {
     }
 
     fn line(&self) -> String {
-        let user = self.owner.as_ref().map(|owner| format!("runuser -u {} -- ", owner.name())).unwrap_or_default();
-        user + &self.words.iter().map(|word| for_shell(word)).collect::<Vec<_>>().join(" ")
+        match &self.owner {
+            Some(owner) => as_user(owner.name(), &self.words),
+            None => self.words.iter().map(|word| for_shell(word)).collect::<Vec<_>>().join(" "),
+        }
     }
 
     /// Runs it, dry run or not. The error has the end of its output.

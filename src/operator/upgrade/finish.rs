@@ -10,7 +10,7 @@ use crate::operator::course;
 use crate::operator::error::{Error, Exit};
 use crate::policy::upgrade::plan::Method;
 use crate::policy::upgrade::progress::Phase;
-use crate::types::{NodeName, for_shell, joined};
+use crate::types::{NodeName, PSQL_OPTIONS, as_user, joined};
 
 /// How long the primary keeps its files for the standby that links. One that comes later is cloned.
 const LINKING: Duration = Duration::from_secs(120);
@@ -53,7 +53,8 @@ pub(super) fn clean_up(run: &Run<'_>) -> Result<(), Error> {
     let Some(upgrade) = upgraded_here(run)? else { return Ok(()) };
     if let Some(script) = pg_upgrade::clean_up(&run.instance, upgrade).map_err(|why| Exit::Attention.because(why))? {
         run.context.out.say("Some extensions have new versions. To update them, run on the primary:");
-        run.context.out.command("  ", &format!("{} -f {}", client(run, "psql"), for_shell(&script.to_string_lossy())));
+        let script = script.display().to_string();
+        run.context.out.command("  ", &client(run, "psql", &[&PSQL_OPTIONS[..], &["-f", &script]].concat()));
     }
     Ok(())
 }
@@ -76,17 +77,16 @@ fn look_after_database(run: &Run<'_>, to: u32) {
 fn ask_for_statistics(run: &Run<'_>, why: &str, to: u32) {
     run.warn(&format!("the planner lacks statistics, since {why}; run on the primary:"));
     for arguments in database::statistics_steps(to) {
-        run.context.out.command("  ", &format!("{} {}", client(run, "vacuumdb"), arguments.join(" ")));
+        run.context.out.command("  ", &client(run, "vacuumdb", arguments));
     }
 }
 
 /// One of PostgreSQL's clients as root would type it, for this instance and no other on the node.
-fn client(run: &Run<'_>, program: &str) -> String {
-    let (parameters, program) = (run.context.definition.parameters(), run.instance.program(program));
-    let mut words = vec!["runuser".to_owned(), "-u".to_owned(), parameters.system_user, "--".to_owned()];
-    words.push(program.display().to_string());
+fn client(run: &Run<'_>, program: &str, arguments: &[&str]) -> String {
+    let mut words = vec![run.instance.program(program).display().to_string()];
     words.extend(database::connection_options(&run.instance).unwrap_or_default());
-    joined(words.iter().map(|word| for_shell(word)), " ")
+    words.extend(arguments.iter().map(|word| (*word).to_owned()));
+    as_user(&run.context.definition.parameters().system_user, &words)
 }
 
 /// The nodes that are meant to have a standby that streams, and have none.

@@ -4,26 +4,21 @@
 use super::facts::Facts;
 use crate::policy::constraints::element;
 use crate::policy::overview::pacemaker::FailedAction;
-use crate::types::{NodeName, Role, for_shell};
+use crate::types::{NodeName, PSQL_OPTIONS, Role, as_user, for_shell};
 
 /// Where no command is safe without a decision.
 pub(crate) const READ_OPERATIONS: &str = "man pgbaton-operations";
 
 /// Runs statements on the server of the node that it is typed on, as the system user, whose role `initdb` has made a
-/// superuser. With root's own terminal, that user could type into it. In a script the new terminal has no size, so a
-/// pager would wait after any row.
+/// superuser.
 pub(crate) fn psql(facts: &Facts, statements: &[impl AsRef<str>]) -> String {
-    let parameters = &facts.parameters;
-    let user = for_shell(&parameters.system_user);
-    let program = for_shell(&parameters.bindir.join("psql").to_string_lossy());
-    let host = for_shell(&parameters.pghost);
-    let port = facts.port();
-    let database = for_shell(&parameters.pgdatabase);
-    let mut command = format!("runuser --pty -u {user} -- {program} -X -P pager=off -h {host} -p {port} -d {database}");
-    for statement in statements {
-        command += &format!(" -c {}", for_shell(statement.as_ref()));
-    }
-    command
+    let (parameters, port) = (&facts.parameters, facts.port().to_string());
+    let program = parameters.bindir.join("psql").display().to_string();
+    let mut words = vec![program.as_str()];
+    words.extend(PSQL_OPTIONS);
+    words.extend(["-h", &parameters.pghost, "-p", &port, "-d", &parameters.pgdatabase]);
+    words.extend(statements.iter().flat_map(|statement| ["-c", statement.as_ref()]));
+    as_user(&parameters.system_user, &words)
 }
 
 /// A name in SQL.
