@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use super::marker::as_owner;
+use super::programs::BETWEEN_ANSWERS;
 use crate::instance::directories::tree;
 use crate::instance::files::{control, pidfile};
 use crate::instance::server::connect;
 use crate::instance::{Instance, Session, SqlError};
-use crate::policy::upgrade::checks::Database;
+use crate::policy::upgrade::checks::{Database, KEEPS_STATISTICS};
 use crate::sys::{Deadline, Group, Program, Progress};
 
 /// Later versions have other columns.
@@ -112,25 +113,57 @@ pub(crate) fn grant_new_rights(instance: &Instance, deadline: Deadline) -> Resul
     column(&session, GRANTS, deadline)?.iter().try_for_each(|grant| session.query(grant, deadline).map(drop))
 }
 
-/// The arguments of each `vacuumdb` that is due. From version 18 on `pg_upgrade` keeps most statistics.
+/// The arguments of each `vacuumdb` that is due for all databases.
 pub(crate) fn statistics_steps(major: u32) -> &'static [&'static [&'static str]] {
-    if major >= 18 {
+    if major >= KEEPS_STATISTICS {
         &[&["--all", "--analyze-in-stages", "--missing-stats-only"], &["--all", "--analyze-only"]]
     } else {
         &[&["--all", "--analyze-in-stages"]]
     }
 }
 
-/// Runs `vacuumdb` for as long as it takes. Only a second Ctrl-C ends it, since plans are poor until then.
-pub(crate) fn gather_statistics(instance: &Instance, arguments: &[&str]) -> Result<(), String> {
+/// Runs `vacuumdb` for as long as it takes. Only a second Ctrl-C ends it, since plans are poor until then; the first is
+/// for `on_interrupt` to answer.
+pub(crate) fn gather_statistics(instance: &Instance, major: u32, on_interrupt: fn()) -> Result<(), String> {
+    const TABLES_AT_ONCE: usize = 100;
+    for arguments in statistics_steps(major) {
+        vacuumdb(instance, arguments, on_interrupt)?;
+    }
+    let unanalyzed = unanalyzed_parents(instance, Deadline::after(Duration::from_secs(600)));
+    for (database, tables) in unanalyzed.map_err(|error| format!("the partitioned tables are not known: {error}"))? {
+        // A bare name with an equals sign would be taken for a connection string.
+        let database = format!("dbname='{}'", database.replace('\\', "\\\\").replace('\'', "\\'"));
+        for tables in tables.chunks(TABLES_AT_ONCE) {
+            let mut arguments = vec!["--analyze-only", "--dbname", &database];
+            arguments.extend(tables.iter().flat_map(|table| ["--table", table]));
+            vacuumdb(instance, &arguments, on_interrupt)?;
+        }
+    }
+    Ok(())
+}
+
+/// Each database with its partitioned tables that lack statistics. Neither `vacuumdb` nor autovacuum picks those.
+fn unanalyzed_parents(instance: &Instance, deadline: Deadline) -> Result<Vec<(String, Vec<String>)>, SqlError> {
+    const PARENTS: &str = "select format('%I.%I', nspname, relname) from pg_class c join pg_namespace n on n.oid = relnamespace \
+         where relkind = 'p' and not relispartition and relpersistence <> 't' \
+         and not exists (select from pg_stats where schemaname = nspname and tablename = relname)";
+    let mut found = Vec::new();
+    for name in column(&connect::connect(instance, deadline)?, DATABASES, deadline)? {
+        let tables = column(&connect::to_database(instance, &name, deadline)?, PARENTS, deadline)?;
+        found.push((name, tables));
+    }
+    Ok(found)
+}
+
+fn vacuumdb(instance: &Instance, arguments: &[&str], on_interrupt: fn()) -> Result<(), String> {
     let owner = instance.owner().map_err(|error| error.to_string())?;
     let program = as_client(instance, Program::new(instance.program("vacuumdb")).owned_by(&owner))?;
     let program = program.variable("PGOPTIONS", WITHOUT_WAITING).args(arguments);
     let group = Group::start(&program, |_| ()).map_err(|cause| program.not_started(cause).to_string())?;
     let mut group = group.finished_on_interrupt();
     loop {
-        match group.wait(Deadline::after(Duration::from_secs(60))).map_err(|error| error.to_string())? {
-            Progress::Runs => {}
+        match group.wait(Deadline::after(BETWEEN_ANSWERS)).map_err(|error| error.to_string())? {
+            Progress::Runs => on_interrupt(),
             Progress::Exited(status) if status.success() => return Ok(()),
             Progress::Exited(status) => return Err(format!("vacuumdb failed ({status})")),
             Progress::Interrupted => return Err("vacuumdb was interrupted".to_owned()),

@@ -68,14 +68,15 @@ fn look_after_database(run: &Run<'_>, to: u32) {
         run.warn(&format!("the replication role lacks the new version's rights: {error}; see pgbaton-rejoin(7)"));
     }
     run.context.out.step("gathering statistics; until then queries may be slow");
-    let steps = database::statistics_steps(to);
-    if let Err(why) = steps.iter().try_for_each(|arguments| database::gather_statistics(&run.instance, arguments)) {
+    if let Err(why) = database::gather_statistics(&run.instance, to, course::answer_interrupt) {
         ask_for_statistics(run, &why, to);
     }
 }
 
 fn ask_for_statistics(run: &Run<'_>, why: &str, to: u32) {
-    run.warn(&format!("the planner lacks statistics, since {why}; run on the primary:"));
+    run.warn(&format!(
+        "the planner lacks statistics, since {why}; ANALYZE each partitioned table, and run on the primary:"
+    ));
     for arguments in database::statistics_steps(to) {
         run.context.out.command("  ", &client(run, "vacuumdb", arguments));
     }
