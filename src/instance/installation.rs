@@ -18,12 +18,14 @@ use super::files::layout::entries;
 use super::files::{as_owner, settings};
 use super::{Instance, unit};
 use crate::parameters::Parameters;
-use crate::sys::{Deadline, Owner, Program, replace_atomically, write_new};
+use crate::sys::{Deadline, Owner, Program, read_as, replace_atomically, write_new};
 use crate::types::for_shell;
 
 const DEBIAN: &str = "/etc/postgresql";
 const CONFIG: &str = "postgresql.conf";
 const PATIENCE: Duration = Duration::from_secs(30);
+/// Of a configuration file.
+const LARGEST_FILE: u64 = 16 << 20;
 /// `FirstNormalObjectId`: `initdb` creates nothing from here on.
 const FIRST_USER_OID: u32 = 16_384;
 
@@ -39,31 +41,32 @@ pub(crate) struct Paths {
 
 /// The installed versions, or only that in `bindir`, each with its default paths. The newest is the last.
 pub(crate) fn installed(bindir: Option<&Path>) -> Result<Vec<Paths>, String> {
+    installed_for(&Parameters::read(|_| None).system_user, bindir)
+}
+
+/// The same for a resource with this `system_user`, who runs the programs.
+pub(crate) fn installed_for(user: &str, bindir: Option<&Path>) -> Result<Vec<Paths>, String> {
+    let user = || Owner::lookup(user).map_err(|error| error.to_string());
     if let Some(bindir) = bindir {
-        return Ok(vec![defaults(bindir.to_owned()).map_err(|why| format!("{why}; correct --bindir"))?]);
+        return Ok(vec![defaults(bindir.to_owned(), &user()?).map_err(|why| format!("{why}; correct --bindir"))?]);
     }
     let pgdg = below("/usr").into_iter().filter(|it| it.to_string_lossy().starts_with("/usr/pgsql-"));
     let roots = [PathBuf::from("/usr")].into_iter().chain(pgdg).chain(below("/usr/lib/postgresql"));
     let places: Vec<_> = roots.map(|root| root.join("bin")).filter(|it| it.join("postgres").exists()).collect();
-    if !places.is_empty() {
-        system_user()?;
+    let mut found = Vec::new();
+    for bindir in places {
+        found.extend(defaults(bindir, &user()?));
     }
-    let mut found: Vec<_> = places.into_iter().filter_map(|bindir| defaults(bindir).ok()).collect();
     found.sort_by_key(|paths| paths.major);
     Ok(found)
-}
-
-/// That of a resource which does not name one.
-fn system_user() -> Result<Owner, String> {
-    Owner::lookup(&Parameters::read(|_| None).system_user).map_err(|error| error.to_string())
 }
 
 fn below(directory: impl AsRef<Path>) -> Vec<PathBuf> {
     entries(directory.as_ref()).iter().map(|name| directory.as_ref().join(name)).collect()
 }
 
-fn defaults(bindir: PathBuf) -> Result<Paths, String> {
-    let postgres = Program::new(bindir.join("postgres")).owned_by(&system_user()?).arg("--version");
+fn defaults(bindir: PathBuf, user: &Owner) -> Result<Paths, String> {
+    let postgres = Program::new(bindir.join("postgres")).owned_by(user).arg("--version");
     let version = postgres.run(Deadline::after(PATIENCE)).map_err(|error| error.to_string())?;
     let major = version.split(|c: char| !c.is_ascii_digit()).find_map(|digits| digits.parse::<u32>().ok());
     let major = major.ok_or_else(|| format!("{postgres} names no version"))?;
@@ -186,13 +189,11 @@ impl Paths {
 
 /// Reads a file as the instance's system user. A missing one is empty.
 pub(crate) fn read(instance: &Instance, path: &Path) -> Result<Vec<u8>, String> {
-    let file = path.to_owned();
-    let work = move || match fs::read(file) {
+    let owner = instance.owner().map_err(|error| error.to_string())?;
+    match read_as(path, &owner, LARGEST_FILE, Deadline::after(PATIENCE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        read => read,
-    };
-    let read = as_owner::run(instance, work, Deadline::after(PATIENCE));
-    read.map_err(|error| format!("the user postgres cannot read {}: {error}", path.display()))
+        read => read.map_err(|error| format!("the user postgres cannot read {}: {error}", path.display())),
+    }
 }
 
 /// Replaces or creates a file as that user. It gets no permission beyond `most`, nor one that it has lacked.

@@ -1,10 +1,11 @@
 //! What systemd knows about a unit that starts a server.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::files::layout::entries;
-use crate::sys::{Deadline, Program, read_text};
+use crate::parameters::Parameters;
+use crate::sys::{Deadline, Owner, Program, read_untrusted};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -26,10 +27,18 @@ pub(crate) fn variables(unit: &str) -> Vec<(String, String)> {
     let Environment { mut assignments, files } =
         if is_masked { Environment::written_in(&drop_ins(unit)) } else { Environment::of(unit) };
     for file in files {
-        assignments.extend(read_text(file).unwrap_or_default().lines().map(|line| words(line).join(" ")));
+        assignments.extend(text_of(Path::new(&file)).lines().map(|line| words(line).join(" ")));
     }
     let pairs = assignments.iter().filter(|it| !it.starts_with(['#', ';'])).filter_map(|it| it.split_once('='));
     pairs.map(|(name, value)| (name.trim().to_owned(), value.to_owned())).collect()
+}
+
+/// An `EnvironmentFile` often lies in the home of postgres. One that cannot be read is empty.
+fn text_of(file: &Path) -> String {
+    const LARGEST: u64 = 1 << 20;
+    let Ok(user) = Owner::lookup(&Parameters::read(|_| None).system_user) else { return String::new() };
+    let bytes = read_untrusted(file, &user, LARGEST, Deadline::after(PATIENCE)).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// A unit's `Environment=` and `EnvironmentFile=`.
@@ -67,7 +76,7 @@ fn drop_ins(unit: &str) -> String {
     let directory = PathBuf::from(format!("/etc/systemd/system/{unit}.d"));
     let mut names = entries(&directory);
     names.retain(|name| name.to_string_lossy().ends_with(".conf"));
-    names.iter().map(|name| read_text(directory.join(name)).unwrap_or_default() + "\n").collect()
+    names.iter().map(|name| text_of(&directory.join(name)) + "\n").collect()
 }
 
 /// systemd puts quotes around an assignment that has blanks.

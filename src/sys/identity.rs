@@ -139,6 +139,10 @@ impl Owner {
         self.uid.as_raw()
     }
 
+    pub(super) fn is_in_group(&self, id: u32) -> bool {
+        self.gid.as_raw() == id || self.groups.ids.iter().any(|group| group.as_raw() == id)
+    }
+
     /// Whether the owner may send signals to this process: by its real or its saved id (kill(2)).
     #[must_use]
     pub fn may_signal(&self, pid: i32) -> bool {

@@ -23,6 +23,7 @@ mod signals;
 mod small_file;
 mod terminal;
 mod threads;
+mod untrusted;
 
 pub use apart::{apart, exit};
 pub(crate) use atomic::{replace_atomically, write_new};
@@ -48,6 +49,7 @@ pub use small_file::{Memo, read_text};
 pub use terminal::for_terminal;
 pub(crate) use threads::each_concurrently;
 pub use threads::{Background, concurrently, in_time};
+pub(crate) use untrusted::{read_as, read_untrusted};
 
 // Kept for users of earlier releases of the library.
 #[doc(hidden)]

@@ -23,6 +23,9 @@ use crate::sys::{Deadline, Owner, sync_filesystem_of};
 
 const SHORT: Duration = Duration::from_secs(60);
 
+/// Enough for two million relations.
+const LARGEST_MANIFEST: u64 = 256 << 20;
+
 /// The bytes of one row.
 const CHUNK: u32 = 4 << 20;
 
@@ -41,8 +44,8 @@ pub(in crate::instance) fn fill(
     staging: &Staging,
 ) -> Result<(), String> {
     let kept = upgrade.kept.as_deref().ok_or("its old directory is not set aside")?;
-    let manifest: Manifest =
-        primary.read(bundle::MANIFEST, |file| Ok(serde_json::from_reader(BufReader::new(file))?))?;
+    let manifest: Manifest = primary
+        .read(bundle::MANIFEST, |file| Ok(serde_json::from_reader(BufReader::new(file.take(LARGEST_MANIFEST)))?))?;
     if manifest.version != bundle::VERSION {
         return Err("the primary has a newer pgbaton".to_owned());
     }

@@ -42,8 +42,9 @@ const PROGRAMS: [&str; 11] = [
 ];
 
 /// The programs of this version, from the packages' usual places.
-pub(crate) fn find_programs(major: u32, given: Option<&Path>) -> Result<PathBuf, String> {
-    let found = installation::installed(given)?.into_iter().rfind(|paths| paths.major == major);
+pub(crate) fn find_programs(instance: &Instance, major: u32, given: Option<&Path>) -> Result<PathBuf, String> {
+    let installed = installation::installed_for(&instance.parameters.system_user, given)?;
+    let found = installed.into_iter().rfind(|paths| paths.major == major);
     found.map(|paths| paths.bindir).ok_or_else(|| installation::not_installed(Some(major)))
 }
 

@@ -12,11 +12,13 @@ use super::server::Server;
 use crate::instance::prepared::tls_directory;
 use crate::operator::error::{Error, refused};
 use crate::policy::setup::configuration::TLS_FILES;
-use crate::sys::{Owner, Program, write_new};
+use crate::sys::{Owner, Program, read_untrusted, write_new};
 use crate::types::NodeName;
 
 /// Only one command that sets up nodes runs at a time.
 const STAGE: &str = "/run/pgbaton-setup-tls";
+/// A system's whole bundle of authorities has a quarter of it.
+const LARGEST: u64 = 1 << 20;
 /// Before that version, libpq looks for an IP address only among a certificate's DNS names.
 const READS_ADDRESSES: u32 = 15;
 
@@ -48,7 +50,10 @@ impl Files {
             return Ok(None);
         };
         let given = [certificate, key, authority].map(PathBuf::clone);
-        let read = |path: &PathBuf| fs::read(path).map_err(|e| refused(format!("cannot read {}: {e}", path.display())));
+        let read = |path: &PathBuf| {
+            read_untrusted(path, owner, LARGEST, soon())
+                .map_err(|e| refused(format!("cannot read {}: {e}", path.display())))
+        };
         let contents = given.iter().map(read).collect::<Result<_, _>>()?;
         let identity = Identity { given, contents, owner: owner.clone() };
         identity.write().map_err(|error| refused(format!("cannot write in {STAGE}: {error}")))?;

@@ -37,7 +37,7 @@ pub(super) fn permit(run: &Run<'_>) -> Result<(), Error> {
 pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
     let (arguments, context) = (run.arguments, &run.context);
     let old = Layout::of(present_version(run)?, &context.definition.parameters());
-    let bindir = prepare::find_programs(to, arguments.bindir.as_deref()).map_err(refused)?;
+    let bindir = prepare::find_programs(&run.instance, to, arguments.bindir.as_deref()).map_err(refused)?;
     let data = arguments.pgdata.clone().unwrap_or_else(|| prepare::default_directory(&old, to));
     let mut plan = Plan::new(old, to, bindir, data);
     plan.id = new_id(run);
