@@ -167,6 +167,14 @@ pub(super) fn rule_until(id: &str, until: Moment) -> Element {
     Element::new("rule", &[("id", id), ("score", "INFINITY")]).with(before)
 }
 
+/// Merges a change into the cluster's CIB, or into one `scope` of it. Parameters may hold passwords, and every user can
+/// read a program's arguments.
+pub(super) fn merge_privately(scope: Option<&str>, change: &str, deadline: Deadline) -> Result<(), ClusterError> {
+    let tool = Program::new("cibadmin").arg("--modify").args(scope.into_iter().flat_map(|scope| ["--scope", scope]));
+    let file = MemoryFile::with(change).map_err(|cause| tool.not_started(cause))?;
+    Ok(tool.args(["--xml-file", &file.path()]).run(bounded(deadline)).map(drop)?)
+}
+
 /// Deletes the element at this path from the cluster's CIB. It is no error if there is none.
 pub(super) fn delete(path: &str, deadline: Deadline) -> Result<(), ClusterError> {
     match Program::new("cibadmin").args(["--delete", "--xpath", path]).run(bounded(deadline)) {

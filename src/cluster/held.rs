@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::cib::{Cib, ON_DISK, delete};
-use super::record::{announced_name, configuration_xml, modify, property_xml, record_name};
+use super::cib::{Cib, ON_DISK, delete, merge_privately};
+use super::record::{announced_name, configuration_xml, property_xml, record_name};
 use super::safety_records::{lacks_name, left_name};
 use super::table::Row;
 use super::xml::Element;
@@ -63,9 +63,7 @@ pub(super) fn merge_into_primitive(
     sets: &[Element],
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let change = primitive(cluster, sets).to_string();
-    let tool = Program::new("cibadmin").args(["--modify", "--scope", "resources", "--xml-text", &change]);
-    Ok(tool.run(bounded(deadline)).map(drop)?)
+    merge_privately(Some("resources"), &primitive(cluster, sets).to_string(), deadline)
 }
 
 /// The records that lose their meaning.
@@ -102,7 +100,7 @@ pub(super) fn replace_records(
     let changed: String = sections.filter_map(|section| outline(section, &change)).map(|it| it.to_string()).collect();
     let end = format!("</crm_config>{changed}");
     let configuration = configuration_xml(cluster, &pairs).replace("</crm_config>", &end);
-    modify(&format!(r#"<cib admin_epoch="{epoch}">{configuration}{status}</cib>"#), deadline)
+    merge_privately(None, &format!(r#"<cib admin_epoch="{epoch}">{configuration}{status}</cib>"#), deadline)
 }
 
 /// The modification that makes these changes below an element, if there are any.

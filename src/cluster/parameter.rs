@@ -2,12 +2,12 @@
 
 pub(crate) mod probes;
 
-use super::cib::{Cib, Index, delete};
+use super::ClusterError;
+use super::cib::{Cib, Index, delete, merge_privately};
 use super::xml::Element;
-use super::{ClusterError, bounded};
 #[doc(hidden)]
 pub use crate::compat::orders::withdraw;
-use crate::sys::{Deadline, Program};
+use crate::sys::Deadline;
 use crate::types::{NodeName, NodeOrder, Order};
 
 /// A set of instance attributes, to be merged into the resource's primitive.
@@ -81,8 +81,7 @@ impl Change {
     /// When the cluster does not answer or refuses.
     pub fn write(&self, deadline: Deadline) -> Result<(), ClusterError> {
         let xml = Element::new("primitive", &[("id", &self.resource)]).with(self.set.clone()).to_string();
-        let tool = Program::new("cibadmin").args(["--modify", "--scope", "resources", "--xml-text", &xml]);
-        Ok(tool.run(bounded(deadline)).map(drop)?)
+        merge_privately(Some("resources"), &xml, deadline)
     }
 }
 

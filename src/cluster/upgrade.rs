@@ -6,22 +6,23 @@ use super::held::{self, Hold, merge_into_primitive, replace_records};
 use super::parameter::Change;
 use super::record::{property_tool, record_name};
 use super::reports::field::plain;
-use super::table::{Codec, Place, UNFINISHED_UPGRADE, UPGRADE_ANSWER, UPGRADE_PLAN, UPGRADE_TARGET_ROLE};
+use super::table::{
+    Codec, Hex, Place, UNFINISHED_UPGRADE, UPGRADE_ANSWER, UPGRADE_PLAN, UPGRADE_PLAN_IN_HEX, UPGRADE_TARGET_ROLE,
+};
 use super::xml::Element;
 use super::{Cluster, ClusterError, attributes, bounded, complete};
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::Unfinished;
 use crate::sys::Deadline;
-use crate::types::{NodeName, Record, UpgradeStep, from_hex};
+use crate::types::{NodeName, Record, UpgradeStep};
 
-/// JSON in hexadecimal digits, which no tool on the way changes.
 impl Codec for Plan {
     fn parse(text: &str) -> Option<Self> {
-        serde_json::from_slice(&from_hex(text)?).ok()
+        serde_json::from_str(text).ok()
     }
 
     fn print(&self) -> String {
-        serde_json::to_vec(self).unwrap_or_default().iter().map(|byte| format!("{byte:02x}")).collect()
+        serde_json::to_string(self).unwrap_or_default()
     }
 }
 
@@ -35,14 +36,20 @@ impl Codec for Unfinished {
     }
 }
 
-/// `None` withdraws it.
-pub(crate) fn publish_plan(cluster: &Cluster, plan: Option<&Plan>, deadline: Deadline) -> Result<(), ClusterError> {
-    complete(attributes::begin_setting(cluster, &UPGRADE_PLAN, plan, None), deadline)
+/// For an upgrade that has not stopped anything yet. [`end`] withdraws it.
+pub(crate) fn publish_plan(cluster: &Cluster, plan: &Plan, deadline: Deadline) -> Result<(), ClusterError> {
+    set(cluster).with(&UPGRADE_PLAN, &plan.print()).write(deadline)
 }
 
-/// The plan with this ID, whichever node has published it.
+/// The plan with this ID.
 pub(crate) fn plan(cluster: &Cluster, id: u64, deadline: Deadline) -> Result<Option<Plan>, ClusterError> {
-    Ok(attributes::values(cluster, &UPGRADE_PLAN, deadline)?.into_iter().map(|(_, it)| it).find(|plan| plan.id == id))
+    let meta = Cib::query(deadline)?.definition(&cluster.resource).map(|it| it.meta).unwrap_or_default();
+    let plan = meta.get(&UPGRADE_PLAN.name(&cluster.resource)).and_then(|text| Plan::parse(text));
+    if plan.as_ref().is_some_and(|plan| plan.id == id) {
+        return Ok(plan);
+    }
+    let earlier = attributes::values(cluster, &UPGRADE_PLAN_IN_HEX, deadline)?;
+    Ok(earlier.into_iter().map(|(_, Hex(plan))| plan).find(|plan| plan.id == id))
 }
 
 /// What has come of a node's step: `<id> <step> done [<remark>]`, or `<id> <step> refused <why>`.

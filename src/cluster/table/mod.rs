@@ -13,7 +13,7 @@ mod values;
 
 pub(crate) use row::{Attribute, Codec, Decoded, Place, Row, newer_version};
 pub use values::Promotions;
-pub(crate) use values::{Announced, Checkpoint, Handover, Mark};
+pub(crate) use values::{Announced, Checkpoint, Handover, Hex, Mark};
 
 use row::Name::{Around, Fixed, Suffix, SuffixAndTime};
 use row::{IfNewer, attributes};
@@ -280,9 +280,18 @@ attributes! {
         effect: "It is not shown. Its node replaces it.",
     }
 
-    /// What a major upgrade changes, while the nodes are asked to check it or to prepare for it. With the usual name it
-    /// would replace the ballots of a resource `<resource>-upgrade`, which earlier releases accept.
+    /// What a major upgrade changes, while the nodes are asked to check it or to prepare for it. It repeats `settings`,
+    /// so it goes nowhere but where that parameter is.
     UPGRADE_PLAN: Plan {
+        name: Fixed("pgbaton-upgrade-plan"),
+        place: UpgradeSet,
+        if_newer: Ignored,
+        effect: "The upgrade is refused.",
+    }
+
+    /// The same from the command of 0.2.0. With the usual name it would replace the ballots of a resource
+    /// `<resource>-upgrade`, which earlier releases accept.
+    UPGRADE_PLAN_IN_HEX: Hex<Plan> {
         name: Around("pgbaton_upgrade-", ""),
         place: Private,
         if_newer: Ignored,

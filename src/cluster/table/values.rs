@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::row::Codec;
-use crate::types::{Ballot, Hold, Lsn, Order, Promotion, Record, Score, Timeline};
+use crate::types::{Ballot, Hold, Lsn, Order, Promotion, Record, Score, Timeline, from_hex};
 
 macro_rules! as_displayed {
     ($($value:ty),*) => {$(
@@ -126,5 +126,19 @@ impl Promotions {
     pub fn of(&self, record: &Record) -> Option<&Promotion> {
         let last = record.history.last();
         self.entries.first().filter(|entry| (entry.timeline, entry.fork) == (last.timeline, last.begin))
+    }
+}
+
+/// Another value's text in hexadecimal digits.
+#[derive(Debug)]
+pub(crate) struct Hex<T>(pub(crate) T);
+
+impl<T: Codec> Codec for Hex<T> {
+    fn parse(text: &str) -> Option<Self> {
+        T::parse(&String::from_utf8(from_hex(text)?).ok()?).map(Hex)
+    }
+
+    fn print(&self) -> String {
+        self.0.print().bytes().map(|byte| format!("{byte:02x}")).collect()
     }
 }

@@ -188,6 +188,7 @@ fn cancel(run: &Run<'_>) -> Outcome {
         }
         course::begin_unasked()?;
         prepare::cancel_if_untouched(&run.instance, run.patience()).map_err(refused)?;
+        in_cib::end(&run.context.cluster, run.context.options.deadline(10))?;
         run.context.out.say("no upgrade is unfinished; removing what the nodes may have prepared");
     }
     nodes::cancel_on_others(&run.again()?);

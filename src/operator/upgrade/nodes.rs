@@ -66,13 +66,13 @@ pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
 /// Has the other nodes take a step, all at once. Returns what they have to remark. A refusal names all that refuse.
 fn ask_others(run: &Run<'_>, plan: &Plan, step: UpgradeStep, done: &str) -> Result<Vec<String>, Error> {
     let context = &run.context;
-    in_cib::publish_plan(&context.cluster, Some(plan), context.options.deadline(5))?;
+    in_cib::publish_plan(&context.cluster, plan, context.options.deadline(5))?;
     let ask = |member: &Member| {
         course::refuse_if_interrupted()?;
         change::order(context, &member.name, NodeTask::Upgrade(step, plan.id), change::ANSWERS)
     };
     let heard = run.others().try_for_each(ask).and_then(|()| hear_others(run, step, plan.id, done));
-    let _ = in_cib::publish_plan(&context.cluster, None, context.options.deadline(5));
+    let _ = in_cib::end(&context.cluster, context.options.deadline(5));
     heard
 }
 
