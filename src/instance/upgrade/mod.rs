@@ -11,5 +11,6 @@ pub(crate) mod database;
 pub(super) mod link;
 pub(crate) mod marker;
 pub(crate) mod pg_upgrade;
+pub(crate) mod plans;
 pub(crate) mod prepare;
 mod programs;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::configuration;
 use super::database;
 use super::marker::{Upgrade, as_owner, at, is_new_directory, with_layout};
+use super::plans;
 use super::programs::Programs;
 use crate::instance::Instance;
 use crate::instance::directories::paths::{is_there, resolve};
@@ -127,6 +128,7 @@ pub(crate) fn make_ready(
             sync_filesystem_of(&upgrade.work())
         })?;
     }
+    plans::store(plan)?;
     upgrade.change(instance, |upgrade| upgrade.announce())?;
     Ok(upgrade)
 }
@@ -264,7 +266,8 @@ fn refuse_old_archive(programs: &Programs, last: Timeline) -> Result<(), String>
 pub(crate) fn cancel(instance: &Instance, deadline: Deadline) -> Result<bool, String> {
     let Some(mut upgrade) = Upgrade::from_directory(instance.data_directory())? else { return Ok(false) };
     undo(&Programs::of(instance, &upgrade, deadline), &mut upgrade)?;
-    upgrade.change(instance, |upgrade| upgrade.forget()).map(|()| true)
+    upgrade.change(instance, |upgrade| upgrade.forget())?;
+    plans::remove(upgrade.plan.id).map(|()| true)
 }
 
 /// The same, only while `pg_upgrade` has not worked on the old directory. Any server there is Pacemaker's then.

@@ -110,8 +110,10 @@ impl Outage {
 }
 
 fn marker(run: &Run<'_>) -> Result<Upgrade, Error> {
-    let program = run.context.program();
-    run.upgrade.clone().ok_or_else(|| refused(format!("the upgrade is half cancelled; run {program} upgrade --cancel")))
+    let Some(upgrade) = run.upgrade.clone() else {
+        return Err(refused(format!("the upgrade is half cancelled; run {} upgrade --cancel", run.context.program())));
+    };
+    nodes::verify(run, &upgrade).map(|()| upgrade)
 }
 
 fn go_on(run: &Run<'_>) -> Outcome {
@@ -158,6 +160,10 @@ fn start(run: &Run<'_>, to: u32, outage: Option<Outage>, mut times: Times) -> Ou
 
 fn set_paths_again(run: &Run<'_>) -> Outcome {
     let (context, plan) = (&run.context, marker(run)?.plan);
+    if let Some(node) = progress::serving(&run.overview.status) {
+        let why = format!("this node's marker says that it was upgraded, but {node} serves with the old paths");
+        return Err(refused(format!("{why}; if that data is outdated, stop the resource first")));
+    }
     // Without the record, an election knows only the nodes that are present.
     if let Some(away) = run.others().find(|it| it.presence != Presence::Online || it.in_standby_mode) {
         let why = format!("this CIB is from before the upgrade, and {} may have the last commits", away.name);

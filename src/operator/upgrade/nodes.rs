@@ -7,7 +7,7 @@ use super::worker::STEP;
 use crate::cluster::upgrade as in_cib;
 use crate::instance::files::data_directory;
 use crate::instance::upgrade::marker::Upgrade;
-use crate::instance::upgrade::{pg_upgrade, prepare};
+use crate::instance::upgrade::{pg_upgrade, plans, prepare};
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::{change, course};
 use crate::policy::findings::gate::Operation;
@@ -34,13 +34,13 @@ pub(super) fn permit(run: &Run<'_>) -> Result<(), Error> {
     }
 }
 
-pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
-    let (arguments, context) = (run.arguments, &run.context);
-    let old = Layout::of(present_version(run)?, &context.definition.parameters());
+/// The paths and settings that the arguments ask for.
+fn asked_for(run: &Run<'_>, from: u32, to: u32) -> Result<Plan, Error> {
+    let arguments = run.arguments;
+    let old = Layout::of(from, &run.context.definition.parameters());
     let bindir = prepare::find_programs(&run.instance, to, arguments.bindir.as_deref()).map_err(refused)?;
     let data = arguments.pgdata.clone().unwrap_or_else(|| prepare::default_directory(&old, to));
     let mut plan = Plan::new(old, to, bindir, data);
-    plan.id = new_id(run);
     if !arguments.set.is_empty() {
         let mut given = SharedSettings::default();
         let mut all: SharedSettings = plan.new.settings.parse().map_err(refused)?;
@@ -50,6 +50,28 @@ pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
         plan.new.settings = all.stored(&plan.old.settings);
         plan.given = given.values().clone().into_iter().collect();
     }
+    Ok(plan)
+}
+
+/// Refuses a marker whose plan is not root's. 0.2.0 has stored no copy, so then the arguments have to ask for the same.
+pub(super) fn verify(run: &Run<'_>, upgrade: &Upgrade) -> Result<(), Error> {
+    let (plan, file) = (&upgrade.plan, upgrade.file());
+    let (is_roots, cure) = match plans::stored(plan.id).map_err(refused)? {
+        Some(stored) => (stored == *plan, "find out who has changed it, and remove it if no upgrade has run"),
+        None => {
+            let asked = asked_for(run, plan.old.major, plan.new.major)?;
+            (asked.new == plan.new, "give the --set, --bindir and --pgdata of that upgrade again")
+        }
+    };
+    if is_roots {
+        return Ok(());
+    }
+    Err(refused(format!("{} has a plan that is not known to be root's; {cure}", file.display())))
+}
+
+pub(super) fn plan(run: &Run<'_>, to: u32) -> Result<Plan, Error> {
+    let (arguments, context) = (run.arguments, &run.context);
+    let mut plan = Plan { id: new_id(run), ..asked_for(run, present_version(run)?, to)? };
     if let Some(name) = in_cib::unchangeable(&context.cluster, &context.snapshot.cib, &plan) {
         return Err(refused(format!("parameter {name} comes from a template or by an id-ref; set it on the resource")));
     }

@@ -19,7 +19,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::policy::election::durable::Durable;
-use crate::types::{NodeName, Timeline};
+use crate::policy::overview::pacemaker::{Member, Status};
+use crate::types::{NodeName, Role, Timeline};
 
 /// The meta attribute of an unfinished upgrade.
 pub(crate) const UPGRADE: &str = "pgbaton-upgrade";
@@ -141,6 +142,16 @@ pub(crate) fn permit_cancel(facts: &Facts<'_>) -> Result<(), Refusal> {
         }
         _ => Ok(()),
     }
+}
+
+/// A node that is promoted, or follows a primary.
+pub(crate) fn serving(status: &Status) -> Option<&NodeName> {
+    let serves = |member: &&Member| match member.role {
+        Some(Role::Primary) => true,
+        Some(Role::Standby) => member.instance_state().is_some_and(|state| state.is_streaming()),
+        None => false,
+    };
+    status.members.iter().find(serves).map(|member| &member.name)
 }
 
 /// Whether this stopped node was the last primary. A promotion may have come between the last look and the stop.

@@ -179,6 +179,8 @@ fn push_old_cib(lab: &Lab) -> Verdict {
     lab.wait_until_idle()?;
     everywhere(lab, "! pgrep -x postgres")?;
     says(lab, "srv2", "pgbaton upgrade --cancel --yes", 107, &["can only be finished"])?;
+    let forge = "runuser -u postgres -- sed -i 's#/archive/17/#/elsewhere/#' /var/lib/postgresql/15/main.upgrade";
+    says(lab, "srv3", &format!("cd /; {forge}; pgbaton upgrade --to 17 --yes"), 107, &["not known to be root's"])?;
     says(lab, "srv2", "pgbaton upgrade --to 17 --yes", 0, &["from before the upgrade"])?;
     lab.clean_up_failures()?;
     lab.wait_for_full_strength_within(LIMIT)?;
