@@ -26,6 +26,16 @@ pub(super) fn present_version(run: &Run<'_>) -> Result<u32, Error> {
 /// Refuses unless all nodes run their instances, and this one has the primary.
 pub(super) fn permit(run: &Run<'_>) -> Result<(), Error> {
     run.context.permit(&run.overview, Operation::Upgrade(&run.node)).map_err(refused)?;
+    let (durable, abouts) = (&run.overview.durable, change::abouts(&run.context)?);
+    for Member { name, .. } in run.left_out() {
+        let has_served = abouts.get(name).is_some_and(|about| about.version.is_some());
+        if has_served || durable.has_final_position(name) || durable.lacks.contains_key(name) {
+            return Err(refused(format!(
+                "{name} has the old database, which would stay startable, but may run no instance; let it run one, or \
+                 remove the node"
+            )));
+        }
+    }
     match run.overview.status.promoted() {
         _ if run.is_standby_site() => Ok(()),
         Some(primary) if primary.name == run.node => Ok(()),

@@ -5,8 +5,11 @@ use super::run::Run;
 use crate::operator::error::Error;
 use crate::operator::output::Tone;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
+use crate::policy::doctor::unlogged::warnings as unlogged_warnings;
+use crate::policy::overview::pacemaker::Member;
 use crate::policy::upgrade::checks::{expected_outage, pause_needed};
 use crate::policy::upgrade::plan::{Method, Plan};
+use crate::survey::unlogged;
 use crate::types::{SyncMode, joined, span};
 
 pub(super) fn show_plan(run: &Run<'_>, plan: &Plan) {
@@ -22,10 +25,17 @@ pub(super) fn show_consequences(run: &Run<'_>, plan: &Plan, checked: &Checked) -
     let (context, parameters) = (&run.context, run.context.definition.parameters());
     let say = |text: &str| context.out.labelled(Tone::Plain, "plan  ", text);
     checked.cautions.iter().for_each(|caution| run.warn(caution));
+    for Member { name, .. } in run.left_out() {
+        run.warn(&format!(
+            "{name} runs no instance, and is left out; if it has the old data directory, move that away"
+        ));
+    }
     let Some(rehearsal) = checked.rehearsal else {
         say("each node here keeps its old data aside, and is cloned from the other site");
         return Ok(Pausing::No);
     };
+    let unlogged = unlogged::gather(&context.overview(context.options.deadline(5))?, context.options.deadline(10));
+    unlogged_warnings(&unlogged).iter().for_each(|warning| run.warn(warning));
     let outage = span(expected_outage(rehearsal));
     say(&format!("the database is down for about {outage}; in the rehearsal pg_upgrade took {}", span(rehearsal)));
     if let Some(linker) = &plan.linker {

@@ -70,6 +70,11 @@ impl<'a> Run<'a> {
         self.overview.status.members.iter().filter(|it| it.name != self.node && self.overview.is_expected(it))
     }
 
+    /// Those that a ban or `clone-max` keeps from having one.
+    pub(super) fn left_out(&self) -> impl Iterator<Item = &Member> {
+        self.overview.status.members.iter().filter(|it| !self.overview.is_expected(it))
+    }
+
     pub(super) fn is_standby_site(&self) -> bool {
         site::read(&self.context.snapshot.cib, &self.context.definition).lacks_ticket()
     }

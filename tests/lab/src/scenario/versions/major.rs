@@ -121,7 +121,13 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     assert_says(&pooler.client(r"psql -XAtc '\echo :SERVER_VERSION_NAME'")?, &[MIDDLE])?;
     client.wait_for_rows(50)?;
     client.stop()?.assert_nothing_lost()?;
-    says(lab, "srv1", "cat /var/log/upgrade.log", 0, &["comments: vacuum_defer_cleanup_age", "resumed PgBouncer"])?;
+    says(
+        lab,
+        "srv1",
+        "cat /var/log/upgrade.log",
+        0,
+        &["comments: vacuum_defer_cleanup_age", "resumed PgBouncer", "emptied: scratch"],
+    )?;
     assert_all_run(lab, MIDDLE)?;
     assert_all_have_the_rows(lab, "/usr/lib/postgresql/17/bin", &before)?;
     let linkers = linked(lab)?;
@@ -255,6 +261,11 @@ pub(crate) fn refused(lab: &Lab) -> Verdict {
     lab.expect(&first, "mv /root/pg_trgm.so /usr/lib/postgresql/17/lib", &[0])?;
 
     refuses_without_dictionary(lab, [&primary, &first, &second])?;
+
+    lab.expect(&primary, &format!("pcs constraint location pgsql-clone avoids {second} && crm_resource --wait"), &[0])?;
+    refuses(&primary, &[&format!("{second} has the old database")])?;
+    lab.expect(&primary, &format!("pcs constraint delete location-pgsql-clone-{second}--INFINITY"), &[0])?;
+    lab.wait_for_full_strength()?;
 
     let theirs = "/var/lib/postgresql/15/main-17";
     lab.expect(&primary, &format!("runuser -u postgres -- sh -c 'mkdir {theirs}; touch {theirs}/theirs'"), &[0])?;
