@@ -3,6 +3,7 @@
 //! | the previous primary | how | why |
 //! |---|---|---|
 //! | was the other site | stored as a cold start, shown as an activation | a person's intent |
+//! | is this node, on the first timeline, with an intent | stored as a cold start, shown as an upgrade | that intent |
 //! | was not seen since this instance was started | cold start | |
 //! | served until its demotion | switchover, or in place | a person's intent, or else what moved it |
 //! | did not | failover, or in place | its failed action, or else that it was lost |
@@ -47,6 +48,9 @@ pub fn entry(record: &Record, before: Option<&Record>, facts: Facts) -> Promotio
     let seen = previous.as_ref().filter(|node| facts.seen_promoted.contains(&node.to_string()));
     let (who, why) = match (seen, handed_over, intents.max_by_key(|intent| intent.until)) {
         (None, _, Some(intent)) if previous.as_ref().is_some_and(NodeName::is_other_site) => {
+            (Some(intent.who), intent.why)
+        }
+        (None, _, Some(intent)) if left == Some(Timeline(1)) && previous.as_ref() == Some(&record.primary) => {
             (Some(intent.who), intent.why)
         }
         (None, _, _) => (None, None),

@@ -121,13 +121,13 @@ pub struct Promotion {
 }
 
 impl Promotion {
-    /// How it came about. An activation and a restore are stored as cold starts, which every version can read. Nobody
-    /// asks for a real one.
+    /// How it came about. An activation, a restore and an upgrade are stored as cold starts, which every version can
+    /// read. Nobody asks for a real one.
     pub(crate) fn kind(&self) -> &'static str {
         if self.previous.as_ref().is_some_and(NodeName::is_other_site) {
             "activation"
         } else if self.how == Succession::ColdStart && self.who.is_some() {
-            "restore"
+            if self.previous.is_some() { "upgrade" } else { "restore" }
         } else {
             self.how.words()
         }

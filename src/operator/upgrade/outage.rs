@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::nodes;
 use super::run::Run;
-use crate::cluster::ClusterError;
 use crate::cluster::held::sweep;
 use crate::cluster::upgrade as in_cib;
+use crate::cluster::{ClusterError, promotion_history};
 use crate::instance::process::processes;
 use crate::instance::upgrade::marker::Upgrade;
 use crate::instance::upgrade::{database, pg_upgrade, prepare};
@@ -20,8 +20,8 @@ use crate::policy::findings::gate::Operation;
 use crate::policy::upgrade::plan::{Layout, Method};
 use crate::policy::upgrade::progress::{Phase, Unfinished, has_last_commits};
 use crate::survey::site;
-use crate::sys::{Deadline, Pace, concurrently};
-use crate::types::{History, NodeName, Record, SystemId, Timeline};
+use crate::sys::{Deadline, Pace, concurrently, now};
+use crate::types::{History, Intent, NodeName, Record, SystemId, Timeline};
 
 fn state(run: &Run<'_>, upgrade: &Upgrade, is_committed: bool) -> Unfinished {
     Unfinished { node: run.node.clone(), to: upgrade.plan.new.major, is_committed }
@@ -150,8 +150,18 @@ pub(super) fn start(run: &Run<'_>, committed: &Unfinished) -> Result<held::Start
         return Err(Exit::Attention.because("Pacemaker has not written the CIB to this node's disk; try again"));
     }
     sweep(&context.cluster, context.options.deadline(10))?;
+    if !run.is_standby_site() {
+        name_in_history(run, committed);
+    }
     let release = || in_cib::release(&context.cluster, context.options.deadline(10));
     start_other_version(run, release)
+}
+
+/// Only people read that, so a failure does not hold up the start.
+fn name_in_history(run: &Run<'_>, Unfinished { node, to, .. }: &Unfinished) {
+    let (context, until) = (&run.context, (now() + run.arguments.wait).into());
+    let intent = Intent { leaving: Timeline(1), until, who: context.who(), why: Some(format!("to PostgreSQL {to}")) };
+    let _ = promotion_history::set_intent(&context.cluster, node, Some(&intent), context.options.deadline(5));
 }
 
 /// Has Pacemaker start the instances by `release`, and PgBouncer forget the version that has stopped.

@@ -133,6 +133,7 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     let linkers = linked(lab)?;
     demand(linkers.len() == 2, format!("the primary and one standby should have linked: {linkers:?}"))?;
     assert_carried_over(lab, &checksums)?;
+    says(lab, "srv2", "pgbaton history", 0, &["upgrade", "to PostgreSQL 17"])?;
     lab.assert_no_failures()?;
 
     push_old_cib(lab)?;
