@@ -212,16 +212,13 @@ fn check_directories(upgrade: &Upgrade) -> Result<(), String> {
         let (new, home) = (new.data().display(), home.display());
         return Err(format!("{new} must be on the file system of {home}, and outside of it; give another --pgdata"));
     }
-    let directories = [Some(new.data().to_owned()), Some(upgrade.work()), new.configuration(), upgrade.new_wal()];
-    for directory in directories.into_iter().flatten() {
-        if directory.is_symlink() || !layout::entries(&directory).is_empty() {
-            return Err(format!(
-                "{} is in use; remove it (with pg_dropcluster, if Debian's package has made it), or give another --pgdata",
-                directory.display()
-            ));
-        }
+    match directories_in_use(upgrade).first() {
+        Some(directory) => Err(format!(
+            "{} is in use; remove it (with pg_dropcluster, if Debian's package has made it), or give another --pgdata",
+            directory.display()
+        )),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 /// Whether a clone would fit beside this node's old data.
@@ -270,7 +267,14 @@ pub(crate) fn cancel(instance: &Instance, deadline: Deadline) -> Result<bool, St
     plans::remove(upgrade.plan.id).map(|()| true)
 }
 
-/// The same, only while `pg_upgrade` has not worked on the old directory. Any server there is Pacemaker's then.
+/// The new version's directories that hold anything, and would keep the next upgrade from beginning.
+pub(crate) fn directories_in_use(upgrade: &Upgrade) -> Vec<PathBuf> {
+    let new = &upgrade.plan.new;
+    let directories = [Some(new.data().to_owned()), Some(upgrade.work()), new.configuration(), upgrade.new_wal()];
+    directories.into_iter().flatten().filter(|it| it.is_symlink() || !layout::entries(it).is_empty()).collect()
+}
+
+/// The same as [`cancel`], only while `pg_upgrade` has not worked on the old directory. Any server there is Pacemaker's then.
 pub(crate) fn cancel_if_untouched(instance: &Instance, deadline: Deadline) -> Result<(), String> {
     match Upgrade::from_directory(instance.data_directory())? {
         Some(upgrade) if !upgrade.phase.allows_old_server() => {

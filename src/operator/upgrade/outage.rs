@@ -21,7 +21,7 @@ use crate::policy::upgrade::plan::{Layout, Method};
 use crate::policy::upgrade::progress::{Phase, Unfinished, has_last_commits};
 use crate::survey::site;
 use crate::sys::{Deadline, Pace, concurrently, now};
-use crate::types::{History, Intent, NodeName, Record, SystemId, Timeline};
+use crate::types::{History, Intent, NodeName, Record, SystemId, Timeline, joined};
 
 fn state(run: &Run<'_>, upgrade: &Upgrade, is_committed: bool) -> Unfinished {
     Unfinished { node: run.node.clone(), to: upgrade.plan.new.major, is_committed }
@@ -182,7 +182,14 @@ pub(super) fn start_other_version(
 pub(super) fn go_back(run: &Run<'_>) -> Result<held::Started, Error> {
     let context = &run.context;
     if prepare::cancel(&run.instance, run.patience()).map_err(|why| run.unfinished(why))? {
-        context.out.step("the old data is as it was, and the new directories are removed");
+        let left = run.upgrade.as_ref().map(prepare::directories_in_use).unwrap_or_default();
+        if left.is_empty() {
+            context.out.step("the old data is as it was, and the new directories are removed");
+        } else {
+            let left = joined(left.iter().map(|directory| directory.display()), ", ");
+            context.out.step("the old data is as it was");
+            run.warn(&format!("{left} is not known to be the upgrade's own, and stays; remove it before the next"));
+        }
     }
     let end = || in_cib::end(&context.cluster, context.options.deadline(10));
     held::start_all(context, &run.again()?.overview, end, run.arguments.wait)
