@@ -21,7 +21,8 @@
 //!
 //! What a node has kept aside: its permanent attribute `pgbaton-<resource>-kept`, which only that node writes.
 //!
-//! Entries are separated by `;`, newest first, each as `<name> <bytes or -> commits|no-commits`.
+//! Entries are separated by `;`, newest first, each as `<name> <bytes or -> commits|no-commits`. What an upgrade has kept
+//! ends with `whole|linked <major version>`, which earlier releases ignore.
 
 pub(super) mod field;
 pub(crate) mod next_start;
@@ -39,7 +40,7 @@ use crate::policy::condition::Reasons;
 use crate::policy::lag::Lag;
 use crate::policy::next_start::NextStart;
 use crate::sys::Deadline;
-use crate::types::{About, HbaReport, KeptAside, NodeName, Pending, Reply, Timeline};
+use crate::types::{About, HbaReport, KeptAside, KeptEntry, KeptVersion, NodeName, Pending, Reply, Timeline};
 
 /// What each node has published. The value of a stopped instance stays until its node leaves the cluster. All texts are
 /// printable ASCII.
@@ -235,6 +236,16 @@ pub fn publish_kept(
     kept: &[KeptAside],
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
+    publish_kept_entries(cluster, node, &Vec::from_iter(kept.iter().map(|kept| (kept.clone(), None))), deadline)
+}
+
+/// The same with the versions.
+pub(crate) fn publish_kept_entries(
+    cluster: &Cluster,
+    node: &NodeName,
+    kept: &[KeptEntry],
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
     let text = (!kept.is_empty()).then(|| kept_text(kept));
     complete(write_permanent(&kept_attribute(cluster), node, text.as_deref()), deadline)
 }
@@ -242,6 +253,12 @@ pub fn publish_kept(
 /// The lists of the nodes that have one, present or not; `None` for one that is damaged or in a newer format.
 #[must_use]
 pub fn read_kept(cluster: &Cluster, cib: &Cib) -> Vec<(NodeName, Option<Vec<KeptAside>>)> {
+    let summaries = |list: Vec<KeptEntry>| list.into_iter().map(|(kept, _)| kept).collect();
+    read_kept_entries(cluster, cib).into_iter().map(|(node, list)| (node, list.map(summaries))).collect()
+}
+
+/// The same with the versions.
+pub(crate) fn read_kept_entries(cluster: &Cluster, cib: &Cib) -> Vec<(NodeName, Option<Vec<KeptEntry>>)> {
     let (name, nodes) = (kept_attribute(cluster), cib.node_attributes().into_iter());
     nodes.filter_map(|(node, attributes)| Some((node.parse().ok()?, parse_kept(attributes.get(&name)?)))).collect()
 }
@@ -250,20 +267,32 @@ fn kept_attribute(cluster: &Cluster) -> String {
     KEPT.name(&cluster.resource)
 }
 
-fn kept_text(kept: &[KeptAside]) -> String {
-    let entry = |kept: &KeptAside| {
+fn kept_text(kept: &[KeptEntry]) -> String {
+    let entry = |(kept, version): &KeptEntry| {
         let bytes = kept.bytes.map_or_else(|| "-".to_owned(), |bytes| bytes.to_string());
         let commits = if kept.has_commits { "commits" } else { "no-commits" };
-        format!("{} {bytes} {commits}", free_text(&kept.name).replace(' ', "?"))
+        let version = match version {
+            Some(KeptVersion { major, is_linked: true }) => format!(" linked {major}"),
+            Some(KeptVersion { major, is_linked: false }) => format!(" whole {major}"),
+            None => String::new(),
+        };
+        format!("{} {bytes} {commits}{version}", free_text(&kept.name).replace(' ', "?"))
     };
     kept.iter().take(MAX_KEPT).map(entry).collect::<Vec<_>>().join("; ")
 }
 
-fn parse_kept(text: &str) -> Option<Vec<KeptAside>> {
+fn parse_kept(text: &str) -> Option<Vec<KeptEntry>> {
     let entry = |text: &str| {
         let mut words = text.split_whitespace();
         let (name, bytes) = (free_text(words.next()?), words.next()?.parse().ok());
-        Some(KeptAside { name, bytes, has_commits: words.next()? != "no-commits" })
+        let kept = KeptAside { name, bytes, has_commits: words.next()? != "no-commits" };
+        let version = match (words.next(), words.next().and_then(|major| major.parse().ok())) {
+            (Some(kind @ ("whole" | "linked")), Some(major)) => {
+                Some(KeptVersion { major, is_linked: kind == "linked" })
+            }
+            _ => None,
+        };
+        Some((kept, version))
     };
     formats::newer_version(text).is_none().then(|| text.split(';').map(entry).collect())?
 }
@@ -297,9 +326,12 @@ mod tests {
 
     #[test]
     fn a_list_is_written_as_it_was_read() {
-        let list = "20261121T224002Z-7-4F-3000148 16777216 commits; 20261002T080041Z-3-0-0 - no-commits";
+        let list = "20261121T224002Z-7-4F-3000148 16777216 commits; 20261002T080041Z-3-0-0 - no-commits; \
+                    20261003T080041Z-3-0-0 7 no-commits whole 15; 20261004T080041Z-3-0-0 7 no-commits linked 15";
         let kept = parse_kept(list).unwrap();
         assert_eq!(kept_text(&kept), list);
+        assert_eq!(kept[3].1, Some(KeptVersion { major: 15, is_linked: true }));
+        let kept: Vec<_> = kept.into_iter().map(|(kept, _)| kept).collect();
         assert_eq!(kept[0].since().unwrap().plain(), "2026-11-21 22:40:02");
         assert_eq!((kept[0].fork().unwrap().end, kept[1].fork()), ("4F/3000148".parse().unwrap(), None));
         assert_eq!((parse_kept("a typo"), parse_kept(&format!("v2 {list}"))), (None, None));

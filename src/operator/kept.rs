@@ -14,15 +14,18 @@ use super::output::Tone;
 use crate::cluster::reports;
 use crate::instance::Instance;
 use crate::instance::rejoin::inventory::{self, Item};
+use crate::instance::upgrade::marker::awaits_database;
 use crate::policy::overview::facts::Source;
+use crate::policy::overview::pacemaker::Presence;
+use crate::policy::upgrade::progress::serving;
 use crate::survey::snapshot::is_root;
 use crate::sys::Deadline;
-use crate::types::{KeptAside, NodeName, as_user, listed, size};
+use crate::types::{KeptAside, KeptEntry, KeptVersion, NodeName, as_user, listed, size};
 
 /// How long a removal may take.
 const REMOVAL: Duration = Duration::from_secs(3600);
 
-/// List, show or remove what rewinds and clones have kept aside
+/// List, show or remove what rewinds, clones and upgrades have kept aside
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton kept list")]
 pub struct Arguments {
@@ -65,20 +68,23 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
 }
 
 fn list(context: &Context) -> Exit {
-    let mut lists = reports::read_kept(&context.cluster, &context.snapshot.cib);
+    let mut lists = reports::read_kept_entries(&context.cluster, &context.snapshot.cib);
     if let (Some(here), Ok(own)) = (&context.snapshot.here, summaries(context)) {
         lists.retain(|(node, _)| node != here);
         lists.insert(0, (here.clone(), Some(own)));
     }
     let all = || lists.iter().flat_map(|(node, list)| list.iter().flatten().map(move |kept| (node, kept)));
     let unreadable: Vec<_> = lists.iter().filter(|(_, list)| list.is_none()).map(|(node, _)| node).collect();
-    let rows: Vec<_> = all().map(|(node, kept)| row(node, kept)).collect();
+    let rows: Vec<_> = all().map(|(node, entry)| row(node, entry)).collect();
     if context.out.is_json {
         let kept: Value = all().map(|(node, kept)| json(Some(node), kept)).collect();
         let unreadable: Value = unreadable.iter().map(|node| node.as_str()).collect();
         context.json("kept", json!({"kept": kept, "unreadable": unreadable}));
     } else if !rows.is_empty() {
         context.out.table("", &["NODE", "NAME", ">SIZE", "HOLDS", "LOST COMMITS"], &rows);
+        if all().any(|(_, (_, version))| is_whole(*version)) && !has_primary(context) {
+            context.out.labelled(Tone::Warning, "! ", "no primary runs, so a whole directory may be the last copy");
+        }
         context.out.command("\nFor more, on that node: ", &format!("{} kept show NAME", context.program()));
     } else if unreadable.is_empty() {
         context.out.say("No node reports anything kept aside.");
@@ -91,8 +97,13 @@ fn list(context: &Context) -> Exit {
     Exit::Attention
 }
 
-fn row(node: &NodeName, kept: &KeptAside) -> Vec<String> {
-    let holds = kept.fork().map_or_else(|| "data directory".to_owned(), |fork| format!("WAL beyond {}", fork.end));
+fn row(node: &NodeName, (kept, version): &KeptEntry) -> Vec<String> {
+    let holds = match (version, kept.fork()) {
+        (Some(KeptVersion { major, is_linked: false }), _) => format!("PostgreSQL {major}, whole"),
+        (Some(KeptVersion { major, is_linked: true }), _) => format!("PostgreSQL {major}, linked: never start"),
+        (None, Some(fork)) => format!("WAL beyond {}", fork.end),
+        (None, None) => "data directory".to_owned(),
+    };
     let commits = if kept.has_commits { "possibly" } else { "none" };
     vec![node.to_string(), kept.name.clone(), size_of(kept), holds, commits.to_owned()]
 }
@@ -101,7 +112,7 @@ fn size_of(kept: &KeptAside) -> String {
     kept.bytes.map_or_else(|| "?".to_owned(), size)
 }
 
-fn json(node: Option<&NodeName>, kept: &KeptAside) -> Value {
+fn json(node: Option<&NodeName>, (kept, version): &KeptEntry) -> Value {
     json!({
         "node": node.map(ToString::to_string),
         "name": kept.name.as_str(),
@@ -110,6 +121,8 @@ fn json(node: Option<&NodeName>, kept: &KeptAside) -> Value {
         "timeline": kept.fork().map(|fork| fork.timeline.0),
         "fork": kept.fork().map(|fork| fork.end.to_string()),
         "may_hold_lost_commits": kept.has_commits,
+        "version": version.map(|version| version.major),
+        "linked": version.is_some_and(|version| version.is_linked),
     })
 }
 
@@ -117,7 +130,7 @@ fn show(context: &Context, path: Option<&Path>) -> Outcome {
     let (item, out) = (find(context, path)?, context.out);
     let (path, waldump) = (item.path().display().to_string(), waldump(context, &item));
     if out.is_json {
-        let mut all = json(context.snapshot.here.as_ref(), &item.summary);
+        let mut all = json(context.snapshot.here.as_ref(), &item.entry());
         (all["path"], all["pg_waldump"], all["readme"]) = (path.into(), waldump.into(), item.readme.into());
         context.json("kept-show", all);
         return Ok(Exit::Done);
@@ -153,12 +166,17 @@ fn waldump(context: &Context, item: &Item) -> Option<String> {
 fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
     let (instance, item) = (local(context)?, find(context, Some(path))?);
     let (path, size) = (item.path().display().to_string(), size_of(&item.summary));
-    let refuse_if_needed = || match inventory::need_for(&instance, &item) {
-        Some(why) => Err(Exit::Refused.because(format!("{path} was not removed: {why}"))),
-        None => Ok(()),
-    };
+    let refuse_if_needed =
+        || match inventory::need_for(&instance, &item).or_else(|| need_as_last_copy(context, &instance, &item)) {
+            Some(why) => Err(Exit::Refused.because(format!("{path} was not removed: {why}"))),
+            None => Ok(()),
+        };
     refuse_if_needed()?;
-    let risk = if item.summary.has_commits { " It may hold the only copy of some commits." } else { "" };
+    let risk = match item.version {
+        _ if item.summary.has_commits => " It may hold the only copy of some commits.".to_owned(),
+        Some(KeptVersion { major, is_linked: false }) => format!(" It may be the last way back to PostgreSQL {major}."),
+        Some(KeptVersion { is_linked: true, .. }) | None => String::new(),
+    };
     let all = item.outside.iter().fold(path.clone(), |all, place| format!("{all} and {}", place.display()));
     course::begin(yes, &format!("Remove {all} ({size}) for good?{risk}"), "yes")?;
     refuse_if_needed()?;
@@ -172,10 +190,31 @@ fn remove(context: &Context, path: &Path, yes: bool) -> Outcome {
     Ok(Exit::Done)
 }
 
+fn is_whole(version: Option<KeptVersion>) -> bool {
+    version.is_some_and(|version| !version.is_linked)
+}
+
+/// At a standby site, a node that follows the other site shows that there is one.
+fn has_primary(context: &Context) -> bool {
+    let Ok(overview) = context.again().and_then(|now| now.glance()) else { return false };
+    let is_online =
+        |node: &NodeName| overview.status.member(node.as_str()).is_some_and(|it| it.presence == Presence::Online);
+    overview.has_status() && serving(&overview.status).is_some_and(is_online)
+}
+
+/// Until this node has the new version's database, only a primary shows that another copy exists.
+fn need_as_last_copy(context: &Context, instance: &Instance, item: &Item) -> Option<String> {
+    let may_be_last = is_whole(item.version) && awaits_database(instance.data_directory()) && !has_primary(context);
+    may_be_last.then(|| {
+        let program = context.program();
+        format!("it may be the last copy of the database, since this node has none and no primary runs; see {program} status")
+    })
+}
+
 /// Does what the next monitor would, since none may run here. A change without quorum could outrank the majority's.
 fn publish(context: &Context) -> Option<()> {
     let (list, now) = (summaries(context).ok()?, Context::to_change(&context.options).ok()?);
-    reports::publish_kept(&now.cluster, now.snapshot.here.as_ref()?, &list, now.options.deadline(5)).ok()
+    reports::publish_kept_entries(&now.cluster, now.snapshot.here.as_ref()?, &list, now.options.deadline(5)).ok()
 }
 
 fn local(context: &Context) -> Result<Instance, Error> {
@@ -193,8 +232,8 @@ fn items(context: &Context) -> Result<Vec<Item>, Error> {
         .map_err(|error| Exit::CannotTell.because(format!("cannot look beside the data directory: {error}")))
 }
 
-fn summaries(context: &Context) -> Result<Vec<KeptAside>, Error> {
-    Ok(items(context)?.into_iter().map(|item| item.summary).collect())
+fn summaries(context: &Context) -> Result<Vec<KeptEntry>, Error> {
+    Ok(items(context)?.iter().map(Item::entry).collect())
 }
 
 /// Only what the agent has made can be found, whatever path is given.

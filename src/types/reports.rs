@@ -68,6 +68,17 @@ impl KeptAside {
     }
 }
 
+/// What an upgrade or its rollback has kept aside: the data directory of another major version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct KeptVersion {
+    pub(crate) major: u32,
+    /// It shares its files with a later version's directory, and must never be started.
+    pub(crate) is_linked: bool,
+}
+
+/// An entry in a node's list. [`KeptAside`] is public, and so cannot grow.
+pub(crate) type KeptEntry = (KeptAside, Option<KeptVersion>);
+
 /// How a node came to be the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Succession {

@@ -8,12 +8,12 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::paths::{entries, links, resolve};
+use super::paths::{entries, is_there, links, resolve};
 use super::tree;
-use crate::instance::files::io::{beside, replace};
+use crate::instance::files::io::{beside, read_small, replace};
 use crate::policy::rejoin::aside;
 use crate::sys::now;
-use crate::types::{Lsn, Moment, Timeline};
+use crate::types::{KeptVersion, Lsn, Moment, Timeline};
 
 /// The name of a new kept directory, made of the time, the timeline and the LSN of the fork. If that is taken, by a
 /// rejoin within the same second or under a clock that was set back, it is that of the next free second.
@@ -62,6 +62,10 @@ impl Kept {
     /// Removes it. Its external directories go first: they can be found only while it exists.
     pub(in crate::instance) fn remove(&self) -> io::Result<()> {
         let directory = self.directory();
+        // What is half removed must not pass for a whole database.
+        if is_there(&directory.join("global")) {
+            tree::remove(&directory.join("global"))?;
+        }
         // Somebody may have copied the directory back, with links to the same external directories.
         let used: BTreeSet<_> = links(&self.data).iter().filter_map(|link| fs::canonicalize(link).ok()).collect();
         for outside in moved_with(&self.data, &self.path) {
@@ -176,7 +180,7 @@ fn is_worked_in(directory: &Path, used: &[PathBuf]) -> bool {
 /// own server was dead when this was kept. If another server has its PID by now, the directory is merely kept longer
 /// than necessary.
 fn has_postmaster(directory: &Path) -> bool {
-    let text = crate::instance::files::io::read_small(&directory.join("postmaster.pid")).unwrap_or_default();
+    let text = read_small(&directory.join("postmaster.pid")).unwrap_or_default();
     let Some(pid) = crate::instance::files::pidfile::PidFile::parse(&text).pid else { return false };
     let command = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
     matches!(command.trim(), "postgres" | "postmaster" | "edb-postgres")
@@ -218,6 +222,18 @@ pub(in crate::instance) const ON_REQUEST: &str = "It stays until you remove it."
 /// The line for a rewound directory that had no acknowledged commit beyond the fork.
 pub(in crate::instance) const NO_COMMIT: &str = "No transaction was committed beyond the fork.";
 
+/// The line for what an upgrade or its rollback has kept.
+pub(in crate::instance) const OF_UPGRADE: &str = "Why: pgbaton upgrade";
+
+/// The version of a directory that an upgrade has kept. `None` for any other, and for one that is half removed.
+pub(in crate::instance) fn version_of(kept: &Path) -> Option<KeptVersion> {
+    text_of_list(&kept.join(LIST))?.lines().find(|line| line.starts_with(OF_UPGRADE))?;
+    let major = read_small(&kept.join("PG_VERSION")).ok()?.trim().parse().ok()?;
+    let is_linked = is_there(&kept.join("global/pg_control.old"));
+    let has_control_file = is_linked || is_there(&kept.join("global/pg_control"));
+    (has_control_file && is_there(&kept.join("base"))).then_some(KeptVersion { major, is_linked })
+}
+
 /// Adds a note to the file, once, that the directory holds more than was counted.
 pub(in crate::instance) fn add_commits_to_list(kept: &Path, words: &str) -> io::Result<()> {
     let list = kept.join(LIST);
@@ -246,7 +262,7 @@ pub(in crate::instance) fn is_list(path: &Path) -> bool {
 }
 
 pub(in crate::instance) fn text_of_list(list: &Path) -> Option<String> {
-    crate::instance::files::io::read_small(list).ok().filter(|text| text.starts_with(FIRST_LINE))
+    read_small(list).ok().filter(|text| text.starts_with(FIRST_LINE))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use crate::instance::directories::kept::{self, Kept, LIST, text_of_list};
 use crate::instance::directories::paths::{names, resolve};
 use crate::instance::files::as_owner::{self, AsOwnerError};
 use crate::sys::Deadline;
-use crate::types::KeptAside;
+use crate::types::{KeptAside, KeptEntry, KeptVersion};
 
 /// One kept directory.
 #[derive(Clone, Debug)]
@@ -21,6 +21,7 @@ pub struct Item {
     pub readme: String,
     /// The directories of WAL and tablespaces that belong to it.
     pub outside: Vec<PathBuf>,
+    pub(crate) version: Option<KeptVersion>,
     kept: Kept,
 }
 
@@ -29,6 +30,10 @@ impl Item {
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.kept.path
+    }
+
+    pub(crate) fn entry(&self) -> KeptEntry {
+        (self.summary.clone(), self.version)
     }
 }
 
@@ -61,7 +66,8 @@ fn item(kept: Kept, counting: Deadline) -> Item {
     let outside = kept::moved_with(&kept.data, &kept.path);
     let bytes = size([outside.clone(), vec![kept.path.clone()]].concat(), counting);
     let readme = text_of_list(&kept.path.join(LIST)).unwrap_or_default();
-    Item { summary: KeptAside { name, bytes, has_commits: kept.has_commits }, readme, outside, kept }
+    let version = kept::version_of(&kept.path);
+    Item { summary: KeptAside { name, bytes, has_commits: kept.has_commits }, readme, outside, version, kept }
 }
 
 fn size(mut directories: Vec<PathBuf>, deadline: Deadline) -> Option<u64> {
@@ -102,8 +108,8 @@ pub fn need_for(instance: &Instance, item: &Item) -> Option<String> {
     Some(why.to_owned())
 }
 
-/// A half rewound directory cannot be started. What an upgrade has set aside is no way back for this node alone, and its
-/// clone may need the space.
+/// A half rewound directory cannot be started. After an upgrade, the clone may need the space; whether another node has
+/// the database then is for the caller to find out.
 fn lacks_database(data: &Path, rejoining: &Rejoining) -> bool {
     if crate::instance::upgrade::marker::awaits_database(data) {
         return false;

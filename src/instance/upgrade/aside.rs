@@ -101,10 +101,11 @@ fn rename(from: &Path, to: &Path) -> io::Result<()> {
 
 fn description(upgrade: &Upgrade) -> String {
     format!(
-        "{}\n{}\nWhy: pgbaton upgrade\nThe data directory of PostgreSQL {}, which was {}.\n\
+        "{}\n{}\n{}\nThe data directory of PostgreSQL {}, which was {}.\n\
          If it has global/pg_control.old, it shares its files with the new database: never start it then.",
         kept::ON_REQUEST,
         kept::NO_COMMIT,
+        kept::OF_UPGRADE,
         upgrade.plan.old.major,
         upgrade.home.display()
     )

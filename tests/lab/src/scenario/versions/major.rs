@@ -133,6 +133,8 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
     let linkers = linked(lab)?;
     demand(linkers.len() == 2, format!("the primary and one standby should have linked: {linkers:?}"))?;
     assert_carried_over(lab, &checksums)?;
+    let kinds = ["PostgreSQL 15, linked: never start", "PostgreSQL 15, whole"];
+    wait::until_true("all nodes' lists", LIMIT, || says(lab, "srv1", "pgbaton kept list", 0, &kinds).map(|()| true))?;
     says(lab, "srv2", "pgbaton history", 0, &["upgrade", "to PostgreSQL 17"])?;
     lab.assert_no_failures()?;
 
