@@ -26,6 +26,7 @@ use context::{Context, print, reserve};
 
 use steps::change::requests;
 use steps::election::catch_up;
+use steps::server::rollback;
 use steps::{pgbouncer, site};
 
 /// Runs the action that Pacemaker asked for by `word`.
@@ -42,6 +43,9 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     let request = Request::read(environment);
     let request = request.map_err(|e| Failure::new(ExitCode::Arguments, format!("OCF_RESOURCE_INSTANCE: {e}")))?;
     start_log(&request, word);
+    if action == Action::Start {
+        rollback::put_old_data_back(&request)?;
+    }
     let cx = Context::new(with_clone_after_upgrade(request, action));
     let timing = Timing::begin(|| format!("action {word} with {:?}", cx.request.meta));
     let outcome = pgbouncer::around(&cx, action, || act(action, &cx));
@@ -52,7 +56,7 @@ pub fn run(word: &str, environment: &Environment) -> Outcome {
     outcome
 }
 
-/// A standby's directory for a new major version is filled once, whatever `rejoin` says.
+/// A directory that a major upgrade has left empty is filled once, whatever `rejoin` says.
 fn with_clone_after_upgrade(mut request: Request, action: Action) -> Request {
     if matches!(action, Action::Start | Action::Monitor) && awaits_database(request.parameters.data_directory()) {
         request.parameters.allow_clone();

@@ -73,13 +73,14 @@ pub(super) fn void_names(cluster: &Cluster) -> [String; 3] {
 
 /// Replaces all records in one change, which raises `admin_epoch` so that no absent node brings the old ones back. With
 /// `is_synchronous` the record's node alone has the commits. A modification removes nothing, so the others are emptied.
-/// The same change merges `sets` into the primitive.
+/// The same change merges `sets` into the primitive, and writes a further `property`.
 pub(super) fn replace_records(
     cluster: &Cluster,
     cib: &Cib,
     record: &Record,
     is_synchronous: bool,
     sets: &[Element],
+    property: Option<(String, String)>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
     let (epoch, void) = (claim::admin_epoch(deadline)?.saturating_add(1), void_names(cluster));
@@ -87,7 +88,8 @@ pub(super) fn replace_records(
     let (mut pairs, status) =
         if is_synchronous { claim::as_xml(cluster, epoch, record.system, &claim) } else { Default::default() };
     let present = cib.root.at("configuration/crm_config/cluster_property_set/nvpair");
-    for (name, value) in [(record_name(cluster), record.to_string()), (announced_name(cluster), String::new())] {
+    let records = [(record_name(cluster), record.to_string()), (announced_name(cluster), String::new())];
+    for (name, value) in records.into_iter().chain(property) {
         let id = present.iter().find(|pair| pair.get("name") == name).map(|pair| pair.get("id"));
         pairs += &property_xml(cluster, id, &name, &value);
     }

@@ -31,7 +31,7 @@ pub(crate) fn accept(
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
     let mark = Hold::new(cluster, set_id(cluster)).with(&RESTORE_ACCEPTED_ON, record.primary.as_str());
-    replace_records(cluster, cib, record, is_synchronous, &[mark.into_set()], deadline)
+    replace_records(cluster, cib, record, is_synchronous, &[mark.into_set()], None, deadline)
 }
 
 /// Commands that do the same one after the other, for an administrator to read.

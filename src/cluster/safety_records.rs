@@ -244,7 +244,7 @@ fn read_entry<T>(
 }
 
 /// `<revision> <timeline> <lsn>`; the rest is ignored.
-fn position(text: &str) -> Option<Position> {
+pub(super) fn position(text: &str) -> Option<Position> {
     let mut words = text.split_whitespace();
     words.next()?.parse::<u32>().ok()?;
     Some(Position { timeline: words.next()?.parse().ok()?, end: words.next()?.parse().ok()? })

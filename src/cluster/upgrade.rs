@@ -6,17 +6,30 @@ use super::held::{self, Hold, merge_into_primitive, replace_records};
 use super::parameter::Change;
 use super::record::{property_tool, record_name};
 use super::reports::field::plain;
+use super::safety_records::{self, left_name, write_permanent};
 use super::table::{
     Codec, Hex, Place, UNFINISHED_UPGRADE, UPGRADE_ANSWER, UPGRADE_PLAN, UPGRADE_PLAN_IN_HEX, UPGRADE_TARGET_ROLE,
+    WAY_BACK,
 };
 use super::xml::Element;
-use super::{Cluster, ClusterError, attributes, bounded, complete};
+use super::{Cluster, ClusterError, attributes, bounded, claim, complete};
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::Unfinished;
-use crate::sys::Deadline;
-use crate::types::{NodeName, Record, UpgradeStep};
+use crate::policy::upgrade::rollback::WayBack;
+use crate::sys::{Deadline, now};
+use crate::types::{NodeName, Position, Record, Recorded, UpgradeStep};
 
 impl Codec for Plan {
+    fn parse(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
+    }
+
+    fn print(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+}
+
+impl Codec for WayBack {
     fn parse(text: &str) -> Option<Self> {
         serde_json::from_str(text).ok()
     }
@@ -122,18 +135,71 @@ fn parameters(cluster: &Cluster, cib: &Cib, plan: &Plan) -> Vec<Element> {
     changes(cluster, cib, plan).into_iter().map(Change::into_set).collect()
 }
 
-/// Changes the paths and replaces all records, in one write.
+/// What the commit writes.
+pub(crate) struct Commit<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) upgrade: &'a Unfinished,
+    /// That of the database which the plan leads to.
+    pub(crate) record: &'a Record,
+    pub(crate) is_synchronous: bool,
+    pub(crate) way_back: Option<WayBack>,
+}
+
+/// Changes the paths and replaces all records, in one write. A rollback does that with the plan the other way round.
 pub(crate) fn commit(
     cluster: &Cluster,
     cib: &Cib,
-    (plan, upgrade): (&Plan, &Unfinished),
-    record: &Record,
-    is_synchronous: bool,
+    commit: &Commit<'_>,
     deadline: Deadline,
 ) -> Result<(), ClusterError> {
-    let mut sets = parameters(cluster, cib, plan);
-    sets.push(set(cluster).with(&UNFINISHED_UPGRADE, &upgrade.print()).into_set());
-    replace_records(cluster, cib, record, is_synchronous, &sets, deadline)
+    let mut sets = parameters(cluster, cib, commit.plan);
+    sets.push(set(cluster).with(&UNFINISHED_UPGRADE, &commit.upgrade.print()).into_set());
+    let way_back = commit.way_back.as_ref().map(|it| (WAY_BACK.name(&cluster.resource), it.print()));
+    replace_records(cluster, cib, commit.record, commit.is_synchronous, &sets, way_back, deadline)
+}
+
+/// The way back from this plan, by a CIB in which the old version has stopped. `None` without a record.
+pub(crate) fn way_back_from(cluster: &Cluster, cib: &Cib, plan: &Plan, whole_on: Vec<String>) -> Option<WayBack> {
+    let record = cib.durable(cluster).ok()?.record?;
+    let of_primary = cib.node_attributes().into_iter().find(|(node, _)| *node == record.primary.as_str());
+    Some(WayBack {
+        plan: plan.id,
+        from: plan.old.major,
+        to: plan.new.major,
+        at: now().as_secs(),
+        whole_on,
+        record: record.to_string(),
+        final_position: of_primary.and_then(|(_, mut attributes)| attributes.remove(&left_name(cluster))),
+        claim: cib.property(&claim::name(cluster)),
+        is_rolled_back: false,
+    })
+}
+
+/// That of the last upgrade.
+pub(crate) fn way_back(cluster: &Cluster, cib: &Cib) -> Option<WayBack> {
+    WayBack::parse(&cib.property(&WAY_BACK.name(&cluster.resource))?)
+}
+
+/// Where the old version's primary has stopped, if it could tell.
+pub(crate) fn old_end(way_back: &WayBack) -> Option<Position> {
+    safety_records::position(way_back.final_position.as_deref()?)
+}
+
+/// Gives the election back what tells it of the old version's commits. The final position covers all that the record of
+/// synchronous commits does, and needs no vote of a node that has lost its old data by linking.
+pub(crate) fn restore_guard_of_commits(
+    cluster: &Cluster,
+    way_back: &WayBack,
+    primary: &NodeName,
+    deadline: Deadline,
+) -> Result<(), ClusterError> {
+    if let Some(text) = &way_back.final_position {
+        return complete(write_permanent(&left_name(cluster), primary, Some(text)), deadline);
+    }
+    match way_back.claim.as_deref().map(claim::parse) {
+        Some(Recorded::Claim(system, claim)) => claim::write(cluster, system, &claim, deadline),
+        Some(Recorded::Absent | Recorded::Unreadable(_)) | None => Ok(()),
+    }
 }
 
 /// Mends a CIB from before the commit. Its record is of the old database, and no node can tell the new one's, so the

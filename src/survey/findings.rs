@@ -50,6 +50,7 @@ pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts 
         scheduled: schedule::read(cib, cluster),
         drain: cluster::drain::read(cib),
         held_clients,
+        way_back: cluster::upgrade::way_back(cluster, cib),
         ..Facts::of(overview, program)
     }
 }

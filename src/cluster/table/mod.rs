@@ -27,6 +27,7 @@ use crate::policy::site::facts::Heard;
 use crate::policy::turn::Entry;
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
+use crate::policy::upgrade::rollback::WayBack;
 use crate::types::{Ballot, Hold, Intent, Lsn, Order, Record, Score, Timeline};
 
 attributes! {
@@ -304,6 +305,14 @@ attributes! {
         place: Private,
         if_newer: Ignored,
         effect: "The upgrade is refused.",
+    }
+
+    /// The last major upgrade, and what its rollback needs.
+    WAY_BACK: WayBack {
+        name: Around("pgbaton_upgraded-", ""),
+        place: Property,
+        if_newer: Ignored,
+        effect: "No rollback. A node that has missed one does not start.",
     }
 
     /// An order for an instance that cannot start.

@@ -56,6 +56,11 @@ impl Released {
         self.texts(&LEDGER, "pgbaton-pgsql-ledger", Property, &[ledger]);
         self.texts(&SCHEDULED, "pgbaton-pgsql-scheduled-", Property, &scheduled);
         self.texts(&DRAINED, "pgbaton_drained", PropertyInOwnSet, &["srv2;1795489931;root@srv1: kernel update"]);
+        let way_back = concat!(
+            r#"{"plan":7,"from":15,"to":17,"at":1795489931,"whole_on":["srv3"],"record":"741 srv1 1@0/0","#,
+            r#""final_position":"1 1 0/5000148 20261124T031211Z 741","claim":null,"is_rolled_back":false}"#
+        );
+        self.texts(&WAY_BACK, "pgbaton_upgraded-pgsql", Property, &[way_back]);
         self.texts(&PAUSED, "pgbaton-pgsql-paused", PropertyInOwnSet, &paused);
         self.texts(&CHECKPOINT, "pgbaton-pgsql-checkpoint", PropertyInOwnSet, &["asked", "begun"]);
     }
@@ -76,7 +81,12 @@ impl Released {
         self.texts(&RESTORE_ON, "pgbaton-restore-on", RestoreSet, &["srv1"]);
         self.texts(&RESTORE_ACCEPTED_ON, "pgbaton-restore-accepted-on", RestoreSet, &["srv1"]);
         self.texts(&UPGRADE_TARGET_ROLE, "target-role", UpgradeSet, &["Stopped"]);
-        self.texts(&UNFINISHED_UPGRADE, "pgbaton-upgrade", UpgradeSet, &["srv1 17 begun", "srv1 17 committed"]);
+        self.texts(
+            &UNFINISHED_UPGRADE,
+            "pgbaton-upgrade",
+            UpgradeSet,
+            &["srv1 17 begun", "srv1 17 committed", "srv2 17 rolling-back"],
+        );
     }
 
     fn private_attributes(&mut self) {

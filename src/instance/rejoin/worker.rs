@@ -105,14 +105,14 @@ fn attempt(instance: &Instance, marker: &mut Marker, lock: &Lock) -> Result<Opti
     Clone { instance, owner, source, lock }.run(marker)
 }
 
-/// The empty directory of a new version gets the node's own files and places, as if those had just been kept aside.
+/// The directory that an upgrade has left empty gets the node's own files and places, as if those had just been kept aside.
 fn take_over_from_upgrade(data: &Path, marker: &mut Marker) -> Result<(), String> {
     if marker.phase != Phase::Planned || !marker.was_empty {
         return Ok(());
     }
-    let Some(upgrade) = Upgrade::to_directory(data)?.filter(|it| it.own_files().is_dir()) else { return Ok(()) };
+    let Some(upgrade) = Upgrade::that_has_emptied(data)?.filter(|it| it.own_files().is_dir()) else { return Ok(()) };
     marker.kept = Some(upgrade.own_files());
-    marker.outside = upgrade.new_places();
+    marker.outside = upgrade.places_to_fill();
     marker.phase = Phase::Kept;
     marker.save(data)
 }

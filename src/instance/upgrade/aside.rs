@@ -8,7 +8,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
-use super::marker::{Upgrade, at, with_layout};
+use super::marker::{Aside, Upgrade, at, in_tablespaces, with_layout};
 use crate::instance::Instance;
 use crate::instance::directories::paths::is_there;
 use crate::instance::directories::{kept, outside};
@@ -23,20 +23,28 @@ use crate::types::{Lsn, Timeline};
 /// Refuses the old paths of an upgrade. With the new ones, sets the old directory aside.
 pub(crate) fn before_start(instance: &Instance) -> Result<(), String> {
     let data = instance.data_directory();
-    if let Some(upgrade) = Upgrade::from_directory(data)?.filter(|upgrade| !upgrade.phase.allows_old_server()) {
+    if let Some(mut upgrade) = Upgrade::from_directory(data)? {
         let to = upgrade.plan.new.major;
-        return Err(if upgrade.phase == Phase::SetAside {
-            format!(
-                "this database was upgraded, and the resource {}; run pgbaton upgrade --to {to}",
-                StartRefusal::OldPaths
-            )
-        } else {
-            format!("{}; run pgbaton upgrade --cancel on this node", StartRefusal::UnfinishedUpgrade)
-        });
+        match upgrade.phase {
+            Phase::SetAside => {
+                let cure = format!("run pgbaton upgrade --to {to}");
+                return Err(format!("this database was upgraded, and the resource {}; {cure}", StartRefusal::OldPaths));
+            }
+            Phase::Upgrading | Phase::Upgraded | Phase::PuttingBack => {
+                return Err(format!("{}; run pgbaton upgrade --cancel on this node", StartRefusal::UnfinishedUpgrade));
+            }
+            Phase::Emptied if data_directory::missing(instance).is_none() => {
+                upgrade.change(instance, |upgrade| upgrade.end().and_then(|()| upgrade.forget()))?;
+            }
+            Phase::Prepared | Phase::Stopping | Phase::Emptied => {}
+        }
     }
     let Some(mut upgrade) = Upgrade::to_directory(data)? else { return Ok(()) };
     if upgrade.method == Method::Upgrade && !matches!(upgrade.phase, Phase::Upgraded | Phase::SetAside) {
         return Err("the resource has the paths of an upgrade that is not committed; set the old ones again".to_owned());
+    }
+    if matches!(upgrade.phase, Phase::PuttingBack | Phase::Emptied) {
+        return Err("the resource has the paths of an upgrade that was rolled back; set the old ones again".to_owned());
     }
     if is_there(&upgrade.home) && upgrade.kept.as_deref().is_none_or(|kept| !is_there(kept)) {
         if processes::is_running(&with_layout(instance, &upgrade.plan.old)) {
@@ -67,33 +75,44 @@ fn set_aside(upgrade: &mut Upgrade) -> io::Result<()> {
     upgrade.phase = Phase::SetAside;
     upgrade.save()?;
 
-    let suffix = kept::suffix(&data, &kept).unwrap_or_default();
-    // The new version uses the same tablespaces, and a rewind or clone wants them to hold nothing else.
-    for (space, directory) in upgrade.in_tablespaces(&upgrade.plan.old) {
+    let old = Aside { major: upgrade.plan.old.major, home, outside: upgrade.outside.clone(), kept };
+    move_kept_directories(upgrade.plan.old.data(), &data)?;
+    keep(&old, &data, &description(upgrade))
+}
+
+/// Renames a data directory and what belongs to it. Its new name begins with that of `data`. Each step can be repeated.
+pub(super) fn keep(Aside { major, home, outside, kept }: &Aside, data: &Path, description: &str) -> io::Result<()> {
+    let suffix = kept::suffix(data, kept).unwrap_or_default();
+    // Both versions use the same tablespaces, and a rewind or clone wants them to hold nothing else.
+    for (space, directory) in in_tablespaces(outside, *major) {
         let aside = beside(&space.place, &suffix);
         DirBuilder::new().recursive(true).mode(0o700).create(&aside).map_err(at(&aside))?;
         sync_parent(&aside)?;
         rename(&directory, &aside.join(directory.file_name().unwrap_or_default()))?;
     }
-    for outside in &upgrade.outside.0 {
+    for outside in &outside.0 {
         let aside = beside(&outside.place, &suffix);
         if outside.tablespace().is_none() && !is_there(&aside) {
             rename(&outside.place, &aside)?;
         }
-        outside::lead(&home, &outside.link, &aside).map_err(at(&outside.link))?;
+        outside::lead(home, &outside.link, &aside).map_err(at(&outside.link))?;
     }
-    // What earlier rejoins have kept would no longer be listed.
-    for earlier in kept::all_kept(upgrade.plan.old.data()).iter().filter(|earlier| !earlier.path.is_symlink()) {
-        if let Some(suffix) = kept::suffix(&earlier.data, &earlier.path) {
-            rename(&earlier.path, &beside(&data, &suffix))?;
-        }
-    }
-    kept::spare_own_list(&home)?;
-    kept::write_list(&home, &data, &description(upgrade))?;
-    rename(&home, &kept)
+    kept::spare_own_list(home)?;
+    kept::write_list(home, data, description)?;
+    rename(home, kept)
 }
 
-fn rename(from: &Path, to: &Path) -> io::Result<()> {
+/// What is kept beside a data directory that the resource no longer names would not be listed.
+pub(super) fn move_kept_directories(from: &Path, to: &Path) -> io::Result<()> {
+    for earlier in kept::all_kept(from).iter().filter(|earlier| !earlier.path.is_symlink()) {
+        if let Some(suffix) = kept::suffix(&earlier.data, &earlier.path) {
+            rename(&earlier.path, &beside(to, &suffix))?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to).map_err(at(from))?;
     sync_parent(to)?;
     from.parent().map_or(Ok(()), sync_directory)

@@ -46,6 +46,30 @@ pub(crate) struct Upgrade {
     pub(super) install_user: String,
     /// The name that the old data directory gets.
     pub(crate) kept: Option<PathBuf>,
+    /// The new data directory, once a rollback has begun to set it aside.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) given_up: Option<Aside>,
+}
+
+/// One version's data directory, and the name under which it is kept.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Aside {
+    pub(super) major: u32,
+    /// Where it was, without links.
+    pub(super) home: PathBuf,
+    pub(super) outside: Places,
+    pub(super) kept: PathBuf,
+}
+
+/// The directories of one version in these tablespaces.
+pub(super) fn in_tablespaces(places: &Places, major: u32) -> Vec<(&Outside, PathBuf)> {
+    let (prefix, mut found) = (format!("PG_{major}_"), Vec::new());
+    for space in places.0.iter().filter(|outside| outside.tablespace().is_some()) {
+        let names = layout::entries(&space.place).into_iter();
+        let own = names.filter(|name| name.to_string_lossy().starts_with(&prefix));
+        found.extend(own.map(|name| (space, space.place.join(name))));
+    }
+    found
 }
 
 fn path(old: &Path) -> PathBuf {
@@ -67,16 +91,16 @@ pub(crate) fn is_new_directory(data: &Path) -> bool {
     is_there(&pointer(data))
 }
 
-/// Whether this is the new data directory of a standby, and is not filled yet.
+/// Whether an upgrade or its rollback has left this data directory for a clone to fill.
 pub(crate) fn awaits_database(data: &Path) -> bool {
-    Upgrade::to_directory(data).is_ok_and(|upgrade| upgrade.is_some_and(|it| it.method != Method::Upgrade))
+    Upgrade::that_has_emptied(data).is_ok_and(|upgrade| upgrade.is_some())
 }
 
 /// The `primary_conninfo` among the own files of a standby whose new data directory is not filled yet.
 pub(in crate::instance) fn waiting_conninfo(instance: &Instance, deadline: Deadline) -> Option<String> {
     const NAME: &str = "primary_conninfo";
     data_directory::missing(instance)?;
-    let own_files = Upgrade::to_directory(instance.data_directory()).ok()??.own_files();
+    let own_files = Upgrade::that_has_emptied(instance.data_directory()).ok()??.own_files();
     settings::read_for(instance, &own_files, &[NAME], deadline).ok()?.remove(NAME)
 }
 
@@ -113,6 +137,7 @@ impl Upgrade {
             initdb_options: Vec::new(),
             install_user: String::new(),
             kept: None,
+            given_up: None,
         }
     }
 
@@ -140,6 +165,19 @@ impl Upgrade {
         Ok(upgrade.filter(|upgrade| upgrade.plan.new.data() == new))
     }
 
+    /// The upgrade that, itself or by its rollback, has left this data directory for a clone to fill.
+    pub(in crate::instance) fn that_has_emptied(data: &Path) -> Result<Option<Upgrade>, String> {
+        match Upgrade::to_directory(data)? {
+            Some(upgrade) => Ok((upgrade.method != Method::Upgrade).then_some(upgrade)),
+            None => Ok(Upgrade::from_directory(data)?.filter(|upgrade| upgrade.phase == Phase::Emptied)),
+        }
+    }
+
+    /// The external directories of what that clone makes.
+    pub(in crate::instance) fn places_to_fill(&self) -> Places {
+        if self.phase == Phase::Emptied { self.outside.clone() } else { self.new_places() }
+    }
+
     pub(crate) fn file(&self) -> PathBuf {
         path(self.plan.old.data())
     }
@@ -155,7 +193,7 @@ impl Upgrade {
     }
 
     /// The external directories of the new database. A tablespace has a directory for each version.
-    pub(in crate::instance) fn new_places(&self) -> Places {
+    pub(super) fn new_places(&self) -> Places {
         let mut places = self.outside.clone();
         for wal in places.0.iter_mut().filter(|outside| outside.tablespace().is_none()) {
             wal.place = sibling(&wal.place, self.plan.old.major, self.plan.new.major);
@@ -165,17 +203,6 @@ impl Upgrade {
 
     pub(super) fn new_wal(&self) -> Option<PathBuf> {
         self.new_places().0.into_iter().find(|outside| outside.tablespace().is_none()).map(|wal| wal.place)
-    }
-
-    /// The directories of one version in this node's tablespaces.
-    pub(super) fn in_tablespaces(&self, layout: &Layout) -> Vec<(&Outside, PathBuf)> {
-        let (prefix, mut found) = (format!("PG_{}_", layout.major), Vec::new());
-        for space in self.outside.0.iter().filter(|outside| outside.tablespace().is_some()) {
-            let names = layout::entries(&space.place).into_iter();
-            let own = names.filter(|name| name.to_string_lossy().starts_with(&prefix));
-            found.extend(own.map(|name| (space, space.place.join(name))));
-        }
-        found
     }
 
     /// Changes the files and the marker as the system user. `work` saves it where that is due.
@@ -203,6 +230,11 @@ impl Upgrade {
     /// Lets the agent find this from the new paths.
     pub(super) fn announce(&self) -> io::Result<()> {
         write(&pointer(self.plan.new.data()), format!("{}\n", self.plan.old.data().display()).as_bytes())
+    }
+
+    /// The reverse of that.
+    pub(super) fn withdraw(&self) -> io::Result<()> {
+        remove(&pointer(self.plan.new.data()))
     }
 
     /// Makes an empty directory, with its parents. One that is there must be empty.
@@ -242,12 +274,12 @@ impl Upgrade {
         if is_there(&self.work()) {
             tree::remove(&self.work()).map_err(at(&self.work()))?;
         }
-        remove(&pointer(self.plan.new.data()))
+        self.withdraw()
     }
 
-    /// For an upgrade that is cancelled.
+    /// For an upgrade that is cancelled or rolled back.
     pub(super) fn forget(&self) -> io::Result<()> {
-        remove(&pointer(self.plan.new.data()))?;
+        self.withdraw()?;
         remove(&self.file())
     }
 }

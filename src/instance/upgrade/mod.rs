@@ -3,6 +3,7 @@
 //! Every node is [`prepare`]d while its server runs. The primary's node then runs [`pg_upgrade`], and leaves a
 //! [`bundle`] of what that has not linked. The first start with the new paths sets the old directory [`aside`]. A
 //! standby's new one is empty then, and is filled by the worker for clones, which may [`link`] instead of copying.
+//! After a [`rollback`], the first start with the old paths turns that round.
 
 pub(crate) mod aside;
 mod bundle;
@@ -14,3 +15,4 @@ pub(crate) mod pg_upgrade;
 pub(crate) mod plans;
 pub(crate) mod prepare;
 mod programs;
+pub(crate) mod rollback;

@@ -24,7 +24,7 @@ use crate::sys::{Deadline, Program, open_log_file, sync_filesystem_of};
 use crate::types::SystemId;
 
 /// The script that `pg_upgrade` writes if extensions have newer versions.
-const EXTENSIONS: &str = "update_extensions.sql";
+pub(super) const EXTENSIONS: &str = "update_extensions.sql";
 
 /// An administrator watches, and can interrupt.
 fn unlimited() -> Deadline {

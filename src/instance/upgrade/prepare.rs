@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::configuration;
 use super::database;
-use super::marker::{Upgrade, as_owner, at, is_new_directory, with_layout};
+use super::marker::{Upgrade, as_owner, at, in_tablespaces, is_new_directory, with_layout};
 use super::plans;
 use super::programs::Programs;
 use crate::instance::Instance;
@@ -280,13 +280,15 @@ pub(crate) fn cancel_if_untouched(instance: &Instance, deadline: Deadline) -> Re
         Some(upgrade) if !upgrade.phase.allows_old_server() => {
             Err("an upgrade is unfinished here; run pgbaton upgrade --cancel on this node".to_owned())
         }
+        // Its clone still needs what the rollback has left.
+        Some(upgrade) if upgrade.phase == Phase::Emptied => Ok(()),
         Some(_) | None => cancel(instance, deadline).map(drop),
     }
 }
 
 /// Removes the new directories, and makes the old database startable again.
 pub(super) fn undo(programs: &Programs, upgrade: &mut Upgrade) -> Result<(), String> {
-    if upgrade.phase == Phase::SetAside {
+    if matches!(upgrade.phase, Phase::SetAside | Phase::PuttingBack | Phase::Emptied) {
         return Err("the old data directory is set aside, since the upgrade is committed".to_owned());
     }
     programs.end_leftovers()?;
@@ -301,14 +303,18 @@ pub(super) fn undo(programs: &Programs, upgrade: &mut Upgrade) -> Result<(), Str
         if !has_run {
             return Ok(());
         }
-        for (_, directory) in upgrade.in_tablespaces(&upgrade.plan.new) {
+        for (_, directory) in in_tablespaces(&upgrade.outside, upgrade.plan.new.major) {
             tree::remove(&directory).and_then(|()| sync_parent(&directory)).map_err(at(&directory))?;
         }
-        // `pg_upgrade` renames it before it links. Its manual allows this as long as the new server was not started.
-        let (renamed, control) = (upgrade.home.join("global/pg_control.old"), upgrade.home.join("global/pg_control"));
-        if is_there(&renamed) && !is_there(&control) {
-            fs::rename(&renamed, &control).and_then(|()| sync_parent(&control)).map_err(at(&control))?;
-        }
-        Ok(())
+        unseal(&upgrade.home)
     })
+}
+
+/// `pg_upgrade` renames the control file before it links. Its manual allows this as long as the new server was not started.
+pub(super) fn unseal(home: &Path) -> io::Result<()> {
+    let (renamed, control) = (home.join("global/pg_control.old"), home.join("global/pg_control"));
+    if is_there(&renamed) && !is_there(&control) {
+        fs::rename(&renamed, &control).and_then(|()| sync_parent(&control)).map_err(at(&control))?;
+    }
+    Ok(())
 }

@@ -7,11 +7,13 @@ use crate::operator::options::{absolute, duration};
 
 /// Upgrade the cluster to a new major version of PostgreSQL
 #[derive(Debug, clap::Args)]
-#[command(override_usage = "pgbaton upgrade [OPTIONS] --to <VERSION>\n       pgbaton upgrade [OPTIONS] --cancel")]
+#[command(
+    override_usage = "pgbaton upgrade [OPTIONS] --to <VERSION>\n       pgbaton upgrade [OPTIONS] <--cancel|--rollback>"
+)]
 #[command(after_help = "Examples:\n  pgbaton upgrade --to 17 --check\n  pgbaton upgrade --to 17")]
 pub(in crate::operator) struct Arguments {
     /// The new major version, which all nodes have installed
-    #[arg(long, value_name = "VERSION", required_unless_present = "cancel")]
+    #[arg(long, value_name = "VERSION", required_unless_present_any = ["cancel", "rollback"])]
     pub(super) to: Option<u32>,
     /// Check all nodes and rehearse, while clients work
     #[arg(long)]
@@ -19,6 +21,9 @@ pub(in crate::operator) struct Arguments {
     /// Go on with the old version, unless the upgrade is committed
     #[arg(long, conflicts_with_all = ["to", "check", "set", "bindir", "pgdata", "no_link", "no_pause"])]
     pub(super) cancel: bool,
+    /// Go back to the old version, also after the commit
+    #[arg(long, conflicts_with_all = ["to", "check", "cancel", "set", "bindir", "pgdata", "no_link", "no_pause"])]
+    pub(super) rollback: bool,
     /// A setting for the new version, such as its archive command
     #[arg(long, value_name = "NAME=VALUE")]
     pub(super) set: Vec<String>,

@@ -1,6 +1,7 @@
 //! `pgbaton upgrade`: takes the whole cluster to a new major version, by `pg_upgrade --link` on the primary's node.
 //!
-//! The paths and the records change in one write. Before it, the upgrade can be cancelled; after it, only be finished.
+//! The paths and the records change in one write. Before it, the upgrade can be cancelled; after it, be finished
+//! or rolled back.
 //! [`crate::policy::upgrade::progress`] says where a repeated command goes on.
 
 mod arguments;
@@ -8,6 +9,7 @@ mod finish;
 mod nodes;
 mod outage;
 mod outline;
+mod rollback;
 mod run;
 pub(super) mod worker;
 
@@ -26,7 +28,7 @@ use crate::cluster::upgrade as in_cib;
 use crate::instance::upgrade::marker::Upgrade;
 use crate::instance::upgrade::prepare;
 use crate::policy::overview::pacemaker::Presence;
-use crate::policy::upgrade::progress::{self, Step, Unfinished};
+use crate::policy::upgrade::progress::{self, Phase, Stage, Step, Unfinished};
 use crate::types::span;
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
@@ -34,6 +36,9 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
         // Each of them takes the other's directories for leftovers.
         let _alone = course::lock_upgrade(Run::look(options, arguments)?.context.cluster.resource())?;
         let run = Run::look(options, arguments)?;
+        if arguments.rollback && !is_before_commit(&run) {
+            return rollback::run(&run);
+        }
         let Some(to) = arguments.to else { return cancel(&run) };
         match progress::next(&run.facts(), to).map_err(refused)? {
             Step::Begin => begin(&run, to),
@@ -45,6 +50,14 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
             Step::SetPathsAgain => set_paths_again(&run),
         }
     })
+}
+
+/// Whether an upgrade is under way that can still be cancelled.
+fn is_before_commit(run: &Run<'_>) -> bool {
+    match run.stage() {
+        Some(stage) => stage == Stage::Begun,
+        None => run.upgrade.as_ref().is_some_and(|upgrade| upgrade.phase != Phase::SetAside),
+    }
 }
 
 fn begin(run: &Run<'_>, to: u32) -> Outcome {
@@ -139,7 +152,7 @@ fn convert(run: &Run<'_>, mut upgrade: Upgrade, outage: Outage, mut times: Times
 fn start(run: &Run<'_>, to: u32, outage: Option<Outage>, mut times: Times) -> Outcome {
     let node = run.unfinished.as_ref().map_or(&run.node, |unfinished| &unfinished.node).clone();
     let again = format!("run {} upgrade --to {to} again", run.context.program());
-    match outage::start(run, &Unfinished { node, to, is_committed: true })? {
+    match outage::start(run, &Unfinished { node, to, stage: Stage::Committed })? {
         Started::Primary => {
             outage.into_iter().for_each(|outage| outage.end(run, &mut times));
             if let Some(outage) = times.outage.filter(|_| times.rehearsal.is_some()) {
@@ -149,8 +162,7 @@ fn start(run: &Run<'_>, to: u32, outage: Option<Outage>, mut times: Times) -> Ou
         Started::StandbySite => {}
         Started::Disabled => return Err(Exit::Attention.because(format!("the upgrade is committed; then {again}"))),
         Started::NoPrimaryYet => {
-            let why =
-                format!("the upgrade is committed, but there is no primary yet; see pgbaton explain, and {again}");
+            let why = format!("the upgrade is committed, but there is no primary yet; see pgbaton status, and {again}");
             return Err(Exit::UnderWay.because(why));
         }
     }

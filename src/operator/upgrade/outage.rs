@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::nodes;
 use super::run::Run;
 use crate::cluster::held::sweep;
-use crate::cluster::upgrade as in_cib;
+use crate::cluster::upgrade::{self as in_cib, Commit};
 use crate::cluster::{ClusterError, promotion_history};
 use crate::instance::process::processes;
 use crate::instance::upgrade::marker::Upgrade;
@@ -16,15 +16,14 @@ use crate::operator::pgbouncer::hold::Hold;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
 use crate::operator::pgbouncer::reconnect;
 use crate::operator::{change, course};
-use crate::policy::findings::gate::Operation;
 use crate::policy::upgrade::plan::{Layout, Method};
-use crate::policy::upgrade::progress::{Phase, Unfinished, has_last_commits};
+use crate::policy::upgrade::progress::{Phase, Stage, Unfinished, has_last_commits};
 use crate::survey::site;
 use crate::sys::{Deadline, Pace, concurrently, now};
 use crate::types::{History, Intent, NodeName, Record, SystemId, Timeline, joined};
 
-fn state(run: &Run<'_>, upgrade: &Upgrade, is_committed: bool) -> Unfinished {
-    Unfinished { node: run.node.clone(), to: upgrade.plan.new.major, is_committed }
+fn state(run: &Run<'_>, upgrade: &Upgrade, stage: Stage) -> Unfinished {
+    Unfinished { node: run.node.clone(), to: upgrade.plan.new.major, stage }
 }
 
 /// Holds the clients, and has Pacemaker stop all instances. After a refusal nothing was stopped.
@@ -45,16 +44,13 @@ pub(super) fn begin(run: &Run<'_>, upgrade: &mut Upgrade, pausing: Pausing) -> R
     course::refuse_if_interrupted()?;
     let clients = Hold::begin(&now.context, &pause)?;
     run.context.out.step("having Pacemaker stop all instances");
-    let held = in_cib::hold(&run.context.cluster, &state(run, upgrade, false), run.context.options.deadline(10));
+    let held = in_cib::hold(&run.context.cluster, &state(run, upgrade, Stage::Begun), run.context.options.deadline(10));
     held.map(|()| clients).map_err(|why| run.unfinished(why))
 }
 
 /// Whether the cluster is stopped for this node's upgrade, and nothing may run anywhere.
 fn is_stopped(run: &Run<'_>) -> bool {
-    let is_ours = run.unfinished.as_ref().is_some_and(|it| it.node == run.node && !it.is_committed);
-    is_ours
-        && held::is_stopped(&run.context, &run.overview)
-        && run.context.permit(&run.overview, Operation::StopAll).is_ok()
+    run.unfinished.as_ref().is_some_and(|it| it.node == run.node && it.stage == Stage::Begun) && run.is_stopped()
 }
 
 fn await_stop<'a>(run: &Run<'a>, upgrade: &Upgrade) -> Result<Run<'a>, Error> {
@@ -85,7 +81,7 @@ pub(super) enum Converted {
 pub(super) fn convert(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<Converted, Error> {
     let stopped = await_stop(run, upgrade)?;
     // Otherwise a power cut could bring back a CIB by which the other nodes go on, while this one looks lost.
-    if !in_cib::await_on_disk(&state(run, upgrade, false)) {
+    if !in_cib::await_on_disk(&state(run, upgrade, Stage::Begun)) {
         return Err(run.unfinished("Pacemaker has not written the CIB to this node's disk"));
     }
     let (system, primary) = if upgrade.method == Method::Upgrade {
@@ -102,10 +98,14 @@ pub(super) fn convert(run: &Run<'_>, upgrade: &mut Upgrade) -> Result<Converted,
     }
     let record = Record { system, primary, history: History::of_first(Timeline(1)) };
     let is_synchronous = upgrade.method == Method::Upgrade && held::is_synchronous(&now.context, &now.overview);
-    let (context, change) = (&now.context, (&upgrade.plan, &state(run, upgrade, true)));
-    let deadline = context.options.deadline(10);
-    in_cib::commit(&context.cluster, &context.snapshot.cib, change, &record, is_synchronous, deadline)
-        .map_err(|why| run.unfinished(why))?;
+    let (context, plan) = (&now.context, &upgrade.plan);
+    let (cluster, cib) = (&context.cluster, &context.snapshot.cib);
+    let all = now.others().map(|member| &member.name).chain([&run.node]);
+    let whole_on = all.filter(|node| plan.method(node) == Method::Clone).map(NodeName::to_string).collect();
+    let way_back = in_cib::way_back_from(cluster, cib, plan, whole_on);
+    let commit =
+        Commit { plan, upgrade: &state(run, upgrade, Stage::Committed), record: &record, is_synchronous, way_back };
+    in_cib::commit(cluster, cib, &commit, context.options.deadline(10)).map_err(|why| run.unfinished(why))?;
     context.out.step("committed: the resource has the new paths, and the records are replaced");
     Ok(Converted::Committed)
 }

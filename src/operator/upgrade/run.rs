@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::arguments::Arguments;
-use crate::cluster::site;
+use crate::cluster::{site, upgrade as in_cib};
 use crate::instance::Instance;
 use crate::instance::upgrade::marker::Upgrade;
 use crate::operator::context::Context;
@@ -13,9 +13,11 @@ use crate::operator::error::{Error, Exit, refused};
 use crate::operator::held;
 use crate::operator::options::Options;
 use crate::operator::output::Tone;
+use crate::policy::findings::gate::Operation;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::{Member, Presence};
-use crate::policy::upgrade::progress::{Facts, UPGRADE, Unfinished};
+use crate::policy::upgrade::progress::{Facts, Stage, UPGRADE, Unfinished};
+use crate::policy::upgrade::rollback::WayBack;
 use crate::sys::Deadline;
 use crate::types::NodeName;
 
@@ -30,6 +32,8 @@ pub(super) struct Run<'a> {
     pub(super) unfinished: Option<Unfinished>,
     /// The marker beside that data directory.
     pub(super) upgrade: Option<Upgrade>,
+    /// That of the last upgrade which was committed.
+    pub(super) way_back: Option<WayBack>,
 }
 
 /// What was measured, for `--json`.
@@ -46,8 +50,11 @@ impl<'a> Run<'a> {
         let instance = Instance::new(&context.definition.parameters(), &context.definition.resource);
         let node = context.snapshot.here.clone().ok_or_else(|| refused("Pacemaker does not tell this node's name"))?;
         let unfinished = context.definition.meta.get(UPGRADE).and_then(|text| Unfinished::parse(text));
-        let upgrade = Upgrade::from_directory(instance.data_directory()).map_err(refused)?;
-        Ok(Run { arguments, overview: context.glance()?, context, instance, node, unfinished, upgrade })
+        let way_back = in_cib::way_back(&context.cluster, &context.snapshot.cib);
+        let mut upgrade = Upgrade::from_directory(instance.data_directory()).map_err(refused)?;
+        // What a rollback leaves is for this node's next start.
+        upgrade.take_if(|it| way_back.as_ref().is_some_and(|way| way.is_rolled_back && way.plan == it.plan.id));
+        Ok(Run { arguments, overview: context.glance()?, context, instance, node, unfinished, upgrade, way_back })
     }
 
     pub(super) fn again(&self) -> Result<Self, Error> {
@@ -63,6 +70,16 @@ impl<'a> Run<'a> {
             is_held: held::is_disabled(&self.context),
             marker: self.upgrade.as_ref().map(|upgrade| (upgrade.phase, upgrade.plan.new.major)),
         }
+    }
+
+    pub(super) fn stage(&self) -> Option<Stage> {
+        self.unfinished.as_ref().map(|unfinished| unfinished.stage)
+    }
+
+    /// Whether no instance runs or is about to, not even on a node that waits for fencing.
+    pub(super) fn is_stopped(&self) -> bool {
+        held::is_stopped(&self.context, &self.overview)
+            && self.context.permit(&self.overview, Operation::StopAll).is_ok()
     }
 
     /// The other nodes that are meant to have an instance.

@@ -19,6 +19,7 @@ use crate::policy::pgbouncer::Pause;
 use crate::policy::site::facts::View;
 use crate::policy::site::report::is_standby;
 use crate::policy::sync::zones::Zones;
+use crate::policy::upgrade::rollback::WayBack;
 use crate::policy::warnings::Forewarnings;
 use crate::types::{Follow, HbaReport, NodeName, NodeOrder};
 
@@ -40,6 +41,7 @@ pub(crate) struct Facts {
     pub(crate) drain: Option<Drain>,
     pub(crate) held_clients: HeldClients,
     pub(crate) unfinished_change: UnfinishedChange,
+    pub(crate) way_back: Option<WayBack>,
 
     // For `status`: from the agents, the other site and this machine.
     pub(crate) published: Published,
@@ -109,6 +111,7 @@ impl Facts {
             drain: None,
             held_clients: HeldClients::default(),
             unfinished_change: UnfinishedChange::default(),
+            way_back: None,
             published: Published::default(),
             reasons: Reasons::new(),
             hba: BTreeMap::new(),

@@ -7,53 +7,8 @@ use crate::policy::change::orders::VALID_FOR;
 use crate::policy::overview::definition::{ACCEPTED_ON, Move, RESTORED_ON};
 use crate::policy::overview::moves::{clear_command, is_spent, joining_ban_id};
 use crate::policy::overview::pacemaker::Presence;
-use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
+use crate::policy::upgrade::progress::UPGRADE;
 use crate::types::{Role, for_shell, joined, span};
-
-/// A restore's own `target-role` would make it look as if the upgrade had stopped the instances.
-pub(super) fn upgrade_before_restore(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    upgrade(facts, sheet)?;
-    sheet.0.iter_mut().for_each(|finding| _ = finding.about_all_nodes());
-    Ok(())
-}
-
-/// Once the instances run again, only statistics and a clean-up are left, which forbid nothing but a restore.
-pub(super) fn upgrade(facts: &Facts, sheet: &mut Sheet) -> Checked {
-    let Some(Unfinished { node, to, is_committed }) = Unfinished::parse(facts.meta(UPGRADE)) else { return Ok(()) };
-    let is_present = facts.overview.status.member(node.as_str()).is_some_and(|it| it.presence != Presence::Offline);
-    let (go_on, cancel) = (facts.own(&format!("upgrade --to {to}")), facts.own("upgrade --cancel"));
-    let upgrade = format!("an upgrade to PostgreSQL {to} on {node}");
-    let is_held = facts.meta("target-role").eq_ignore_ascii_case("stopped");
-    if !is_held && !is_committed {
-        let finding =
-            sheet.error(format!("the resource was enabled during {upgrade}, which can only be cancelled now"));
-        if is_present {
-            finding.on(&node);
-        }
-        finding.cure(cancel);
-        return Ok(());
-    }
-    let finding = if !is_held {
-        sheet.warn(format!("{upgrade} is being finished, or its command was killed"))
-    } else if is_committed {
-        sheet.error(format!("{upgrade} is committed, and has yet to start the instances")).about_all_nodes()
-    } else if is_present {
-        let cause =
-            format!("{upgrade} has stopped the instances; if its command was killed, repeat it or run {cancel}");
-        sheet.error(cause).about_all_nodes()
-    } else {
-        let cause = format!("{upgrade} is unfinished, and that node is away; start it, or go on with the old version");
-        sheet.error(cause).about_all_nodes()
-    };
-    if is_present {
-        finding.on(&node).cure(go_on);
-    } else if is_committed {
-        finding.see("man pgbaton-upgrades");
-    } else {
-        finding.cure(cancel);
-    }
-    Ok(())
-}
 
 pub(super) fn restore_or_target_role(facts: &Facts, sheet: &mut Sheet) -> Checked {
     // Its target-role is no administrator's.

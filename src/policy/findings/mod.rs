@@ -26,5 +26,6 @@ pub(crate) mod successors;
 pub(crate) mod table;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 pub(crate) mod views;
 mod warnings;

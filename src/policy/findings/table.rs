@@ -7,7 +7,7 @@ use super::row::Step::{
     Change, Clone, Demote, Leave, Promote, Reconfigure, Restart, Restore, Return, StandIn, Stay, Stop, TakeOver, Vote,
 };
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
-use super::{changes, cluster, instances, leftovers, maintenance, sites, successors, warnings};
+use super::{changes, cluster, instances, leftovers, maintenance, sites, successors, upgrade, warnings};
 use crate::policy::doctor::{
     corosync, fencing, hba, node, operations, pacemaker, pgbouncer, postgresql, replication, site, unlogged, zones,
 };
@@ -72,7 +72,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue_under(MAINTENANCE, "node-maintenance", maintenance::of_nodes).forbids(ANY_STEP),
     issue_under(QUORUM, "no-quorum", cluster::quorum).with(Urgent),
     // What somebody has asked of Pacemaker, or a command has left behind.
-    issue("unfinished-upgrade", leftovers::upgrade, "no unfinished major upgrade").forbids(&[
+    issue("unfinished-upgrade", upgrade::unfinished, "no unfinished major upgrade").forbids(&[
         TakeOver,
         Promote,
         Demote,
@@ -83,7 +83,7 @@ pub(crate) static TABLE: &[Row] = &[
         Reconfigure,
         Leave,
     ]),
-    obstacle("unfinished-upgrade", leftovers::upgrade_before_restore).forbids(&[Restore]),
+    obstacle("unfinished-upgrade", upgrade::before_restore).forbids(&[Restore]),
     issue("unfinished-upgrade", instances::upgrade_unknown_to_cib, "no unfinished major upgrade"),
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
         .forbids(&[TakeOver, Promote, Leave]),

@@ -6,3 +6,4 @@ pub(crate) mod linking;
 pub(crate) mod output;
 pub(crate) mod plan;
 pub(crate) mod progress;
+pub(crate) mod rollback;

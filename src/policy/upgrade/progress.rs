@@ -1,10 +1,12 @@
 //! How far is an upgrade, and what does a command or a start do about it?
 //!
 //! The CIB says whether it is *committed*: one write changes the paths and the records. Before that write it can be
-//! cancelled, and after it only finished. Each node's marker says what has happened to its own directories.
+//! cancelled, and after it finished or [rolled back](super::rollback). Each node's marker says
+//! what has happened to its own directories.
 //!
 //! | the CIB | this node's old directory | `--to` | `--cancel` |
 //! |---|---|---|---|
+//! | a rollback is unfinished | | refuse | refuse |
 //! | committed | | finish | refuse |
 //! | not committed | is set aside | set the new paths again: the CIB is an old one | refuse |
 //! | begun here, and the instances are let start | | refuse: the cluster may have run since | cancel |
@@ -25,29 +27,43 @@ use crate::types::{NodeName, Role, Timeline};
 /// The meta attribute of an unfinished upgrade.
 pub(crate) const UPGRADE: &str = "pgbaton-upgrade";
 
-/// Its value: `<node> <version> begun` or `<node> <version> committed`.
+/// Its value: `<node> <version> <stage>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Unfinished {
     pub(crate) node: NodeName,
     pub(crate) to: u32,
-    pub(crate) is_committed: bool,
+    pub(crate) stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    Begun,
+    Committed,
+    /// The node is that of the rollback.
+    RollingBack,
+}
+
+impl Stage {
+    fn word(self) -> &'static str {
+        match self {
+            Stage::Begun => "begun",
+            Stage::Committed => "committed",
+            Stage::RollingBack => "rolling-back",
+        }
+    }
 }
 
 impl Unfinished {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let [node, to, stage] = text.split(' ').collect::<Vec<_>>()[..] else { return None };
-        let is_committed = match stage {
-            "begun" => false,
-            "committed" => true,
-            _ => return None,
-        };
-        Some(Unfinished { node: node.parse().ok()?, to: to.parse().ok()?, is_committed })
+        let stage = [Stage::Begun, Stage::Committed, Stage::RollingBack].into_iter().find(|it| it.word() == stage)?;
+        Some(Unfinished { node: node.parse().ok()?, to: to.parse().ok()?, stage })
     }
 }
 
 impl fmt::Display for Unfinished {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {} {}", self.node, self.to, if self.is_committed { "committed" } else { "begun" })
+        write!(f, "{} {} {}", self.node, self.to, self.stage.word())
     }
 }
 
@@ -65,14 +81,18 @@ pub(crate) enum Phase {
     Upgraded,
     /// It is set aside, or on its way. The new server may have run.
     SetAside,
+    /// A rollback is setting the new directory aside, and putting the old one back.
+    PuttingBack,
+    /// After a rollback it is empty, and is yet to be cloned.
+    Emptied,
 }
 
 impl Phase {
     /// Whether the agent may start a server with the old paths.
     pub(crate) fn allows_old_server(self) -> bool {
         match self {
-            Phase::Prepared | Phase::Stopping => true,
-            Phase::Upgrading | Phase::Upgraded | Phase::SetAside => false,
+            Phase::Prepared | Phase::Stopping | Phase::Emptied => true,
+            Phase::Upgrading | Phase::Upgraded | Phase::SetAside | Phase::PuttingBack => false,
         }
     }
 }
@@ -86,7 +106,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) is_its_node_present: bool,
     /// Whether `target-role` keeps all instances stopped. `pcs resource enable` removes that of an upgrade too.
     pub(crate) is_held: bool,
-    /// The marker beside the data directory that the resource names, with the version that it leads to.
+    /// The marker beside the data directory that the resource names, with the version that it leads to. That of an
+    /// upgrade which was rolled back does not count.
     pub(crate) marker: Option<(Phase, u32)>,
 }
 
@@ -111,14 +132,17 @@ pub(crate) enum Refusal {
     Away(NodeName),
     #[error("the cluster was let go since the upgrade began here; run upgrade --cancel first")]
     Overtaken,
-    #[error("the upgrade is committed, and can only be finished; run upgrade --to {0}")]
+    #[error("the upgrade is committed, and can only be finished, by upgrade --to {0}, or undone by upgrade --rollback")]
     Committed(u32),
+    #[error("a rollback is unfinished; run upgrade --rollback")]
+    RollingBack,
 }
 
 pub(crate) fn next(facts: &Facts<'_>, to: u32) -> Result<Step, Refusal> {
     match (facts.unfinished, facts.marker) {
+        (Some(upgrade), _) if upgrade.stage == Stage::RollingBack => Err(Refusal::RollingBack),
         (Some(upgrade), _) if upgrade.to != to => Err(Refusal::OtherVersion(upgrade.to)),
-        (Some(upgrade), _) if upgrade.is_committed => {
+        (Some(upgrade), _) if upgrade.stage == Stage::Committed => {
             let is_elsewhere = upgrade.node != *facts.here && facts.is_its_node_present;
             if is_elsewhere { Err(Refusal::Elsewhere(upgrade.node.clone())) } else { Ok(Step::Finish) }
         }
@@ -128,14 +152,15 @@ pub(crate) fn next(facts: &Facts<'_>, to: u32) -> Result<Step, Refusal> {
         (Some(upgrade), _) if upgrade.node == *facts.here => Ok(Step::GoOn),
         (Some(upgrade), _) if facts.is_its_node_present => Err(Refusal::Elsewhere(upgrade.node.clone())),
         (Some(upgrade), _) => Err(Refusal::Away(upgrade.node.clone())),
-        (None, Some((Phase::Upgrading | Phase::Upgraded, _))) => Err(Refusal::Overtaken),
-        (None, Some((Phase::Prepared | Phase::Stopping, _)) | None) => Ok(Step::Begin),
+        (None, Some((Phase::Upgrading | Phase::Upgraded | Phase::PuttingBack, _))) => Err(Refusal::Overtaken),
+        (None, Some((Phase::Prepared | Phase::Stopping | Phase::Emptied, _)) | None) => Ok(Step::Begin),
     }
 }
 
 pub(crate) fn permit_cancel(facts: &Facts<'_>) -> Result<(), Refusal> {
     match (facts.unfinished, facts.marker) {
-        (Some(upgrade), _) if upgrade.is_committed => Err(Refusal::Committed(upgrade.to)),
+        (Some(upgrade), _) if upgrade.stage == Stage::RollingBack => Err(Refusal::RollingBack),
+        (Some(upgrade), _) if upgrade.stage == Stage::Committed => Err(Refusal::Committed(upgrade.to)),
         (_, Some((Phase::SetAside, to))) => Err(Refusal::Committed(to)),
         (Some(upgrade), _) if upgrade.node != *facts.here && facts.is_its_node_present => {
             Err(Refusal::Elsewhere(upgrade.node.clone()))
@@ -188,7 +213,8 @@ mod tests {
     }
 
     #[test]
-    fn nothing_leads_back_once_the_new_server_may_have_run() {
+    fn nothing_is_cancelled_once_the_new_server_may_have_run() {
+        assert_eq!(verdicts("srv2 17 rolling-back", None), (Err(Refusal::RollingBack), Err(Refusal::RollingBack)));
         let committed = || Err(Refusal::Committed(17));
         assert_eq!(verdicts("srv1 17 committed", None), (Ok(Step::Finish), committed()));
         assert_eq!(verdicts("srv3 17 committed", None), (Ok(Step::Finish), committed()));

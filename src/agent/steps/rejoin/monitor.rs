@@ -17,7 +17,7 @@ use crate::instance::files::data_directory;
 use crate::instance::process::processes;
 use crate::instance::rejoin::marker::{Found, find};
 use crate::instance::rejoin::supervisor;
-use crate::instance::upgrade::marker::Upgrade;
+use crate::instance::upgrade::marker::{Upgrade, awaits_database};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
 use crate::policy::rejoin::attempt::Attempt;
@@ -202,6 +202,10 @@ fn report_filled(cx: &Context) -> ExitCode {
 }
 
 fn nobody_in_words(cx: &Context) -> String {
+    if awaits_database(cx.instance().data_directory()) {
+        return "an upgrade has kept this node's data aside, and no node with the version that replaces it is here"
+            .to_owned();
+    }
     format!(
         "{} is empty, there is no primary, and no other node has a promotion score above 0, so there is nothing to \
          clone: start a node that has the database, or stop the resource and put a copy of it on one node",

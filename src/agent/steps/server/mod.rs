@@ -3,6 +3,7 @@
 pub(crate) mod overrides;
 pub(crate) mod recovery;
 pub(crate) mod relaunch;
+pub(crate) mod rollback;
 pub(crate) mod startup;
 pub(crate) mod stopping;
 pub(crate) mod takeover;

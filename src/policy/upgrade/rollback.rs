@@ -1,0 +1,181 @@
+//! May a committed upgrade be rolled back, and what does that give up?
+//!
+//! | the new version | a rollback |
+//! |---|---|
+//! | has not been let start | gives up nothing |
+//! | has its last primary here, whose WAL has no transaction | gives up nothing |
+//! | has it here, with a transaction | is refused |
+//! | has it on another node that is present, and no promotion | gives up nothing |
+//! | has it on such a node otherwise | is for that node to judge |
+//! | has lost it, and another node serves | is refused |
+//! | has lost it otherwise | gives up all since the commit |
+//!
+//! It needs a whole old data directory. The command looks at its own node's; only the last primary, which has none,
+//! relies on the others. Which of them is promoted is left to the election, which gets its old records back.
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::{NodeName, Timeline};
+
+/// What the commit puts on record for a rollback.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WayBack {
+    /// The ID of the plan.
+    pub(crate) plan: u64,
+    pub(crate) from: u32,
+    pub(crate) to: u32,
+    /// The time of the commit, in seconds since 1970.
+    pub(crate) at: u64,
+    /// The nodes that were to be cloned, and so keep the old data whole.
+    pub(crate) whole_on: Vec<String>,
+    /// The texts of the old database's record, of its primary's final position, and of its synchronous commits.
+    pub(crate) record: String,
+    pub(crate) final_position: Option<String>,
+    pub(crate) claim: Option<String>,
+    /// It tells a node that returns later that the old paths are meant, and not those of an outdated CIB.
+    pub(crate) is_rolled_back: bool,
+}
+
+/// The new version's database on a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NewData {
+    Missing,
+    Unwritten,
+    /// Or its WAL no longer tells.
+    Written,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Facts<'a> {
+    pub(crate) here: &'a NodeName,
+    /// Whether Pacemaker has been let start the new version.
+    pub(crate) was_released: bool,
+    /// The promoted node, or else the one on record.
+    pub(crate) last_primary: &'a NodeName,
+    pub(crate) is_last_primary_present: bool,
+    /// The highest that the new version is known to have used. `pg_upgrade` leaves it on the first.
+    pub(crate) timeline: Timeline,
+    /// A node that is promoted, or follows a primary.
+    pub(crate) serving: Option<&'a NodeName>,
+    pub(crate) new_data_here: NewData,
+    pub(crate) has_whole_old_data: bool,
+    /// The other present nodes that are believed to have that.
+    pub(crate) others_with_old_data: Vec<&'a NodeName>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Loss {
+    Nothing,
+    /// Whatever the new version has acknowledged.
+    AllSinceCommit,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error(
+        "the new version has taken writes, which only its database has; see \"The way back\" in pgbaton-upgrades(7)"
+    )]
+    Written,
+    #[error("only {0} can tell whether the new version has taken writes; run the command there")]
+    KnownTo(NodeName),
+    #[error("the new version serves on {0}; see pgbaton status")]
+    Serves(NodeName),
+    #[error("this node lacks the whole old data; run the command on {0}")]
+    OldDataOn(NodeName),
+    #[error("no node that is present is known to have the whole old data; start one, or see pgbaton kept list on each")]
+    NoOldData,
+}
+
+pub(crate) fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
+    let loss = loss(facts)?;
+    match facts.others_with_old_data.first() {
+        _ if facts.has_whole_old_data => Ok(loss),
+        Some(_) if facts.last_primary == facts.here => Ok(loss),
+        Some(node) => Err(Refusal::OldDataOn((*node).clone())),
+        None => Err(Refusal::NoOldData),
+    }
+}
+
+fn loss(facts: &Facts<'_>) -> Result<Loss, Refusal> {
+    if !facts.was_released {
+        return Ok(Loss::Nothing);
+    }
+    if facts.last_primary == facts.here {
+        match facts.new_data_here {
+            NewData::Unwritten if facts.timeline <= Timeline(2) => return Ok(Loss::Nothing),
+            NewData::Unwritten | NewData::Written => return Err(Refusal::Written),
+            NewData::Missing => {}
+        }
+    } else if facts.is_last_primary_present {
+        let was_promoted = facts.timeline > Timeline(1);
+        return if was_promoted { Err(Refusal::KnownTo(facts.last_primary.clone())) } else { Ok(Loss::Nothing) };
+    }
+    match facts.serving {
+        Some(node) => Err(Refusal::Serves(node.clone())),
+        None => Ok(Loss::AllSinceCommit),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::policy::overview::sample::node;
+
+    /// On srv3, which has the whole old data, after srv1 was promoted.
+    fn verdict(change: impl for<'a> FnOnce(&mut Facts<'a>, [&'a NodeName; 3])) -> Result<Loss, Refusal> {
+        let nodes = ["srv1", "srv2", "srv3"].map(node);
+        let mut facts = Facts {
+            here: &nodes[2],
+            was_released: true,
+            last_primary: &nodes[0],
+            is_last_primary_present: true,
+            timeline: Timeline(2),
+            serving: None,
+            new_data_here: NewData::Missing,
+            has_whole_old_data: true,
+            others_with_old_data: Vec::new(),
+        };
+        change(&mut facts, nodes.each_ref());
+        judge(&facts)
+    }
+
+    #[test]
+    fn nothing_is_given_up_before_a_promotion() {
+        assert_eq!(verdict(|it, _| (it.was_released, it.is_last_primary_present) = (false, false)), Ok(Loss::Nothing));
+        assert_eq!(verdict(|it, _| it.timeline = Timeline(1)), Ok(Loss::Nothing));
+    }
+
+    #[test]
+    fn a_present_primary_goes_back_only_without_writes() {
+        assert_eq!(verdict(|_, _| ()), Err(Refusal::KnownTo(node("srv1"))));
+        let there = |new_data, timeline| {
+            verdict(|it, [primary, _, whole]| {
+                (it.here, it.new_data_here, it.timeline) = (primary, new_data, Timeline(timeline));
+                (it.has_whole_old_data, it.others_with_old_data) = (false, vec![whole]);
+            })
+        };
+        assert_eq!(there(NewData::Unwritten, 2), Ok(Loss::Nothing));
+        assert_eq!(there(NewData::Unwritten, 3), Err(Refusal::Written));
+        assert_eq!(there(NewData::Written, 2), Err(Refusal::Written));
+        assert_eq!(there(NewData::Missing, 2), Ok(Loss::AllSinceCommit));
+    }
+
+    #[test]
+    fn a_lost_primary_may_have_been_promoted_unseen() {
+        let lost = verdict(|it, _| (it.is_last_primary_present, it.timeline) = (false, Timeline(1)));
+        assert_eq!(lost, Ok(Loss::AllSinceCommit));
+        let followed = verdict(|it, [_, other, _]| (it.is_last_primary_present, it.serving) = (false, Some(other)));
+        assert_eq!(followed, Err(Refusal::Serves(node("srv2"))));
+    }
+
+    #[test]
+    fn a_standby_relies_on_no_other_nodes_old_data() {
+        let linked = |has_other: bool| {
+            verdict(|it, [_, other, _]| {
+                (it.is_last_primary_present, it.has_whole_old_data) = (false, false);
+                it.others_with_old_data.extend(has_other.then_some(other));
+            })
+        };
+        assert_eq!([linked(true), linked(false)], [Err(Refusal::OldDataOn(node("srv2"))), Err(Refusal::NoOldData)]);
+    }
+}
