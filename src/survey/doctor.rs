@@ -39,7 +39,7 @@ pub(crate) fn add_setup(facts: &mut Facts, deadline: Deadline) {
     };
     let ((servers, (streaming, rewinding)), (corosync, systemd)) = concurrently(of_servers, of_machine);
     let local = local.wait(deadline).flatten();
-    facts.sbd = here().and_then(|()| sbd::configuration());
+    facts.sbd = here().and_then(|()| sbd::in_effect(deadline.at_least(ONE_LOOK).at_most(ONE_LOOK)));
     facts.has_softdog = facts.sbd.as_ref().is_ok_and(|it| sbd::is_software(sbd::watchdog(it)));
     facts.local = local.unwrap_or_else(|| Err("this node's instance cannot be examined in time".to_owned()));
     facts.servers = servers;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::policy::doctor::facts::{Known, get};
 use crate::policy::overview::definition::Pairs;
-use crate::sys::read_text;
+use crate::sys::{Deadline, Program, read_text};
 
 pub(crate) const DEFAULT_WATCHDOG: &str = "/dev/watchdog";
 
@@ -33,6 +33,25 @@ pub(crate) fn watchdog(configuration: &Pairs) -> &str {
 
 pub(crate) fn disks(configuration: &Pairs) -> Vec<String> {
     get(configuration, "SBD_DEVICE").split(';').map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+}
+
+/// The seconds of the watchdog, and `msgwait`, by a disk's header.
+pub(crate) fn header(disk: &str, deadline: Deadline) -> Known<(u64, u64)> {
+    let header = Program::in_path("sbd").args(["-d", disk, "dump"]).run(deadline).map_err(|error| error.to_string())?;
+    let seconds = |name: &str| {
+        let line = header.lines().find(|line| line.starts_with(&format!("Timeout ({name})")));
+        line.and_then(|line| line.split_once(':')?.1.trim().parse().ok()).unwrap_or(0)
+    };
+    Ok((seconds("watchdog"), seconds("msgwait")))
+}
+
+/// The configuration as SBD follows it: with disks, the watchdog's timeout is that of their header.
+pub(super) fn in_effect(deadline: Deadline) -> Known<Pairs> {
+    let mut configuration = configuration()?;
+    if let Some((watchdog, _)) = disks(&configuration).iter().find_map(|disk| header(disk, deadline).ok()) {
+        configuration.insert("SBD_WATCHDOG_TIMEOUT".to_owned(), watchdog.to_string());
+    }
+    Ok(configuration)
 }
 
 /// Whether this watchdog is the kernel's `softdog`. `/dev/watchdog` is another name of the first.

@@ -11,7 +11,7 @@ use crate::cluster::cib::Cib;
 use crate::operator::error::{Error, Exit, refused};
 use crate::operator::output::Tone;
 use crate::policy::setup::corosync;
-use crate::policy::setup::sbd::{Means, Mode};
+use crate::policy::setup::sbd::Means;
 use crate::types::NodeName;
 
 const QNETD_PORT: u16 = 5403;
@@ -23,7 +23,7 @@ pub(super) const ODD: &str =
 pub(super) struct Foundations {
     #[command(flatten)]
     sbd: sbd::Wish,
-    /// A further machine with corosync-qnetd, which decides between two halves
+    /// A further machine with corosync-qnetd, which breaks a tie
     #[arg(long, value_name = "HOST", value_parser = plain_name)]
     qdevice: Option<NodeName>,
 }
@@ -58,14 +58,19 @@ impl Foundations {
         has_fence_agent: bool,
     ) -> Result<Foundation, Error> {
         let (devices, file) = (self.sbd.devices()?, machine::corosync_conf());
-        let means = Means {
+        let mut means = Means {
             nodes: nodes.len(),
             token: if file.is_empty() { corosync::TOKEN } else { corosync::token(&file) },
             sbd: devices.as_ref().map(Devices::mode),
+            watchdog: self.sbd.watchdog_timeout,
             has_fence_agent,
             has_quorum_device: self.qdevice.is_some() || corosync::has_device(&file),
         };
         means.permit().map_err(refused)?;
+        // A repeated command accepts the disks as they are, and leaves it to `doctor` to object.
+        if means.watchdog.is_none() && (self.qdevice.is_none() || corosync::has_device(&file)) {
+            means.watchdog = devices.as_ref().and_then(Devices::timeout_in_use);
+        }
         if let Some(host) = &self.qdevice {
             check_quorum_device(runner, host, nodes)?;
         }
@@ -90,9 +95,8 @@ impl Foundation {
 
     /// Whether the running cluster has it all.
     pub(super) fn is_under(&self, cib: &Cib) -> Result<bool, Error> {
-        let has_only_watchdogs = Devices::in_use(cib).is_some_and(|it| it.mode() == Mode::Watchdog);
-        if self.new_quorum_device().is_some() && has_only_watchdogs && self.sbd.is_none() {
-            return Err(refused("beside a quorum device, SBD needs longer timeouts; give --sbd watchdog too"));
+        if self.new_quorum_device().is_some() && Devices::in_use(cib).is_some() && self.sbd.is_none() {
+            return Err(refused("beside a quorum device, SBD needs longer timeouts; give --sbd too"));
         }
         self.sbd.iter().try_for_each(|sbd| fencing::check_no_other_disks(cib, &sbd.devices.disks))?;
         let breaks_ties = !self.means.needs_tie_breaker() || corosync::has_tie_breaker(&machine::corosync_conf());

@@ -34,6 +34,9 @@ pub(super) struct Wish {
     /// The watchdog of every node [default: /dev/watchdog]
     #[arg(long, value_name = "DEVICE", value_parser = watchdog, requires = "sbd")]
     watchdog: Option<String>,
+    /// Its seconds, for slow storage [default: 5, or 35 with --qdevice]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(5..=120), requires = "sbd")]
+    pub(super) watchdog_timeout: Option<u64>,
 }
 
 /// The name becomes part of SBD's configuration, of pcs' lists and of commands on other nodes.
@@ -67,6 +70,12 @@ impl Devices {
         let configuration = local::configuration().ok();
         let configuration = configuration.filter(|_| cib.property("have-watchdog").is_some_and(|it| is_true(&it)))?;
         Some(Devices { watchdog: local::watchdog(&configuration).to_owned(), disks: local::disks(&configuration) })
+    }
+
+    /// The seconds of the watchdog, if SBD runs here with these disks. Only stopping all nodes could change them.
+    pub(super) fn timeout_in_use(&self) -> Option<u64> {
+        let disk = self.disks.first().filter(|disk| disks_in_use().contains(disk))?;
+        local::header(disk, soon()).ok().map(|(watchdog, _)| watchdog)
     }
 
     pub(super) fn mode(&self) -> Mode {
@@ -108,6 +117,17 @@ impl Sbd {
                  one; if you can, give --fence with the hypervisor's agent too",
             );
         }
+        if means.watchdog.is_none() && sbd.devices.disks.iter().any(|disk| disk.starts_with("/dev/mapper/")) {
+            let seconds = sbd.timeouts.watchdog;
+            runner.warn(&format!("a change of paths must take less than {seconds} s; if not, give --watchdog-timeout"));
+        }
+        if sbd.timeouts.start_delay < sbd.timeouts.wait {
+            let Timeouts { wait, start_delay, .. } = sbd.timeouts;
+            runner.warn(&format!(
+                "a node that boots quickly may be back before its fencing has ended; on each, set SBD_DELAY_START from \
+                 {start_delay} to over {wait}, and raise TimeoutStartSec of sbd.service above that"
+            ));
+        }
         if sbd.devices.disks.len() == 2 {
             runner.warn("SBD needs a majority of its disks, so two are no safer than one; give one or three");
         }
@@ -139,8 +159,7 @@ impl Sbd {
     /// Refuses a disk that holds anything, but for this cluster's header.
     fn empty_disks(&self, nodes: &[NodeName]) -> Result<Vec<&String>, Error> {
         let (mut empty, mut seen) = (Vec::new(), Vec::new());
-        let in_use = local::configuration().map(|it| local::disks(&it)).unwrap_or_default();
-        let in_use = if Path::new(PID_FILE).exists() { in_use } else { Vec::new() };
+        let in_use = disks_in_use();
         for disk in &self.devices.disks {
             if in_use.contains(disk) {
                 self.check_in_use(disk)?;
@@ -165,11 +184,13 @@ impl Sbd {
 
     /// It may have the slots of nodes that were removed, and nobody must be advised to erase it.
     fn check_in_use(&self, disk: &str) -> Result<(), Error> {
-        let (watchdog, wait) = header(disk)?;
+        let (watchdog, wait) = local::header(disk, soon()).map_err(refused)?;
         if (watchdog, wait) == (self.timeouts.watchdog, self.timeouts.wait) {
             return Ok(());
         }
-        Err(refused(format!("SBD uses {disk} with timeouts of its own, {watchdog} s and {wait} s; leave out --sbd")))
+        Err(refused(format!(
+            "SBD uses {disk} with timeouts of its own, {watchdog} s and {wait} s; see \"Timeouts\" in pgbaton-fencing(7)"
+        )))
     }
 
     /// Looks again, since the checks may be some time ago.
@@ -226,13 +247,19 @@ impl Sbd {
     }
 }
 
+/// Those of the SBD that runs on this node.
+fn disks_in_use() -> Vec<String> {
+    let configured = local::configuration().map(|it| local::disks(&it)).unwrap_or_default();
+    if Path::new(PID_FILE).exists() { configured } else { Vec::new() }
+}
+
 fn content(disk: &str) -> Result<Content, Error> {
     // The kernel refuses this for a disk that is mounted, or part of another device.
     let (file, mut start) = (File::options().read(true).custom_flags(nix::libc::O_EXCL).open(disk), Vec::new());
     let read = file.and_then(|file| file.take(OVERWRITTEN).read_to_end(&mut start));
     read.map_err(|error| refused(format!("cannot use {disk}: {error}; SBD needs a disk of its own")))?;
     if start.starts_with(MAGIC) {
-        let (watchdog, wait) = header(disk)?;
+        let (watchdog, wait) = local::header(disk, soon()).map_err(refused)?;
         return Ok(Content::Sbd { watchdog, wait, nodes: slots(disk)? });
     }
     // Some are at the end of the disk.
@@ -242,16 +269,6 @@ fn content(disk: &str) -> Result<Content, Error> {
         None if start.iter().all(|byte| *byte == 0) => Content::Nothing,
         None => Content::Unknown,
     })
-}
-
-/// The seconds of the watchdog, and `msgwait`.
-fn header(disk: &str) -> Result<(u64, u64), Error> {
-    let header = ask(disk, "dump")?;
-    let seconds = |name: &str| {
-        let line = header.lines().find(|line| line.starts_with(&format!("Timeout ({name})")));
-        line.and_then(|line| line.split_once(':')?.1.trim().parse().ok()).unwrap_or(0)
-    };
-    Ok((seconds("watchdog"), seconds("msgwait")))
 }
 
 /// The lines are like `0 srv1 clear`.

@@ -8,7 +8,7 @@ use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip, only_if};
 use crate::policy::overview::definition::DRILLED;
 use crate::policy::overview::pacemaker::FailedAction;
-use crate::policy::setup::sbd::{SBD_DEVICES, are_same_disks};
+use crate::policy::setup::sbd::{LAST_REPORT, SBD_DEVICES, are_same_disks, wait_without_disks};
 use crate::types::{is_true, listed, pacemaker_timeout, span};
 
 /// The default of `SBD_WATCHDOG_TIMEOUT`.
@@ -147,45 +147,51 @@ pub(crate) fn watchdog(facts: &Facts, sheet: &mut Sheet) -> Checked {
         return Ok(());
     }
     let fires = pacemaker_timeout(get(sbd, "SBD_WATCHDOG_TIMEOUT")).unwrap_or(WATCHDOG);
-    if get(sbd, "SBD_DEVICE").is_empty() {
-        let keys = &facts.corosync.as_ref()?.keys;
-        let waits = get(keys, "quorum.device.sync_timeout").parse().map_or(DEVICE_SYNC, Duration::from_millis);
-        if keys.contains_key("quorum.device.model") && fires <= waits {
-            let (fires, waits, cure) = (span(fires), span(waits), outlast_device(facts, waits));
-            sheet.error(format!(
-                "SBD_WATCHDOG_TIMEOUT is {fires}, but the quorum device may take {waits}, so a node may be reset for \
-                 nothing or too late; {cure}"
-            ));
-            return Ok(());
-        }
+    let (keys, has_disk) = (&facts.corosync.as_ref()?.keys, !get(sbd, "SBD_DEVICE").is_empty());
+    let waits = get(keys, "quorum.device.sync_timeout").parse().map_or(DEVICE_SYNC, Duration::from_millis);
+    if keys.contains_key("quorum.device.model") && fires <= waits {
+        let harm = if has_disk {
+            "all nodes are reset if the disks stall"
+        } else {
+            "a node may be reset for nothing or too late"
+        };
+        let (fires, waits, cure) = (span(fires), span(waits), outlast_device(facts, waits));
+        sheet.error(format!(
+            "SBD_WATCHDOG_TIMEOUT is {fires}, but the quorum device may take {waits}, so {harm}; {cure}"
+        ));
+        return Ok(());
     }
+    let (resets, enough) = (fires + Duration::from_secs(LAST_REPORT), wait_without_disks(fires.as_secs()));
     let (grade, harm) = match timeout.map(pacemaker_timeout) {
-        None if !get(sbd, "SBD_DEVICE").is_empty() => return Ok(()),
+        None if has_disk => return Ok(()),
         None => (Grade::Warning, "SBD without a disk does not count as fencing"),
         Some(None) => (Grade::Warning, "that is safe only if all nodes have the same"),
-        Some(Some(time)) if time <= fires => (Grade::Error, "a lost primary may still run when the next is promoted"),
-        Some(Some(time)) if time < fires * 2 => (Grade::Warning, "that leaves little margin"),
+        Some(Some(time)) if time <= resets => (Grade::Error, "a lost primary may still run when the next is promoted"),
+        Some(Some(time)) if time.as_secs() < enough => (Grade::Warning, "that leaves little margin"),
         Some(Some(_)) => return Ok(()),
     };
     let value = timeout.unwrap_or("0");
     sheet
         .add(grade, format!("{name} is {value} and SBD_WATCHDOG_TIMEOUT {}: {harm}", span(fires)))
-        .cure(set_property(name, &(fires.as_secs() * 2).to_string()));
+        .cure(set_property(name, &enough.to_string()));
     Ok(())
 }
 
 /// The end of any advice to add a quorum device. Added under a short watchdog timeout, it can reset both nodes.
 pub(super) fn before_a_quorum_device(facts: &Facts) -> String {
-    let has_disk = facts.sbd.as_ref().is_ok_and(|sbd| !get(sbd, "SBD_DEVICE").is_empty());
-    if has_disk || !is_true(facts.property("have-watchdog")) {
+    if !is_true(facts.property("have-watchdog")) {
         return String::new();
     }
     format!(", but first {}", outlast_device(facts, DEVICE_SYNC))
 }
 
-/// The property comes first, so that Pacemaker never expects a reset before it happens. SBD reads its file only at a start.
+/// The property comes first, so that Pacemaker never expects a reset before it happens. SBD reads its file and the disks'
+/// headers only at a start.
 fn outlast_device(facts: &Facts, waits: Duration) -> String {
     let (name, enough) = (watchdog_property(facts), waits.as_secs() + 5);
+    if facts.sbd.as_ref().is_ok_and(|sbd| !get(sbd, "SBD_DEVICE").is_empty()) {
+        return format!("give the disks a watchdog of {enough} s, as under \"Timeouts\" in pgbaton-fencing(7)");
+    }
     format!("set {name} to {}, then SBD_WATCHDOG_TIMEOUT to {enough} on all nodes, and restart the cluster", 2 * enough)
 }
 

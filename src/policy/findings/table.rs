@@ -207,7 +207,7 @@ pub(crate) static TABLE: &[Row] = &[
     setup("fence-devices", fencing::devices, "a fence device for every node"),
     setup("fence-monitors", fencing::monitors, "fence devices whose monitors succeed"),
     setup("drill", fencing::drills, "a drill of each node's fencing"),
-    local("watchdog", fencing::watchdog, "a stonith-watchdog-timeout of twice SBD's"),
+    local("watchdog", fencing::watchdog, "timeouts that leave SBD a margin"),
     local("systemd", node::units, "Pacemaker started at boot, and PostgreSQL not"),
     local("socket-directory", node::socket_directory, "a socket directory that is created at boot"),
     local("memory", node::memory, "no memory limit for Pacemaker, and OOMPolicy=continue"),

@@ -1,4 +1,4 @@
-//! SBD's timeouts, and which clusters and disks it may have. The formulas are crmsh's.
+//! SBD's timeouts, and which clusters and disks it may have.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,6 +11,13 @@ pub(crate) const SBD_DEVICES: &str = "sbd_";
 pub(crate) const RACE_DELAY: u64 = 10;
 /// Above the 30 s of a quorum device's `sync_timeout`. With less, SBD distrusts the quorum.
 const BESIDE_QUORUM_DEVICE: u64 = 35;
+/// SBD's own default.
+const WATCHDOG: u64 = if cfg!(target_arch = "s390x") { 15 } else { 5 };
+/// Without disks, SBD goes on feeding the watchdog for so long after a loss of quorum: until Pacemaker's last report of
+/// health is that old (sbd-inquisitor.c).
+pub(crate) const LAST_REPORT: u64 = 4;
+/// By how much a node that is cut off may learn of it later than the others.
+const MARGIN: u64 = 5;
 /// Pacemaker's default for `stonith-timeout`.
 const FENCING: u64 = 60;
 /// systemd gives a unit 90 s to start.
@@ -23,6 +30,8 @@ pub(crate) struct Means {
     /// Corosync's `token`, in milliseconds.
     pub(crate) token: u32,
     pub(crate) sbd: Option<Mode>,
+    /// The administrator's choice, in seconds.
+    pub(crate) watchdog: Option<u64>,
     pub(crate) has_fence_agent: bool,
     pub(crate) has_quorum_device: bool,
 }
@@ -47,6 +56,11 @@ pub(crate) struct Timeouts {
     pub(crate) start_delay: u64,
 }
 
+/// The least `stonith-watchdog-timeout` for a watchdog of so many seconds.
+pub(crate) fn wait_without_disks(watchdog: u64) -> u64 {
+    (2 * watchdog).max(LAST_REPORT + watchdog + MARGIN)
+}
+
 impl Means {
     /// Two nodes that are cut apart both keep quorum, and would fence each other at once.
     pub(crate) fn races(self) -> bool {
@@ -66,6 +80,11 @@ impl Means {
                         fence them; add --qdevice, or give --sbd a shared disk",
             );
         }
+        if self.has_quorum_device && self.watchdog.is_some_and(|seconds| seconds < BESIDE_QUORUM_DEVICE) {
+            return Err(
+                "beside a quorum device SBD distrusts the quorum with a shorter timeout; give --watchdog-timeout 35 or more",
+            );
+        }
         Ok(())
     }
 
@@ -80,12 +99,9 @@ impl Means {
     }
 
     pub(crate) fn timeouts(self) -> Timeouts {
-        let watchdog = match self.sbd {
-            Some(Mode::Watchdog) if self.has_quorum_device => BESIDE_QUORUM_DEVICE,
-            _ if cfg!(target_arch = "s390x") => 15,
-            _ => 5,
-        };
-        let (wait, detection) = (2 * watchdog, self.detection().as_secs() + 1);
+        let watchdog = self.watchdog.unwrap_or(if self.has_quorum_device { BESIDE_QUORUM_DEVICE } else { WATCHDOG });
+        let wait = if self.sbd == Some(Mode::Watchdog) { wait_without_disks(watchdog) } else { 2 * watchdog };
+        let detection = self.detection().as_secs() + 1;
         Timeouts {
             watchdog,
             wait,
@@ -140,7 +156,9 @@ pub(crate) fn needs_header(content: &Content, nodes: &[NodeName], timeouts: Time
             Err(format!("serves SBD on {}", joined(slots.iter().filter(is_foreign), ", ")))
         }
         Content::Sbd { watchdog, wait, .. } if (*watchdog, *wait) == (timeouts.watchdog, timeouts.wait) => Ok(false),
-        Content::Sbd { watchdog, wait, .. } => Err(format!("is set up for SBD with {watchdog} s and {wait} s")),
+        Content::Sbd { watchdog, wait, .. } => {
+            Err(format!("is set up for SBD with {watchdog} s and {wait} s, which --watchdog-timeout does not ask for"))
+        }
     }
 }
 
@@ -193,17 +211,18 @@ mod tests {
     use super::*;
 
     fn means(nodes: usize, mode: Mode, has_quorum_device: bool) -> Means {
-        Means { nodes, token: 1000, sbd: Some(mode), has_fence_agent: false, has_quorum_device }
+        Means { nodes, token: 1000, sbd: Some(mode), watchdog: None, has_fence_agent: false, has_quorum_device }
     }
 
     #[test]
     #[cfg(not(target_arch = "s390x"))]
     fn timeouts_and_costs() {
         for (means, expected, cost) in [
-            (means(3, Mode::Watchdog, false), [5, 10, 60, 14], "14 s: 3.6 s until Corosync gives it up, 10 s until"),
+            (means(3, Mode::Watchdog, false), [5, 14, 60, 18], "18 s: 3.6 s until Corosync gives it up, 14 s until"),
             (means(2, Mode::Disks, false), [5, 10, 60, 23], "a random delay of up to 10 s"),
-            (Means { token: 20_000, ..means(3, Mode::Watchdog, false) }, [5, 10, 60, 56], "at least 55 s"),
-            (means(2, Mode::Disks, true), [5, 10, 60, 13], "at least 12 s"),
+            (Means { token: 20_000, ..means(3, Mode::Watchdog, false) }, [5, 14, 63, 60], "at least 59 s"),
+            (means(2, Mode::Disks, true), [35, 70, 87, 73], "at least 72 s"),
+            (Means { watchdog: Some(60), ..means(3, Mode::Disks, false) }, [60, 120, 148, 80], "at least 124 s"),
             (means(2, Mode::Watchdog, true), [35, 70, 87, 73], "at least 72 s"),
             (Means { has_fence_agent: true, ..means(3, Mode::Disks, false) }, [5, 10, 60, 14], "at least 4 s"),
         ] {
@@ -218,6 +237,14 @@ mod tests {
     fn a_watchdog_alone_does_not_fence_two_nodes() {
         let two = means(2, Mode::Watchdog, false);
         assert!(two.permit().is_err() && Means { has_fence_agent: true, ..two }.permit().is_err());
+    }
+
+    #[test]
+    fn no_watchdog_is_quicker_than_a_quorum_device() {
+        for mode in [Mode::Watchdog, Mode::Disks] {
+            let with = |seconds| Means { watchdog: Some(seconds), ..means(2, mode, true) }.permit().is_ok();
+            assert_eq!([with(30), with(35)], [false, true]);
+        }
     }
 
     #[test]

@@ -23,7 +23,7 @@ const NAMESPACE: &str = "machines-pid-namespace";
 const DROP_IN: &str = include_str!("../../../../src/operator/setup/corosync.service.conf");
 const LIBRARY: &str = "sbd.so";
 /// What `pgbaton create --sbd watchdog` writes for three nodes.
-const CONFIGURATION: &str = "SBD_DELAY_START=14\nSBD_PACEMAKER=yes\nSBD_STARTMODE=always\nSBD_WATCHDOG_DEV=/dev/watchdog\n\
+const CONFIGURATION: &str = "SBD_DELAY_START=18\nSBD_PACEMAKER=yes\nSBD_STARTMODE=always\nSBD_WATCHDOG_DEV=/dev/watchdog\n\
                              SBD_WATCHDOG_TIMEOUT=5\n";
 
 /// What all nodes share. Only bare ones get disks.

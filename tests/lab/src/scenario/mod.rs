@@ -656,6 +656,11 @@ pub(crate) const ALL: &[Scenario] = &[
         fencing::create::with_a_quorum_device,
         fencing::create::WITH_WITNESS,
     ),
+    on_these_machines(
+        "create_with_a_disk_and_a_quorum_device",
+        fencing::create::with_a_disk_and_a_quorum_device,
+        fencing::create::WITH_WITNESS,
+    ),
     on_these_machines("ansible_creates", ansible::creates, ansible::MACHINES),
     on_these_machines("ansible_updates", ansible::updates, ansible::MACHINES),
     on_bare_machines("create_with_two_levels", fencing::create::with_two_levels),

@@ -43,7 +43,7 @@ pub(crate) fn with_watchdogs(four: &Lab) -> Verdict {
         "srv2",
         settings,
         0,
-        &["SBD_DELAY_START=14", "SBD_WATCHDOG_TIMEOUT=5 10", "Flags: Quorate Membership"],
+        &["SBD_DELAY_START=18", "SBD_WATCHDOG_TIMEOUT=5 14", "Flags: Quorate Membership"],
     )?;
 
     let boots = four.boots();
@@ -52,7 +52,7 @@ pub(crate) fn with_watchdogs(four: &Lab) -> Verdict {
     says(four, "srv2", "pgbaton node add srv4", 0, &[])?;
     four.flush_disks();
     says(four, "srv1", "corosync-quorumtool -s", 0, &["AutoTieBreaker"])?;
-    says(four, "srv4", "grep ^SBD /etc/default/sbd; pgrep -c sbd", 0, &["SBD_DELAY_START=14", "-n srv4"])?;
+    says(four, "srv4", "grep ^SBD /etc/default/sbd; pgrep -c sbd", 0, &["SBD_DELAY_START=18", "-n srv4"])?;
     four.wait_until_all_in_sync(Rule::Any(1))?;
     four.assert_nobody_fenced(&boots)?;
     let client = busy_client(four)?;
@@ -95,7 +95,7 @@ pub(crate) fn with_a_shared_disk(lab: &Lab) -> Verdict {
     sbd::cut_off_or_fence_the_other(lab)?;
     sbd::freeze_the_primary(lab, Comeback::AfterFailover)?;
     sbd::fail_to_stop_the_primary(lab, Comeback::AtOnce)?;
-    sbd::lose_the_disk(lab, disk)
+    sbd::lose_the_disk(lab, disk, 5)
 }
 
 /// Two nodes, their watchdogs, and a third machine's vote.
@@ -112,6 +112,20 @@ pub(crate) fn with_a_quorum_device(all: &Lab) -> Verdict {
     let old = two.primary()?;
     sbd::cut_off_the_primary(two, Comeback::AtOnce)?;
     sbd::assert_corosync_has_waited(two, &old)
+}
+
+/// The same with one disk, whose stall both nodes outlive.
+pub(crate) fn with_a_disk_and_a_quorum_device(all: &Lab) -> Verdict {
+    let ([commands], two, disk) = (examples(PAGE, "A quorum device")?, &only(all, TWO), SHARED_DISKS[0]);
+    prepare(two, "pcs sbd corosync-qdevice")?;
+    let hasty = format!("pgbaton create srv1 srv2 --sbd {disk} --qdevice witness --watchdog-timeout 15");
+    says(all, "srv1", &hasty, 107, &["give --watchdog-timeout 35"])?;
+    type_in(all, &commands.replace("--sbd watchdog", &format!("--sbd {disk} --watchdog-timeout 36")), "")?;
+    all.flush_disks();
+    begin_to_serve(two)?;
+    says(two, "srv2", &format!("sbd -d {disk} dump"), 0, &["(watchdog) : 36", "(msgwait) : 72"])?;
+    says(two, "srv1", "journalctl -u sbd | grep distrusted", 1, &[])?;
+    sbd::lose_the_disk(two, disk, 36)
 }
 
 /// A cluster that has only BMCs gets watchdogs later, and they take over from one that is dead.
@@ -150,7 +164,7 @@ pub(crate) fn with_crmsh(all: &Lab) -> Verdict {
     prepare(two, "crmsh sbd")?;
     let create = format!("pgbaton create srv1 srv2 --sync on --qdevice witness --sbd {disks} {FENCE}");
     says(all, "srv1", &format!("{create} --dry-run"), 0, &["get a certificate from witness", "fencing-level"])?;
-    says(all, "srv1", &create, 0, &["then 10 s more"])?;
+    says(all, "srv1", &create, 0, &["then 70 s more"])?;
     begin_to_serve(two)?;
 
     install_packages(&only(all, &["srv3"]), "postgresql crmsh")?;

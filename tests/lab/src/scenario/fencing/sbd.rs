@@ -121,11 +121,12 @@ pub(super) fn assert_corosync_has_waited(lab: &Lab, node: &str) -> Verdict {
     demand(lead < 30, format!("{node} has run Corosync for {lead} s without Pacemaker"))
 }
 
-/// A whole cluster goes on without the disk, and `status` tells that it cannot fence.
-pub(super) fn lose_the_disk(lab: &Lab, disk: &str) -> Verdict {
+/// A whole cluster goes on without the disk, and `status` tells that it cannot fence. `watchdog` is in seconds.
+pub(super) fn lose_the_disk(lab: &Lab, disk: &str, watchdog: u64) -> Verdict {
     let (primary, boots, client) = (lab.primary()?, lab.boots(), busy_client(lab)?);
     without_disk(disk, || {
-        lab.watch("the same primary", WATCH, |state| state.promoted == [primary.clone()])?;
+        let time = WATCH + Duration::from_secs(watchdog);
+        lab.watch("the same primary", time, |state| state.promoted == [primary.clone()])?;
         client.wait_for_rows(50)?;
         wait::until_true("an issue", LIMIT, || {
             assert_says(&lab.expect(&primary, "pgbaton status", &[1])?, &["sbd_"]).map(|()| true)
