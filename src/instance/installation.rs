@@ -4,7 +4,8 @@
 //! |---|---|---|---|
 //! | Debian | `/usr/lib/postgresql/15/bin` | `/var/lib/postgresql/15/main` | `/etc/postgresql/15/main` |
 //! | PGDG rpm | `/usr/pgsql-15/bin` | `/var/lib/pgsql/15/data` | with the data |
-//! | Red Hat, SUSE | `/usr/bin` | `/var/lib/pgsql/data` | with the data |
+//! | Red Hat | `/usr/bin` | `/var/lib/pgsql/data` | with the data |
+//! | SUSE | `/usr/lib/postgresql15/bin` | `/var/lib/pgsql/data` | with the data |
 //!
 //! The units of the rpm packages name the data directory, which administrators often change there.
 
@@ -22,6 +23,7 @@ use crate::sys::{Deadline, Owner, Program, read_as, replace_atomically, write_ne
 use crate::types::for_shell;
 
 const DEBIAN: &str = "/etc/postgresql";
+const SUSE: &str = "/usr/lib/postgresql";
 const CONFIG: &str = "postgresql.conf";
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Of a configuration file.
@@ -51,7 +53,12 @@ pub(crate) fn installed_for(user: &str, bindir: Option<&Path>) -> Result<Vec<Pat
         return Ok(vec![defaults(bindir.to_owned(), &user()?).map_err(|why| format!("{why}; correct --bindir"))?]);
     }
     let pgdg = below("/usr").into_iter().filter(|it| it.to_string_lossy().starts_with("/usr/pgsql-"));
-    let roots = [PathBuf::from("/usr")].into_iter().chain(pgdg).chain(below("/usr/lib/postgresql"));
+    // On SUSE, /usr/bin leads to the highest version that is installed at the moment.
+    let mut of_system: Vec<_> = below("/usr/lib").into_iter().filter(|it| is_suses(&it.join("bin"))).collect();
+    if of_system.is_empty() {
+        of_system.push("/usr".into());
+    }
+    let roots = of_system.into_iter().chain(pgdg).chain(below("/usr/lib/postgresql"));
     let places: Vec<_> = roots.map(|root| root.join("bin")).filter(|it| it.join("postgres").exists()).collect();
     let mut found = Vec::new();
     for bindir in places {
@@ -59,6 +66,16 @@ pub(crate) fn installed_for(user: &str, bindir: Option<&Path>) -> Result<Vec<Pat
     }
     found.sort_by_key(|paths| paths.major);
     Ok(found)
+}
+
+/// Where SUSE has the programs of this version.
+pub(crate) fn suses_programs(major: u32) -> PathBuf {
+    format!("{SUSE}{major}/bin").into()
+}
+
+fn is_suses(bindir: &Path) -> bool {
+    let version = bindir.to_str().and_then(|path| path.strip_prefix(SUSE)?.strip_suffix("/bin"));
+    version.is_some_and(|major| major.parse::<u32>().is_ok()) && bindir.join("postgres").exists()
 }
 
 fn below(directory: impl AsRef<Path>) -> Vec<PathBuf> {
@@ -75,7 +92,7 @@ fn defaults(bindir: PathBuf, user: &Owner) -> Result<Paths, String> {
         format!("/var/lib/postgresql/{major}/main").into()
     } else {
         let [of_system, of_pgdg] = rpm_units(major);
-        data_of(if bindir == Path::new("/usr/bin") { &of_system } else { &of_pgdg })
+        data_of(if bindir == Path::new("/usr/bin") || is_suses(&bindir) { &of_system } else { &of_pgdg })
     };
     let config = if is_debian { format!("{DEBIAN}/{major}/main/{CONFIG}").into() } else { data.join(CONFIG) };
     Ok(Paths { major, bindir, data, config })
@@ -104,6 +121,8 @@ pub(crate) fn instances(installed: &[Paths]) -> Vec<Paths> {
         Some(_) => {
             below(format!("{DEBIAN}/{}", version.major)).into_iter().filter_map(|it| of_debian(version, it)).collect()
         }
+        // All of SUSE's versions have the same default.
+        None if major_in(&version.data).is_some_and(|major| major != version.major) => Vec::new(),
         None => vec![version.clone()],
     };
     installed.iter().flat_map(of).filter(|paths| paths.config.exists()).collect()
@@ -117,12 +136,19 @@ pub(crate) fn find(installed: &[Paths], data: Option<&Path>) -> Result<Paths, St
         let all = known.iter().map(|paths| paths.data.to_string_lossy()).collect::<Vec<_>>().join(", ");
         return Err(format!("there are several instances: {all}; name one with --pgdata"));
     }
-    let major = data.and_then(|data| read_small(&data.join("PG_VERSION")).ok()?.trim().parse().ok());
+    let major = data.and_then(major_in);
     match (known.pop(), data) {
         (Some(paths), _) => Ok(paths),
         (None, Some(data)) => with_programs(installed, major, data, &data.join(CONFIG)),
-        (None, None) => installed.last().cloned().ok_or_else(|| not_installed(None)),
+        (None, None) => {
+            let newest = installed.last().ok_or_else(|| not_installed(None))?;
+            with_programs(installed, major_in(&newest.data).or(Some(newest.major)), &newest.data, &newest.config)
+        }
     }
+}
+
+fn major_in(data: &Path) -> Option<u32> {
+    read_small(&data.join("PG_VERSION")).ok()?.trim().parse().ok()
 }
 
 /// These paths, with the programs of that version or else of the newest.

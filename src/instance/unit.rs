@@ -9,6 +9,9 @@ use crate::sys::{Deadline, Owner, Program, read_untrusted};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
+/// The `EnvironmentFile` of the unit that a mask hides.
+const SUSES_FILE: &str = "/etc/sysconfig/postgresql";
+
 /// Empty if systemd does not tell.
 pub(crate) fn property(unit: &str, name: &str) -> String {
     let show = Program::new("systemctl").args(["show", "--value", "-p", name, "--", unit]);
@@ -17,15 +20,25 @@ pub(crate) fn property(unit: &str, name: &str) -> String {
 
 /// The data directory that the unit names, as those of the rpm packages do.
 pub(super) fn data_directory(unit: &str) -> Option<PathBuf> {
-    let (_, value) = variables(unit).into_iter().rfind(|(name, _)| name == "PGDATA")?;
-    Some(PathBuf::from(value).components().collect())
+    let names_it =
+        |(name, value): &(String, String)| ["PGDATA", "POSTGRES_DATADIR"].contains(&&**name) && !value.is_empty();
+    let (_, value) = variables(unit).into_iter().rfind(names_it)?;
+    // SUSE's default begins so, and its script has a shell expand it.
+    let path = match value.strip_prefix("~postgres/") {
+        Some(below) => Owner::lookup("postgres").ok()?.home().join(below),
+        None => value.into(),
+    };
+    Some(path.components().collect())
 }
 
 /// The variables that the unit sets, itself or by files. The last of a name counts.
 pub(crate) fn variables(unit: &str) -> Vec<(String, String)> {
     let is_masked = property(unit, "LoadState") == "masked";
-    let Environment { mut assignments, files } =
+    let Environment { mut assignments, mut files } =
         if is_masked { Environment::written_in(&drop_ins(unit)) } else { Environment::of(unit) };
+    if is_masked && unit == "postgresql.service" {
+        files.insert(0, SUSES_FILE.to_owned());
+    }
     for file in files {
         assignments.extend(text_of(Path::new(&file)).lines().map(|line| words(line).join(" ")));
     }

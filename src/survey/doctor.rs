@@ -76,7 +76,7 @@ fn local(overview: &Overview, deadline: Deadline) -> Known<Local> {
         login: known(requirements::advice_on_login(node)),
         needs_password: session.is_ok() && needs_password(node),
         parent: known(super::directory::advice_on_rejoin(node)).map(|advice| with_advice_on_label(node, advice)),
-        programs: requirements::advice_on_programs(node),
+        programs: requirements::advice_on_version(node).or_else(|| requirements::advice_on_programs(node)),
         hba: known(requirements::advice_on_hba(node)),
         host: option("host"),
         role: option("user"),

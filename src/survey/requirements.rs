@@ -7,6 +7,7 @@ use std::path::Path;
 use super::node::{Fact, Node, ONE_LOOK, Unknown};
 use crate::cluster::members;
 use crate::instance::files::{data_directory, hba_check, promise, settings, shared_settings};
+use crate::instance::installation;
 use crate::instance::peer;
 use crate::instance::peer::addresses_of;
 use crate::instance::process::{environment, processes};
@@ -255,6 +256,24 @@ pub(crate) fn advice_on_programs(node: &Node) -> Option<String> {
         "{missing} is missing, so a node cannot rejoin automatically; install the package that contains it \
          (postgresql-contrib)"
     ))
+}
+
+/// Programs that would not start this data directory, now or once another version is installed.
+pub(crate) fn advice_on_version(node: &Node) -> Option<String> {
+    let (major, bindir) = (data_directory::major_version(&node.instance)?, &node.parameters.bindir);
+    let own = installation::suses_programs(major);
+    if bindir == Path::new("/usr/bin") && own.is_dir() {
+        let own = own.display();
+        return Some(format!(
+            "bindir is /usr/bin, which leads to the highest version that is installed; set it to {own}"
+        ));
+    }
+    let found = installation::installed_for(&node.parameters.system_user, Some(bindir)).ok()?.pop()?.major;
+    (found != major).then(|| {
+        format!(
+            "bindir has PostgreSQL {found}, and the data is of {major}, so the server will not start; correct bindir"
+        )
+    })
 }
 
 /// Warns of a fixed upstream among the `nodes`: `pg_basebackup -R` writes the node that it copied from.

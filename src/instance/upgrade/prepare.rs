@@ -197,7 +197,10 @@ fn check_programs(instance: &Instance, plan: &Plan, deadline: Deadline) -> Resul
         let said = postgres.run(deadline).map_err(|error| error.to_string())?;
         let version = said.split_whitespace().nth(2).unwrap_or_default();
         if version.split(|c: char| !c.is_ascii_digit()).next() != Some(&layout.major.to_string()) {
-            return Err(format!("{postgres} is of version {version}, not {}; install both side by side", layout.major));
+            return Err(format!(
+                "{postgres} is of version {version}, not {}; install both, and correct bindir",
+                layout.major
+            ));
         }
         checks::of_release(version, &bound).map_err(|obstacle| obstacle.to_string())?;
     }

@@ -117,6 +117,13 @@ impl Server {
             return Err(refused(format!("{name} runs a server whose data is not in {data}; give its --pgdata")));
         }
         let (kept, mut lost) = (environment::names(&self.instance), unit::variables(&name));
+        let options = lost.iter().rfind(|(name, _)| name == "POSTGRES_OPTIONS");
+        if options.is_some_and(|(_, value)| !value.trim().is_empty()) {
+            return Err(refused(format!(
+                "{name} has POSTGRES_OPTIONS, which the server would lack under Pacemaker; move them into postgresql.conf, \
+                 and empty that variable"
+            )));
+        }
         lost.retain(|(name, _)| !kept.contains(name) && !OF_PACKAGES.iter().any(|it| name.starts_with(it)));
         if lost.is_empty() || !self.paths.exists() {
             return Ok(());

@@ -72,7 +72,7 @@ pub(crate) fn prepare_bare(plan: &Plan, node: &Node) -> Result<()> {
     name_psql(plan, &upper)?;
     mounts::make_dir(&upper.join("root/stand-ins"))?;
     copy_tree(&paths::repository().join("tests/lab/stand-ins"), &upper.join("root/stand-ins"))?;
-    for installer in ["apt-get", "dnf"] {
+    for installer in ["apt-get", "dnf", "zypper"] {
         let name = upper.join("usr/bin").join(installer);
         make_parent(&name)?;
         symlink(format!("/root/stand-ins/{installer}"), &name).doing(|| format!("make {}", name.display()))?;

@@ -627,6 +627,7 @@ pub(crate) const ALL: &[Scenario] = &[
         bare: true,
         ..spoiling("major_upgrade_of_pgdg", versions::major::in_pgdgs_layout, Version::Exactly(versions::major::MIDDLE))
     },
+    Scenario { bare: true, ..before_upgrade("major_upgrade_on_suse", versions::major::in_suses_layout) },
     before_upgrade("major_upgrade_refused", versions::major::refused),
     before_upgrade("major_upgrade_without_room", versions::major::without_room),
     before_upgrade("major_upgrade_cancelled", versions::major_interrupted::cancelled),

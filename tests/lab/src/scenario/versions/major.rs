@@ -12,7 +12,7 @@ use crate::postgresql::Postgresql;
 use crate::scenario::Verdict;
 use crate::scenario::layouts::rhel_packages;
 use crate::scenario::readme_from_bare_machines::{blocks, install, readme, set_up, type_in};
-use crate::scenario::setup::{everywhere, examples, says};
+use crate::scenario::setup::{assert_is_well, everywhere, examples, says};
 use crate::wait;
 
 pub(crate) const OLD: &str = "15.18";
@@ -240,6 +240,55 @@ pub(crate) fn in_pgdgs_layout(lab: &Lab) -> Verdict {
     lab.sql(&lab.primary()?, "insert into orders values (0)")?;
     says(lab, &lab.primary()?, "pgbaton upgrade --to 18", 0, &["runs PostgreSQL 18 already"])?;
     lab.assert_no_failures()
+}
+
+/// Two versions are installed when the cluster is made of the older one's database, which is not in the usual place.
+pub(crate) fn in_suses_layout(lab: &Lab) -> Verdict {
+    install(lab)?;
+    install_everywhere(lab, MIDDLE)?;
+    everywhere(
+        lab,
+        "dnf install -y pacemaker pcs fence-agents-all
+         zypper install -y postgresql15-server; zypper install -y postgresql17-server
+         sed -i 's#/data#/shop#' /etc/sysconfig/postgresql",
+    )?;
+    let initdb =
+        "cd / && runuser -u postgres -- /usr/lib/postgresql15/bin/initdb --no-sync -k /var/lib/pgsql/shop >/dev/null";
+    says(lab, "srv1", initdb, 0, &[])?;
+    let options = |value: &str| format!(r#"sed -i 's/OPTIONS=.*/OPTIONS="{value}"/' /etc/sysconfig/postgresql"#);
+    let prepare = format!("{}; pgbaton node prepare --address 192.0.2.100", options("-c work_mem=7MB"));
+    says(lab, "srv1", &prepare, 107, &["has POSTGRES_OPTIONS"])?;
+    says(lab, "srv1", &options(""), 0, &[])?;
+    let readme = readme()?;
+    type_in(lab, blocks(&readme)?[0].split_once("\n\n").map_or("", |(_, rest)| rest), "")?;
+    assert_is_well(lab)?;
+    assert_all_run(lab, OLD)?;
+    says(
+        lab,
+        "srv2",
+        "pcs resource config pgsql",
+        0,
+        &["bindir=/usr/lib/postgresql15/bin", "pgdata=/var/lib/pgsql/shop"],
+    )?;
+    says(lab, "srv1", "pgbaton restart srv2 --yes", 0, &[])?;
+    // As an earlier release has set it.
+    let change = "pcs property set maintenance-mode=true; pcs resource update pgsql bindir=";
+    says(
+        lab,
+        "srv1",
+        &format!("{change}/usr/bin; pgbaton doctor --strict"),
+        1,
+        &["set it to /usr/lib/postgresql15/bin"],
+    )?;
+    says(lab, "srv1", &format!("{change}/usr/lib/postgresql15/bin; pcs property set maintenance-mode=false"), 0, &[])?;
+    lab.wait_until_idle()?;
+    lab.wait_for_full_strength()?;
+
+    lab.wait_until_all_is_well("srv1")?;
+    says(lab, &lab.primary()?, "pgbaton upgrade --to 17 --yes", 0, &["bindir=/usr/lib/postgresql17/bin"])?;
+    assert_all_run(lab, MIDDLE)?;
+    lab.wait_until_all_is_well("srv1")?;
+    says(lab, "srv1", "pgbaton switchover --yes", 0, &[])
 }
 
 /// Each refusal comes while clients work, and leaves nothing.
