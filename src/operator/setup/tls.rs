@@ -106,7 +106,8 @@ impl Identity {
 
     fn verify(&self, options: &[&str]) -> Result<(), String> {
         let [certificate, _, authority] = staged().map(|path| path.display().to_string());
-        let words = ["verify", "-no-CApath", "-CAfile", &authority, "-untrusted", &certificate];
+        // Unlike `-CAfile`, it keeps OpenSSL 3 from consulting the system's store, which libpq does not do either.
+        let words = ["verify", "-trusted", &authority, "-untrusted", &certificate];
         self.openssl(&[&words, options].concat(), Path::new(&certificate)).map(drop)
     }
 
