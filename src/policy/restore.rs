@@ -98,9 +98,10 @@ pub(crate) fn expanded(command: &str, copy: &Path, time: &str) -> String {
 /// A restored `postgresql.auto.conf` without what a backup program has added for its own recovery: a target, and the
 /// staging directory in `restore_command`.
 pub(crate) fn without_recovery(settings: &str, copy: &Path, data: &Path) -> String {
-    let is_added = |line: &str| {
-        line.trim_start().starts_with("recovery_target") || line.contains(" barman_wal") || line.contains("'barman_wal")
-    };
+    // From 3.13 on Barman may write the whole path.
+    let of_barman = [" barman_wal".to_owned(), "'barman_wal".to_owned(), format!("{}/barman_wal", copy.display())];
+    let is_added =
+        |line: &str| line.trim_start().starts_with("recovery_target") || of_barman.iter().any(|it| line.contains(it));
     let settings = with_archive_command(settings);
     let lines = settings.split_inclusive('\n').filter(|line| !is_added(line));
     lines.collect::<String>().replace(&*copy.to_string_lossy(), &data.to_string_lossy())
@@ -180,6 +181,17 @@ pub(crate) fn vote_of_restored(vote: Vote, needed: Option<Position>) -> Vote {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn barmans_own_restore_command_goes_whatever_its_path() {
+        let (copy, data) = (Path::new("/d/.copy"), Path::new("/d"));
+        for wal in ["barman_wal", "/d/.copy/barman_wal"] {
+            let settings = format!("a = 1\nrestore_command = 'cp {wal}/%f %p'\n");
+            assert_eq!(without_recovery(&settings, copy, data), "a = 1\n");
+        }
+        let own = "archive_command = 'rsync %p host:/srv/barman_wals/%f'\n";
+        assert_eq!(without_recovery(own, copy, data), own);
+    }
 
     #[test]
     fn a_path_is_one_word_and_is_not_expanded_itself() {
