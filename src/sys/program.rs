@@ -33,6 +33,7 @@ pub struct Program {
     arguments: Vec<OsString>,
     owner: Option<Owner>,
     variables: Vec<(String, String)>,
+    inherits_files: bool,
 }
 
 /// A program's output and exit status.
@@ -75,7 +76,13 @@ pub enum ProgramError {
 impl Program {
     /// The program at `path`; a bare name is looked up in the agent's `PATH`.
     pub fn new(path: impl AsRef<Path>) -> Self {
-        Program { path: path.as_ref().to_owned(), arguments: Vec::new(), owner: None, variables: Vec::new() }
+        Program {
+            path: path.as_ref().to_owned(),
+            arguments: Vec::new(),
+            owner: None,
+            variables: Vec::new(),
+            inherits_files: true,
+        }
     }
 
     /// A program in the caller's `PATH` whose name comes from outside. Any directory in the name is dropped.
@@ -110,6 +117,11 @@ impl Program {
         self
     }
 
+    /// Passes on no open file but the standard streams.
+    pub(super) fn without_open_files(self) -> Self {
+        Program { inherits_files: false, ..self }
+    }
+
     pub(super) fn is_owned(&self) -> bool {
         self.owner.is_some()
     }
@@ -139,6 +151,9 @@ impl Program {
                 }
             }
             None => forget_request(with_sbin(&mut command).env("LC_ALL", "C").current_dir("/")),
+        }
+        if !self.inherits_files {
+            withhold_files(&mut command);
         }
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
         command
@@ -397,6 +412,19 @@ pub(super) fn in_own_session(command: &mut Command) -> &mut Command {
     // SAFETY: the function runs in the forked child before exec, makes only system calls, allocates nothing and takes no
     // lock.
     unsafe { command.pre_exec(lead_session) }
+}
+
+fn withhold_files(command: &mut Command) {
+    let withhold = || {
+        for descriptor in 3..1024 {
+            // SAFETY: it only sets a flag, and fails for a descriptor that is not open.
+            unsafe { nix::libc::fcntl(descriptor, nix::libc::F_SETFD, nix::libc::FD_CLOEXEC) };
+        }
+        Ok(())
+    };
+    // SAFETY: the closure runs in the forked child before exec, makes only system calls, allocates nothing and takes no
+    // lock.
+    unsafe { command.pre_exec(withhold) };
 }
 
 /// setsid(2) fails in a process that has called it before.

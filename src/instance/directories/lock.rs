@@ -15,7 +15,7 @@ use nix::fcntl::{FcntlArg, FdFlag, Flock, FlockArg, fcntl};
 use nix::libc;
 
 use crate::instance::files::io::beside;
-use crate::sys::{Deadline, Pace};
+use crate::sys::{Deadline, Pace, selinux};
 
 fn lock_path(data: &Path) -> PathBuf {
     beside(data, ".rejoin.lock")
@@ -57,6 +57,10 @@ pub(in crate::instance) fn take_lock(data: &Path) -> io::Result<Option<Lock>> {
     options.read(true).write(true).create(true).truncate(false).mode(0o600).custom_flags(libc::O_NOFOLLOW);
     let Some(mut lock) = lock_unless_at_work(options.open(lock_path(data))?)? else { return Ok(None) };
     fcntl(&*lock, FcntlArg::F_SETFD(FdFlag::empty()))?;
+    // SELinux closes an inherited file in a server that may not use its label, and the parent's is often such a one.
+    if let Err(error) = selinux::label_like(&lock, data) {
+        log::warn!("cannot give {} the data directory's SELinux label: {error}", lock_path(data).display());
+    }
     lock.set_len(0)?;
     lock.write_all(std::process::id().to_string().as_bytes())?;
     Ok(Some(Lock(lock)))

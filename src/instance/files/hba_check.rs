@@ -28,8 +28,9 @@ pub(crate) fn check(instance: &Instance, file: &Path, rules: &SharedHba, deadlin
     as_owner::run(instance, write, deadline)
         .map_err(|error| format!("{} cannot write beside {}: {error}", owner.name(), file.display()))?;
 
-    // Under SELinux, a server that the agent starts may not enter a directory that the agent has made in /tmp.
-    let template = beside(instance.data_directory(), ".hba-check.XXXXXX");
+    // Under SELinux, only what is made in the data directory is sure to get a label that a server may enter. Base backups
+    // and rewinds leave out what has the name of a temporary file.
+    let template = instance.data_directory().join("pgsql_tmp.hba-check.XXXXXX");
     let make = move || Ok(mkdtemp(&template).or_else(|_| mkdtemp("/tmp/pgbaton-hba.XXXXXX"))?);
     let scratch = as_owner::run(instance, make, deadline);
     let log = scratch.as_ref().map_err(ToString::to_string).and_then(|scratch| {
