@@ -40,10 +40,45 @@ fn read(text: &str, direction: Direction, zone: Option<&str>) -> Option<ZonedTim
         Some((time, name)) if name.contains('/') && calendar::is_zone(name) => (time, Some(name)),
         _ => (text, zone),
     };
-    if is_ambiguous(text, direction) {
+    let text = &in_extended_format(text);
+    if is_ambiguous(text, direction) || (direction == Direction::Earlier && has_ambiguous_zone(text)) {
         return None;
     }
     calendar::read(text, zone)
+}
+
+/// PostgreSQL's `2026/03/14`, `2026.03.14` and `20260314 092500`, as date(1) reads them.
+fn in_extended_format(text: &str) -> String {
+    let shape = text.replace(|c: char| c.is_ascii_digit(), "0");
+    let (day, rest) = if shape.starts_with("0000/0") || shape.starts_with("0000.00.00") {
+        let (day, rest) = text.split_at(text.find([' ', 'T']).unwrap_or(text.len()));
+        (day.replace(['/', '.'], "-"), rest)
+    } else if shape.starts_with("00000000") && !shape.starts_with("000000000") {
+        (format!("{}-{}-{}", &text[..4], &text[4..6], &text[6..8]), &text[8..])
+    } else if shape.starts_with("0000-00-00") {
+        (text[..10].to_owned(), &text[10..])
+    } else {
+        return text.to_owned();
+    };
+    let time = rest.trim_start_matches([' ', 'T']);
+    match time.bytes().take_while(u8::is_ascii_digit).count() {
+        6 => format!("{day} {}:{}:{}", &time[..2], &time[2..4], &time[4..]),
+        4 => format!("{day} {}:{}", &time[..2], &time[2..]),
+        _ => day + rest,
+    }
+}
+
+/// Whether the text has an abbreviation that PostgreSQL and date(1) take for different zones.
+pub(super) fn has_ambiguous_zone(text: &str) -> bool {
+    let mut words = text.split(|c: char| !c.is_ascii_alphabetic());
+    words.any(|word| ["IST", "CLT"].iter().any(|zone| word.eq_ignore_ascii_case(zone)))
+}
+
+/// Whether only a server could read the text: it begins with the year, and ends with an abbreviation such as `AEST`.
+pub(super) fn is_for_server(text: &str) -> bool {
+    let Some((time, zone)) = text.trim().rsplit_once(' ') else { return false };
+    let has_year_first = time.bytes().take_while(u8::is_ascii_digit).count() >= 4;
+    has_year_first && zone.bytes().all(|byte| byte.is_ascii_alphabetic()) && !has_ambiguous_zone(zone)
 }
 
 /// `30min` or `in 2 hours`; `10 minutes ago` or `now`. date(1) would take `2h` for two o'clock in the military zone H.
@@ -81,6 +116,11 @@ mod tests {
             "2026-11-20 20:00 Europe/Berlin",
             " 20 Nov 2026 19:00 UTC ",
             "@1795201200",
+            "2026/11/20 20:00:00+01",
+            "2026.11.20 20:00:00+01",
+            "20261120 200000+01",
+            "20261120T190000Z",
+            "2026-11-20 2000 CET",
         ] {
             assert_eq!(later(text), Ok(Moment(1_795_201_200)), "{text}");
             assert_eq!(earlier(text, Some("Asia/Tokyo")).unwrap().since_epoch.as_secs(), 1_795_201_200, "{text}");
@@ -114,6 +154,8 @@ mod tests {
         for text in ["", "5", "5 ago", "01/02/2027 03:00", "tomorrow", "25:00", "2026-03-14 09:25 Europe/Berln"] {
             assert!(later(text).is_err() && earlier(text, None).is_none(), "{text}");
         }
+        assert!(earlier("2026-03-14 09:25 IST", None).is_none() && !is_for_server("2026-03-14 09:25 ist"));
+        assert!(is_for_server("2026-03-14 09:25 AEST") && !is_for_server("01/02/2027 03:00 AEST"));
         assert!(later("2027-01-10").is_err() && earlier("2h", None).is_none());
     }
 }

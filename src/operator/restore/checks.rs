@@ -11,9 +11,9 @@ use crate::operator::time;
 use crate::policy::overview::facts::Overview;
 use crate::policy::restore::{Target, missed_end};
 use crate::survey::overview::ask;
-use crate::sys::calendar::is_zone;
+use crate::sys::calendar::{ZonedTime, is_zone};
 use crate::sys::now;
-use crate::types::{Moment, Rejoin, Timeline, excerpt, span};
+use crate::types::{Moment, Rejoin, Timeline, excerpt, quoted, span};
 
 /// Two readings of `10 minutes ago` differ by less, and two zones by more.
 const SAME_TIME: Duration = Duration::from_secs(60);
@@ -34,7 +34,14 @@ pub(super) fn target(run: &Run<'_>) -> Result<Option<Target>, Error> {
 
 /// The time with its zone, so that the backup program and the server cannot read it differently.
 fn resolve(run: &Run<'_>, text: &str) -> Result<String, Error> {
-    let time = time::earlier(text, None).ok_or_else(|| {
+    if time::has_ambiguous_zone(text) {
+        let cure = "give an offset such as +05:30, or a name such as Asia/Kolkata";
+        return Err(refused(format!("the zone in '{}' has two meanings; {cure}", excerpt(text))));
+    }
+    let time = time::earlier(text, None).or_else(|| as_read_by_server(run, text)).ok_or_else(|| {
+        if time::is_for_server(text) {
+            return refused(format!("no server that runs can read '{}'; give the zone as an offset, like +10", excerpt(text)));
+        }
         refused(format!(
             "'{}' is no time; give one like '2026-03-14 09:25:00+01', '2026-03-14 09:25 Europe/Berlin' or '10 minutes ago'",
             excerpt(text)
@@ -64,6 +71,18 @@ fn resolve(run: &Run<'_>, text: &str) -> Result<String, Error> {
     let utc = Moment::from(time.since_epoch).plain();
     run.context.out.say(&format!("The target is {}: {utc} UTC, {} ago.", time.text, span(ago)));
     Ok(time.text)
+}
+
+/// PostgreSQL knows far more abbreviations of zones than date(1).
+fn as_read_by_server(run: &Run<'_>, text: &str) -> Option<ZonedTime> {
+    if !time::is_for_server(text) {
+        return None;
+    }
+    let overview = run.context.overview(run.context.options.deadline(5)).ok()?;
+    let member = overview.status.members.iter().find(|member| overview.server(&member.name).is_some())?;
+    let query = format!("select extract(epoch from E{}::timestamptz) as seconds", quoted(text));
+    let (_, answer) = ask(&overview, &[member], &[query], run.context.options.deadline(5)).pop()?;
+    time::earlier(&format!("@{}", answer.ok()?.text("seconds")?), None)
 }
 
 /// Refuses a target that the cluster has never reached, and warns of what the other nodes are in for.
