@@ -136,7 +136,7 @@ fn build(suite: &str, image: &Path) -> Result<()> {
 }
 
 /// Where this machine's own apt fetches Debian from, its third-party archives left out.
-fn sources(suite: &str) -> Result<String> {
+pub(crate) fn sources(suite: &str) -> Result<String> {
     let own = plan::own_suite().unwrap_or_else(|_| suite.to_owned());
     let format = "$(ORIGIN) $(REPO_URI) $(RELEASE) $(COMPONENT)";
     let mut ask = Command::new("apt-get");

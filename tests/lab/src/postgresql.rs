@@ -14,6 +14,8 @@ use crate::{image, paths, run};
 /// Where Debian has each major version, below a root.
 const VERSIONS: &str = "usr/lib/postgresql";
 const LIMIT: Duration = Duration::from_secs(300);
+/// In the place of a version: Debian 12's packages with those of Debian 13 beside them.
+pub(crate) const TWO_RELEASES: &str = "15+17";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Postgresql {
@@ -29,6 +31,9 @@ impl Postgresql {
         let installed = paths::image(suite).join(VERSIONS);
         let named = version.map(str::to_owned).or_else(|| std::env::var("LAB_PG").ok()).filter(|it| !it.is_empty());
         let Some(version) = named else { return Ok(Self { major: oldest(&installed)?, layer: None }) };
+        if version == TWO_RELEASES {
+            return Ok(Self { major: 15, layer: Some(two_releases(suite)?) });
+        }
         let major = version.split('.').next().and_then(|major| major.parse().ok());
         let major =
             major.ok_or_else(|| Error::Unexpected(format!("LAB_PG={version} is no version like 16 or 16.4")))?;
@@ -73,6 +78,22 @@ fn layer(version: &str, major: u32) -> Result<PathBuf> {
     fetch.arg("--prefix").arg(unfinished.join(&place)).args(["--relocate-prefix", &format!("/{place}")]);
     run::check(fetch.arg(format!("postgresql={version}")), LIMIT)
         .map_err(|error| Error::Missing(format!("PostgreSQL {version} needs micromamba and conda-forge: {error}")))?;
+    fs::rename(&unfinished, &layer).doing(|| format!("make {}", layer.display()))?;
+    Ok(layer)
+}
+
+fn two_releases(suite: &str) -> Result<PathBuf> {
+    let [layer, unfinished] = ["", ".new"].map(|end| paths::lab().join(format!("postgresql-{TWO_RELEASES}{end}")));
+    if suite != "bookworm" {
+        return Err(Error::Missing(format!("Debian's PostgreSQL 15 and 17 need the suite bookworm, not {suite}")));
+    }
+    if layer.exists() {
+        return Ok(layer);
+    }
+    let _ = fs::remove_dir_all(&unfinished);
+    let mut install = Command::new("unshare");
+    install.arg("--mount").arg(paths::repository().join("tests/lab/definitions/two-releases.sh"));
+    run::check(install.arg(paths::image(suite)).arg(&unfinished).arg(image::sources("trixie")?), 6 * LIMIT)?;
     fs::rename(&unfinished, &layer).doing(|| format!("make {}", layer.display()))?;
     Ok(layer)
 }

@@ -74,6 +74,7 @@ use crate::cluster::build::{PCS_EXAMPLE, Wish};
 use crate::error::Result;
 use crate::harness::{self, Lab};
 use crate::node::power_cut::Disks;
+use crate::postgresql::TWO_RELEASES;
 
 pub(crate) use runner::{list, run};
 
@@ -629,6 +630,14 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     Scenario { bare: true, ..before_upgrade("major_upgrade_on_suse", versions::major::in_suses_layout) },
     before_upgrade("major_upgrade_refused", versions::major::refused),
+    spoiling(
+        "major_upgrade_of_debians_packages",
+        versions::major_of_real_data::of_debians_packages,
+        Version::Exactly(TWO_RELEASES),
+    ),
+    before_upgrade("major_upgrade_of_a_subscriber", versions::major_of_real_data::of_a_subscriber),
+    before_upgrade("major_upgrade_loses_the_primary", versions::major_rolled_back::after_loss_at_each_step),
+    before_upgrade("major_upgrade_rolled_back", versions::major_rolled_back::with_the_primary),
     before_upgrade("major_upgrade_without_room", versions::major::without_room),
     before_upgrade("major_upgrade_cancelled", versions::major_interrupted::cancelled),
     before_upgrade("major_upgrade_killed", versions::major_interrupted::killed),

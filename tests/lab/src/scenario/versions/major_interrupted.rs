@@ -14,7 +14,7 @@ use crate::scenario::Verdict;
 use crate::scenario::setup::says;
 use crate::wait::{self, Seen};
 
-const UPGRADE: &str = "pgbaton upgrade --to 17 --yes";
+pub(super) const UPGRADE: &str = "pgbaton upgrade --to 17 --yes";
 
 /// Runs the upgrade, and $1 as soon as $0 holds. If the command ends before that, it exits with 99, or with a refusal's code.
 const STRIKE: &str = r#"cd /var/lib/postgresql/15; said=/var/log/said; : >$said
@@ -23,22 +23,22 @@ const STRIKE: &str = r#"cd /var/lib/postgresql/15; said=/var/log/said; : >$said
     eval "$1"; wait $!; code=$?; cat $said; exit $code"#;
 
 /// The moments, as conditions for the shell.
-const REHEARSING: &str = "test -e main-17.upgrade-work/old/postmaster.pid";
-const PREPARED: &str = "grep -q 'is ready' $said";
-const STOPPING: &str = "cibadmin -Q | grep -q '17 begun'";
-const RESTORING_SCHEMA: &str = "grep -q 'running pg_upgrade' $said && pgrep -x pg_restore >/dev/null";
-const LINKING: &str = "grep -q 'running pg_upgrade' $said && test -e main/global/pg_control.old";
-const UPGRADED: &str = "grep -qs '\"upgraded\"' main.upgrade";
-const COMMITTED: &str = "grep -q committed: $said";
-const STARTING: &str = "grep -qs set-aside main.upgrade";
-const PROMOTED: &str = "grep -q 'is the primary' $said";
+pub(super) const REHEARSING: &str = "test -e main-17.upgrade-work/old/postmaster.pid";
+pub(super) const PREPARED: &str = "grep -q 'is ready' $said";
+pub(super) const STOPPING: &str = "cibadmin -Q | grep -q '17 begun'";
+pub(super) const RESTORING_SCHEMA: &str = "grep -q 'running pg_upgrade' $said && pgrep -x pg_restore >/dev/null";
+pub(super) const LINKING: &str = "grep -q 'running pg_upgrade' $said && test -e main/global/pg_control.old";
+pub(super) const UPGRADED: &str = "grep -qs '\"upgraded\"' main.upgrade";
+pub(super) const COMMITTED: &str = "grep -q committed: $said";
+pub(super) const STARTING: &str = "grep -qs set-aside main.upgrade";
+pub(super) const PROMOTED: &str = "grep -q 'is the primary' $said";
 
-const KILL: &str = "kill -KILL $!";
+pub(super) const KILL: &str = "kill -KILL $!";
 /// As the out-of-memory killer might.
 const KILL_WITH_PROGRAMS: &str = "kill -KILL $!; pkill -KILL -x pg_upgrade";
-const CUT_POWER: &str = "fence_lab -o off -n $(hostname)";
+pub(super) const CUT_POWER: &str = "fence_lab -o off -n $(hostname)";
 
-fn set_up(lab: &Lab) -> Result<(String, Client)> {
+pub(super) fn set_up(lab: &Lab) -> Result<(String, Client)> {
     lab.use_sync(Rule::Any(1), &[("sync", "on")])?;
     renew_clients_table(lab)?;
     fill(lab, "/var/lib/postgresql/15")?;
@@ -49,7 +49,7 @@ fn set_up(lab: &Lab) -> Result<(String, Client)> {
 }
 
 /// Returns the command's exit code and what it has said. A node that has just booted may refuse for a while.
-fn strike(lab: &Lab, node: &str, moment: &str, blow: &str) -> Result<(i32, String)> {
+pub(super) fn strike(lab: &Lab, node: &str, moment: &str, blow: &str) -> Result<(i32, String)> {
     let (code, said) = wait::until(&format!("the moment `{moment}`"), LIMIT, || {
         let boots = lab.boots();
         let output = lab.try_run(node, &["bash", "-c", STRIKE, moment, blow], LIMIT);
@@ -70,7 +70,7 @@ fn unless_refused(output: Output) -> Seen<(i32, String)> {
 }
 
 /// The first attempt that is not refused has to succeed.
-fn succeeds(lab: &Lab, node: &str, line: &str) -> Verdict {
+pub(super) fn succeeds(lab: &Lab, node: &str, line: &str) -> Verdict {
     let attempt = || {
         Ok(lab
             .try_run(node, &["bash", "-c", line], LIMIT)
@@ -80,7 +80,7 @@ fn succeeds(lab: &Lab, node: &str, line: &str) -> Verdict {
     demand(code == 0, format!("`{line}` on {node} has ended with {code}:\n{said}"))
 }
 
-fn assert_is_upgraded(lab: &Lab, node: &str, before: &str, client: Client) -> Verdict {
+pub(super) fn assert_is_upgraded(lab: &Lab, node: &str, before: &str, client: Client) -> Verdict {
     succeeds(lab, node, UPGRADE)?;
     lab.wait_for_full_strength_within(LIMIT)?;
     lab.wait_until_all_in_sync(Rule::Any(1))?;

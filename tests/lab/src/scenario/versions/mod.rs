@@ -2,6 +2,8 @@
 
 pub(crate) mod major;
 pub(super) mod major_interrupted;
+pub(super) mod major_of_real_data;
+pub(super) mod major_rolled_back;
 pub(super) mod package;
 pub(super) mod subscriber;
 pub(crate) mod upgrades;

@@ -1,0 +1,110 @@
+//! The way back from an upgrade: with the primary's node lost at each step, and with that node present.
+
+use std::time::Duration;
+
+use super::major::{LIMIT, OLD, assert_all_have_the_rows, linked};
+use super::major_interrupted::{
+    COMMITTED, CUT_POWER, KILL, LINKING, PREPARED, PROMOTED, REHEARSING, RESTORING_SCHEMA, STARTING, STOPPING, UPGRADE,
+    UPGRADED, assert_is_upgraded, set_up, strike, succeeds,
+};
+use super::upgrades::assert_all_run;
+use crate::error::Result;
+use crate::harness::Lab;
+use crate::harness::sites::demand;
+use crate::harness::sync::Rule;
+use crate::scenario::Verdict;
+use crate::scenario::setup::{only, says};
+use crate::wait::{self, Seen};
+
+const ROLLBACK: &str = "pgbaton upgrade --rollback --yes";
+const OLD_PROGRAMS: &str = "/usr/lib/postgresql/15/bin";
+/// Pacemaker's recovery of a lost node, and two monitors of the others.
+const RECOVERY: Duration = Duration::from_secs(120);
+
+/// Types the commands of `pgbaton upgrade` that `status` prints, where it says, until one of these nodes is the primary.
+/// Returns what they have printed.
+fn follow_status(survivors: &Lab) -> Result<String> {
+    let (console, mut printed) = (&survivors.nodes()[0], String::new());
+    wait::until("a primary by the printed commands", RECOVERY, || {
+        let status = survivors.type_in(console, "pgbaton status")?.stdout;
+        let state = survivors.state()?;
+        if state.promoted.iter().any(|node| survivors.nodes().contains(node)) {
+            return Ok(Seen::Yes(()));
+        }
+        let mut advice = status.lines().filter_map(|line| line.trim().split_once(": pgbaton upgrade "));
+        if let Some((place, options)) = advice.next() {
+            let node = place.strip_prefix("on ").unwrap_or(console);
+            if survivors.nodes().iter().any(|it| it == node) {
+                let output = survivors.type_in(node, &format!("pgbaton upgrade {options} --yes --wait 60"))?;
+                printed += &(output.stdout + &output.stderr);
+            }
+        }
+        Ok(Seen::NotYet(format!("{status}{printed}")))
+    })?;
+    Ok(printed)
+}
+
+/// Under `sync=strict` no acknowledged row is lost. Each lost node returns only after the others have gone on.
+pub(crate) fn after_loss_at_each_step(lab: &Lab) -> Verdict {
+    let (before, client) = set_up(lab)?;
+    lab.change_sync(&[("sync", "strict")])?;
+    for moment in [REHEARSING, PREPARED, STOPPING, RESTORING_SCHEMA, LINKING, UPGRADED, COMMITTED, STARTING, PROMOTED] {
+        let [lost, one, other] = lab.cast()?;
+        lab.stays_off_after_fencing(&lost)?;
+        strike(lab, &lost, moment, CUT_POWER)?;
+        let survivors = &only(lab, &[&one, &other]);
+        let printed = follow_status(survivors)?;
+        client.wait_for_rows(50)?;
+        let version = lab.sql(&survivors.primary()?, "show server_version")?;
+        let how = ["rolled back:", "having Pacemaker start"].iter().position(|words| printed.contains(words));
+        lab.remark(format!("{version} by {}", how.map_or("a failover", |at| ["--rollback", "--cancel"][at])));
+
+        lab.boots_after_fencing(&lost)?;
+        lab.power_on(&lost)?;
+        if [RESTORING_SCHEMA, LINKING, UPGRADED].contains(&moment) && !printed.contains("rolled back:") {
+            lab.wait_for_failure("start", &lost)?;
+            succeeds(lab, &lost, "pgbaton upgrade --cancel --yes")?;
+            lab.clean_up_failures()?;
+        }
+        lab.wait_for_full_strength_within(LIMIT)?;
+        lab.wait_until_all_in_sync(Rule::Any(1))?;
+    }
+    lab.finish(client)?;
+    assert_all_have_the_rows(lab, &format!("/usr/lib/postgresql/{}/bin", major_of(lab)?), &before)
+}
+
+fn major_of(lab: &Lab) -> Result<String> {
+    lab.sql(&lab.primary()?, "select current_setting('server_version_num')::int / 10000")
+}
+
+/// Before the new version has started, and before it has written. Then the next upgrade works, and stays.
+pub(crate) fn with_the_primary(lab: &Lab) -> Verdict {
+    let (before, client) = set_up(lab)?;
+    lab.finish(client)?;
+    let assert_is_as_before = || {
+        lab.wait_for_full_strength_within(LIMIT)?;
+        lab.wait_until_all_in_sync(Rule::Any(1))?;
+        assert_all_run(lab, OLD)?;
+        assert_all_have_the_rows(lab, OLD_PROGRAMS, &before)?;
+        lab.assert_no_failures()
+    };
+    let primary = lab.primary()?;
+    strike(lab, &primary, COMMITTED, KILL)?;
+    says(lab, &primary, ROLLBACK, 0, &["nothing is given up", "PostgreSQL 15 runs again"])?;
+    assert_is_as_before()?;
+    says(lab, &primary, ROLLBACK, 0, &["rolled back already"])?;
+
+    let [primary, other, _] = lab.cast()?;
+    strike(lab, &primary, STARTING, KILL)?;
+    lab.wait_for_full_strength_within(LIMIT)?;
+    demand(linked(lab)?.len() == 2, "the primary and one standby should have linked")?;
+    says(lab, &other, ROLLBACK, 107, &[&format!("only {primary} can tell")])?;
+    says(lab, &primary, ROLLBACK, 0, &["nothing is given up"])?;
+    assert_is_as_before()?;
+    says(lab, &primary, "pgbaton kept list", 0, &["PostgreSQL 17, whole possibly", "PostgreSQL 15, linked"])?;
+
+    let primary = lab.primary()?;
+    assert_is_upgraded(lab, &primary, &before, lab.patient_client()?)?;
+    says(lab, &primary, ROLLBACK, 107, &["has taken writes"])?;
+    says(lab, &primary, UPGRADE, 0, &["runs PostgreSQL 17 already"])
+}
