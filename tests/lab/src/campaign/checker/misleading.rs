@@ -3,7 +3,7 @@
 //! | `status` | while through the address |
 //! |---|---|
 //! | exits with 0 | no row is acknowledged from [`BEFORE`] it until [`AFTER`] it, or none by the primary that it names |
-//! | says that nobody can write | one node acknowledges a row each second and fails none, since [`OUTDATED`] before it |
+//! | says that nobody can write | one node acknowledges a row each second and fails none, since [`OUTDATED`] before it; while it asks, none waits for [`STALL`] |
 //!
 //! A node that a fault has hit may not know better.
 
@@ -18,6 +18,8 @@ const BEFORE: Micros = 3 * SECOND;
 const AFTER: Micros = 8 * SECOND;
 /// The state that the primary's agent shows may be two monitors old.
 const OUTDATED: Micros = 6 * SECOND;
+/// The restart of the only standby takes less than a second, and `status` may ask just then.
+const STALL: Micros = SECOND * 3 / 10;
 const ALARMS: [&str; 5] = ["NO PRIMARY", "DOES NOT ANSWER", "RECOVERS", "COMMITS WAIT", "is LOST"];
 
 pub(super) fn findings(case: &Case<'_>) -> Vec<Finding> {
@@ -63,7 +65,11 @@ fn contradicted(case: &Case<'_>, status: &Status) -> Option<&'static str> {
     let mut rows = acknowledged(from, status.answered + SECOND);
     rows.sort_unstable();
     let (first, last) = (rows.first()?, rows.last()?);
-    let is_steady = rows.windows(2).all(|pair| pair[1].0 - pair[0].0 < SECOND && pair[0].1 == pair[1].1);
+    let is_short = |from: Micros, until: Micros| {
+        let is_while_asked = from < status.answered && status.asked < until;
+        until - from < if is_while_asked { STALL } else { SECOND }
+    };
+    let is_steady = rows.windows(2).all(|pair| is_short(pair[0].0, pair[1].0) && pair[0].1 == pair[1].1);
     (is_steady && first.0 < from + SECOND && last.0 > status.answered).then_some("clients wrote all the while")
 }
 
