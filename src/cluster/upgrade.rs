@@ -111,6 +111,13 @@ pub(crate) fn hold(cluster: &Cluster, upgrade: &Unfinished, deadline: Deadline) 
     set(cluster).with(&UPGRADE_TARGET_ROLE, "Stopped").with(&UNFINISHED_UPGRADE, &upgrade.print()).write(deadline)
 }
 
+/// Whether the upgrade's own `target-role` stops them, and not only an administrator's.
+pub(crate) fn is_held(cluster: &Cluster, cib: &Cib) -> bool {
+    let id = Place::upgrade_set(&cluster.resource);
+    let stops = |pair: &Element| pair.get("name") == "target-role" && pair.get("value") == "Stopped";
+    cib.root.all("meta_attributes").iter().any(|set| set.get("id") == id && set.children.iter().any(stops))
+}
+
 /// Lets it start them, while the upgrade is still shown as unfinished.
 pub(crate) fn release(cluster: &Cluster, deadline: Deadline) -> Result<(), ClusterError> {
     set(cluster).remove_only(&UPGRADE_TARGET_ROLE, deadline)

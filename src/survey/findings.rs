@@ -51,6 +51,7 @@ pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts 
         drain: cluster::drain::read(cib),
         held_clients,
         way_back: cluster::upgrade::way_back(cluster, cib),
+        is_held_for_upgrade: cluster::upgrade::is_held(cluster, cib),
         ..Facts::of(overview, program)
     }
 }

@@ -77,18 +77,22 @@ pub(crate) enum NodeTask {
     Upgrade(UpgradeStep, u64),
 }
 
-/// What a node does for a major upgrade while its old server runs.
+/// What a node does for a major upgrade while its instance runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum UpgradeStep {
     /// Try the new version out, and leave nothing.
     Check,
     Prepare,
     Cancel,
+    /// Tell whether it has all of the old data, for a rollback. It changes nothing.
+    Vouch,
 }
 
 impl UpgradeStep {
     pub(crate) fn parse(word: &str) -> Option<Self> {
-        [UpgradeStep::Check, UpgradeStep::Prepare, UpgradeStep::Cancel].into_iter().find(|step| step.word() == word)
+        [UpgradeStep::Check, UpgradeStep::Prepare, UpgradeStep::Cancel, UpgradeStep::Vouch]
+            .into_iter()
+            .find(|step| step.word() == word)
     }
 
     pub(crate) fn word(self) -> &'static str {
@@ -96,6 +100,7 @@ impl UpgradeStep {
             UpgradeStep::Check => "check",
             UpgradeStep::Prepare => "prepare",
             UpgradeStep::Cancel => "cancel",
+            UpgradeStep::Vouch => "vouch",
         }
     }
 }

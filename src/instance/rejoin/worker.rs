@@ -110,8 +110,9 @@ fn take_over_from_upgrade(data: &Path, marker: &mut Marker) -> Result<(), String
     if marker.phase != Phase::Planned || !marker.was_empty {
         return Ok(());
     }
-    let Some(upgrade) = Upgrade::that_has_emptied(data)?.filter(|it| it.own_files().is_dir()) else { return Ok(()) };
-    marker.kept = Some(upgrade.own_files());
+    let Some(upgrade) = Upgrade::that_has_emptied(data)? else { return Ok(()) };
+    // A rollback has none if the old directory was removed. The node then gets the primary's, like any empty one.
+    marker.kept = Some(upgrade.own_files()).filter(|own_files| own_files.is_dir());
     marker.outside = upgrade.places_to_fill();
     marker.phase = Phase::Kept;
     marker.save(data)

@@ -104,7 +104,8 @@ pub(super) fn keep(Aside { major, home, outside, kept }: &Aside, data: &Path, de
 
 /// What is kept beside a data directory that the resource no longer names would not be listed.
 pub(super) fn move_kept_directories(from: &Path, to: &Path) -> io::Result<()> {
-    for earlier in kept::all_kept(from).iter().filter(|earlier| !earlier.path.is_symlink()) {
+    // Behind a linked parent, each is found under both paths.
+    for earlier in kept::all_kept(from).iter().filter(|earlier| !earlier.path.is_symlink() && is_there(&earlier.path)) {
         if let Some(suffix) = kept::suffix(&earlier.data, &earlier.path) {
             rename(&earlier.path, &beside(to, &suffix))?;
         }

@@ -50,25 +50,26 @@ pub(crate) fn end_of(instance: &Instance, plan: &Plan, directory: &Path, deadlin
 /// What this node has of the new version. Its server may run.
 pub(crate) fn new_data(instance: &Instance, deadline: Deadline) -> NewData {
     if data_directory::major_version(instance).is_none() {
-        NewData::Missing
-    } else if has_transaction(instance, deadline) == Some(false) {
-        NewData::Unwritten
-    } else {
-        NewData::Written
+        return NewData::Missing;
     }
+    timeline_without_transactions(instance, deadline).map_or(NewData::Written, NewData::Unwritten)
 }
 
-/// The new server has only been a standby on the first timeline.
-fn has_transaction(instance: &Instance, deadline: Deadline) -> Option<bool> {
+/// The new server has only been a standby on the first timeline. Its promotion skips the IDs that the old version has used.
+fn timeline_without_transactions(instance: &Instance, deadline: Deadline) -> Option<Timeline> {
     let control = control::read(instance, deadline).ok()?;
     let Position { timeline, end } = reach::end_by_files(instance, &control, deadline).ok()??;
-    if timeline != Timeline(2) {
-        return Some(timeline > Timeline(2));
+    if timeline == Timeline(1) {
+        return Some(timeline);
     }
-    let begin = timelines::lineage_of(instance, timeline).ok()?.last().begin;
+    let history = timelines::lineage_of(instance, timeline).ok()?;
+    let begin = history.last().begin;
+    if history.stretches().iter().any(|it| it.timeline != Timeline(1) && it.begin != begin) {
+        return None;
+    }
     let waldump = timelines::waldump(instance, timeline, (begin, end), control.segment_size).ok()?;
     let found = waldump.args(["--rmgr=Transaction", "--limit=1", "-e", &end.to_string()]).run(deadline).ok()?;
-    Some(found.contains("rmgr:"))
+    (!found.contains("rmgr:")).then_some(timeline)
 }
 
 /// For a start with the old paths. `is_rolled_back` tells by a plan's ID whether they are meant. Each step can be repeated.

@@ -197,13 +197,27 @@ pub(super) fn prepare(run: &Run<'_>, plan: &Plan) -> Result<Upgrade, Error> {
     ready.map_err(|why| refused(format!("{} refuses: {why}", run.node)))
 }
 
+/// Another node that has all of the old data of this plan, and will keep it.
+pub(super) fn find_old_data(run: &Run<'_>, plan: &Plan) -> Option<NodeName> {
+    let may_link = |member: &Member| {
+        plan.method(&member.name) == Method::Link && !member.instance_state().is_some_and(|state| state.is_streaming())
+    };
+    let vouches = |member: &&Member| ask_without_plan(run, &member.name, UpgradeStep::Vouch).is_ok();
+    let mut able = run.others().filter(|member| member.role.is_some() && !may_link(member));
+    able.find(vouches).map(|member| member.name.clone())
+}
+
+/// The ID only tells the answer from earlier ones.
+fn ask_without_plan(run: &Run<'_>, node: &NodeName, step: UpgradeStep) -> Result<(), Error> {
+    let id = new_id(run);
+    change::order(&run.context, node, NodeTask::Upgrade(step, id), change::ANSWERS)?;
+    await_answer(run, node, step, id).map(drop)
+}
+
 /// Has the other nodes remove what they have prepared. What stays does no harm, and the next upgrade replaces it.
 pub(super) fn cancel_on_others(run: &Run<'_>) {
-    let id = new_id(run);
     for member in run.others().filter(|member| member.role.is_some()) {
-        let asked =
-            change::order(&run.context, &member.name, NodeTask::Upgrade(UpgradeStep::Cancel, id), change::ANSWERS);
-        if let Err(error) = asked.and_then(|()| await_answer(run, &member.name, UpgradeStep::Cancel, id)) {
+        if let Err(error) = ask_without_plan(run, &member.name, UpgradeStep::Cancel) {
             run.warn(&format!("{error}; to remove the new configuration on {}, cancel again", member.name));
         }
     }

@@ -25,9 +25,13 @@ pub(super) fn run(run: &Run<'_>) -> Outcome {
     };
     if !way_back.is_rolled_back {
         write_old_paths(run, way_back)?;
-    } else if run.stage() == Some(Stage::RollingBack) {
+    } else if run.stage() == Some(Stage::RollingBack) && is_held(run) {
         course::begin_unasked()?;
     } else {
+        // Somebody may have enabled the resource after the command was killed.
+        if run.stage() == Some(Stage::RollingBack) {
+            in_cib::end(&run.context.cluster, run.context.options.deadline(10))?;
+        }
         run.context.out.say(&format!("the upgrade to PostgreSQL {} is rolled back already", way_back.to));
         return Ok(run.done("none", Times::default()));
     }
@@ -44,7 +48,15 @@ pub(super) fn run(run: &Run<'_>) -> Outcome {
 fn write_old_paths(run: &Run<'_>, way_back: &WayBack) -> Result<(), Error> {
     let (plan, record) = (stored_plan(run, way_back)?, old_record(way_back)?);
     run.context.permit(&run.overview, Operation::StopAll).map_err(refused)?;
-    let loss = match judge(run, way_back, &plan) {
+    let found = facts(run, way_back, &plan)?;
+    let has_to_ask = !found.has_whole_old_data && found.last_primary == found.here && rules::loss(&found).is_ok();
+    let voucher = if has_to_ask { nodes::find_old_data(run, &plan) } else { None };
+    let judge = |now: &Run<'_>| {
+        let mut facts = facts(now, way_back, &plan)?;
+        facts.has_whole_old_data |= voucher.as_ref().is_some_and(|node| is_online(now, node));
+        rules::judge(&facts).map_err(refused)
+    };
+    let loss = match judge(run) {
         Ok(loss) => loss,
         Err(why) if run.stage() == Some(Stage::RollingBack) => return Err(go_on_with_new_version(run, run, &why)),
         Err(why) => return Err(why),
@@ -61,7 +73,7 @@ fn write_old_paths(run: &Run<'_>, way_back: &WayBack) -> Result<(), Error> {
     course::begin(run.arguments.yes, &question, run.node.as_str())?;
 
     // The answer may have taken long, and the new version takes writes until it has stopped.
-    let refuse_more_loss = |now: &Run<'_>| match judge(now, way_back, &plan)? {
+    let refuse_more_loss = |now: &Run<'_>| match judge(now)? {
         found if found <= loss => Ok(()),
         _ => Err(refused("the new version's primary was lost meanwhile, so more would be given up; try again")),
     };
@@ -101,7 +113,15 @@ fn old_record(way_back: &WayBack) -> Result<Record, Error> {
     way_back.record.parse().map_err(|()| refused("the old version's record is damaged in the CIB"))
 }
 
-fn judge(run: &Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Loss, Error> {
+fn is_online(run: &Run<'_>, node: &NodeName) -> bool {
+    run.overview.status.member(node.as_str()).is_some_and(|member| member.presence == Presence::Online)
+}
+
+fn is_held(run: &Run<'_>) -> bool {
+    in_cib::is_held(&run.context.cluster, &run.context.snapshot.cib)
+}
+
+fn facts<'a>(run: &'a Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Facts<'a>, Error> {
     let (status, durable) = (&run.overview.status, &run.overview.durable);
     let record = durable.record.as_ref().ok_or_else(|| refused("the new version's record is missing in the CIB"))?;
     let promoted = status.members.iter().find(|it| it.role == Some(Role::Primary));
@@ -112,24 +132,22 @@ fn judge(run: &Run<'_>, way_back: &WayBack, plan: &Plan) -> Result<Loss, Error> 
     let old_data = rollback::whole_old_data(plan).map_err(refused)?;
     // Any start with the new paths would have renamed it.
     let is_in_place = old_data.is_some() && plan.old.data().is_dir();
-    let is_held = run.stage() == Some(Stage::Committed) && held::is_disabled(&run.context);
-    let facts = Facts {
+    let timeline = timelines.max().unwrap_or(Timeline(1));
+    let has_never_run = run.stage() == Some(Stage::Committed) && is_held(run) && is_in_place && timeline == Timeline(1);
+    Ok(Facts {
         here: &run.node,
-        was_released: !(is_held && is_in_place),
+        was_released: !has_never_run,
         last_primary,
-        is_last_primary_present: status
-            .member(last_primary.as_str())
-            .is_some_and(|it| it.presence != Presence::Offline),
-        timeline: timelines.max().unwrap_or(Timeline(1)),
+        is_last_primary_present: rules::may_have_database(status, last_primary),
+        timeline,
         serving: progress::serving(status),
         new_data_here: rollback::new_data(&run.instance, run.context.options.deadline(60)),
         has_whole_old_data: old_data.is_some(),
         others_with_old_data: others_with_old_data(run, way_back),
-    };
-    rules::judge(&facts).map_err(refused)
+    })
 }
 
-/// A node publishes its list only once it streams, so one that lacks the new database is taken to have the old.
+/// A node publishes its list only once it streams, so one that lacks the new database should still have the old.
 fn others_with_old_data<'a>(run: &'a Run<'_>, way_back: &WayBack) -> Vec<&'a NodeName> {
     let lists = reports::read_kept_entries(&run.context.cluster, &run.context.snapshot.cib);
     let whole = Some(KeptVersion { major: way_back.from, is_linked: false });
@@ -148,7 +166,7 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
     let (out, to) = (run.context.out, way_back.to);
     let say = |text: &str| out.labelled(Tone::Plain, "plan  ", text);
     match loss {
-        Loss::Nothing => say(&format!("PostgreSQL {to} has acknowledged no write, so nothing is given up")),
+        Loss::Nothing => say(&format!("PostgreSQL {to} has acknowledged no write, so nothing of it is given up")),
         Loss::AllSinceCommit => run.warn(&format!(
             "this gives up whatever PostgreSQL {to} has acknowledged since {} UTC; if its last primary can be started, \
              do that instead",
@@ -156,7 +174,7 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
         )),
     }
     say(&format!("each node keeps what it has of PostgreSQL {to} aside, and takes its old data back or is cloned"));
-    let has_copy = |it: &&Member| it.role.is_some() && it.instance_state().is_some_and(|it| !it.may_have_no_server());
+    let has_copy = |it: &&Member| it.role.is_some() && !rules::is_empty(it);
     if let Some(Member { name, .. }) = run.overview.status.members.iter().find(has_copy) {
         if loss == Loss::AllSinceCommit {
             let program = run.context.program();
@@ -165,12 +183,16 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
     }
     let directory = rollback::whole_old_data(plan).ok().flatten();
     let own = directory.and_then(|it| rollback::end_of(&run.instance, plan, &it, run.context.options.deadline(60)));
-    if let Some((own, wanted)) = own.zip(in_cib::old_end(way_back)).filter(|(own, wanted)| own < wanted) {
-        run.warn(&format!(
+    match (own, in_cib::old_end(way_back)) {
+        (Some(own), Some(wanted)) if own < wanted => run.warn(&format!(
             "this node's old data ends at {}, and the primary had reached {}; unless another node has the rest, the \
              election waits until you accept that loss",
             own.end, wanted.end
-        ));
+        )),
+        (Some(_), None) => {
+            run.warn("the old primary was not shut down cleanly; without sync, its last commits may be lost")
+        }
+        (Some(_), Some(_)) | (None, _) => {}
     }
     if run.context.definition.parameters().has_other_site() {
         run.warn("the two sites must have the same version; roll back there too, if it is upgraded");
@@ -180,7 +202,7 @@ fn show_consequences(run: &Run<'_>, way_back: &WayBack, plan: &Plan, loss: Loss)
 /// Returns the cluster once no instance runs.
 fn stop_all<'a>(run: &Run<'a>, upgrade: &Unfinished) -> Result<Run<'a>, Error> {
     // It keeps its stage if the upgrade still holds it, which shows that the new version has never run.
-    if run.stage().is_none() || !held::is_disabled(&run.context) {
+    if !is_held(run) {
         run.context.out.step("having Pacemaker stop all instances");
         in_cib::hold(&run.context.cluster, upgrade, run.context.options.deadline(10)).map_err(unfinished)?;
     }

@@ -6,7 +6,7 @@ use clap::Parser;
 
 use crate::cluster::upgrade::{self as in_cib, Answer};
 use crate::instance::Instance;
-use crate::instance::upgrade::{pg_upgrade, prepare};
+use crate::instance::upgrade::{pg_upgrade, plans, prepare, rollback};
 use crate::operator::context::Context;
 use crate::operator::course;
 use crate::operator::error::{Exit, Outcome};
@@ -61,6 +61,9 @@ fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<Option<String>,
     if step == UpgradeStep::Cancel {
         return prepare::cancel_if_untouched(instance, deadline).map(|()| None);
     }
+    if step == UpgradeStep::Vouch {
+        return vouch(context, instance).map(|()| None);
+    }
     let plan = in_cib::plan(&context.cluster, id, context.options.deadline(10)).map_err(|error| error.to_string())?;
     let plan = plan.ok_or("its command has ended")?;
     let method = plan.method(context.snapshot.here.as_ref().ok_or("Pacemaker does not tell this node's name")?);
@@ -73,4 +76,17 @@ fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<Option<String>,
     });
     let removed = prepare::cancel_if_untouched(instance, Deadline::after(STEP));
     checked.and_then(|remark| removed.map(|()| remark))
+}
+
+fn vouch(context: &Context, instance: &Instance) -> Result<(), String> {
+    let way_back = in_cib::way_back(&context.cluster, &context.snapshot.cib).ok_or("no upgrade is on record")?;
+    let plan = plans::stored(way_back.plan)?.ok_or("it has not taken part in the upgrade")?;
+    let directory = rollback::whole_old_data(&plan)?.ok_or("it lacks the whole old data")?;
+    let wanted = in_cib::old_end(&way_back);
+    let own = rollback::end_of(instance, &plan, &directory, Deadline::after(STEP));
+    if wanted.is_some() && own >= wanted {
+        Ok(())
+    } else {
+        Err("its old data is not known to have all commits".to_owned())
+    }
 }

@@ -42,6 +42,8 @@ pub(crate) struct Facts {
     pub(crate) held_clients: HeldClients,
     pub(crate) unfinished_change: UnfinishedChange,
     pub(crate) way_back: Option<WayBack>,
+    /// By the upgrade's own `target-role`.
+    pub(crate) is_held_for_upgrade: bool,
 
     // For `status`: from the agents, the other site and this machine.
     pub(crate) published: Published,
@@ -112,6 +114,7 @@ impl Facts {
             held_clients: HeldClients::default(),
             unfinished_change: UnfinishedChange::default(),
             way_back: None,
+            is_held_for_upgrade: false,
             published: Published::default(),
             reasons: Reasons::new(),
             hba: BTreeMap::new(),

@@ -1,14 +1,15 @@
 //! A major upgrade that is under way, was killed, or has lost the only node with the new version.
 
 use super::facts::Facts;
-use super::sheet::{Checked, Sheet};
-use crate::policy::overview::pacemaker::{Member, Presence};
+use super::sheet::{Checked, Sheet, only_if};
+use crate::policy::overview::pacemaker::Presence;
 use crate::policy::upgrade::progress::{Stage, UPGRADE, Unfinished};
-use crate::policy::upgrade::rollback::WayBack;
+use crate::policy::upgrade::rollback::{WayBack, is_empty, may_have_database};
 use crate::types::{Moment, NodeName};
 
 /// A restore's own `target-role` would make it look as if the upgrade had stopped the instances.
 pub(super) fn before_restore(facts: &Facts, sheet: &mut Sheet) -> Checked {
+    only_if(!facts.meta(UPGRADE).is_empty())?;
     unfinished(facts, sheet)?;
     sheet.0.iter_mut().for_each(|finding| _ = finding.about_all_nodes());
     Ok(())
@@ -71,33 +72,32 @@ fn is_present(facts: &Facts, node: &NodeName) -> bool {
     facts.overview.status.member(node.as_str()).is_some_and(|it| it.presence != Presence::Offline)
 }
 
-/// The last primary of the new version, if that is away and no node that is present has its database. The command may
+/// The last primary of the new version, if that is away or empty, and no node that is present has its database. The command may
 /// have ended by then, since it does not wait for clones.
 fn lost_copy(facts: &Facts, stage: Option<Stage>) -> Option<(&WayBack, &NodeName)> {
     let way_back = facts.way_back.as_ref().filter(|it| !it.is_rolled_back)?;
     let last_primary = &facts.overview.durable.record.as_ref()?.primary;
     let running: Vec<_> = facts.overview.status.members.iter().filter(|it| it.role.is_some()).collect();
-    let is_empty = |member: &&Member| member.instance_state().is_some_and(|state| state.may_have_no_server());
     let is_meant = stage == Some(Stage::Committed) || (stage.is_none() && !running.is_empty());
-    let is_away = !last_primary.is_other_site() && !is_present(facts, last_primary);
-    (is_meant && is_away && running.iter().all(is_empty)).then_some((way_back, last_primary))
+    let is_away = !last_primary.is_other_site() && !may_have_database(&facts.overview.status, last_primary);
+    (is_meant && is_away && running.into_iter().all(is_empty)).then_some((way_back, last_primary))
 }
 
 fn offer_rollback(facts: &Facts, sheet: &mut Sheet, way_back: &WayBack, lost: &NodeName, stage: Option<Stage>) {
     let (WayBack { from, to, at, .. }, roll_back) = (way_back, facts.own("upgrade --rollback"));
-    let cause = format!("an upgrade to PostgreSQL {to} has its only copy on {lost}, which is away; start that node");
-    if stage == Some(Stage::Committed) && is_held(facts) {
+    let cause = format!("after an upgrade to PostgreSQL {to}, only {lost} has had the database; bring that back");
+    if stage == Some(Stage::Committed) && facts.is_held_for_upgrade {
         let cause = format!("{cause}, or go back to PostgreSQL {from}, which loses nothing");
         return sheet.error(cause).about_all_nodes().cure(roll_back);
     }
     let since = Moment(*at).plain();
     let finding = sheet.error(format!(
-        "{cause}; if it is lost for good, the old data is kept aside, and lacks only what was written since {since} UTC"
+        "{cause}; if it is lost for good, go back to the old data that is kept aside, which lacks what was written since {since} UTC"
     ));
     let mut online = facts.overview.status.members.iter().filter(|it| it.presence == Presence::Online);
     if let Some(whole) = online.find(|member| way_back.whole_on.contains(&member.name.to_string())) {
         finding.on(&whole.name);
     }
-    // It asks before it gives anything up.
-    finding.about_all_nodes().see(roll_back);
+    // It asks before it gives anything up. The finding forbids nothing, since a backup may be the better way.
+    finding.see(roll_back);
 }

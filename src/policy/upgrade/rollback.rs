@@ -11,10 +11,11 @@
 //! | has lost it otherwise | gives up all since the commit |
 //!
 //! It needs a whole old data directory. The command looks at its own node's; only the last primary, which has none,
-//! relies on the others. Which of them is promoted is left to the election, which gets its old records back.
+//! asks the others. Which of them is promoted is left to the election, which gets its old records back.
 
 use serde::{Deserialize, Serialize};
 
+use crate::policy::overview::pacemaker::{Member, Presence, Status};
 use crate::types::{NodeName, Timeline};
 
 /// What the commit puts on record for a rollback.
@@ -40,7 +41,8 @@ pub(crate) struct WayBack {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NewData {
     Missing,
-    Unwritten,
+    /// On this timeline.
+    Unwritten(Timeline),
     /// Or its WAL no longer tells.
     Written,
 }
@@ -52,14 +54,16 @@ pub(crate) struct Facts<'a> {
     pub(crate) was_released: bool,
     /// The promoted node, or else the one on record.
     pub(crate) last_primary: &'a NodeName,
+    /// And not known to have lost its data.
     pub(crate) is_last_primary_present: bool,
     /// The highest that the new version is known to have used. `pg_upgrade` leaves it on the first.
     pub(crate) timeline: Timeline,
     /// A node that is promoted, or follows a primary.
     pub(crate) serving: Option<&'a NodeName>,
     pub(crate) new_data_here: NewData,
+    /// Whether this node has it, or another has vouched for it.
     pub(crate) has_whole_old_data: bool,
-    /// The other present nodes that are believed to have that.
+    /// The other present nodes that should have that.
     pub(crate) others_with_old_data: Vec<&'a NodeName>,
 }
 
@@ -86,24 +90,35 @@ pub(crate) enum Refusal {
     NoOldData,
 }
 
+/// Whether a node is present, and not known to be empty.
+pub(crate) fn may_have_database(status: &Status, node: &NodeName) -> bool {
+    status.member(node.as_str()).is_some_and(|member| member.presence != Presence::Offline && !is_empty(member))
+}
+
+/// Whether its instance waits for a clone, or for the end of one.
+pub(crate) fn is_empty(member: &Member) -> bool {
+    member.role.is_some() && member.instance_state().is_some_and(|state| state.may_have_no_server())
+}
+
 pub(crate) fn judge(facts: &Facts<'_>) -> Result<Loss, Refusal> {
     let loss = loss(facts)?;
     match facts.others_with_old_data.first() {
         _ if facts.has_whole_old_data => Ok(loss),
-        Some(_) if facts.last_primary == facts.here => Ok(loss),
         Some(node) => Err(Refusal::OldDataOn((*node).clone())),
         None => Err(Refusal::NoOldData),
     }
 }
 
-fn loss(facts: &Facts<'_>) -> Result<Loss, Refusal> {
+/// The same without regard to the old data.
+pub(crate) fn loss(facts: &Facts<'_>) -> Result<Loss, Refusal> {
     if !facts.was_released {
         return Ok(Loss::Nothing);
     }
     if facts.last_primary == facts.here {
         match facts.new_data_here {
-            NewData::Unwritten if facts.timeline <= Timeline(2) => return Ok(Loss::Nothing),
-            NewData::Unwritten | NewData::Written => return Err(Refusal::Written),
+            // A higher one is that of another node's promotion.
+            NewData::Unwritten(own) if facts.timeline <= own => return Ok(Loss::Nothing),
+            NewData::Unwritten(_) | NewData::Written => return Err(Refusal::Written),
             NewData::Missing => {}
         }
     } else if facts.is_last_primary_present {
@@ -149,13 +164,12 @@ mod tests {
     fn a_present_primary_goes_back_only_without_writes() {
         assert_eq!(verdict(|_, _| ()), Err(Refusal::KnownTo(node("srv1"))));
         let there = |new_data, timeline| {
-            verdict(|it, [primary, _, whole]| {
+            verdict(|it, [primary, ..]| {
                 (it.here, it.new_data_here, it.timeline) = (primary, new_data, Timeline(timeline));
-                (it.has_whole_old_data, it.others_with_old_data) = (false, vec![whole]);
             })
         };
-        assert_eq!(there(NewData::Unwritten, 2), Ok(Loss::Nothing));
-        assert_eq!(there(NewData::Unwritten, 3), Err(Refusal::Written));
+        assert_eq!(there(NewData::Unwritten(Timeline(5)), 5), Ok(Loss::Nothing));
+        assert_eq!(there(NewData::Unwritten(Timeline(5)), 6), Err(Refusal::Written));
         assert_eq!(there(NewData::Written, 2), Err(Refusal::Written));
         assert_eq!(there(NewData::Missing, 2), Ok(Loss::AllSinceCommit));
     }
@@ -169,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_standby_relies_on_no_other_nodes_old_data() {
+    fn a_node_that_should_have_the_old_data_is_only_named() {
         let linked = |has_other: bool| {
             verdict(|it, [_, other, _]| {
                 (it.is_last_primary_present, it.has_whole_old_data) = (false, false);

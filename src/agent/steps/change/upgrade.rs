@@ -10,7 +10,7 @@ use crate::types::{Reply, UpgradeStep};
 
 /// `id` is that of the plan, which the command has left in an attribute.
 pub(super) fn run(cx: &Context, step: UpgradeStep, id: u64) -> Reply {
-    if step != UpgradeStep::Cancel {
+    if matches!(step, UpgradeStep::Check | UpgradeStep::Prepare) {
         if let Err(why) = check_plan(cx, id) {
             return Reply::Refused(why);
         }

@@ -90,7 +90,7 @@ pub(crate) fn with_the_primary(lab: &Lab) -> Verdict {
     };
     let primary = lab.primary()?;
     strike(lab, &primary, COMMITTED, KILL)?;
-    says(lab, &primary, ROLLBACK, 0, &["nothing is given up", "PostgreSQL 15 runs again"])?;
+    says(lab, &primary, ROLLBACK, 0, &["nothing of it is given up", "PostgreSQL 15 runs again"])?;
     assert_is_as_before()?;
     says(lab, &primary, ROLLBACK, 0, &["rolled back already"])?;
 
@@ -99,7 +99,7 @@ pub(crate) fn with_the_primary(lab: &Lab) -> Verdict {
     lab.wait_for_full_strength_within(LIMIT)?;
     demand(linked(lab)?.len() == 2, "the primary and one standby should have linked")?;
     says(lab, &other, ROLLBACK, 107, &[&format!("only {primary} can tell")])?;
-    says(lab, &primary, ROLLBACK, 0, &["nothing is given up"])?;
+    says(lab, &primary, ROLLBACK, 0, &["nothing of it is given up"])?;
     assert_is_as_before()?;
     says(lab, &primary, "pgbaton kept list", 0, &["PostgreSQL 17, whole possibly", "PostgreSQL 15, linked"])?;
 
