@@ -15,7 +15,8 @@ use crate::sys::{Deadline, Group, Program, Progress};
 const OF_ALL: &str = "select (select rolname from pg_roles where oid = 10) as install_user, \
      pg_encoding_to_char(encoding) as encoding, datcollate, datctype, to_jsonb(d) ->> 'datlocprovider' as provider, \
      coalesce(to_jsonb(d) ->> 'datlocale', to_jsonb(d) ->> 'daticulocale') as locale, \
-     current_setting('data_directory_mode') as mode from pg_database d where datname = 'template0'";
+     current_setting('data_directory_mode') as mode, \
+     pg_is_in_recovery() and current_setting('recovery_min_apply_delay') <> '0' as is_delayed from pg_database d where datname = 'template0'";
 
 /// -2 marks one whose DROP was interrupted, which `pg_upgrade` reports.
 const DATABASES: &str = "select datname from pg_database where datallowconn and datconnlimit <> -2";
@@ -68,6 +69,7 @@ fn ask_server(instance: &Instance, mut database: Database, deadline: Deadline) -
     database.collate = text("datcollate");
     database.ctype = text("datctype");
     database.provider = row.text("provider").map(|provider| (provider.to_owned(), text("locale")));
+    database.is_delayed = row.is_true("is_delayed");
     database.has_group_access = text("mode") != "0700";
     let subscriptions =
         "select format('%I.%I', datname, subname) from pg_subscription join pg_database d on d.oid = subdbid";

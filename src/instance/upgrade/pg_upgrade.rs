@@ -108,20 +108,41 @@ pub(crate) fn check(instance: &Instance, tried: &Tried) -> Result<Vec<String>, S
 /// Has `pg_upgrade` upgrade a copy of the running server's schema, which its check does not restore. Returns how long
 /// that took.
 pub(crate) fn rehearse(instance: &Instance, tried: &Tried) -> Result<Duration, String> {
+    upgrade_copy(instance, tried, &dump_schema(instance, tried)?)
+}
+
+/// The same on a standby, where recovery may cancel the dump. Returns a caution if there was no rehearsal.
+pub(crate) fn rehearse_on_standby(instance: &Instance, tried: &Tried) -> Result<Option<String>, String> {
+    let dump = || dump_schema(instance, tried);
+    let schema =
+        if tried.database.is_delayed { Err("its replay is delayed".to_owned()) } else { dump().or_else(|_| dump()) };
+    match schema {
+        Ok(schema) => upgrade_copy(instance, tried, &schema).map(|_| None),
+        Err(why) => Ok(Some(format!("the schema's dictionaries and locales were not tried: {why}"))),
+    }
+}
+
+fn dump_schema(instance: &Instance, tried: &Tried) -> Result<PathBuf, String> {
+    let programs = Programs::of(instance, &tried.upgrade, unlimited());
+    let schema = programs.work.join("schema.sql");
+    let dump = database::as_client(instance, Programs::program(instance, "pg_dumpall")?)?;
+    let dump = dump.args(["--schema-only", "--no-tablespaces", "--no-subscriptions", "--no-role-passwords"]);
+    programs.run(&dump.args(["--lock-wait-timeout=60000", "--no-sync", "--file"]).arg(&schema)).map(|()| schema)
+}
+
+fn upgrade_copy(instance: &Instance, tried: &Tried, schema: &Path) -> Result<Duration, String> {
     let Tried { upgrade, database, .. } = tried;
     let (programs, plan) = (&Programs::of(instance, upgrade, unlimited()), &upgrade.plan);
     let old = make_scratch(programs, tried, &plan.old, "old")?;
     let new = make_scratch(programs, tried, &plan.new, "new")?;
-    let schema = programs.work.join("schema.sql");
-    let dump = database::as_client(instance, Programs::program(instance, "pg_dumpall")?)?;
-    let dump = dump.args(["--schema-only", "--no-tablespaces", "--no-subscriptions", "--no-role-passwords"]);
-    programs.run(&dump.args(["--lock-wait-timeout=60000", "--no-sync", "--file"]).arg(&schema))?;
     let mut settings = programs.settings_for_logins(&plan.old, old.data_directory());
-    settings.extend(["archive_mode=off", "fsync=off"].map(str::to_owned));
+    // The server writes into the same file as `psql`, whose errors are read.
+    settings.extend(["archive_mode=off", "fsync=off", "log_min_messages=fatal", "lc_messages=C"].map(str::to_owned));
+    settings.extend(["log_statement=none", "log_min_duration_statement=-1"].map(str::to_owned));
     programs.admit_logins()?;
     // The dump also creates the role that is there already, so errors do not end it.
     let psql = programs.client(&old, "psql", database)?.args(["-Xq", "--dbname=template1", "--set=VERBOSITY=verbose"]);
-    let psql = psql.args(["--output=/dev/null", "--file"]).arg(&schema);
+    let psql = psql.args(["--output=/dev/null", "--file"]).arg(schema);
     programs.while_running(&old, &settings, || load_schema(programs, &psql))?;
     let work = programs.work.clone();
     as_owner(instance, move || sync_filesystem_of(&work))?;
@@ -141,11 +162,11 @@ pub(crate) fn rehearse(instance: &Instance, tried: &Tried) -> Result<Duration, S
     Ok(began.elapsed())
 }
 
-/// An object whose file the old version lacks on this node would be left out of the rehearsal.
+/// An object whose file or locale the old version lacks on this node would be left out of the rehearsal.
 fn load_schema(programs: &Programs, psql: &Program) -> Result<(), String> {
     let ended = programs.run_to_end(psql, None)?;
     if let Some(error) = output::missing_file(&ended.output) {
-        return Err(format!("{error}; provide that file for both versions, on all nodes"));
+        return Err(format!("{error}; provide that for both versions, on all nodes"));
     }
     if ended.has_succeeded { Ok(()) } else { Err(programs.failure(psql, "the copy of the schema cannot be loaded")) }
 }

@@ -57,7 +57,7 @@ pub(super) enum OnInterrupt {
 /// A program that has ended by itself.
 pub(super) struct Ended {
     pub(super) has_succeeded: bool,
-    /// The end of what it has printed.
+    /// What it has printed, or the beginning and the end of that.
     pub(super) output: String,
 }
 
@@ -246,12 +246,13 @@ pub(super) fn for_pg_ctl(settings: &[String]) -> Result<String, String> {
     Ok(settings.iter().map(|setting| format!("-c '{setting}'")).collect::<Vec<_>>().join(" "))
 }
 
-/// The end of what was written to the log since `begin`.
+/// What was written to the log since `begin`. Of much, it is the beginning and the end.
 fn output_since(mut log: File, begin: u64) -> String {
-    const LAST_BYTES: u64 = 1 << 16;
+    const PART: u64 = 1 << 16;
     let (mut bytes, length) = (Vec::new(), log.metadata().map_or(0, |file| file.len()));
-    let _ = log.seek(SeekFrom::Start(begin.max(length.saturating_sub(LAST_BYTES))));
-    let _ = log.take(LAST_BYTES).read_to_end(&mut bytes);
+    for from in [begin, length.saturating_sub(PART).max(begin + PART)] {
+        let _ = log.seek(SeekFrom::Start(from)).and_then(|_| (&log).take(PART).read_to_end(&mut bytes));
+    }
     String::from_utf8_lossy(&bytes).into_owned()
 }
 

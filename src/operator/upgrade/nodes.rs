@@ -181,13 +181,18 @@ fn check_all(run: &Run<'_>, plan: &Plan) -> Result<Checked, Error> {
         out.step("pg_upgrade --check has passed");
     }
     out.step("rehearsing with a copy of the schema, on each node");
-    let rehearsal = pg_upgrade::rehearse(&run.instance, &tried).map_err(here)?;
+    let mut rehearsal = None;
+    if is_primary {
+        rehearsal = Some(pg_upgrade::rehearse(&run.instance, &tried).map_err(here)?);
+    } else {
+        cautions.extend(pg_upgrade::rehearse_on_standby(&run.instance, &tried).map_err(here)?);
+    }
     let works = format!("can run PostgreSQL {}", plan.new.major);
     out.step(&format!("{} {works}", run.node));
     let mut remarks = ask_others(run, plan, UpgradeStep::Check, &works)?;
-    remarks.retain(|remark| !cautions.iter().any(|own| remark.ends_with(own)));
+    remarks.retain(|remark| !cautions.iter().any(|own| remark.split_once(", ").is_some_and(|(_, its)| its == own)));
     cautions.extend(remarks);
-    Ok(Checked { rehearsal: is_primary.then_some(rehearsal), cautions })
+    Ok(Checked { rehearsal, cautions })
 }
 
 /// Has every node make ready for the new paths. Returns this node's marker.

@@ -71,8 +71,9 @@ fn take(context: &Context, step: UpgradeStep, id: u64) -> Result<Option<String>,
         return prepare::make_ready(instance, &plan, method, deadline).map(|_| None);
     }
     let checked = prepare::try_out(instance, &plan, method, deadline).and_then(|tried| {
-        pg_upgrade::rehearse(instance, &tried)?;
-        Ok(checks::of_unknown_settings(&tried.unknown, &plan))
+        let mut remarks = Vec::from_iter(pg_upgrade::rehearse_on_standby(instance, &tried)?);
+        remarks.extend(checks::of_unknown_settings(&tried.unknown, &plan));
+        Ok((!remarks.is_empty()).then(|| remarks.join("; ")))
     });
     let removed = prepare::cancel_if_untouched(instance, Deadline::after(STEP));
     checked.and_then(|remark| removed.map(|()| remark))

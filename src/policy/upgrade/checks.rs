@@ -19,6 +19,8 @@ pub(crate) struct Database {
     /// `datlocprovider` and its locale, from version 15 on.
     pub(crate) provider: Option<(String, String)>,
     pub(crate) has_checksums: bool,
+    /// By `recovery_min_apply_delay`, so its schema may be outdated.
+    pub(crate) is_delayed: bool,
     pub(crate) segment_size: u64,
     pub(crate) has_group_access: bool,
     /// What the functions and the sessions of all databases load.
@@ -122,8 +124,11 @@ pub(crate) fn of_release(version: &str, slot_bound: &str) -> Result<(), Obstacle
     }
 }
 
-/// Refuses what `pg_upgrade` would lose without a word.
+/// Refuses what `pg_upgrade` would lose without a word. A delayed standby still has what was removed because of that.
 pub(crate) fn of_contents(database: &Database, old: u32) -> Result<(), Obstacle> {
+    if database.is_delayed {
+        return Ok(());
+    }
     if !database.tables_with_system_oids.is_empty() {
         return Err(Obstacle::SystemOids(joined(&database.tables_with_system_oids, ", ")));
     }

@@ -39,9 +39,14 @@ pub(crate) fn warnings(output: &str, reports: &[Report]) -> Vec<String> {
     warnings
 }
 
-/// The first error about a file in the output of a verbose `psql`: `config_file_error` or `undefined_file`.
+/// The first error about a file or a locale in the output of a verbose `psql`. A locale has no SQLSTATE of its own.
 pub(crate) fn missing_file(output: &str) -> Option<&str> {
-    output.lines().find_map(|line| Some(line.split_once(" F0000: ").or(line.split_once(" 58P01: "))?.1))
+    let mut errors = output.lines().filter_map(|line| line.split_once("ERROR:  ")?.1.split_once(": "));
+    let is_of_locale = |text: &str| {
+        ["collation \"", "could not create locale", "invalid locale"].iter().any(|it| text.starts_with(it))
+    };
+    let is_missing = |(code, text): &(&str, &str)| ["F0000", "58P01"].contains(code) || is_of_locale(text);
+    errors.find(is_missing).map(|(_, text)| text)
 }
 
 fn named_in<'a>(text: &'a str, reports: &'a [Report], ending: &'a str) -> impl Iterator<Item = &'a Report> {
@@ -117,6 +122,16 @@ mod tests {
             failure(output, &report("tables_using_reg.txt", "In database: shop\n  public.t.f\n")),
             "Your installation contains one of the reg* data types in user tables. In database: shop public.t.f"
         );
+    }
+
+    #[test]
+    fn only_an_error_about_a_file_or_a_locale_spoils_the_copy_of_the_schema() {
+        let benign = "psql:schema.sql:16: ERROR:  42710: role \"postgres\" already exists\n";
+        assert_eq!(missing_file(benign), None);
+        for (code, text) in [("F0000", "could not open synonym file"), ("42704", "collation \"de_DE\" does not exist")]
+        {
+            assert_eq!(missing_file(&format!("{benign}psql:schema.sql:70: ERROR:  {code}: {text}\n")), Some(text));
+        }
     }
 
     #[test]
