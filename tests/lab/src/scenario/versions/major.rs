@@ -128,6 +128,12 @@ pub(crate) fn in_debians_layout(lab: &Lab) -> Verdict {
         0,
         &["comments: vacuum_defer_cleanup_age", "resumed PgBouncer", "emptied: scratch"],
     )?;
+    // A command for the archive may hold a password.
+    let hex = "$(printf /archive/17/ | od -An -tx1 | tr -d ' \\n')";
+    everywhere(
+        lab,
+        &format!("! journalctl -o cat _COMM=pacemaker-attrd _COMM=pgbaton | grep -e /archive/17/ -e {hex}"),
+    )?;
     assert_all_run(lab, MIDDLE)?;
     assert_all_have_the_rows(lab, "/usr/lib/postgresql/17/bin", &before)?;
     let linkers = linked(lab)?;
@@ -224,8 +230,11 @@ pub(crate) fn in_pgdgs_layout(lab: &Lab) -> Verdict {
     everywhere(lab, "dnf install -y postgresql18-server")?;
     let before = orders(lab, "srv1")?;
 
+    lab.sql("srv1", "create index folded on orders (lower(note))")?;
     let [plain, ..] = typed("18")?;
-    type_in(lab, &plain, "")?;
+    type_in(lab, &format!("{plain} | tee /var/log/upgrade.log"), "")?;
+    let warnings = ["pg_upgrade warns:", "version of Unicode", "folded", "REINDEX", "postgres.public.orders_note_idx"];
+    says(lab, "srv1", "cat /var/log/upgrade.log", 0, &warnings)?;
     assert_all_run(lab, NEWEST)?;
     assert_all_have_the_rows(lab, "/usr/pgsql-18/bin", &before)?;
     demand(linked(lab)?.len() == 2, "the primary and one standby should have linked")?;
