@@ -92,6 +92,10 @@ fn refuse_mistakes(lab: &Lab) -> Verdict {
     says(lab, "srv1", &with("bare", "bare", "ca"), 107, &["not valid for 192.0.2.100"])?;
     says(lab, "srv1", &with("srv1", "bare", "ca"), 107, &["bare.key is not the key of srv1.crt"])?;
     says(lab, "srv1", &with("srv1", "srv1", "bare"), 107, &["no valid server certificate by bare.crt"])?;
+    says(lab, "srv1", "install -m 644 ca.crt /etc/ssl/certs/$(openssl x509 -hash -noout -in ca.crt).0", 0, &[])?;
+    says(lab, "srv1", &with("srv1", "srv1", "bare"), 107, &["no valid server certificate by bare.crt"])?;
+    says(lab, "srv1", "runuser -u postgres -- ln -s /etc/shadow /var/lib/postgresql/planted.crt", 0, &[])?;
+    says(lab, "srv1", &with("srv1", "srv1", "/var/lib/postgresql/planted"), 107, &["postgres can replace it"])?;
     everywhere(lab, "install -m 644 ca.crt /etc/ssl/clients.crt")?;
     let demand = "cd /etc/postgresql/*/main; echo 'hostssl all all all cert' >>pg_hba.conf
         echo \"ssl_ca_file = '/etc/ssl/clients.crt'\" >>postgresql.conf; systemctl reload postgresql@*-main";
