@@ -52,11 +52,11 @@ pub(crate) fn new_data(instance: &Instance, deadline: Deadline) -> NewData {
     if data_directory::major_version(instance).is_none() {
         return NewData::Missing;
     }
-    timeline_without_transactions(instance, deadline).map_or(NewData::Written, NewData::Unwritten)
+    timeline_without_writes(instance, deadline).map_or(NewData::Written, NewData::Unwritten)
 }
 
 /// The new server has only been a standby on the first timeline. Its promotion skips the IDs that the old version has used.
-fn timeline_without_transactions(instance: &Instance, deadline: Deadline) -> Option<Timeline> {
+fn timeline_without_writes(instance: &Instance, deadline: Deadline) -> Option<Timeline> {
     let control = control::read(instance, deadline).ok()?;
     let Position { timeline, end } = reach::end_by_files(instance, &control, deadline).ok()??;
     if timeline == Timeline(1) {
@@ -67,9 +67,22 @@ fn timeline_without_transactions(instance: &Instance, deadline: Deadline) -> Opt
     if history.stretches().iter().any(|it| it.timeline != Timeline(1) && it.begin != begin) {
         return None;
     }
-    let waldump = timelines::waldump(instance, timeline, (begin, end), control.segment_size).ok()?;
-    let found = waldump.args(["--rmgr=Transaction", "--limit=1", "-e", &end.to_string()]).run(deadline).ok()?;
-    (!found.contains("rmgr:")).then_some(timeline)
+    // After a switch the WAL ends where a segment begins, which has no file yet.
+    let last_byte = Lsn(end.0.saturating_sub(1)).max(begin);
+    let waldump = timelines::waldump(instance, timeline, (begin, last_byte), control.segment_size).ok()?;
+    let statistics = waldump.args(["--stats=record", "-e", &end.to_string()]).run(deadline).ok()?;
+    let mut kinds = statistics.lines().filter_map(|line| line.split_whitespace().next()?.split_once('/'));
+    (!kinds.any(|(manager, record)| changes_rows(manager, record))).then_some(timeline)
+}
+
+/// By the names of `pg_waldump`. A commit alone proves nothing: the agent commits a logical message to flush the WAL.
+fn changes_rows(manager: &str, record: &str) -> bool {
+    match manager {
+        "XLOG" | "Standby" | "Transaction" | "LogicalMessage" => false,
+        // A query prunes pages.
+        "Heap2" => !(record.starts_with("PRUNE") || record == "CLEAN"),
+        _ => true,
+    }
 }
 
 /// For a start with the old paths. `is_rolled_back` tells by a plan's ID whether they are meant. Each step can be repeated.

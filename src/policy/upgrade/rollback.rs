@@ -3,8 +3,8 @@
 //! | the new version | a rollback |
 //! |---|---|
 //! | has not been let start | gives up nothing |
-//! | has its last primary here, whose WAL has no transaction | gives up nothing |
-//! | has it here, with a transaction | is refused |
+//! | has its last primary here, whose WAL changes no row | gives up nothing |
+//! | has it here, with such a change | is refused |
 //! | has it on another node that is present, and no promotion | gives up nothing |
 //! | has it on such a node otherwise | is for that node to judge |
 //! | has lost it, and another node serves | is refused |
