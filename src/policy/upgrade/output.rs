@@ -19,7 +19,13 @@ pub(crate) fn failure(output: &str, reports: &[Report]) -> String {
     let mut lines: Vec<_> = output.lines().rev().take_while(|line| !line.ends_with(" ok")).collect();
     lines.reverse();
     let said = lines.join("\n");
-    let errors: Vec<_> = named_in(&said, reports, ".log").filter_map(|log| error_in(&log.text)).collect();
+    let mut errors: Vec<_> = named_in(&said, reports, ".log").filter_map(|log| error_in(&log.text)).collect();
+    // After one database's error, the server is stopped under the jobs for the others.
+    let effects = ["terminating connection due to administrator command", "server closed the connection unexpectedly"];
+    let is_effect = |error: &String| effects.iter().any(|effect| error.contains(effect));
+    if !errors.iter().all(is_effect) {
+        errors.retain(|error| !is_effect(error));
+    }
     if errors.is_empty() { with_lists(&said, reports) } else { joined(errors, "; ") }
 }
 

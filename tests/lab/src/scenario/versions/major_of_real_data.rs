@@ -60,6 +60,14 @@ pub(crate) fn of_debians_packages(lab: &Lab) -> Verdict {
     // Version 16 has changed that type's format, so pg_upgrade's own test removes the column too.
     says(lab, &primary, "pgbaton upgrade --to 17 --check", 107, &["aclitem", "regression public.tab_core_types"])?;
     as_postgres(lab, &primary, "psql -Xq regression -c 'alter table tab_core_types drop column aclitem'")?;
+    // It also forbids what these tables do, which only the rehearsal shows.
+    let error = ["refuses: database regression, TABLE \"public.gtest_normal_child", "must not be a generated column"];
+    says(lab, &primary, "pgbaton upgrade --to 17 --check", 107, &error)?;
+    as_postgres(
+        lab,
+        &primary,
+        "psql -Xq regression -c 'drop table if exists gtest_normal_child, gtest_normal_child2'",
+    )?;
     let relations =
         as_postgres(lab, &primary, "psql -XAt regression -c 'select count(*) from pg_class where oid >= 16384'")?;
     demand(relations.trim().parse::<u32>().is_ok_and(|count| count > 1000), format!("only {relations} relations"))?;
