@@ -9,6 +9,7 @@ pub(crate) mod booth;
 pub mod cib;
 pub mod claim;
 pub mod corosync;
+pub(crate) mod decisions;
 pub(crate) mod drain;
 pub(crate) mod drills;
 pub mod formats;

@@ -1,4 +1,4 @@
-//! `pgbaton history`: the promotion history.
+//! `pgbaton history`: the promotion history, and what administrators have overruled.
 
 use std::time::Duration;
 
@@ -7,16 +7,16 @@ use serde_json::{Value, json};
 use super::context::Context;
 use super::error::{Exit, Outcome};
 use super::options::Options;
-use super::output::Tone;
+use super::output::{Output, Tone};
 use crate::cluster::promotion_history::{self, Promotions};
-use crate::cluster::reports;
+use crate::cluster::{decisions, reports};
 use crate::policy::overview::facts::Source;
 use crate::sys::now;
-use crate::types::{KeptAside, Moment, NodeName, Promotion, Record, listed, span};
+use crate::types::{Decision, KeptAside, Moment, NodeName, Promotion, Record, listed, span};
 
 const TITLES: [&str; 8] = [">TL", "PRIMARY", "SINCE (UTC)", "FOR", "HOW", "FORK", "WITHOUT", "WHY"];
 
-/// Show the last promotions: when, how, by whom and why
+/// Show the last promotions and overruled refusals: when, how, by whom and why
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton history --last 5")]
 pub struct Arguments {
@@ -51,17 +51,36 @@ pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     let mut terms = terms(&history.entries, until, &kept);
     terms.truncate(arguments.last.unwrap_or(usize::MAX));
     let remarks = remarks(&history, unlisted.as_ref(), context.snapshot.source);
+    let mut overruled = decisions::read(cib, cluster);
+    overruled.truncate(arguments.last.unwrap_or(usize::MAX));
     if context.out.is_json {
         let promotions: Value = terms.iter().map(json).collect();
-        context.json("history", json!({"promotions": promotions, "remarks": remarks}));
+        let overruled: Value = overruled.iter().map(decision_as_json).collect();
+        context.json("history", json!({"promotions": promotions, "overruled": overruled, "remarks": remarks}));
     } else {
         match history.entries.is_empty() {
             true => context.out.say("The promotion history is empty."),
             false => context.out.table("", &TITLES, &terms.iter().map(row).collect::<Vec<_>>()),
         }
+        print_overruled(context.out, &overruled);
         remarks.iter().for_each(|remark| context.out.labelled(Tone::Warning, "! ", remark));
     }
     Ok(context.shown(if history.damaged == 0 { Exit::Done } else { Exit::Attention }))
+}
+
+fn print_overruled(out: Output, decisions: &[Decision]) {
+    if !decisions.is_empty() {
+        out.print(Tone::Plain, "\nOverruled (UTC):");
+    }
+    for Decision { at, who, command, why, what } in decisions {
+        let why = why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        out.labelled(Tone::Plain, &format!("{}  ", at.plain()), &format!("{who} ran {command}{why}"));
+        what.iter().for_each(|text| out.labelled(Tone::Plain, &format!("{:21}- ", ""), text));
+    }
+}
+
+fn decision_as_json(Decision { at, who, command, why, what }: &Decision) -> Value {
+    json!({"at": at.to_string(), "who": who, "command": command, "why": why, "what": what})
 }
 
 fn terms<'a>(

@@ -2,6 +2,7 @@
 
 mod choice;
 mod conninfo;
+mod decision;
 mod exit;
 mod gather;
 pub(crate) mod hba;
@@ -28,6 +29,7 @@ mod vote;
 pub use choice::{Degraded, Follow, LogFormat, Rejoin, SyncMethod, SyncMode, UseSlots};
 pub(crate) use conninfo::percent_decoded;
 pub use conninfo::{Conninfo, ConninfoError};
+pub(crate) use decision::Decision;
 pub use exit::{ExitCode, Failure};
 pub use history::{Common, History, PromotionId, Stretch, SystemId};
 pub use lsn::{Lsn, ParsePositionError, Position, Timeline};

@@ -28,7 +28,7 @@ use crate::policy::turn::Entry;
 use crate::policy::upgrade::plan::Plan;
 use crate::policy::upgrade::progress::{UPGRADE, Unfinished};
 use crate::policy::upgrade::rollback::WayBack;
-use crate::types::{Ballot, Hold, Intent, Lsn, Order, Record, Score, Timeline};
+use crate::types::{Ballot, Decision, Hold, Intent, Lsn, Order, Record, Score, Timeline};
 
 attributes! {
     /// The last primary, and the history of its timeline.
@@ -279,6 +279,14 @@ attributes! {
         place: Permanent,
         if_newer: Ignored,
         effect: "It is not shown. Its node replaces it.",
+    }
+
+    /// The losses that administrators have accepted, and the findings that they have ignored.
+    OVERRULED: Vec<Decision> {
+        name: Around("pgbaton_overruled-", ""),
+        place: Property,
+        if_newer: Ignored,
+        effect: "It is not shown. The next entry replaces it.",
     }
 
     /// What a major upgrade changes, while the nodes are asked to check it or to prepare for it. It repeats `settings`,

@@ -61,6 +61,9 @@ impl Released {
             r#""final_position":"1 1 0/5000148 20261124T031211Z 741","claim":null,"is_rolled_back":false}"#
         );
         self.texts(&WAY_BACK, "pgbaton_upgraded-pgsql", Property, &[way_back]);
+        let overruled = "2027-01-10T03:12:11Z;alice@srv2;accept-loss;fire;srv2 goes on;given up;;\
+                         2027-01-09T08:00:41Z;root@srv1;switchover;-;ignored behind";
+        self.texts(&OVERRULED, "pgbaton_overruled-pgsql", Property, &[overruled]);
         self.texts(&PAUSED, "pgbaton-pgsql-paused", PropertyInOwnSet, &paused);
         self.texts(&CHECKPOINT, "pgbaton-pgsql-checkpoint", PropertyInOwnSet, &["asked", "begun"]);
     }
