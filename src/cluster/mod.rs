@@ -16,6 +16,7 @@ pub mod formats;
 pub mod heartbeats;
 pub(crate) mod held;
 pub mod members;
+pub(crate) mod overruling;
 pub mod parameter;
 pub mod pause;
 pub(crate) mod pgbouncer;

@@ -170,8 +170,15 @@ fn final_position_text(at: Position, system: Option<SystemId>, confirmed: Option
 /// would not be enough: the node's next failed start would write it again.
 #[must_use]
 pub fn give_up_command(cluster: &Cluster, node: &NodeName, left: Position) -> String {
-    let (name, Position { timeline, end }) = (left_name(cluster), left);
-    format!("crm_attribute --type nodes --node {node} --name {name} --update \"1 {timeline} {end} {GIVEN_UP}\"")
+    format!(
+        "crm_attribute --type nodes --node {node} --name {} --update \"{}\"",
+        left_name(cluster),
+        given_up_text(left)
+    )
+}
+
+pub(super) fn given_up_text(Position { timeline, end }: Position) -> String {
+    format!("1 {timeline} {end} {GIVEN_UP}")
 }
 
 /// Starts disqualifying a node from promotion. `None` reinstates it.
@@ -261,7 +268,7 @@ fn lacks(text: &str) -> Disqualification {
     }
 }
 
-/// The commands that exit reasons offer to an administrator.
+/// What `pgbaton accept-loss` does, by Pacemaker's own tools.
 impl Commands for Cluster {
     fn give_up(&self, node: &NodeName, until: Position) -> String {
         give_up_command(self, node, until)

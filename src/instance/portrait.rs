@@ -59,6 +59,11 @@ pub fn read(answer: &Answer) -> Option<Server> {
 pub(crate) const BUSY_CLIENTS: &str = "select count(*) as busy from pg_stat_activity where pid <> pg_backend_pid() \
     and datname is not null and (xact_start is not null or backend_xmin is not null)";
 
+/// Gives a standby's `last_commit`. That is empty if it has replayed none since the `restartpoint` at which it started.
+pub(crate) const LAST_COMMIT: &str = "select to_char(pg_last_xact_replay_timestamp() at time zone 'UTC', \
+    'YYYY-MM-DD HH24:MI:SS.US') as last_commit, \
+    to_char((pg_control_checkpoint()).checkpoint_time at time zone 'UTC', 'YYYY-MM-DD HH24:MI:SS') as restartpoint";
+
 /// What a demotion would cut off, or wait for.
 #[derive(Clone, Copy, Debug)]
 pub struct Work {

@@ -13,7 +13,7 @@ use crate::cluster::{Cluster, members, scheduler, zones};
 use crate::policy::absence::Remains;
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::scores::Scores;
-use crate::policy::election::words::{Explanation, explain_verdict};
+use crate::policy::election::words::{advise, explain_verdict};
 use crate::policy::findings::facts::Facts;
 use crate::policy::overview::facts::{Overview, Published, Source};
 use crate::policy::overview::forecast::{Election, Forecast, promotes};
@@ -111,6 +111,20 @@ fn foresee(
     Ok((None, election.play(&schedule)?))
 }
 
+/// The verdict on a node, and how to overrule it.
+struct Advice {
+    why: String,
+    command: Option<String>,
+    /// The same by Pacemaker's tools. Scripts may run it, since it asks nothing.
+    recipe: Option<String>,
+}
+
+impl Advice {
+    fn only(why: String) -> Self {
+        Advice { why, command: None, recipe: None }
+    }
+}
+
 /// Everything that is told.
 struct Account<'a> {
     context: &'a Context,
@@ -170,22 +184,24 @@ impl Account<'_> {
     }
 
     fn print_verdict(&self, member: &Member) {
-        let (why, command) = self.verdict_and_command(member);
+        let Advice { why, command, .. } = self.advice(member);
         self.line(member.name.as_str(), &why);
         command.iter().for_each(|command| self.context.out.command("              with: ", command));
     }
 
-    /// The command that gives data up is shown only for a loss that has happened, and that nothing under way can mend.
-    fn verdict_and_command(&self, member: &Member) -> (String, Option<String>) {
-        let Explanation { text: why, command } = self.in_full(member);
-        let Some(command) = command else { return (why, None) };
-        if self.overview.status.has_unwatched() {
-            return (format!("{why} (no command is shown while any node is paused or in maintenance)"), None);
+    /// A command that gives data up is shown only for a loss that has happened, and that nothing under way can mend.
+    fn advice(&self, member: &Member) -> Advice {
+        let advice = self.in_full(member);
+        if advice.command.is_some() && self.overview.status.has_unwatched() {
+            return Advice::only(format!(
+                "{} (no command is shown while any node is paused or in maintenance)",
+                advice.why
+            ));
         }
         let may_mend = |step: &Planned| step.resource.is_empty() || step.resource == self.overview.definition.resource;
         let nobody_writes = self.overview.primaries().is_empty() && outlook::outsider(self.overview).is_none();
         let is_final = self.is_stuck() && nobody_writes && !self.forecast.plan.iter().any(may_mend);
-        (why, (is_final && self.lost.is_empty()).then_some(command))
+        if is_final && self.lost.is_empty() { advice } else { Advice::only(advice.why) }
     }
 
     fn line(&self, label: &str, text: &str) {
@@ -260,15 +276,17 @@ impl Account<'_> {
         cells.into_iter().map(|cell| cell.unwrap_or_else(|| "?".to_owned())).collect()
     }
 
-    fn in_full(&self, member: &Member) -> Explanation {
+    fn in_full(&self, member: &Member) -> Advice {
         let name = &member.name;
         let own = self.forecast.winner.clone().filter(|(winner, _)| winner == name).map(|(_, verdict)| verdict);
         let verdict = own.or_else(|| Some(self.election.verdict(name, false)).filter(|verdict| !promotes(verdict)));
         match verdict.filter(|_| !self.election.vote(name).may_change()) {
-            Some(verdict) => explain_verdict(&verdict, name, &self.context.cluster),
-            None => {
-                Explanation { text: outlook::verdict_in_brief(&self.election, &self.forecast, member), command: None }
+            Some(verdict) => {
+                let own = advise(&verdict, name, &self.context.program());
+                let recipe = explain_verdict(&verdict, name, &self.context.cluster).command;
+                Advice { why: own.text, command: own.command, recipe }
             }
+            None => Advice::only(outlook::verdict_in_brief(&self.election, &self.forecast, member)),
         }
     }
 
@@ -287,7 +305,7 @@ impl Account<'_> {
     }
 
     fn candidate(&self, member: &Member) -> Value {
-        let (verdict, command) = self.verdict_and_command(member);
+        let Advice { why, command, recipe } = self.advice(member);
         let position = self.election.vote(&member.name).reach().map(|reach| reach.position);
         json!({
             "name": member.name.as_str(),
@@ -296,8 +314,9 @@ impl Account<'_> {
             "lacks_bytes": self.lacks(&member.name),
             "unreplayed_bytes": self.overview.unreplayed(&member.name),
             "score": member.score.map(Score::number),
-            "verdict": verdict,
-            "command": command,
+            "verdict": why,
+            "command": recipe,
+            "accept_loss": command,
         })
     }
 }

@@ -2,6 +2,7 @@
 
 pub mod abandon;
 mod absence;
+mod accept_loss;
 mod change;
 pub mod context;
 pub mod convert;
@@ -145,6 +146,7 @@ enum NewerCommand {
     Reload(reload::Arguments),
     Drill(drill::Arguments),
     Upgrade(upgrade::Arguments),
+    AcceptLoss(accept_loss::Arguments),
 }
 
 impl NewerCommand {
@@ -153,6 +155,7 @@ impl NewerCommand {
             NewerCommand::Reload(arguments) => reload::run(options, arguments),
             NewerCommand::Drill(arguments) => drill::run(options, arguments),
             NewerCommand::Upgrade(arguments) => upgrade::run(options, arguments),
+            NewerCommand::AcceptLoss(arguments) => accept_loss::run(options, arguments),
         }
     }
 }

@@ -6,7 +6,7 @@ use clap::error::{ContextKind, ContextValue};
 const COUNTERPARTS: [(&[&str], &str); 6] = [
     (
         &["failover", "promote", "demote", "move"],
-        "a failover is automatic; move the primary with: pgbaton switchover --to NODE",
+        "a failover is automatic, unless it needs 'accept-loss'; move the primary with: pgbaton switchover --to NODE",
     ),
     (&["list", "show", "topology"], "try 'status'"),
     (&["check"], "try 'doctor'"),

@@ -11,6 +11,7 @@ pub mod durable;
 pub mod final_position;
 pub mod followers;
 pub mod origin;
+pub(crate) mod overruling;
 pub mod patience;
 pub mod placeholders;
 pub mod rules;

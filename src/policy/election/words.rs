@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::candidacy::Objection;
+use super::overruling::Overruling;
 use super::rules::{Ground, Grounds, REPLAY_TOLERANCE, Verdict, missing_bytes};
 use crate::types::{Claim, NodeName, Nodes, Position, Reach, Stored, Vote, listed};
 
@@ -41,7 +42,46 @@ pub fn verdict_in_words(verdict: &Verdict, candidate: &NodeName, commands: &dyn 
 
 /// The same, with the command kept apart.
 pub(crate) fn explain_verdict(verdict: &Verdict, candidate: &NodeName, commands: &dyn Commands) -> Explanation {
-    let text = match verdict {
+    let command = match Overruling::of(verdict, candidate) {
+        Some(Overruling::GiveUp(node, until)) => Some(commands.give_up(&node, until)),
+        Some(Overruling::Reinstate(node)) => Some(commands.reinstate(&node)),
+        Some(Overruling::Remove(entry)) => Some(commands.remove(&entry)),
+        Some(Overruling::Stop(..)) => None,
+        None => end_of_maintenance(verdict),
+    };
+    Explanation { text: verdict_text(verdict, candidate), command }
+}
+
+/// The same with pgbaton's own command. `program` is how pgbaton is called for this resource.
+pub(crate) fn advise(verdict: &Verdict, candidate: &NodeName, program: &str) -> Explanation {
+    let command = match verdict {
+        // Without a name, the command prefers the cluster's timelines.
+        Verdict::Barred { objection: Objection::MadeByHand { .. } } => {
+            Some(format!("{program} accept-loss {candidate}"))
+        }
+        _ if Overruling::of(verdict, candidate).is_some() => Some(format!("{program} accept-loss")),
+        _ => end_of_maintenance(verdict),
+    };
+    Explanation { text: verdict_text(verdict, candidate), command }
+}
+
+/// A verdict for the agent's log and exit reasons. The agent does not know whether its resource is the only one.
+pub(crate) fn verdict_for_log(verdict: &Verdict, candidate: &NodeName, resource: &str) -> String {
+    advise(verdict, candidate, &format!("pgbaton -r {resource}")).to_string()
+}
+
+pub(crate) fn objection_for_log(found: &Objection, node: &NodeName, resource: &str) -> String {
+    verdict_for_log(&Verdict::Barred { objection: found.clone() }, node, resource)
+}
+
+fn end_of_maintenance(verdict: &Verdict) -> Option<String> {
+    let Verdict::Barred { objection: Objection::InMaintenance { primary } } = verdict else { return None };
+    Some(format!("crm_attribute --type nodes --node {primary} --name maintenance --delete"))
+}
+
+/// The verdict without any command.
+pub(crate) fn verdict_text(verdict: &Verdict, candidate: &NodeName) -> String {
+    match verdict {
         Verdict::Promote(grounds) => grounds.to_string(),
         Verdict::Yield { to, theirs, ours } => {
             format!(
@@ -54,30 +94,26 @@ pub(crate) fn explain_verdict(verdict: &Verdict, candidate: &NodeName, commands:
         ),
         Verdict::Wait { others } => waiting_in_words(candidate, others),
         Verdict::Replays { other, to_replay } => replay_in_words(candidate, other.as_ref(), *to_replay),
-        Verdict::DataElsewhere { node, theirs, ours } => {
-            let text = format!(
-                "{node} was stopped with WAL up to {theirs} and has reported no exact position since; {candidate} has \
-                 {ours}, at least {} bytes less; start {node} again, or give its data up",
-                missing_bytes(theirs.end, ours.end)
-            );
-            return Explanation { text, command: Some(commands.give_up(node, *theirs)) };
-        }
+        Verdict::DataElsewhere { node, theirs, ours } => format!(
+            "{node} was stopped with WAL up to {theirs} and has reported no exact position since; {candidate} has \
+             {ours}, at least {} bytes less; start {node} again, or give its data up",
+            missing_bytes(theirs.end, ours.end)
+        ),
         Verdict::DataInFork { node, theirs, ours } => format!(
             "{node} is on a timeline that no promotion by Pacemaker made, and has {} bytes before that, up to {theirs}, which \
-             {candidate} lacks: it has {ours}; stop the instance on {node}: this message then shows the command to give them up",
+             {candidate} lacks: it has {ours}; stop the instance on {node} and give them up",
             theirs.end.bytes_beyond(ours.end)
         ),
         Verdict::Hidden { node, theirs, why, ours } => format!(
             "{node} has WAL up to {theirs} at least and cannot report where it ends ({why}); {candidate} has {ours}, {} bytes less; \
-             repair the instance on {node}, or stop the resource there: this message then shows the command to give its data up",
+             repair the instance on {node}, or stop the resource there and give its data up",
             theirs.end.bytes_beyond(ours.end)
         ),
         Verdict::AnotherPrimary { node } => {
             format!("{node} takes writes as a primary; stop it before another one is promoted")
         }
-        Verdict::Barred { objection } => return explain_objection(objection, candidate, commands),
-    };
-    Explanation { text, command: None }
+        Verdict::Barred { objection } => objection_text(objection, candidate),
+    }
 }
 
 impl fmt::Display for Grounds {
@@ -144,11 +180,7 @@ fn replay_in_words(candidate: &NodeName, other: Option<&NodeName>, to_replay: u6
 /// The objection to a node as a message, with what an administrator can do.
 #[must_use]
 pub fn objection_in_words(found: &Objection, node: &NodeName, commands: &dyn Commands) -> String {
-    explain_objection(found, node, commands).to_string()
-}
-
-fn explain_objection(found: &Objection, node: &NodeName, commands: &dyn Commands) -> Explanation {
-    Explanation { text: objection_text(found, node), command: Some(command_against(found, node, commands)) }
+    verdict_in_words(&Verdict::Barred { objection: found.clone() }, node, commands)
 }
 
 fn objection_text(found: &Objection, node: &NodeName) -> String {
@@ -180,19 +212,6 @@ fn objection_text(found: &Objection, node: &NodeName) -> String {
             "{node} is not promoted: the record of synchronous commits cannot be read ('{text}'); upgrade pgbaton if a \
              newer one wrote it, or start all nodes and remove it"
         ),
-    }
-}
-
-/// The command that removes an objection.
-fn command_against(found: &Objection, node: &NodeName, commands: &dyn Commands) -> String {
-    match found {
-        Objection::Disqualified(_) => commands.reinstate(node),
-        Objection::LacksTimeline { .. } | Objection::MadeByHand { .. } => commands.remove(&Stored::Record),
-        Objection::InMaintenance { primary } => {
-            format!("crm_attribute --type nodes --node {primary} --name maintenance --delete")
-        }
-        Objection::Unreadable { entry, .. } => commands.remove(entry),
-        Objection::Uncovered { .. } | Objection::UnreadableClaim { .. } => commands.remove(&Stored::Claim),
     }
 }
 
@@ -323,6 +342,16 @@ mod tests {
             assert_eq!(explanation.command.as_deref(), command);
             assert!(explanation.to_string().ends_with(end), "{explanation}");
         }
+    }
+
+    #[test]
+    fn the_log_names_the_command_that_accepts_a_loss() {
+        let (theirs, ours) = (at(0x200), at(0x100));
+        let hidden = Verdict::Hidden { node: name("b"), theirs, why: String::new(), ours };
+        assert!(verdict_for_log(&hidden, &name("a"), "db").ends_with("data up with: pgbaton -r db accept-loss"));
+        let by_hand = objection_for_log(&Objection::MadeByHand { until: ours }, &name("a"), "db");
+        assert!(by_hand.ends_with("with: pgbaton -r db accept-loss a"), "{by_hand}");
+        assert!(!verdict_for_log(&Verdict::AnotherPrimary { node: name("b") }, &name("a"), "db").contains("accept"));
     }
 
     #[test]

@@ -7,6 +7,7 @@ use super::sheet::{Checked, Grade, Sheet, only_if};
 use crate::policy::instance_state::Activity;
 use crate::policy::overview::drain::Drain;
 use crate::policy::overview::facts::Source;
+use crate::policy::overview::loss::Loss;
 use crate::policy::overview::outlook;
 use crate::policy::overview::pacemaker::{FailedAction, Member, Presence};
 use crate::types::{Recorded, for_shell, listed};
@@ -163,7 +164,11 @@ pub(super) fn no_primary(facts: &Facts, sheet: &mut Sheet) -> Checked {
     // Pacemaker would notice by itself if it watched that server.
     let is_dead = |it: &Member| overview.is_silent(&it.name) && overview.status.is_unwatched(it.name.as_str());
     if overview.serving().is_none_or(is_dead) {
-        sheet.error("no promoted node is known to take writes").see(facts.own("explain"));
+        let mut cause = "no promoted node is known to take writes".to_owned();
+        if overview.status.has_quorum && Loss::plan(overview, &facts.published, None).is_ok() {
+            cause += &format!("; if the missing data is gone for good, {} shows its price", facts.own("accept-loss"));
+        }
+        sheet.error(cause).see(facts.own("explain"));
     }
     Ok(())
 }

@@ -40,6 +40,7 @@ pub(crate) enum Operation<'a> {
     StandIn(&'a NodeName),
     /// The end of this node's drain.
     Return(&'a NodeName),
+    AcceptLoss,
 }
 
 /// A finding that forbids an operation.
@@ -94,6 +95,7 @@ fn steps<'a>(operation: Operation<'a>, overview: &'a Overview) -> Steps<'a> {
         }
         Operation::StandIn(node) => vec![(Step::StandIn, Some(node))],
         Operation::Return(node) => vec![(Step::Return, Some(node))],
+        Operation::AcceptLoss => on_all(Step::GiveUp).collect(),
     }
 }
 

@@ -63,6 +63,8 @@ pub(crate) enum Step {
     StandIn,
     /// Its drain ends.
     Return,
+    /// Its WAL may be given up, for another node to be promoted.
+    GiveUp,
 }
 
 /// How a row's findings stand to those of the rows below it, which are often their effects.

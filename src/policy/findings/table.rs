@@ -4,7 +4,8 @@
 use super::row::Applies::{WithPgBouncer, WithTwoSites};
 use super::row::Precedence::{FirstOfNode, HidesAdvice, HidesAll, Urgent};
 use super::row::Step::{
-    Change, Clone, Demote, Leave, Promote, Reconfigure, Restart, Restore, Return, StandIn, Stay, Stop, TakeOver, Vote,
+    Change, Clone, Demote, GiveUp, Leave, Promote, Reconfigure, Restart, Restore, Return, StandIn, Stay, Stop,
+    TakeOver, Vote,
 };
 use super::row::{Check, Row, Step, brief_issue, check, issue, issue_under, local, obstacle, setup, setup_under};
 use super::{changes, cluster, instances, leftovers, maintenance, sites, successors, upgrade, warnings};
@@ -21,8 +22,22 @@ const QUORUM: Check = check("quorum", "quorum, and no writes without it");
 const SUCCESSOR: Check = check("successor", "a primary, and a standby that may be promoted");
 
 /// Every step depends on an agent that Pacemaker calls.
-const ANY_STEP: &[Step] =
-    &[TakeOver, Promote, Demote, Vote, Restart, Clone, Change, Stop, Restore, Reconfigure, Leave, StandIn, Return];
+const ANY_STEP: &[Step] = &[
+    TakeOver,
+    Promote,
+    Demote,
+    Vote,
+    Restart,
+    Clone,
+    Change,
+    Stop,
+    Restore,
+    Reconfigure,
+    Leave,
+    StandIn,
+    Return,
+    GiveUp,
+];
 const ANY_PROMOTION: &[Step] = &[TakeOver, Promote];
 /// The server is stopped, and is meant to start again.
 const ANY_STOP: &[Step] = &[Restart, Demote, Leave];
@@ -38,7 +53,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue("no-writer", sites::no_writer, "a site that takes writes").only(WithTwoSites),
     issue("site-behind", sites::behind, "a standby site that keeps up").only(WithTwoSites),
     issue("other-site-behind", sites::other_behind, "another site that keeps up").only(WithTwoSites),
-    obstacle("standby-site", sites::standby_site).forbids(&[Demote]),
+    obstacle("standby-site", sites::standby_site).forbids(&[Demote, GiveUp]),
     // The cluster and its nodes.
     issue_under(SUCCESSOR, "two-primaries", cluster::two_primaries),
     brief_issue("cluster-down", cluster::down).with(HidesAll),
@@ -52,6 +67,7 @@ pub(crate) static TABLE: &[Row] = &[
         Reconfigure,
         Leave,
         Stay,
+        GiveUp,
     ]),
     issue_under(SUCCESSOR, "node-drained", cluster::drained_node)
         .with(FirstOfNode)
@@ -65,7 +81,7 @@ pub(crate) static TABLE: &[Row] = &[
         Reconfigure,
         Stay,
     ]),
-    obstacle("node-pending", cluster::pending_nodes).forbids(&[Stop]),
+    obstacle("node-pending", cluster::pending_nodes).forbids(&[Stop, GiveUp]),
     issue_under(SUCCESSOR, "node-standby", cluster::nodes_in_standby_mode)
         .with(FirstOfNode)
         .forbids(&[TakeOver, Restart, Clone, Change, Restore, Leave, StandIn, Return]),
@@ -86,7 +102,7 @@ pub(crate) static TABLE: &[Row] = &[
     obstacle("unfinished-upgrade", upgrade::before_restore).forbids(&[Restore]),
     issue("unfinished-upgrade", instances::upgrade_unknown_to_cib, "no unfinished major upgrade"),
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
-        .forbids(&[TakeOver, Promote, Leave]),
+        .forbids(&[TakeOver, Promote, Leave, GiveUp]),
     issue("disabled", instances::restore_unknown_to_cib, "no unfinished restore, and no target-role against a primary"),
     issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]),
     obstacle("banned", leftovers::bans).with(FirstOfNode).forbids(&[TakeOver, Restart, Clone, Change, Restore]),

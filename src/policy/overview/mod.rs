@@ -5,6 +5,7 @@ pub mod definition;
 pub(crate) mod drain;
 pub mod facts;
 pub mod forecast;
+pub(crate) mod loss;
 pub(crate) mod moves;
 pub mod outlook;
 pub mod pacemaker;

@@ -56,7 +56,7 @@ fn expect_refused(node: &Node, among: &[&str]) -> String {
     assert_eq!(told, 1, "{answers:#?}");
     let score = format!("{}={NEVER}", node.name);
     assert!(node.cluster.attributes.scores().contains(&score), "{}", node.cluster.attributes.scores());
-    let refused = promotion.promote().expect_code(1).expect_reason("is running) with: crm_attribute");
+    let refused = promotion.promote().expect_code(1).expect_reason("is running) with: pgbaton -r");
     assert_eq!(node.seen(), Seen::Standby);
     refused.reason().to_owned()
 }
@@ -95,8 +95,7 @@ fn restarts_do_not_make_a_candidate_of_a_node_that_was_struck_off() {
     let reason = expect_refused(&standbys[0], &["srv2"]);
     assert!(reason.contains("(from then on, start that node only while srv2 is running)"), "{reason}");
     // A person gives it up, and the node's next monitors make it a candidate.
-    let name = format!("pgbaton-{}-lacks", cluster.resource);
-    assert_eq!(way_out(&reason), format!("crm_attribute --type nodes --node srv2 --name {name} --delete"));
+    assert_eq!(way_out(&reason), format!("pgbaton -r {} accept-loss", cluster.resource));
     cluster.attributes.set_permanent("srv2", "lacks", "");
     monitored(&standbys[0], 1);
     assert_eq!(cluster.attributes.scores(), "srv2=1");

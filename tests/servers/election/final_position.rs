@@ -43,7 +43,7 @@ fn stopped_primary_and_lagging_standby() -> (Arc<Cluster>, Node, Node) {
     (cluster, primary, standby)
 }
 
-/// The election refuses srv2 alone, and names srv1 and the way out.
+/// The election refuses srv2 alone, and names srv1 and the way out. Returns the manual's recipe for that position.
 fn expect_refused(standby: &Node) -> String {
     let promotion = Promotion::new(standby, &["srv2"]);
     let answers = promotion.announce(&[standby]);
@@ -51,7 +51,14 @@ fn expect_refused(standby: &Node) -> String {
     assert_eq!(standby.cluster.attributes.scores().split(' ').find(|s| s.starts_with("srv2")), Some("srv2=-1000000"));
     let refused = promotion.promote().expect_code(1).expect_reason("bytes less; start srv1 again, or give its data up");
     assert_eq!(standby.seen(), Seen::Standby);
-    refused.reason().rsplit("with: ").next().unwrap().to_owned()
+    let resource = &standby.cluster.resource;
+    assert!(refused.reason().ends_with(&format!("with: pgbaton -r {resource} accept-loss")), "{}", refused.reason());
+    let reason = refused.reason();
+    let words: Vec<_> = reason.rsplit("WAL up to ").next().unwrap().split(' ').collect();
+    let [end, "on", "timeline", timeline, ..] = words[..] else { panic!("{words:?}") };
+    format!(
+        "crm_attribute --type nodes --node srv1 --name pgbaton-{resource}-left --update \"1 {timeline} {end} given-up\""
+    )
 }
 
 fn lsn(text: &str) -> u64 {

@@ -356,7 +356,7 @@ fn a_timeline_that_a_person_made_counts_when_the_last_primary_is_forgotten() {
     let promotion = Promotion::new(&second, &["srv2"]);
     promotion.announce(&[&second]);
     let refused = promotion.promote().expect_code(1).expect_reason("it left the cluster's timelines at 0/");
-    let words = format!("--set-name pgbaton-{0} --name pgbaton-{0}-record --delete", cluster.resource);
+    let words = format!("with: pgbaton -r {} accept-loss srv2", cluster.resource);
     assert!(refused.reason().ends_with(&words), "{}", refused.reason());
     cluster.attributes.forget_record();
     promotion.announce(&[&second]);
@@ -797,7 +797,7 @@ fn a_node_that_lacks_the_last_primarys_timeline_is_not_promoted_by_itself() {
     assert!(cluster.attributes.scores().contains("srv1=-1000000"), "{}", cluster.attributes.scores());
     let alone = Promotion::new(&primary, &["srv1"]);
     alone.announce(&[&primary]);
-    alone.promote().expect_code(1).expect_reason("start srv2 only while srv1 is running) with: crm_attribute");
+    alone.promote().expect_code(1).expect_reason("start srv2 only while srv1 is running) with: pgbaton -r");
     // srv3 voted when that timeline was made, and has not left the cluster since: nobody had received it yet.
     third.run_as_standby();
     let witness = Promotion::new(&third, &["srv3"]);

@@ -432,7 +432,7 @@ fn a_record_of_a_newer_agent_forbids_a_promotion_until_it_is_removed() {
     promotion.announce(&[&best]);
     let refused = promotion.promote().expect_code(1);
     let refused = refused.expect_reason("the record of the last primary was written by a newer pgbaton (format 2)");
-    refused.expect_reason("-record --delete");
+    refused.expect_reason("accept-loss");
     assert_eq!(best.seen(), Seen::Standby);
 
     cluster.attributes.forget_record();

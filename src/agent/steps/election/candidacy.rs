@@ -16,7 +16,7 @@ use crate::policy::election::candidacy::{EligibilityFacts, Objection, is_eligibl
 use crate::policy::election::coverage::uncovered;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::patience::{Noted, may_stand_again};
-use crate::policy::election::words::objection_in_words;
+use crate::policy::election::words::objection_for_log;
 use crate::policy::lifecycle::promote::has_replayed;
 use crate::policy::stream;
 use crate::survey::sync;
@@ -65,7 +65,7 @@ fn update_own_score(
     may_stand &= guard::lasting_refusal(cx).is_none();
     if let Some(durable) = durable.filter(|_| may_stand) {
         if let Some(found) = exclusion::settle_objection(cx, &own, durable, deadline)? {
-            log::warn!("{}", objection_in_words(&found, &own, cx.cluster()));
+            log::warn!("{}", objection_for_log(&found, &own, cx.cluster().resource()));
             may_stand = false;
         }
     }
@@ -200,10 +200,10 @@ fn try_to_stand(cx: &Context, is_ready: &dyn Fn() -> bool, deadline: Deadline) -
         Some(found) if exclusion::can_fetch_missing_wal(cx, &own, &found, &durable, deadline)? => {
             "this node can fetch the missing WAL from another standby"
         }
-        Some(found) => return Ok(Standing::Refused(objection_in_words(&found, &own, cx.cluster()))),
+        Some(found) => return Ok(Standing::Refused(objection_for_log(&found, &own, cx.cluster().resource()))),
     };
     if let Some(found) = too_few_for_claim(cx, &own, &durable, deadline)? {
-        return Ok(Standing::Refused(objection_in_words(&found, &own, cx.cluster())));
+        return Ok(Standing::Refused(objection_for_log(&found, &own, cx.cluster().resource())));
     }
     log::info!("standing for election again: there is no primary, and {why}");
     scores::write(cx.cluster(), &[(own, Some(Score::CANDIDATE))], deadline).map_err(Failure::of)?;

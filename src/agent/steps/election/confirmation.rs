@@ -23,7 +23,7 @@ use crate::policy::election::count::Round;
 use crate::policy::election::durable::Durable;
 use crate::policy::election::patience::{DELIVERY, Wait, wait_for};
 use crate::policy::election::rules::{Grounds, Verdict, electorate};
-use crate::policy::election::words::{unsent_in_words, verdict_in_words};
+use crate::policy::election::words::{unsent_in_words, verdict_for_log};
 use crate::policy::lifecycle::promote::stand_ins;
 use crate::policy::sync::target::{Known, trusted};
 use crate::survey::node::ONE_LOOK;
@@ -184,7 +184,7 @@ fn catch_up_until_elected(cx: &Context, session: Option<&Session>) -> Result<Ele
             Round { candidate: &own, vote: &vote, among: &among, ballots: &ballots, durable: &durable, insists: true };
         let verdict = poll::judge_and_note_voters(cx, round)?;
         log::debug!("verdict of the confirmation: {verdict:?}, from {round:?}");
-        let words = verdict_in_words(&verdict, &own, cx.cluster());
+        let words = verdict_for_log(&verdict, &own, cx.cluster().resource());
         match &verdict {
             Verdict::Promote(grounds) => {
                 // Whatever the verdict says, a node is not promoted without a position of its own.

@@ -24,7 +24,7 @@ use crate::policy::election::durable::Durable;
 use crate::policy::election::patience::{DELIVERY, Noted, begin, is_over, times_picked, voters};
 use crate::policy::election::rules::Verdict;
 use crate::policy::election::scores::{Scores, are_corrected, correct, pacemaker_insists};
-use crate::policy::election::words::verdict_in_words;
+use crate::policy::election::words::verdict_for_log;
 use crate::sys::{Pace, concurrently, ms_since_boot};
 use crate::types::{Failure, NodeName, Score, Vote};
 
@@ -203,7 +203,7 @@ fn track_timeout(cx: &Context, votes: &[(NodeName, Vote)]) -> bool {
 
 /// Logs the verdict, and makes Pacemaker plan again when the candidate must not be promoted.
 fn carry_out(cx: &Context, verdict: &Verdict, candidate: &NodeName, before: &Scores) -> Result<(), Failure> {
-    log::info!("election of {candidate}: {}", verdict_in_words(verdict, candidate, cx.cluster()));
+    log::info!("election of {candidate}: {}", verdict_for_log(verdict, candidate, cx.cluster().resource()));
     let changes = correct(verdict, candidate, are_corrected(before, candidate, verdict));
     if !changes.is_empty() && !write_scores(cx, &changes)? {
         log::warn!("election: the corrected scores are not in the configuration yet; promote will refuse if necessary");

@@ -1,0 +1,196 @@
+//! `pgbaton accept-loss`: overrule the election's refusals, and wait until clients can write.
+
+mod price;
+
+use std::time::Duration;
+
+use super::context::{Context, judge_all, named, no_quorum};
+use super::course::{self, Repeated};
+use super::error::{Error, Exit, Outcome, refused_unchanged};
+use super::options::{Options, duration};
+use crate::cluster::{decisions, overruling, scheduler, scores};
+use crate::policy::election::overruling::Overruling;
+use crate::policy::election::scores::Scores;
+use crate::policy::findings::facts::Facts;
+use crate::policy::findings::gate::{self, Operation};
+use crate::policy::overview::facts::Overview;
+use crate::policy::overview::forecast::Election;
+use crate::policy::overview::loss::Loss;
+use crate::policy::overview::pacemaker::Planned;
+use crate::sys::now;
+use crate::types::{Decision, NodeName, Score};
+use price::Price;
+
+/// How long a start, a stop or a promotion that is under way is waited for.
+const SETTLING: Duration = Duration::from_secs(30);
+
+/// Give up data that is gone for good, so that a node is promoted
+///
+/// For a cluster without a primary, whose election refuses all nodes. See pgbaton-election(7).
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  pgbaton accept-loss --dry-run\n  pgbaton accept-loss --reason 'srv1 has burnt'")]
+pub(super) struct Arguments {
+    /// The node whose data is kept [default: the one with the most WAL]
+    node: Option<String>,
+    /// Show what would be lost, but change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Why; history shows it
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+    /// How long to wait until clients can write
+    #[arg(long, value_name = "TIME", value_parser = duration, default_value = "180s")]
+    wait: Duration,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// A loss that could be accepted now.
+struct Plan {
+    context: Context,
+    facts: Facts,
+    loss: Loss,
+    promoted: NodeName,
+}
+
+pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
+    course::take(options, Repeated::IsDone, || {
+        let accepted = await_plan(options, arguments)?;
+        let (context, price) =
+            (&accepted.context, Price::of(&accepted.context, &accepted.facts, &accepted.loss, &accepted.promoted));
+        price.print();
+        let mut object = price.json();
+        if !arguments.dry_run {
+            let question = format!("Give that up, and promote {}?", accepted.promoted);
+            course::begin(arguments.yes, &question, accepted.promoted.as_str())?;
+            // The answer may have taken any time.
+            let plan = await_plan(options, arguments)?;
+            if !plan.loss.is_within(&accepted.loss) {
+                return Err(refused_unchanged("a node has come or gone meanwhile, so the loss is another; look again"));
+            }
+            let (who, why, command) = (context.who(), arguments.reason.clone(), "accept-loss".to_owned());
+            let decision = Decision { at: now().into(), who, command, why, what: price.in_brief() };
+            decisions::add(&plan.context.snapshot.cib, &context.cluster, decision, options.deadline(5))?;
+            object["primary"] = carry_out(plan, arguments)?.as_str().into();
+        }
+        object["dry_run"] = arguments.dry_run.into();
+        context.json("accept-loss", object);
+        Ok(Exit::Done)
+    })
+}
+
+/// An instance that is starting may bring the missing WAL, and one that is stopping records its position.
+fn await_plan(options: &Options, arguments: &Arguments) -> Result<Plan, Error> {
+    let mut plan = Plan::make(options, arguments)?;
+    if plan.is_none() && options.cib.is_none() {
+        let mut outcome = Ok(None);
+        course::follow(SETTLING, || {
+            outcome = Plan::make(options, arguments);
+            Ok(!matches!(outcome, Ok(None)))
+        });
+        plan = outcome?;
+    }
+    plan.ok_or_else(|| {
+        refused_unchanged("Pacemaker is starting, stopping or promoting an instance; see pgbaton status")
+    })
+}
+
+impl Plan {
+    /// `None` while Pacemaker is busy with an instance.
+    fn make(options: &Options, arguments: &Arguments) -> Result<Option<Self>, Error> {
+        let context = if arguments.dry_run {
+            Context::to_look(options, options.deadline(5))?.running()?
+        } else {
+            Context::to_change(options)?
+        };
+        let facts = context.facts(options.deadline(6))?;
+        let overview = &facts.overview;
+        let wished = arguments.node.as_deref().map(|name| named(overview, name)).transpose()?;
+        if !overview.status.has_quorum {
+            return Err(no_quorum());
+        }
+        gate::permit(&judge_all(&facts), overview, Operation::AcceptLoss).map_err(refused_unchanged)?;
+        if overview.leader().is_none_or(|it| it.has_failed) && is_busy(&context, overview)? {
+            return Ok(None);
+        }
+        let loss = Loss::plan(overview, &facts.published, wished.map(|it| &it.name)).map_err(refused_unchanged)?;
+        let schedule = |scores: &Scores| {
+            context.plan_of(&scheduler::supposing(&context.snapshot.cib, &context.cluster, scores, true))
+        };
+        let forecast = Election::new(&loss.afterwards.0, &loss.afterwards.1, &[]).play(&schedule)?;
+        let Some((promoted, _)) = forecast.winner else {
+            let why = format!("Pacemaker would not promote {} even then; see the bans in pgbaton status", loss.source);
+            return Err(refused_unchanged(why));
+        };
+        Ok(Some(Plan { context, facts, loss, promoted }))
+    }
+
+    /// A stop comes alone, since only then is the final position known. Adds the nodes that it has stopped.
+    fn apply(&self, stopped: &mut Vec<NodeName>) -> Result<(), Error> {
+        let Context { cluster, definition, options, out, .. } = &self.context;
+        let stop = self.loss.overrulings().find(|it| matches!(it, Overruling::Stop(..)));
+        for change in self.loss.overrulings().filter(|it| stop.is_none_or(|stop| stop == *it)) {
+            if let Overruling::Stop(node, _) = change {
+                stopped.push(node.clone());
+            }
+            overruling::apply(cluster, &definition.clone, change, options.deadline(10))?;
+            out.step(&price::change_in_words(change));
+        }
+        // Otherwise any node with as much WAL could be picked, and only after its next monitor.
+        if stop.is_none() && self.promoted == self.loss.source {
+            scores::write(cluster, &[(self.promoted.clone(), Some(Score::ELECTED))], options.deadline(5))?;
+        }
+        Ok(())
+    }
+}
+
+/// Refused candidates stand again all the time, so a promotion that is only planned does not count.
+fn is_busy(context: &Context, overview: &Overview) -> Result<bool, Error> {
+    let is_due =
+        |step: &Planned| step.resource == context.definition.resource && !step.is_blocked && step.verb != "promote";
+    let is_acting = overview
+        .status
+        .members
+        .iter()
+        .any(|member| member.doing.is_some() || member.has_failed && member.role.is_some());
+    Ok(is_acting || context.plan_of(&context.snapshot.cib)?.iter().any(is_due))
+}
+
+/// Returns the primary once clients can write. A node raises some objections to itself only when it votes, so further
+/// refusals are overruled as long as they cost no more.
+fn carry_out(plan: Plan, arguments: &Arguments) -> Result<NodeName, Error> {
+    let Context { options, definition, out, .. } = &plan.context;
+    let (mut stopped, mut primary, mut awaited) = (Vec::new(), None, "a promotion".to_owned());
+    plan.apply(&mut stopped).map_err(|error| Exit::Attention.because(format!("{error}; repeat the command")))?;
+    let can_write = course::follow(arguments.wait, || {
+        let now = plan.context.again()?.overview(options.deadline(5))?;
+        let Some(leader) = now.leader().filter(|it| it.doing.is_none() && !it.has_failed) else {
+            if let Some(next) = Plan::make(options, arguments)?.filter(|next| next.loss.is_within(&plan.loss)) {
+                next.apply(&mut stopped)?;
+            }
+            return Ok(false);
+        };
+        if primary.replace(leader.name.clone()).is_none() {
+            out.step(&format!("{} is the primary", leader.name));
+        }
+        while let Some(node) = stopped.last() {
+            overruling::lift_ban(&definition.clone, node, options.deadline(5))?;
+            stopped.pop();
+        }
+        awaited = match now.stopped_followers().first() {
+            Some(id) => format!("{id} to start"),
+            None if now.is_silent(&leader.name) => format!("{} to answer", leader.name),
+            None if now.commits_wait(leader) => "a standby, without which commits wait".to_owned(),
+            None => return Ok(true),
+        };
+        Ok(false)
+    });
+    let Some(primary) = primary.filter(|_| can_write) else {
+        let banned: String = stopped.iter().map(|node| format!("; {node} is still banned")).collect();
+        let why = format!("the loss is accepted, but clients cannot write yet: waiting for {awaited}{banned}");
+        return Err(Exit::UnderWay.because(format!("{why}; see {} status", plan.context.program())));
+    };
+    out.step(&format!("clients can write on {primary}"));
+    Ok(primary)
+}

@@ -1,0 +1,364 @@
+//! What must an administrator give up for the election to promote a node?
+//!
+//! The election is played on a copy of the facts. Each refusal is [overruled](Overruling) there, until the node with the
+//! most WAL passes. So this has no rules of its own on who may be promoted.
+
+use std::cmp::Reverse;
+
+use super::facts::{Overview, Published};
+use super::forecast::{Election, promotes};
+use super::outlook;
+use super::pacemaker::{Member, Presence};
+use crate::policy::election::ballots::{final_positions, vote_of};
+use crate::policy::election::candidacy::Objection;
+use crate::policy::election::final_position::{end_after, last_before};
+use crate::policy::election::overruling::Overruling;
+use crate::policy::election::rules::Verdict;
+use crate::policy::election::words::verdict_text;
+use crate::policy::instance_state::Activity;
+use crate::types::{Ballot, Claim, Lsn, NodeName, Position, Recorded, Score, Stored, Vote, listed};
+
+/// A way to a primary, and its price.
+#[derive(Clone, Debug)]
+pub(crate) struct Loss {
+    /// The node whose WAL survives. Another may have to fetch it, and be promoted instead.
+    pub(crate) source: NodeName,
+    pub(crate) survives: Position,
+    /// Each refusal in words, and what overrules it.
+    pub(crate) refusals: Vec<(String, Overruling)>,
+    /// The nodes that have more, or may have.
+    pub(crate) given_up: Vec<(NodeName, Beyond)>,
+    /// The record by which no acknowledged commit is lost.
+    pub(crate) covered_by: Option<Claim>,
+    /// The facts once all refusals are overruled.
+    pub(crate) afterwards: (Overview, Published),
+}
+
+/// What a node has beyond the surviving WAL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Beyond {
+    /// At least up to there.
+    Until(Position),
+    /// What it has written after a promotion by hand.
+    OwnTimeline,
+    /// It has no data directory any more, or is rewriting it.
+    Replaced,
+    Unknown,
+}
+
+/// Why there is no loss to accept.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error("{0} takes writes, or may; see pgbaton status")]
+    Writes(NodeName),
+    #[error("no instance with data runs; start one, or see pgbaton-backups(7)")]
+    NoInstance,
+    #[error("{0} runs no instance; name another node, or none")]
+    NoVoter(NodeName),
+    #[error("the position of {0} is not known here; wait for its server, or run the command there")]
+    UnknownPosition(String),
+    /// The election's words.
+    #[error("{0}")]
+    Stands(String),
+    #[error("the election refuses nothing, and would promote {0}; see pgbaton explain")]
+    NotRefused(NodeName),
+}
+
+impl Loss {
+    /// `wished` is the node whose data is to be kept; by default the one with the most WAL on the cluster's timelines.
+    pub(crate) fn plan(before: &Overview, published: &Published, wished: Option<&NodeName>) -> Result<Self, Refusal> {
+        let writer = before.primaries().first().map(|member| &member.name).or(outlook::outsider(before));
+        if let Some(node) = writer {
+            return Err(Refusal::Writes(node.clone()));
+        }
+        let published = with_forks(before, published);
+        match Self::by_election(before, &published, wished) {
+            // Then elections are being held, so the votes are recent, and may know more than the servers say.
+            Err(Refusal::NotRefused(_)) => Self::by_election(&without_damaged(before, &published), &published, wished),
+            planned => planned,
+        }
+    }
+
+    fn by_election(before: &Overview, published: &Published, wished: Option<&NodeName>) -> Result<Self, Refusal> {
+        let (mut now, mut refusals) = ((before.clone(), published.clone()), Vec::<(String, Overruling)>::new());
+        let (source, survives) = loop {
+            let election = Election::new(&now.0, &now.1, &[]);
+            let (candidate, verdict) = best_verdict(&election, wished)?;
+            if let Some(reach) = election.vote(&candidate).reach().filter(|_| promotes(&verdict)) {
+                break match verdict {
+                    Verdict::CatchUp { from, theirs, .. } => (from, theirs),
+                    _ => (candidate, reach.position),
+                };
+            }
+            let words = verdict_text(&verdict, &candidate);
+            let is_new = |found: &Overruling| refusals.iter().all(|(_, earlier)| earlier != found);
+            let Some(overruling) = Overruling::of(&verdict, &candidate).filter(is_new) else {
+                return Err(Refusal::Stands(words));
+            };
+            suppose(&overruling, &mut now.0, &mut now.1);
+            refusals.push((words, overruling));
+        };
+        if refusals.is_empty() {
+            return Err(Refusal::NotRefused(source));
+        }
+        for member in now.0.status.members.iter_mut().filter(|member| member.name == source) {
+            member.score = Some(Score::ELECTED);
+        }
+        let mut loss = Loss { source, survives, refusals, given_up: Vec::new(), covered_by: None, afterwards: now };
+        loss.given_up = loss.holders(before, published);
+        loss.covered_by = loss.cover(before);
+        Ok(loss)
+    }
+
+    pub(crate) fn overrulings(&self) -> impl Iterator<Item = &Overruling> {
+        self.refusals.iter().map(|(_, overruling)| overruling)
+    }
+
+    /// Whether consent to `accepted` covers this: no less survives, and no node has returned that could help.
+    pub(crate) fn is_within(&self, accepted: &Loss) -> bool {
+        let is_online = |it: &&Member| it.presence == Presence::Online;
+        let was_online =
+            |it: &Member| accepted.afterwards.0.status.member(it.name.as_str()).filter(is_online).is_some();
+        // Positions on different timelines say nothing about each other's commits.
+        self.survives.timeline == accepted.survives.timeline
+            && self.survives >= accepted.survives
+            && (self.covered_by.is_some() || accepted.covered_by.is_none())
+            && self.afterwards.0.status.members.iter().filter(is_online).all(was_online)
+    }
+
+    fn holders(&self, before: &Overview, published: &Published) -> Vec<(NodeName, Beyond)> {
+        let (election, durable) = (Election::new(before, published, &[]), &before.durable);
+        let leaves_timelines = matches!(election.vote(&self.source), Vote::Fork(_));
+        let mut left = final_positions(&published.ballots, durable, || None);
+        left.extend(durable.given_up.clone());
+        for overruling in self.overrulings() {
+            if let Overruling::GiveUp(node, until) = overruling {
+                left.push((node.clone(), *until));
+            }
+        }
+        let beyond = |member: &Member| {
+            let stopped_at = left.iter().filter(|(node, _)| *node == member.name).map(|(_, at)| end_after(*at)).max();
+            let vote = election.vote(&member.name);
+            match (&vote, vote.at_least().max(stopped_at)) {
+                (Vote::Fork(_), _) => Some(Beyond::OwnTimeline),
+                _ if leaves_timelines => Some(Beyond::Unknown),
+                (Vote::At(_), _) => None,
+                (_, Some(until)) if until > self.survives => Some(Beyond::Until(until)),
+                (Vote::Void, _) => Some(Beyond::Replaced),
+                // The last primary has had every commit, and so has told where they end.
+                (_, Some(_)) if durable.record.as_ref().is_some_and(|it| it.primary == member.name) => None,
+                _ => Some(Beyond::Unknown),
+            }
+        };
+        let others = before.status.members.iter().filter(|it| it.name != self.source && before.is_expected(it));
+        others.filter_map(|member| Some((member.name.clone(), beyond(member)?))).collect()
+    }
+
+    /// Any other overruling means that the record is not covered, or may be an old copy.
+    fn cover(&self, before: &Overview) -> Option<Claim> {
+        let durable = &before.durable;
+        let keeps_records = self.overrulings().all(|it| matches!(it, Overruling::GiveUp(..) | Overruling::Stop(..)));
+        let has_confirmed = durable.confirmed.values().all(|confirmed| *confirmed <= self.survives);
+        let has_fork = self.given_up.iter().any(|(_, beyond)| *beyond == Beyond::OwnTimeline);
+        let recorded = durable.claim.for_system(|| before.server(&self.source).map(|server| server.system));
+        recorded.claim().filter(|_| keeps_records && has_confirmed && !has_fork).cloned()
+    }
+}
+
+fn best_verdict(election: &Election<'_>, wished: Option<&NodeName>) -> Result<(NodeName, Verdict), Refusal> {
+    let rank = |node: &&NodeName| match election.vote(node) {
+        Vote::At(reach) => Some((Some(reach.position), Reverse((*node).clone()))),
+        Vote::Fork(_) => Some((None, Reverse((*node).clone()))),
+        Vote::Unknown { .. } | Vote::Incomplete { .. } | Vote::Primary | Vote::Silent | Vote::Void => None,
+    };
+    let best = election.voters.iter().filter(|node| rank(node).is_some()).max_by_key(rank);
+    let candidate = match (wished, best) {
+        (Some(node), _) if !election.voters.contains(node) => return Err(Refusal::NoVoter(node.clone())),
+        (Some(node), _) | (None, Some(node)) => node,
+        (None, None) if election.unknown().is_empty() => return Err(Refusal::NoInstance),
+        (None, None) => return Err(Refusal::UnknownPosition(listed(election.unknown(), ", "))),
+    };
+    Ok(match (election.vote(candidate), election.verdict(candidate, false)) {
+        (Vote::Fork(until), _) => (candidate.clone(), Verdict::Barred { objection: Objection::MadeByHand { until } }),
+        (_, Verdict::Yield { to, .. }) if wished.is_none() => (to.clone(), election.verdict(&to, false)),
+        (_, verdict) => (candidate.clone(), verdict),
+    })
+}
+
+/// A node that was promoted by hand says so only in its vote, and nobody asks for that while all nodes are refused. It is
+/// on a timeline that neither the record nor a reservation knows.
+fn with_forks(overview: &Overview, published: &Published) -> Published {
+    let mut published = published.clone();
+    let Some(record) = &overview.durable.record else { return published };
+    let reserved: Vec<_> = published.witnessed.values().copied().chain(overview.durable.announced).collect();
+    for member in overview.status.members.iter().filter(|member| member.shows(&Activity::NotToBePromoted)) {
+        let Some(timeline) = overview.server(&member.name).map(|server| server.position.timeline) else { continue };
+        let has_voted = vote_of(&member.name, &published.ballots) != Vote::Silent;
+        if !has_voted && !record.history.has(timeline) && !reserved.contains(&timeline) {
+            let somewhere = Position { timeline: record.history.stretches()[0].timeline, end: Lsn(0) };
+            published.ballots.retain(|(node, _)| *node != member.name);
+            published.ballots.push((member.name.clone(), Ballot::Vote(Vec::new(), Vote::Fork(somewhere))));
+        }
+    }
+    published
+}
+
+/// A standby tells how much it has received, even if a damaged or missing segment keeps it from replaying that.
+fn without_damaged(overview: &Overview, published: &Published) -> Overview {
+    let is_damaged = |node: &NodeName| {
+        matches!(vote_of(node, &published.ballots), Vote::Unknown { .. }) && overview.unreplayed(node) > Some(0)
+    };
+    let mut copy = overview.clone();
+    copy.servers.retain(|(node, _)| !is_damaged(node));
+    copy
+}
+
+/// Makes the change in a copy of the facts.
+fn suppose(overruling: &Overruling, overview: &mut Overview, published: &mut Published) {
+    let durable = &mut overview.durable;
+    match overruling {
+        Overruling::GiveUp(node, until) => {
+            durable.final_positions.retain(|(of, ..)| of != node);
+            durable.confirmed.remove(node);
+            durable.given_up.insert(node.clone(), *until);
+        }
+        Overruling::Stop(node, until) => {
+            for member in overview.status.members.iter_mut().filter(|member| member.name == *node) {
+                (member.role, member.score) = (None, Some(Score::NEVER));
+            }
+            published.ballots.retain(|(of, _)| of != node);
+            published.ballots.push((node.clone(), Ballot::Final(last_before(*until), None)));
+        }
+        Overruling::Reinstate(node) => drop(durable.lacks.remove(node)),
+        Overruling::Remove(entry) => {
+            durable.unreadable.retain(|(found, _)| found != entry);
+            match entry {
+                Stored::Record => {
+                    durable.record = None;
+                    published.ballots.retain(|(_, ballot)| !matches!(ballot, Ballot::Vote(_, Vote::Fork(_))));
+                }
+                Stored::Claim => durable.claim = Recorded::Absent,
+                Stored::Ballot(node) => published.ballots.retain(|(of, _)| of != node),
+                Stored::Announced | Stored::FinalPosition(_) => {}
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::policy::election::candidacy::Disqualification;
+    use crate::policy::overview::facts::Silence;
+    use crate::policy::overview::sample::{Change, changed, node, server, stop, two_of_three};
+    use crate::types::{Newer, Timeline};
+
+    fn at(bytes: u64) -> Position {
+        Position { timeline: Timeline(8), end: Lsn((1 << 30) + bytes) }
+    }
+
+    /// srv1 was the primary and is off. srv3 has more than srv2.
+    fn without_primary(changes: &[Change]) -> Overview {
+        let mut overview = changed(&[|it| stop(it, 0).presence = Presence::Offline]);
+        server(&mut overview, 1).position = at(100);
+        overview.durable.record = "7 srv1 1@0/0 8@0/5000148".parse().ok();
+        changes.iter().for_each(|change| change(&mut overview));
+        overview
+    }
+
+    fn plan(changes: &[Change]) -> Result<Loss, Refusal> {
+        Loss::plan(&without_primary(changes), &Published::default(), None)
+    }
+
+    fn steps(loss: &Loss) -> Vec<Overruling> {
+        loss.overrulings().cloned().collect()
+    }
+
+    fn disqualify(overview: &mut Overview) {
+        let lacks = Disqualification { from: None, since: String::new(), why: String::new() };
+        overview.durable.lacks = ["srv2", "srv3"].map(|name| (node(name), lacks.clone())).into();
+    }
+
+    fn stopped_with_more(overview: &mut Overview) {
+        overview.durable.final_positions.push((node("srv1"), at(900), None));
+    }
+
+    #[test]
+    fn all_refusals_of_the_node_with_the_most_wal_are_overruled_and_no_others() {
+        let alone: Change = |it| {
+            it.durable.claim = Recorded::Claim(server(it, 0).system, Claim { copies: 1, nodes: [node("srv1")].into() })
+        };
+        let loss = plan(&[disqualify, stopped_with_more, alone]).unwrap();
+        let give_up = Overruling::GiveUp(node("srv1"), at(900));
+        assert_eq!(steps(&loss), [give_up, Overruling::Reinstate(node("srv3")), Overruling::Remove(Stored::Claim)]);
+        assert_eq!((loss.source, loss.survives, loss.covered_by), (node("srv3"), at(100), None));
+        assert_eq!(loss.given_up, [(node("srv1"), Beyond::Until(at(901)))]);
+    }
+
+    #[test]
+    fn acknowledged_commits_are_safe_only_while_the_voters_cover_the_record() {
+        assert!(plan(&[stopped_with_more, two_of_three]).unwrap().covered_by.is_some());
+        assert!(plan(&[stopped_with_more]).unwrap().covered_by.is_none());
+        let confirmed: Change = |it| _ = it.durable.confirmed.insert(node("srv1"), at(500));
+        assert!(plan(&[stopped_with_more, two_of_three, confirmed]).unwrap().covered_by.is_none());
+        let loss = plan(&[two_of_three, |it| stop(it, 2).presence = Presence::Offline]).unwrap();
+        assert_eq!((steps(&loss), &loss.covered_by), (vec![Overruling::Remove(Stored::Claim)], &None));
+        assert_eq!(loss.given_up, ["srv1", "srv3"].map(|name| (node(name), Beyond::Unknown)));
+    }
+
+    #[test]
+    fn there_is_nothing_to_accept_beside_a_primary_or_without_a_refusal() {
+        let beside = Loss::plan(&changed(&[disqualify]), &Published::default(), None);
+        assert_eq!(beside.unwrap_err(), Refusal::Writes(node("srv1")));
+        assert_eq!(plan(&[]).unwrap_err(), Refusal::NotRefused(node("srv3")));
+        assert!(matches!(plan(&[|it| it.durable.in_maintenance.push(node("srv1"))]), Err(Refusal::Stands(_))));
+    }
+
+    #[test]
+    fn a_node_with_less_wal_cannot_be_wished_for() {
+        let refused = Loss::plan(&without_primary(&[]), &Published::default(), Some(&node("srv2"))).unwrap_err();
+        assert!(refused.to_string().contains("srv3 has 0/40000064"), "{refused}");
+    }
+
+    #[test]
+    fn an_instance_whose_wal_cannot_be_read_is_stopped_first() {
+        let overview = without_primary(&[|it| it.servers[1].1 = Err(Silence::NoAnswer(String::new()))]);
+        let vote = Vote::Unknown { why: String::new(), at_least: Some(at(100)) };
+        let published =
+            Published { ballots: vec![(node("srv3"), Ballot::Vote(Vec::new(), vote))], ..Published::default() };
+        let loss = Loss::plan(&overview, &published, None).unwrap();
+        assert_eq!(steps(&loss), [Overruling::Stop(node("srv3"), at(100)), Overruling::GiveUp(node("srv3"), at(99))]);
+        assert_eq!((loss.source, loss.survives), (node("srv2"), at(0)));
+    }
+
+    #[test]
+    fn a_timeline_that_was_made_by_hand_is_kept_only_on_request() {
+        let overview = without_primary(&[disqualify, |it| {
+            server(it, 1).position.timeline = Timeline(9);
+            it.status.members[2].state = Some("not to be promoted".to_owned());
+        }]);
+        let usual = Loss::plan(&overview, &Published::default(), None).unwrap();
+        assert_eq!(usual.source, node("srv2"));
+        assert!(usual.given_up.contains(&(node("srv3"), Beyond::OwnTimeline)));
+        let wished = Loss::plan(&overview, &Published::default(), Some(&node("srv3"))).unwrap();
+        assert_eq!(steps(&wished), [Overruling::Remove(Stored::Record), Overruling::Reinstate(node("srv3"))]);
+        assert_eq!(wished.given_up, ["srv1", "srv2"].map(|name| (node(name), Beyond::Unknown)));
+        assert!(!wished.is_within(&usual) && !usual.is_within(&wished));
+    }
+
+    #[test]
+    fn a_newer_entry_is_removed() {
+        let loss = plan(&[|it| it.durable.unreadable.push((Stored::Announced, Newer(2)))]).unwrap();
+        assert_eq!(steps(&loss), [Overruling::Remove(Stored::Announced)]);
+    }
+
+    #[test]
+    fn consent_ends_when_less_would_survive_or_a_node_returns() {
+        let accepted = plan(&[disqualify]).unwrap();
+        assert!(plan(&[stopped_with_more]).unwrap().is_within(&accepted));
+        assert!(!plan(&[disqualify, |it| stop(it, 2).presence = Presence::Offline]).unwrap().is_within(&accepted));
+        assert!(
+            !plan(&[disqualify, |it| it.status.members[0].presence = Presence::Online]).unwrap().is_within(&accepted)
+        );
+    }
+}
