@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::error::{Error, Exit};
+use super::ignoring;
 use super::options::Options;
 use super::output::Output;
 use crate::cluster::cib::Cib;
@@ -177,7 +178,7 @@ pub(super) fn user_at(node: Option<&NodeName>) -> String {
 
 /// Applies every rule of the table of findings.
 pub(super) fn judge_all(facts: &Facts) -> Findings {
-    let findings = Findings::of(facts);
+    let findings = ignoring::apply(Findings::of(facts), facts.resource());
     for Found { row, finding, .. } in findings.all().filter(|found| found.finding.grade != Grade::Unchecked) {
         log::debug!("verdict of the rule {}, which forbids {:?}: {finding:?}", row.id, row.forbids);
     }

@@ -19,12 +19,14 @@ use std::time::Duration;
 use nix::fcntl::{Flock, FlockArg};
 use serde_json::json;
 
+use super::context::user_at;
 use super::error::{Error, Exit, Outcome, refused_unchanged};
+use super::ignoring;
 use super::options::Options;
 use super::output::{Output, Tone, complain, confirm};
 use super::status::report;
 pub(super) use super::turn::Reach;
-use super::turn::{Idle, RUNNING, Turn, open_lock};
+use super::turn::{Idle, RUNNING, Turn, command_name, open_lock};
 use crate::survey::snapshot::is_root;
 use crate::sys::{Deadline, Interrupts, Pace, interruptions, log_for_absent_user};
 use crate::types::stable_hash;
@@ -91,6 +93,10 @@ pub(super) fn take_within(
         *contender() = Some(Contender { options: options.clone(), reach, turn: None, idle: None });
     }
     let outcome = take_turn().and_then(|()| command());
+    // Later checks may have met more.
+    if is_acting() {
+        ignoring::record(&command_name(), user_at);
+    }
     contender().take();
     if is_acting() {
         conclude(options, &outcome);
@@ -192,6 +198,7 @@ pub(super) fn begin_unasked() -> Result<(), Error> {
     if !is_acting() {
         refuse_if_interrupted()?;
     }
+    ignoring::record(&command_name(), user_at);
     let mut acting = acting();
     if acting.is_none() {
         *acting =

@@ -17,6 +17,7 @@ pub mod hba;
 pub mod health;
 mod held;
 pub mod history;
+mod ignoring;
 pub mod kept;
 pub mod layout;
 pub mod metrics;
@@ -221,6 +222,7 @@ pub fn parse() -> Result<CommandLine, Exit> {
 fn read_arguments() -> Result<Asked, clap::Error> {
     let matches = whole_command_line().try_get_matches()?;
     turn::name_command(&matches);
+    ignoring::note(&matches, Options::from_arg_matches(&matches)?);
     if matches.subcommand_name().is_some_and(NewerCommand::has_subcommand) {
         return Ok(Asked::Newer(NewerCommand::from_arg_matches(&matches)?, Options::from_arg_matches(&matches)?));
     }

@@ -9,6 +9,7 @@ use super::change;
 use super::context::{Context, judge_all, named};
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
+use super::ignoring;
 use super::options::{Options, duration};
 use super::output::Tone;
 use super::pgbouncer::checkpoint;
@@ -31,6 +32,7 @@ const WAIT: &str = "180s";
 /// Restart servers one by one, the primary by a switchover
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton restart --pending")]
+#[command(arg = ignoring::option())]
 pub struct Arguments {
     /// The nodes [default: all whose server runs]
     #[arg(value_name = "NODE")]

@@ -13,6 +13,7 @@ use super::change::settled;
 use super::context::Context;
 use super::course::{self, Reach};
 use super::error::{Error, Exit, Outcome};
+use super::ignoring;
 use super::options::Options;
 use super::output::Tone;
 use super::time;
@@ -51,7 +52,9 @@ pub(super) struct Request {
 
 /// The timer comes first: without its entry it does nothing.
 pub(super) fn add(context: &Context, request: Request, is_dry_run: bool, yes: bool) -> Outcome {
-    let Request { at, words, reason, primary } = request;
+    let Request { at, mut words, reason, primary } = request;
+    words.extend(ignoring::words());
+    ignoring::forget_met();
     let node = context.snapshot.here.clone().filter(|_| Path::new("/run/systemd/system").is_dir());
     let node =
         node.ok_or_else(|| Exit::Refused.because("--at needs a node that runs systemd; use at(1) or cron instead"))?;

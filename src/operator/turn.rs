@@ -66,6 +66,11 @@ pub(super) fn name_command(mut matches: &ArgMatches) {
     let _ = COMMAND.set(words.join(" "));
 }
 
+/// The command with its nodes, but without options that might hold a secret.
+pub(super) fn command_name() -> String {
+    COMMAND.get().map_or("a command", String::as_str).to_owned()
+}
+
 /// The right to change something. It ends when this is dropped.
 pub(super) struct Turn {
     // In this order: the entry is removed before the next command of this node can write its own.
@@ -87,7 +92,7 @@ impl Turn {
             since: now().into(),
             pid: std::process::id(),
             who: user_at(here.as_ref().or(host.as_ref())),
-            command: COMMAND.get().map_or("a command", String::as_str).to_owned(),
+            command: command_name(),
         };
         let lock = lock_node(&entry)?;
         let Some(node) = here else { return Ok(Turn { holder: None, _lock: lock }) };

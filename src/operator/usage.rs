@@ -12,7 +12,7 @@ const COUNTERPARTS: [(&[&str], &str); 6] = [
     (&["check"], "try 'doctor'"),
     (&["edit-config", "show-config", "config"], "try 'settings'"),
     (&["--candidate"], "name the new primary with: pgbaton switchover --to NODE"),
-    (&["--force"], "--yes skips a confirmation, and nothing overrides a refusal"),
+    (&["--force"], "--yes skips a confirmation, and --ignore ID overrules some refusals"),
 ];
 
 /// clap's cause, without the usage. `words` are the arguments.

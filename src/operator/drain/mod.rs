@@ -14,6 +14,7 @@ use super::absence::{Examined, Handover, Resources};
 use super::context::Context;
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
+use super::ignoring;
 use super::options::{Options, duration};
 use super::output::Tone;
 use super::pgbouncer::plan::{PausePlan, Pausing, await_end_of_pause};
@@ -34,6 +35,7 @@ use crate::types::{NodeName, span};
 /// Take a node out of service: move the primary away, let queries end, and stop it
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton node drain srv2 --reason 'kernel update'")]
+#[command(arg = ignoring::option())]
 pub(super) struct Arguments {
     /// The node; it may be this one
     node: String,

@@ -13,6 +13,7 @@ use crate::cluster::{Cluster, drain, members, scores};
 use crate::operator::context::Context;
 use crate::operator::course::Reach;
 use crate::operator::error::{Error, Exit, Outcome, refused};
+use crate::operator::ignoring;
 use crate::operator::options::{Options, duration};
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
@@ -23,6 +24,7 @@ use crate::types::{NodeName, SlotName, listed};
 /// Remove nodes, alive or dead; their data directories stay
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton node remove srv4 srv5")]
+#[command(arg = ignoring::option())]
 pub(super) struct Arguments {
     /// The nodes; not this one, and not the primary's
     #[arg(value_name = "NODE", required = true)]

@@ -14,6 +14,7 @@ use crate::cluster::{finish, promotion_history, record, safety_records, site};
 use crate::operator::context::Context;
 use crate::operator::course;
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
+use crate::operator::ignoring;
 use crate::operator::options::{Options, duration};
 use crate::operator::output::Tone;
 use crate::policy::election::candidacy::Disqualification;
@@ -34,6 +35,7 @@ const MOST_SKIPPED: u32 = 1000;
 /// Make this the site that takes writes
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton site activate --via 'ssh root@a1'")]
+#[command(arg = ignoring::option())]
 pub(super) struct Arguments {
     /// Release the other site first, through this command for a shell there
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["token", "other_site_is_lost", "above"])]

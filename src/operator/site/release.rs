@@ -10,6 +10,7 @@ use crate::cluster::{ballots, site};
 use crate::operator::context::judge_all;
 use crate::operator::course::{self, wait_for};
 use crate::operator::error::{Error, Exit, Outcome, refused_unchanged};
+use crate::operator::ignoring;
 use crate::operator::options::{Options, duration};
 use crate::operator::output::Tone;
 use crate::policy::election::ballots::ballot_of;
@@ -24,6 +25,7 @@ use crate::types::{Ballot, NodeName, Record, Role, SystemId, size};
 /// Stop taking writes at this site, and print the token for the other
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton site release")]
+#[command(arg = ignoring::option())]
 pub(super) struct Arguments {
     /// Follow the other site although both have promoted; keep local commits aside
     #[arg(long)]

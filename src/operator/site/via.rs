@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::operator::context::Context;
 use crate::operator::course;
 use crate::operator::error::{Error, Exit};
+use crate::operator::ignoring;
 use crate::policy::site::activation::Token;
 use crate::sys::{Deadline, Pace, Program};
 use crate::types::SystemId;
@@ -54,7 +55,8 @@ impl Via {
     fn run(&self, words: &str) -> Result<Value, Error> {
         // dash unblocks the signals that this command holds back, so the terminal would end ssh halfway.
         let shield = if course::is_acting() { "trap '' INT HUP; " } else { "" };
-        let line = format!("{shield}{} {words} --yes --wait {}s", self.command, self.wait.as_secs().max(1));
+        let (wait, ignored) = (self.wait.as_secs().max(1), ignoring::words().join(" "));
+        let line = format!("{shield}{} {words} --yes --wait {wait}s {ignored}", self.command);
         let failed = |why: &str| Exit::Attention.because(format!("the command of --via failed: {why}"));
         let output = Program::new("sh").args(["-c", &line]).output(Deadline::after(self.wait + MARGIN));
         let output = output.map_err(|error| failed(&error.to_string()))?;

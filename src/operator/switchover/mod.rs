@@ -12,6 +12,7 @@ use super::change::settled;
 use super::context::Context;
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome};
+use super::ignoring;
 use super::options::{Options, duration};
 use super::pgbouncer::plan::{Pausing, await_end_of_pause};
 use super::schedule::{self, Request, When};
@@ -27,6 +28,7 @@ const WAIT: &str = "120s";
 /// Move the primary to another node
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton switchover --to srv2 --reason 'kernel update'")]
+#[command(arg = ignoring::option())]
 pub struct Arguments {
     /// The new primary [default: the best standby]
     #[arg(long, value_name = "NODE", conflicts_with = "cancel")]

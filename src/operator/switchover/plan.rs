@@ -8,6 +8,7 @@ use crate::cluster::{scheduler, site};
 use crate::instance::portrait;
 use crate::operator::context::{Context, judge_all, named, no_quorum};
 use crate::operator::error::{Error, refused_unchanged};
+use crate::operator::ignoring;
 use crate::operator::output::Tone;
 use crate::operator::pgbouncer::plan::{PausePlan, Pausing};
 use crate::policy::doctor::unlogged::warnings as unlogged_warnings;
@@ -130,7 +131,12 @@ impl Plan {
 
     /// For a switchover whose warnings nobody reads first.
     pub(super) fn refuse_delays(&self) -> Result<(), Error> {
-        self.delays().next().map_or(Ok(()), |delay| Err(refused_unchanged(format!("{delay}; see pgbaton status"))))
+        match self.delays().next() {
+            Some(delay) if !ignoring::ids().iter().any(|id| id == "no-answer") => {
+                Err(refused_unchanged(format!("{delay} [no-answer, which --ignore overrules]; see pgbaton status")))
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// The standbys whose vote the election may have to wait for.

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::operator::ignoring;
 use crate::operator::options::{absolute, duration};
 
 /// Upgrade the cluster to a new major version of PostgreSQL
@@ -11,6 +12,7 @@ use crate::operator::options::{absolute, duration};
     override_usage = "pgbaton upgrade [OPTIONS] --to <VERSION>\n       pgbaton upgrade [OPTIONS] <--cancel|--rollback>"
 )]
 #[command(after_help = "Examples:\n  pgbaton upgrade --to 17 --check\n  pgbaton upgrade --to 17")]
+#[command(arg = ignoring::option())]
 pub(in crate::operator) struct Arguments {
     /// The new major version, which all nodes have installed
     #[arg(long, value_name = "VERSION", required_unless_present_any = ["cancel", "rollback"])]

@@ -2,7 +2,7 @@
 //!
 //! An operation is a list of [`Step`]s, each on one node. It is refused if a finding is about that node, and its row
 //! forbids that step. The election guards the data whatever is decided here: these rules spare the clients an outage
-//! that leads nowhere. A finding that a command lacks the facts for forbids nothing.
+//! that leads nowhere. A finding that a command lacks the facts for forbids nothing, and nor does one that is ignored.
 
 use std::fmt;
 
@@ -102,7 +102,7 @@ fn steps<'a>(operation: Operation<'a>, overview: &'a Overview) -> Steps<'a> {
 /// Refuses the operation for the first finding that forbids it.
 pub(crate) fn permit(findings: &Findings, overview: &Overview, operation: Operation<'_>) -> Result<(), Forbidden> {
     let steps = steps(operation, overview);
-    for found in findings.all() {
+    for found in findings.all().filter(|found| !found.is_ignored) {
         let is_about = |node: &Option<&NodeName>| match &found.finding.scope {
             Scope::Nowhere => false,
             Scope::Nodes(nodes) => node.is_some_and(|node| nodes.contains(node)),
@@ -123,8 +123,9 @@ pub(crate) fn cautions(findings: &Findings, node: &NodeName) -> Vec<String> {
 
 impl fmt::Display for Forbidden {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let finding = &self.0.finding;
-        f.write_str(&finding.cause)?;
+        let Found { row, finding, .. } = &*self.0;
+        let way_past = if row.may_be_ignored { ", which --ignore overrules" } else { "" };
+        write!(f, "{} [{}{way_past}]", finding.cause, row.id)?;
         match (finding.command(), &finding.on) {
             (Some(command), Some(node)) => write!(f, "; on {node}: {command}"),
             (Some(command), None) => write!(f, "; next: {command}"),

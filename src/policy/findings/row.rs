@@ -17,6 +17,8 @@ pub(crate) struct Row {
     pub(crate) check: Option<Check>,
     /// What its findings forbid on the nodes that they are about.
     pub(crate) forbids: &'static [Step],
+    /// Whether `--ignore` lets a command take those steps all the same. That may cost an outage, but never data.
+    pub(crate) may_be_ignored: bool,
     pub(crate) precedence: Precedence,
     pub(crate) applies: Applies,
 }
@@ -95,7 +97,7 @@ pub(super) const fn check(id: &'static str, wanted: &'static str) -> Check {
 /// A row that is shown only when it forbids something.
 pub(super) const fn obstacle(id: &'static str, rule: Rule) -> Row {
     let (precedence, applies) = (Precedence::Plain, Applies::Always);
-    Row { id, rule, is_issue: false, check: None, forbids: &[], precedence, applies }
+    Row { id, rule, is_issue: false, check: None, forbids: &[], may_be_ignored: false, precedence, applies }
 }
 
 /// A row about the running cluster, for both `status` and `doctor`.
@@ -130,6 +132,10 @@ pub(super) const fn local(id: &'static str, rule: Rule, wanted: &'static str) ->
 impl Row {
     pub(super) const fn forbids(self, forbids: &'static [Step]) -> Row {
         Row { forbids, ..self }
+    }
+
+    pub(super) const fn unless_ignored(self) -> Row {
+        Row { may_be_ignored: true, ..self }
     }
 
     pub(super) const fn with(self, precedence: Precedence) -> Row {

@@ -104,7 +104,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
         .forbids(&[TakeOver, Promote, Leave, GiveUp]),
     issue("disabled", instances::restore_unknown_to_cib, "no unfinished restore, and no target-role against a primary"),
-    issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]),
+    issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]).unless_ignored(),
     obstacle("banned", leftovers::bans).with(FirstOfNode).forbids(&[TakeOver, Restart, Clone, Change, Restore]),
     obstacle("unpromotable", leftovers::bans_of_the_primary).forbids(&[TakeOver, Restore]),
     issue("pgbouncer-paused", leftovers::pgbouncer, "no pause or checkpoint for PgBouncer under way"),
@@ -123,19 +123,24 @@ pub(crate) static TABLE: &[Row] = &[
     issue("degraded", instances::hidden_trouble, "no trouble that only an agent sees").with(FirstOfNode),
     issue("no-answer", instances::silence, "an answer from every server")
         .with(FirstOfNode)
-        .forbids(&[TakeOver, StandIn]),
+        .forbids(&[TakeOver, StandIn])
+        .unless_ignored(),
     issue_under(SUCCESSOR, "stopped", instances::stopped)
         .with(FirstOfNode)
         .forbids(&[TakeOver, Restart, Change, StandIn]),
-    obstacle("login-refused", successors::refused_login).forbids(&[TakeOver]),
+    obstacle("login-refused", successors::refused_login).forbids(&[TakeOver]).unless_ignored(),
     issue("replay-paused", instances::paused_replay, "no paused replay")
         .with(FirstOfNode)
         .forbids(&[TakeOver, StandIn]),
     issue("not-streaming", instances::stream, "standbys that stream").with(FirstOfNode).forbids(&[TakeOver, StandIn]),
     issue("behind", instances::behind, "standbys that keep up in receiving")
         .with(FirstOfNode)
-        .forbids(&[TakeOver, StandIn]),
-    issue("unreplayed", instances::backlog, "standbys that keep up in replay").with(FirstOfNode).forbids(&[TakeOver]),
+        .forbids(&[TakeOver, StandIn])
+        .unless_ignored(),
+    issue("unreplayed", instances::backlog, "standbys that keep up in replay")
+        .with(FirstOfNode)
+        .forbids(&[TakeOver])
+        .unless_ignored(),
     issue("no-score", instances::score, "a promotion score on every standby").with(FirstOfNode).forbids(&[TakeOver]),
     issue_under(FAILED_ACTIONS, "failed-action", instances::failures).forbids(&[TakeOver]),
     // What clients get, now and after a failure.
@@ -147,10 +152,10 @@ pub(crate) static TABLE: &[Row] = &[
     issue_under(SUCCESSOR, "no-failover", successors::no_failover),
     issue("sync", cluster::commits, "synchronous commits that neither wait nor lack their standbys"),
     brief_issue("sync-zone", cluster::zones),
-    obstacle("could-not-reconnect", successors::could_not_reconnect).forbids(&[Restart]),
-    obstacle("could-not-reconnect", successors::outdated_password).forbids(&[Demote]),
-    obstacle("waits-for-itself", successors::waits_for_itself).forbids(&[TakeOver]),
-    obstacle("waits-for-zone", successors::waits_for_zone).forbids(&[TakeOver]),
+    obstacle("could-not-reconnect", successors::could_not_reconnect).forbids(&[Restart]).unless_ignored(),
+    obstacle("could-not-reconnect", successors::outdated_password).forbids(&[Demote]).unless_ignored(),
+    obstacle("waits-for-itself", successors::waits_for_itself).forbids(&[TakeOver]).unless_ignored(),
+    obstacle("waits-for-zone", successors::waits_for_zone).forbids(&[TakeOver]).unless_ignored(),
     obstacle("lacks-failover-slot", successors::lacks_failover_slot).forbids(&[TakeOver]),
     issue("record", cluster::records, "readable entries of pgbaton in the CIB").forbids(&[Vote, Stop]),
     // Changes that have not taken effect.
@@ -158,9 +163,11 @@ pub(crate) static TABLE: &[Row] = &[
     issue("settings", changes::settings, "the parameter settings in effect on all nodes"),
     issue_under(HBA, "hba", changes::hba),
     issue("next-start", changes::next_start, "files with which each server would return from a restart")
-        .forbids(ANY_STOP),
+        .forbids(ANY_STOP)
+        .unless_ignored(),
     issue("standby-shut-out", changes::shut_out_standbys, "a pg_hba.conf on each standby that admits the other nodes")
-        .forbids(&[TakeOver]),
+        .forbids(&[TakeOver])
+        .unless_ignored(),
     issue("pending-restart", changes::pending_restart, "no setting that waits for a restart"),
     issue("scheduled", changes::scheduled, "no scheduled command that has failed or cannot run"),
     // Warnings before an outage.
@@ -173,19 +180,25 @@ pub(crate) static TABLE: &[Row] = &[
         warnings::unloaded_certificates,
         "servers that use the certificates in their files",
     )
-    .forbids(ANY_STOP),
+    .forbids(ANY_STOP)
+    .unless_ignored(),
     issue("password-expires", warnings::passwords, "a password for replication that lasts another 14 days")
-        .forbids(&[Restart, Demote]),
+        .forbids(&[Restart, Demote])
+        .unless_ignored(),
     issue("collation-versions", warnings::collations, "the same version of each locale on all nodes"),
     // The setup of PostgreSQL.
     setup("versions", postgresql::versions, "one version of PostgreSQL"),
     setup("listen-addresses", postgresql::listen_addresses, "servers that clients could reach after a promotion")
-        .forbids(ANY_PROMOTION),
+        .forbids(ANY_PROMOTION)
+        .unless_ignored(),
     setup("standby-settings", postgresql::standby_settings, "the five standby settings equal on all nodes")
-        .forbids(&[TakeOver]),
+        .forbids(&[TakeOver])
+        .unless_ignored(),
     setup("rewindable", postgresql::rewindable, "checksums or wal_log_hints, and full_page_writes"),
     setup("slot-bound", postgresql::slot_bound, "a max_slot_wal_keep_size"),
-    setup("slot-name", postgresql::slot_name, "no primary_slot_name that another node lacks").forbids(&[TakeOver]),
+    setup("slot-name", postgresql::slot_name, "no primary_slot_name that another node lacks")
+        .forbids(&[TakeOver])
+        .unless_ignored(),
     setup("archiver", postgresql::archiver, "a working archiver on all nodes, or on none"),
     setup("unlogged", unlogged::tables, "no unlogged table in any database"),
     setup("slot-sync", replication::slot_sync, "logical slots that survive a failover"),
@@ -193,7 +206,9 @@ pub(crate) static TABLE: &[Row] = &[
     local("instance", node::instance, "an instance that validate-all accepts"),
     local("agent-login", node::login, "a login for the agent, without a password"),
     local("upstream", node::upstream, "a primary_conninfo that finds any primary"),
-    local("replication", replication::to_others, "a replication connection to every other node").forbids(&[TakeOver]),
+    local("replication", replication::to_others, "a replication connection to every other node")
+        .forbids(&[TakeOver])
+        .unless_ignored(),
     setup("replication-tls", replication::encrypted, "replication over TLS"),
     local("self-replication", replication::to_itself, "no replication connection to the node itself"),
     local("rewind-rights", replication::rewind_rights, "the login and rights that pg_rewind needs"),
@@ -213,7 +228,8 @@ pub(crate) static TABLE: &[Row] = &[
     setup("start-failure", pacemaker::start_failure, "start-failure-is-fatal=false"),
     setup("thresholds", pacemaker::thresholds, "a migration-threshold above 1, and a failure-timeout"),
     setup("address-order", pacemaker::orders, "an address that comes after promotion and goes after demotion")
-        .forbids(&[Demote]),
+        .forbids(&[Demote])
+        .unless_ignored(),
     setup_under(QUORUM, pacemaker::quorum_policy),
     // The setup of Corosync, fencing and systemd.
     setup("token", corosync::token, "a token as short as the machines allow"),

@@ -22,6 +22,8 @@ pub(crate) struct Found {
     pub(crate) finding: Finding,
     /// Whether an earlier finding about the same node explains it.
     is_effect: bool,
+    /// Whether the administrator has overruled it, so that it forbids nothing.
+    pub(crate) is_ignored: bool,
 }
 
 /// How a check of `doctor`'s has ended.
@@ -58,10 +60,18 @@ impl Findings {
                 if let (Precedence::FirstOfNode, [node]) = (row.precedence, finding.nodes()) {
                     is_effect = !explained.insert(node.clone());
                 }
-                findings.all.push(Found { row, finding, is_effect });
+                findings.all.push(Found { row, finding, is_effect, is_ignored: false });
             }
         }
         findings
+    }
+
+    /// Overrules the findings with these IDs, as far as their rows allow that.
+    pub(crate) fn ignoring(mut self, ids: &[String]) -> Self {
+        for found in &mut self.all {
+            found.is_ignored = found.row.may_be_ignored && ids.iter().any(|id| id == found.row.id);
+        }
+        self
     }
 
     /// What needs an administrator's attention now. Each has a command.
@@ -133,7 +143,7 @@ impl Findings {
         }
         let explains = |it: &&Found| {
             let is_alike = it.row.precedence == Precedence::FirstOfNode && it.finding.scope == found.finding.scope;
-            is_alike && it.finding.grade >= Grade::Warning
+            is_alike && it.finding.grade >= Grade::Warning && !it.is_ignored
         };
         self.shown().find(explains).unwrap_or(found)
     }
@@ -142,6 +152,11 @@ impl Findings {
 /// Whether `doctor` has a check of this name.
 pub(crate) fn is_check(id: &str) -> bool {
     TABLE.iter().filter_map(|row| row.check).any(|check| check.id == id)
+}
+
+/// The rows with this ID.
+pub(crate) fn rows_named(id: &str) -> impl Iterator<Item = &'static Row> {
+    TABLE.iter().filter(move |row| row.id == id)
 }
 
 fn applies(row: &Row, facts: &Facts) -> bool {
