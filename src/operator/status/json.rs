@@ -28,6 +28,7 @@ pub(super) fn of(report: &Report) -> Value {
         "scheduled": report.scheduled.iter().map(schedule::as_json).collect::<Value>(),
         "drained": report.drain.as_ref().map(drain),
         "issues": report.issues.iter().map(issue).collect::<Value>(),
+        "ignored": report.ignored.iter().map(issue).collect::<Value>(),
     })
 }
 

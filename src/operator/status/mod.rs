@@ -11,7 +11,7 @@ use super::context::Context;
 use super::error::{Error, Exit, Outcome};
 use super::options::{Options, duration};
 use super::output::{Output, Tone};
-use crate::policy::findings::views::Found;
+use crate::policy::findings::views::{Found, rows_named};
 use crate::sys::now;
 use crate::types::{Moment, span};
 use report::{Report, look};
@@ -33,6 +33,13 @@ pub struct Arguments {
     #[arg(short, long, value_name = "TIME", num_args = 0..=1, default_missing_value = "2s", value_parser = duration)]
     #[arg(conflicts_with_all = ["primary", "nagios"])]
     watch: Option<Duration>,
+    /// Leave out the warnings with this ID; an error is always shown
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = issue)]
+    ignore: Vec<String>,
+}
+
+fn issue(id: &str) -> Result<String, &'static str> {
+    if rows_named(id).any(|row| row.is_issue) { Ok(id.to_owned()) } else { Err("pgbaton-status(7) lists the IDs") }
 }
 
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
@@ -63,6 +70,7 @@ fn watch(options: &Options, arguments: &Arguments, pause: Duration) -> Outcome {
 }
 
 fn show(options: &Options, arguments: &Arguments, looked: Result<(Context, Report), Error>) -> Outcome {
+    let looked = looked.map(|(context, report)| (context, report.without_warnings(&arguments.ignore)));
     if arguments.nagios {
         return Ok(for_nagios(Output::new(options), looked.map(|(_, report)| report)));
     }

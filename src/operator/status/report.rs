@@ -26,6 +26,8 @@ pub(super) struct Report {
     pub(super) overview: Overview,
     pub(super) published: Published,
     pub(super) issues: Vec<Found>,
+    /// The warnings that the user does not want to hear of.
+    pub(super) ignored: Vec<Found>,
     pub(super) scheduled: Vec<Scheduled>,
     pub(super) drain: Option<Drain>,
     pub(super) sites: Option<View>,
@@ -33,6 +35,12 @@ pub(super) struct Report {
 }
 
 impl Report {
+    pub(super) fn without_warnings(mut self, ids: &[String]) -> Self {
+        let is_ignored = |issue: &Found| !issue.is_error() && ids.iter().any(|id| id == issue.row.id);
+        (self.ignored, self.issues) = self.issues.into_iter().partition(is_ignored);
+        self
+    }
+
     pub(super) fn exit(&self) -> Exit {
         match self.issues[..] {
             [] if self.overview.has_status() => Exit::Done,
@@ -202,5 +210,6 @@ pub(super) fn look(options: &Options) -> Result<(Context, Report), Error> {
     }
     let issues = judge_all(&facts).issues(&facts);
     let Facts { overview, published, scheduled, drain, sites, zones, .. } = facts;
-    Ok((context, Report { overview, published, issues, scheduled, drain, sites: sites.map(|sites| sites.view), zones }))
+    let sites = sites.map(|sites| sites.view);
+    Ok((context, Report { overview, published, issues, ignored: Vec::new(), scheduled, drain, sites, zones }))
 }

@@ -1,6 +1,6 @@
 //! The status for people.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::report::Report;
 use crate::operator::context::Context;
@@ -10,7 +10,7 @@ use crate::policy::findings::views::Found;
 use crate::policy::overview::facts::{Overview, Silence, Source};
 use crate::policy::overview::pacemaker::{Member, Presence};
 use crate::policy::site::report::{is_standby, other_in_words};
-use crate::types::{Role, Score, excerpt, listed, size, span};
+use crate::types::{Role, Score, excerpt, joined, listed, size, span};
 
 const TITLES: [&str; 10] =
     ["NODE", "ROLE", "STATE", ">TL", "END OF WAL", ">BEHIND", ">UNREPLAYED", "SYNC", ">SCORE", "RESTART"];
@@ -25,10 +25,15 @@ pub(super) fn print(context: &Context, report: &Report, verbose: bool) {
     out.say("");
     table(out, report);
     out.say("");
-    for issue @ Found { finding, .. } in &report.issues {
-        out.labelled(if issue.is_error() { Tone::Error } else { Tone::Warning }, "! ", &finding.cause);
+    for issue @ Found { row, finding, .. } in &report.issues {
+        let tone = if issue.is_error() { Tone::Error } else { Tone::Warning };
+        out.labelled(tone, "! ", &format!("{} [{}]", finding.cause, row.id));
         let label = finding.on.as_ref().map_or("  next: ".to_owned(), |node| format!("  on {node}: "));
         out.command(&label, finding.command().unwrap_or_default());
+    }
+    if !report.ignored.is_empty() {
+        let ids: BTreeSet<_> = report.ignored.iter().map(|issue| issue.row.id).collect();
+        out.labelled(Tone::Plain, "ignored: ", &joined(ids, ", "));
     }
     unasked(report).iter().for_each(|line| out.labelled(Tone::Plain, "? ", line));
     for line in report.scheduled.iter().filter_map(|entry| entry.announcement(overview.at)) {
