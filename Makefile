@@ -92,6 +92,7 @@ DOCUMENTS = README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md
 install-packaged: install
 	$(INSTALL) -d -m 0750 $(DESTDIR)/var/log/pgbaton
 	$(INSTALL) -D -m 0644 packaging/logrotate $(DESTDIR)/etc/logrotate.d/$(PACKAGE)
+	$(INSTALL) -D -m 0644 packaging/sos $(DESTDIR)/etc/sos/extras.d/pgbaton
 	$(INSTALL) -D -m 0755 -t $(DESTDIR)$(PREFIX)/libexec/pgbaton packaging/check-removal
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR) $(DOCUMENTS) $(or $(wildcard $(TARGET)/release/doc/*),$(wildcard THIRD-PARTY))
 	$(INSTALL) -D -m 0644 -t $(DOC_DIR)/docs docs/*

@@ -56,6 +56,9 @@ fi
 %doc %{_datadir}/doc/%{name}
 %doc %{_mandir}/man[78]/*
 %config(noreplace) %{_sysconfdir}/logrotate.d/%{name}
+%dir %{_sysconfdir}/sos
+%dir %{_sysconfdir}/sos/extras.d
+%config(noreplace) %{_sysconfdir}/sos/extras.d/pgbaton
 %dir %attr(0750,root,root) %{_localstatedir}/log/pgbaton
 %{_prefix}/sbin/pgbaton
 %{_prefix}/lib/ocf/resource.d/pgbaton

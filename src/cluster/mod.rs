@@ -23,6 +23,7 @@ pub(crate) mod pgbouncer;
 pub mod preference;
 pub mod promotion_history;
 pub mod record;
+pub(crate) mod redaction;
 pub mod reports;
 pub mod reserved;
 pub(crate) mod restore;

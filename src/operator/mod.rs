@@ -27,6 +27,7 @@ pub mod pause;
 mod pgbouncer;
 pub mod reinit;
 mod reload;
+mod report;
 pub mod restart;
 pub mod restore;
 pub mod schedule;
@@ -148,6 +149,7 @@ enum NewerCommand {
     Drill(drill::Arguments),
     Upgrade(upgrade::Arguments),
     AcceptLoss(accept_loss::Arguments),
+    Report(report::Arguments),
 }
 
 impl NewerCommand {
@@ -157,6 +159,7 @@ impl NewerCommand {
             NewerCommand::Drill(arguments) => drill::run(options, arguments),
             NewerCommand::Upgrade(arguments) => upgrade::run(options, arguments),
             NewerCommand::AcceptLoss(arguments) => accept_loss::run(options, arguments),
+            NewerCommand::Report(arguments) => report::run(options, arguments),
         }
     }
 }

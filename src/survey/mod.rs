@@ -10,6 +10,7 @@ pub mod election;
 pub(crate) mod findings;
 pub(crate) mod forewarning;
 pub(crate) mod hba;
+pub(crate) mod logs;
 pub mod monitoring;
 pub(crate) mod next_start;
 pub mod node;

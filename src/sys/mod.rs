@@ -49,7 +49,7 @@ pub use small_file::{Memo, read_text};
 pub use terminal::for_terminal;
 pub(crate) use threads::each_concurrently;
 pub use threads::{Background, concurrently, in_time};
-pub(crate) use untrusted::{read_as, read_untrusted};
+pub(crate) use untrusted::{open_untrusted, read_as, read_untrusted};
 
 // Kept for users of earlier releases of the library.
 #[doc(hidden)]

@@ -29,20 +29,41 @@ pub(crate) fn read_untrusted(path: &Path, user: &Owner, limit: u64, deadline: De
 
 /// The same, with that user's rights in any case.
 pub(crate) fn read_as(path: &Path, user: &Owner, limit: u64, deadline: Deadline) -> io::Result<Vec<u8>> {
+    as_user(path, user, deadline, move |path| read_regular(path, limit))
+}
+
+/// Opens a regular file of any length, with the rights that [`read_untrusted`] would use.
+pub(crate) fn open_untrusted(path: &Path, user: Option<&Owner>, deadline: Deadline) -> io::Result<File> {
+    match user {
+        Some(user) if !is_beyond_reach(path, user)? => as_user(path, user, deadline, open_regular),
+        Some(_) | None => open_regular(path),
+    }
+}
+
+fn as_user<T: Send + 'static>(
+    path: &Path,
+    user: &Owner,
+    deadline: Deadline,
+    work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
     // That user may not be able to look into root's working directory.
     let (path, (sender, done)) = (std::path::absolute(path)?, mpsc::channel());
-    user.spawn_thread(Box::new(move |became| drop(sender.send(became.and_then(|()| read_regular(&path, limit))))))?;
+    user.spawn_thread(Box::new(move |became| drop(sender.send(became.and_then(|()| work(&path))))))?;
     done.recv_timeout(deadline.remaining()).map_err(|_| io::Error::from(ErrorKind::TimedOut))?
 }
 
 /// Opening a pipe must not block.
-fn read_regular(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
+fn open_regular(path: &Path) -> io::Result<File> {
     let file = File::options().read(true).custom_flags(nix::libc::O_NONBLOCK | nix::libc::O_NOCTTY).open(path)?;
     if !file.metadata()?.is_file() {
         return Err(io::Error::new(ErrorKind::InvalidInput, "it is no regular file"));
     }
+    Ok(file)
+}
+
+fn read_regular(path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    file.take(limit + 1).read_to_end(&mut bytes)?;
+    open_regular(path)?.take(limit + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > limit {
         return Err(io::Error::new(ErrorKind::FileTooLarge, format!("it has more than {limit} bytes")));
     }

@@ -151,9 +151,14 @@ fn sizes(text: &str) -> Settings {
 /// # Errors
 /// When `pg_controldata` cannot be run or its output is not understood.
 pub fn read(instance: &Instance, deadline: Deadline) -> Result<ControlData, ControlError> {
+    ControlData::parse(&text(instance, deadline)?)
+}
+
+/// All that `pg_controldata` prints.
+pub(crate) fn text(instance: &Instance, deadline: Deadline) -> Result<String, ControlError> {
     let owner = instance.owner()?;
     let program = Program::new(instance.program("pg_controldata")).owned_by(&owner);
-    ControlData::parse(&program.arg("-D").arg(instance.data_directory()).run(deadline)?)
+    Ok(program.arg("-D").arg(instance.data_directory()).run(deadline)?)
 }
 
 /// The role of an instance that cannot be asked. The control file changes with the promotion itself; `standby.signal`,

@@ -36,6 +36,9 @@ pub struct Arguments {
     /// Leave out the warnings with this ID; an error is always shown
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = issue)]
     ignore: Vec<String>,
+    /// Do not even remove an expired pause or constraint
+    #[arg(long, hide = true)]
+    no_cleanup: bool,
 }
 
 fn issue(id: &str) -> Result<String, &'static str> {
@@ -45,7 +48,7 @@ fn issue(id: &str) -> Result<String, &'static str> {
 pub(super) fn run(options: &Options, arguments: &Arguments) -> Outcome {
     match arguments.watch {
         Some(pause) => watch(options, arguments, pause),
-        None => show(options, arguments, look(options)),
+        None => show(options, arguments, look(options, !arguments.no_cleanup)),
     }
 }
 
@@ -54,7 +57,7 @@ fn watch(options: &Options, arguments: &Arguments, pause: Duration) -> Outcome {
     let out = Output::new(options);
     let separator = if io::stdout().is_terminal() && !out.is_json { "\x1b[H\x1b[2J" } else { "\n" };
     loop {
-        let looked = look(options);
+        let looked = look(options, !arguments.no_cleanup);
         if write!(io::stdout(), "{separator}").is_err() {
             return Ok(Exit::Done);
         }

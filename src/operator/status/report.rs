@@ -193,15 +193,15 @@ impl Report {
 
 /// Who takes writes, for the end of a command that has changed something.
 pub(in crate::operator) fn summary(options: &Options) -> Option<String> {
-    look(options).ok().map(|(_, report)| report.summary())
+    look(options, true).ok().map(|(_, report)| report.summary())
 }
 
-pub(super) fn look(options: &Options) -> Result<(Context, Report), Error> {
+pub(super) fn look(options: &Options, cleans_up: bool) -> Result<(Context, Report), Error> {
     let deadline = options.deadline(3);
     let context = Context::to_look(options, deadline)?;
     let mut facts = context.facts(deadline)?;
     let overview = &mut facts.overview;
-    let may_tidy = is_root() && overview.source == Source::Live && overview.status.has_quorum;
+    let may_tidy = cleans_up && is_root() && overview.source == Source::Live && overview.status.has_quorum;
     if may_tidy && preference::sweep(&overview.definition.moves, deadline).unwrap_or(false) {
         overview.definition.moves.retain(|constraint| !constraint.is_switchover);
     }

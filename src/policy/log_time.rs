@@ -1,0 +1,79 @@
+//! When was a line of a log written?
+
+use crate::types::Moment;
+
+const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+
+/// What a log leaves out of its times.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Calendar {
+    pub(crate) now: Moment,
+    /// The seconds by which this machine's zone is ahead of UTC.
+    pub(crate) offset: i64,
+}
+
+impl Calendar {
+    /// Reads `2027-01-10 02:00:07.5 UTC` near the beginning of a line, or syslog's `Jan 10 02:00:07` at it. A zone that is
+    /// only named is taken to be this machine's.
+    pub(crate) fn time_of(self, line: &str) -> Option<Moment> {
+        let (local, offset) = match self.of_syslog(line) {
+            Some(local) => (local, None),
+            None => {
+                line.match_indices("20").take_while(|(at, _)| *at < 40).find_map(|(at, _)| with_year(&line[at..]))?
+            }
+        };
+        local.0.checked_add_signed(-offset.unwrap_or(self.offset)).map(Moment)
+    }
+
+    fn of_syslog(self, line: &str) -> Option<Moment> {
+        let line = line.strip_prefix('<').and_then(|rest| rest.split_once('>')).map_or(line, |(_, rest)| rest);
+        let month = MONTHS.iter().position(|name| line.starts_with(name))? + 1;
+        let mut words = line.split_whitespace().skip(1);
+        let (day, time): (u8, _) = (words.next()?.parse().ok()?, words.next()?.get(..8)?);
+        // In this zone the next year may have begun.
+        let tomorrow = Moment(self.now.0 + 86_400);
+        let latest: u32 = tomorrow.to_string().get(..4)?.parse().ok()?;
+        let in_year = |year: u32| format!("{year}-{month:02}-{day:02}T{time}Z").parse::<Moment>().ok();
+        in_year(latest).filter(|time| *time <= tomorrow).or_else(|| in_year(latest - 1))
+    }
+}
+
+/// The time as if it were UTC, and its offset if it has one.
+fn with_year(text: &str) -> Option<(Moment, Option<i64>)> {
+    let stamp = text.get(..19).filter(|stamp| stamp.as_bytes()[4] == b'-' && stamp.as_bytes()[13] == b':')?;
+    let local = format!("{stamp}Z").parse().ok()?;
+    let zone = text[19..].trim_start_matches(|c: char| c == '.' || c.is_ascii_digit()).trim_start_matches(' ');
+    if ["Z", "UTC", "GMT"].iter().any(|name| zone.starts_with(name)) {
+        return Some((local, Some(0)));
+    }
+    Some((local, offset_in(zone)))
+}
+
+/// `+02`, `-0330` or `+05:30` at the beginning, in seconds.
+pub(crate) fn offset_in(zone: &str) -> Option<i64> {
+    let digits = zone.strip_prefix(['+', '-'])?;
+    let hours: i64 = digits.get(..2)?.parse().ok()?;
+    let minutes = digits[2..].trim_start_matches(':').get(..2).and_then(|it| it.parse::<u8>().ok()).unwrap_or(0);
+    Some((hours * 60 + i64::from(minutes)) * if zone.starts_with('-') { -60 } else { 60 })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_logs_times_are_read_in_their_zone_and_year() {
+        let calendar = Calendar { now: "2027-01-01T03:00:00Z".parse().unwrap(), offset: 3600 };
+        for (line, time) in [
+            ("2027-01-01 02:00:07.123 UTC [20] LOG:  x", "2027-01-01T02:00:07Z"),
+            ("[2044] 2027-01-01 02:00:07 CET LOG:  x", "2027-01-01T01:00:07Z"),
+            ("{\"timestamp\":\"2027-01-01 02:00:07.1 -03\"", "2027-01-01T05:00:07Z"),
+            ("2027-01-01T02:00:07.123456+05:30 srv1 corosync[1]: x", "2026-12-31T20:30:07Z"),
+            ("Jan 01 02:00:07.123 srv1 pacemakerd [1] since 2020-01-01 00:00:00", "2027-01-01T01:00:07Z"),
+            ("<29>Dec 31 23:59:59 pgbaton(pgsql)[7]: x", "2026-12-31T22:59:59Z"),
+        ] {
+            assert_eq!(calendar.time_of(line), time.parse().ok(), "{line}");
+        }
+        assert_eq!(calendar.time_of("\tMay 20 rows über 20"), None);
+    }
+}

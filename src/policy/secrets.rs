@@ -1,0 +1,188 @@
+//! Which parts of a text may be secrets, and so must not leave the machine in a report?
+//!
+//! Where a secret ends depends on layers of quoting, so the rest of the message is hidden:
+//!
+//! | after | as in |
+//! |---|---|
+//! | a [secret's name](is_secret) that is assigned, or is an option | `password=`, `PASSWORD '`, `--token`, `"x_key" changed to` |
+//! | a shell command's name, since that takes credentials in any form | `archive_command =`, `command was:` |
+//! | one of [`SIGNS`] | a change of the CIB in Pacemaker's log |
+//!
+//! Single words are hidden too: the secrets that are known, the rest of a URI, and MD5 digests, from which a password
+//! could be guessed. Unlike in the debug log, a mere mention hides nothing: `token timed out` is what a reader looks for.
+
+pub(crate) const HIDDEN: &str = "********";
+
+const NAMES: [&str; 10] =
+    ["pass", "pwd", "secret", "token", "_key", "-key", "apikey", "accesskey", "credential", "community"];
+
+/// Endings of names that only look like those of secrets.
+const HARMLESS: [&str; 5] = ["file", "operation_key", "transition-key", "--no-password", "password_encryption"];
+
+const SIGNS: [&str; 6] = ["<nvpair", "<recipient", "@value=", "description=", "scram-sha-256$", "bearer "];
+
+/// Whether a parameter, option or variable of this name holds a secret.
+pub(crate) fn is_secret(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    NAMES.iter().any(|it| name.contains(it)) && !HARMLESS.iter().any(|it| name.ends_with(it))
+}
+
+/// Whether it holds a shell command.
+pub(crate) fn is_command(name: &str) -> bool {
+    name.to_ascii_lowercase().ends_with("command")
+}
+
+/// The secrets that are known, as from the CIB and a password file.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Secrets(Vec<String>);
+
+impl Secrets {
+    /// A short value would match other words, and so give itself away.
+    pub(crate) fn add(&mut self, name: &str, value: &str) {
+        if value.len() >= if is_secret(name) { 6 } else { 12 } {
+            self.0.push(value.to_owned());
+            self.0.sort_by_key(|it| std::cmp::Reverse(it.len()));
+        }
+    }
+
+    /// Adds those of a `.pgpass`.
+    pub(crate) fn add_password_file(&mut self, text: &str) {
+        for line in text.lines().filter(|line| !line.starts_with('#')) {
+            let line = line.replace("\\\\", "\0").replace("\\:", "\x01");
+            if let Some(password) = line.split(':').nth(4) {
+                self.add("password", &password.replace('\0', "\\").replace('\x01', ":"));
+            }
+        }
+    }
+
+    /// One message of a log, which may have several lines, or one value.
+    pub(crate) fn hide(&self, message: &str) -> String {
+        let mut shown = match danger_in(message) {
+            Some(at) => format!("{} {HIDDEN}", message[..at].trim_end()),
+            None => message.to_owned(),
+        };
+        for secret in &self.0 {
+            // The cut may have left its beginning.
+            if let Some(at) = message.find(secret).filter(|_| !shown.contains(secret)) {
+                shown = format!("{}{HIDDEN}", shown.get(..at).unwrap_or(&shown).trim_end_matches(HIDDEN));
+            }
+            shown = shown.replace(secret, HIDDEN);
+        }
+        shown.split_inclusive(char::is_whitespace).map(hide_in_word).collect()
+    }
+
+    /// A program's output, in which an indented line continues the one before.
+    pub(crate) fn hide_in_output(&self, text: &str) -> String {
+        let lines: Vec<_> = text.lines().collect();
+        lines.chunk_by(|_, next| next.starts_with([' ', '\t'])).map(|it| self.hide(&it.join("\n")) + "\n").collect()
+    }
+}
+
+fn hide_in_word(word: &str) -> String {
+    if let Some((scheme, _)) = word.split_once("://") {
+        return format!("{scheme}://{HIDDEN}{}", &word[word.trim_end().len()..]);
+    }
+    let mut digits = word.split(|c: char| !c.is_ascii_hexdigit());
+    match digits.find(|digits| digits.len() >= 32) {
+        Some(digest) => hide_in_word(&word.replace(digest, HIDDEN)),
+        None => word.to_owned(),
+    }
+}
+
+/// The first byte that may belong to a secret.
+fn danger_in(message: &str) -> Option<usize> {
+    let lower = message.to_ascii_lowercase();
+    let is_of_name = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
+    let signs = SIGNS.iter().filter_map(|sign| Some(lower.find(sign)? + sign.len()));
+    // The controller says which change has aborted a transition.
+    let change = lower.find(" doing ").and_then(|at| Some(at + lower[at..].find('=')? + 1));
+    let (mut end, mut named) = (0, None);
+    for piece in lower.split_inclusive(|c| !is_of_name(c)) {
+        let name = piece.trim_end_matches(|c| !is_of_name(c));
+        if is_followed_by_value(name, &lower[end + name.len()..]) {
+            named = Some(end + name.len());
+            break;
+        }
+        end += piece.len();
+    }
+    signs.chain(change).chain(named).min()
+}
+
+fn is_followed_by_value(name: &str, rest: &str) -> bool {
+    let is_secret = is_secret(name);
+    if !is_secret && !is_command(name) {
+        return false;
+    }
+    let is_quoted = rest.starts_with(['"', '\'']);
+    let next = rest[usize::from(is_quoted)..].trim_start();
+    // Corosync's token is a time.
+    let value = next.trim_start_matches(['=', ':', ' ']).split_whitespace().next().unwrap_or_default();
+    if name == "token" && value.trim_end_matches(|c: char| c.is_ascii_punctuation()).parse::<u16>().is_ok() {
+        return false;
+    }
+    let begins = ["=", "'", "\"", "e'", "u&'", "$", "to '", "changed to", "was:"];
+    name.starts_with('-')
+        || begins.iter().any(|it| next.starts_with(it))
+        || (next.starts_with(':') && (is_secret || is_quoted))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_is_hidden_however_it_is_quoted() {
+        for message in [
+            "parameter \"primary_conninfo\" changed to \"host=a password='x hush'\"",
+            "STATEMENT:  ALTER ROLE app WITH PASSWORD\n\t'hush'",
+            "STATEMENT:  create role app password $$hush$$",
+            "STATEMENT:  ALTER SYSTEM SET archive_command TO 'put -u a:hush'",
+            "DETAIL:  The failed archive command was: curl -u a:hush",
+            "parameter \"restore_command\" changed to \"get -p hush\"",
+            "invalid value for parameter \"archive_command\": \"hush\"",
+            "could not execute command \"get hush\": no",
+            "Connection matched pg_hba.conf line 5: \"host all all all ldap ldapbindpasswd=hush\"",
+            "env AWS_SECRET_ACCESS_KEY=hush wal-g",
+            "pgbackrest --repo1-cipher-pass hush restore",
+            "fence agent said {\"apikey\": \"hush\"}",
+            "cannot reach postgresql://app:hush@db/shop today",
+            "++ <nvpair id=\"a\" value=\"hush\" name=\"x\"/>",
+            "+  /cib/configuration/resources/primitive[@id='f']/nvpair[@id='f-x']:  @value=first\nhush",
+            "Transition 4 aborted by f-x doing modify x=hush: Configuration change",
+            "token=1hush",
+            "für größere PASSWORD 'hush'",
+        ] {
+            let shown = Secrets::default().hide(message);
+            assert!(!shown.contains("hush") && shown.contains(HIDDEN), "{shown}");
+        }
+    }
+
+    #[test]
+    fn what_explains_a_failure_stays() {
+        for message in [
+            "[TOTEM ] A processor failed, forming new configuration: token timed out (1000ms)",
+            "pcs cluster config update totem token=1000",
+            "FATAL:  password authentication failed for user \"app\"",
+            "LOG:  archive command failed with exit code 1",
+            "restored log file \"000000020000000000000005\" from archive",
+            "@operation_key=pgsql_start_0, @transition-key=3:4:0",
+            "passfile=/var/lib/postgresql/.pgpass, and no command: it has ended",
+        ] {
+            assert_eq!(Secrets::default().hide(message), message);
+        }
+    }
+
+    #[test]
+    fn a_known_secret_and_a_digest_are_hidden_anywhere() {
+        let mut secrets = Secrets::default();
+        secrets.add_password_file("# a:b:c:d:comment\n*:*:*:app:hu\\:sh\\\\1\n");
+        secrets.add("passwd", "hush token=1x");
+        assert_eq!(
+            secrets.hide("role \"hu:sh\\1\" does not exist, comment"),
+            "role \"********\" does not exist, comment"
+        );
+        assert_eq!(secrets.hide("said hush token=1x"), "said ********");
+        assert_eq!(secrets.hide("was f2317cad3d54cec5d7d7aa7d0bf35cf8 vs."), "was ******** vs.");
+        assert_eq!(secrets.hide_in_output("! x_command = 'a\n  hush'\nnext\n"), "! x_command ********\nnext\n");
+    }
+}
