@@ -2,6 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use super::machine;
 use super::runner::{Call, Runner, soon};
@@ -10,11 +11,12 @@ use crate::instance::files::{pidfile, settings};
 use crate::instance::installation::{self, Paths};
 use crate::instance::process::{environment, processes};
 use crate::instance::{Instance, unit};
+use crate::operator::course;
 use crate::operator::error::{Error, refused};
 use crate::operator::options::absolute;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::configuration::{has_secrets, without_lines};
-use crate::sys::{Owner, Program, read_text};
+use crate::sys::{Deadline, Owner, Program, read_text};
 use crate::types::{Conninfo, joined};
 
 pub(super) const SOCKETS: &str = "/var/run/postgresql";
@@ -213,12 +215,27 @@ impl Server {
         runner.run(
             "start the server",
             unit.map_or_else(|| self.pg_ctl("start"), |it| Call::of("systemctl start").arg(it)),
-        )
+        )?;
+        self.await_connections(runner);
+        Ok(())
     }
 
     pub(super) fn restart(&self, runner: &Runner) -> Result<(), Error> {
         let by_systemd = self.own_service().map(|unit| Call::of("systemctl restart").arg(unit));
-        runner.run("restart the server", by_systemd.unwrap_or_else(|| self.pg_ctl("restart")))
+        runner.run("restart the server", by_systemd.unwrap_or_else(|| self.pg_ctl("restart")))?;
+        self.await_connections(runner);
+        Ok(())
+    }
+
+    /// A unit of `Type=simple` counts as started at once. If the server never gets there, the next step says so.
+    fn await_connections(&self, runner: &Runner) {
+        let (launch, recovery) = (Deadline::after(Duration::from_secs(10)), Duration::from_secs(3600));
+        course::follow(recovery, || {
+            let (host, port) = self.socket();
+            let probe = Program::new(self.instance.program("pg_isready")).owned_by(&self.owner);
+            let is_ready = || probe.args(["-h", &host, "-p", &port.to_string()]).run(soon()).is_ok();
+            Ok(runner.is_dry() || is_ready() || (launch.has_passed() && (!self.runs() || self.is_standby())))
+        });
     }
 
     /// Stops it, and keeps systemd from starting it again.
