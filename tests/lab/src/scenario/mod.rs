@@ -405,6 +405,14 @@ pub(crate) const ALL: &[Scenario] = &[
     scenario("reinit_of_the_last_synchronous_standby", operator::reinit::of_the_last_synchronous_standby),
     scenario("broken_no_primary", operator::broken::no_primary),
     scenario("broken_nobody_may_be_promoted", operator::broken::nobody_may_be_promoted),
+    scenario("accept_loss_of_a_primary_that_was_alone", operator::accept_loss::of_a_primary_that_was_alone),
+    scenario("accept_loss_of_a_stopped_node", operator::accept_loss::of_a_stopped_node),
+    scenario("accept_loss_of_a_crashed_primary", operator::accept_loss::of_a_crashed_primary),
+    scenario("accept_loss_of_a_timeline", operator::accept_loss::of_a_timeline),
+    scenario("accept_loss_of_records_that_cannot_be_read", operator::accept_loss::of_records_that_cannot_be_read),
+    scenario("accept_loss_after_a_promotion_by_hand", operator::accept_loss::after_a_promotion_by_hand),
+    scenario("accept_loss_of_wal_that_cannot_be_read", operator::accept_loss::of_wal_that_cannot_be_read),
+    scenario("switchover_despite_findings", operator::ignoring::switchover_despite_findings),
     scenario("broken_diverged_and_refused", operator::broken::diverged_and_refused),
     scenario("broken_diverged_and_running", operator::broken::diverged_and_running),
     scenario("broken_replay_paused", operator::broken::replay_paused),
@@ -600,6 +608,12 @@ pub(crate) const ALL: &[Scenario] = &[
         example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
         ..scenario("drain_one_of_two", operator::drain::one_of_two)
     },
+    Scenario {
+        nodes: Some(two_nodes_with_a_quorum_device::NODES),
+        example: Some(two_nodes_with_a_quorum_device::EXAMPLE),
+        ..scenario("accept_loss_after_booting_alone", operator::accept_loss::after_booting_alone)
+    },
+    Scenario { spoils: true, ..scenario("report_without_secrets", operator::report::without_secrets) },
     Scenario { upgrades: true, fresh: true, ..scenario("drain_a_released_node", operator::drain::a_released_node) },
     Scenario {
         upgrades: true,

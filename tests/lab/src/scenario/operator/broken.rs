@@ -26,7 +26,10 @@ pub(crate) fn nobody_may_be_promoted(lab: &Lab) -> Verdict {
     let waiting = format!("NO PRIMARY: waiting for {primary}");
     read(lab, &here, &[&waiting])?;
     lab.wait_until_idle()?;
-    assert_says(&lab.expect(&here, "pgbaton explain", &[1])?, &["nobody may be promoted", "with: crm_attribute"])?;
+    assert_says(
+        &lab.expect(&here, "pgbaton explain", &[1])?,
+        &["nobody may be promoted", "with: pgbaton accept-loss"],
+    )?;
     lab.expect(&here, "pgbaton pause --yes", &[107])?;
     [&here, &other].iter().try_for_each(|node| lab.receive_again(node))?;
     mend(lab, &here, &[&waiting])?;

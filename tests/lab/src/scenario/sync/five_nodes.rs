@@ -5,6 +5,7 @@ use crate::error::{Result, unexpected};
 use crate::harness::sync::Rule;
 use crate::harness::{Client, Lab};
 use crate::scenario::Verdict;
+use crate::scenario::operator::accept_loss::accept;
 
 pub(crate) const NODES: &[&str] = &["srv1", "srv2", "srv3", "srv4", "srv5"];
 
@@ -45,18 +46,12 @@ pub(crate) fn power_loss_of_the_only_holder_pair(lab: &Lab) -> Verdict {
     lab.assert_no_failures()
 }
 
-/// An administrator deletes the record, and acknowledged rows are lost: it was the record alone that refused.
+/// An administrator accepts the loss of acknowledged rows: it was the record alone that refused.
 pub(crate) fn only_holder_pair_given_up(lab: &Lab) -> Verdict {
     let (client, _) = lose_the_pair(lab)?;
-
-    lab.delete_sync_record()?;
-
-    lab.wait_for_primary()?;
-    let report = lab.stop_and_tell(client)?;
-    lab.remark(format!("{} rows given up", report.missing.len()));
-    match report.missing.is_empty() {
-        true => unexpected("no row is lost, so the promotion was refused for nothing"),
-        false => report.assert_no_two_writers(),
+    match accept(lab, client, (&lab.a_standby()?, ""), &["may lack acknowledged commits"])? {
+        0 => unexpected("no row is lost, so the promotion was refused for nothing"),
+        _ => Ok(()),
     }
 }
 

@@ -1,0 +1,81 @@
+//! `pgbaton report` on a node that has a secret in every place that can hold one.
+
+use std::slice;
+
+use crate::error::Result;
+use crate::harness::Lab;
+use crate::harness::operator::assert_says;
+use crate::harness::sites::demand;
+use crate::scenario::Verdict;
+
+/// Each secret begins with `hush`.
+const IN_THE_CLUSTER: &str = r#"set -e
+    pcs resource create other ocf:pacemaker:Dummy passwd=hush01 fake=hush02-has-no-name description=hush03 --force
+    pcs resource update other passwd=hush04 fake=hush05-has-no-name
+    crm_attribute --type nodes --node "$(uname -n)" --name bmc_password --update hush06
+    attrd_updater --name api_token --update hush07
+    pcs alert create id=hook path=/bin/true options url=https://hooks.example.org/hush08
+    pcs alert recipient add hook value=hush09@example.org
+    pcs resource update pgsql clone_command='fetch -u me:hush10 %p'
+    pgbaton settings set "archive_cleanup_command=true hush11" "shop.licence=hush12" --yes
+    pgbaton settings set "archive_cleanup_command=true hush13" --yes
+    pgbaton switchover --yes --reason 'password=hush14'
+    echo '*:*:*:app:hush15' >>~postgres/.pgpass"#;
+
+const IN_THE_DATABASE: [&str; 6] = [
+    "create role app password\n'hush16' nonsense",
+    "alter system set archive_command = 'put -k hush17'",
+    "alter system set ssl_passphrase_command to 'echo hush18'",
+    "select pg_reload_conf()",
+    "create subscription s connection 'host=/nowhere password=hush19' publication p",
+    "select 'postgresql://app:hush20@db/shop, and hush15, a row'::int",
+];
+
+pub(crate) fn without_secrets(lab: &Lab) -> Verdict {
+    let here = &lab.a_standby()?;
+    let planted = lab.type_in(here, &IN_THE_CLUSTER.replace("switchover", &format!("switchover --to {here}")))?;
+    demand(planted.code == 0, format!("{planted:#?}"))?;
+    // Most are meant to fail, so that the server logs them.
+    IN_THE_DATABASE.iter().for_each(|statement| drop(lab.sql(here, statement)));
+    lab.wait_until_idle()?;
+    let found = lab.expect(here, "grep -rhoE 'hush[0-9]+' /var/log /var/lib/pacemaker/cib/cib.xml | sort -u", &[0])?;
+    demand(found.lines().count() >= 18, format!("too few secrets have reached the logs and the CIB: {found}"))?;
+
+    let epoch = lab.cib()?.epoch;
+    let files = unpacked_report(lab, here, "")?;
+    demand(lab.cib()?.epoch == epoch, "the report has changed the CIB")?;
+    let wanted = "README.txt cib.xml versions.txt crm_mon.txt pgbaton.log pacemaker.log pacemaker-detail.log pgsql/status.txt \
+                  pgsql/explain.txt pgsql/doctor.txt pgsql/history.txt pgsql/pg_controldata.txt pgsql/postgresql.log";
+    assert_says(&files, &Vec::from_iter(wanted.split_whitespace()))?;
+    let has = |file: &str, words: &str| lab.expect(here, &format!("grep -q '{words}' /tmp/report/{file}"), &[0]);
+    has("pgsql/postgresql.log", "a row")?;
+    has("pgbaton.log", "election of")?;
+    has("README.txt", "may quote rows")?;
+    has("pgsql/status.txt", "takes writes")?;
+    let saved = "--cib /tmp/report/cib.xml";
+    assert_says(&lab.expect(here, &format!("pgbaton status {saved}"), &[0])?, &[&format!("{here} is promoted")])?;
+    let explain = format!("explain --if-lost {}", lab.a_standby()?);
+    let (live, from_file) = (lab.json(here, &explain)?, lab.json(here, &format!("{explain} {saved}"))?);
+    demand(live["plan"] == from_file["plan"] && from_file["primary"] == **here, format!("{live}\n{from_file}"))?;
+
+    assert_says(&lab.expect(here, "pgbaton report -o /tmp/report.tgz", &[1])?, &["already exists"])?;
+    let earlier = unpacked_report(lab, here, "--since 30h --until 20h")?;
+    demand(!earlier.contains("pgbaton.log"), format!("it has logs of another time: {earlier}"))?;
+    let for_sos =
+        "grep -v '^#' /etc/sos/extras.d/pgbaton | sh >/tmp/sos && grep -c '^==== ' /tmp/sos && ! grep hush /tmp/sos";
+    lab.expect(here, for_sos, &[0])?;
+
+    lab.stop_services(slice::from_ref(here))?;
+    assert_says(&unpacked_report(lab, here, "")?, &["cib.xml", "pgsql/history.txt", "pgsql/pg_controldata.txt"])?;
+    has("pgsql/status.txt", "does not run on this node").map(drop)
+}
+
+/// Writes a report, which must be private and without secrets. Returns its files.
+fn unpacked_report(lab: &Lab, node: &str, options: &str) -> Result<String> {
+    lab.expect(node, &format!("rm -rf /tmp/report*; pgbaton report -o /tmp/report.tgz {options}"), &[0])?;
+    assert_says(&lab.expect(node, "stat -c '%a %U' /tmp/report.tgz", &[0])?, &["600 root"])?;
+    lab.expect(node, "mkdir /tmp/report && tar -xzf /tmp/report.tgz -C /tmp/report --strip-components=1", &[0])?;
+    let leaks = lab.type_in(node, "grep -r hush /tmp/report")?.stdout;
+    demand(leaks.is_empty(), leaks)?;
+    lab.expect(node, "cd /tmp/report && find -type f", &[0])
+}
