@@ -51,7 +51,7 @@ fn the_page_has_every_id_and_no_other() {
     assert!(unknown.is_empty(), "docs/troubleshooting.md lists IDs that no finding has: {unknown:?}");
 }
 
-/// `status` prints no IDs, so its reader searches the page for the words of a message.
+/// A reader may search the page for the words of a message.
 #[test]
 fn the_quoted_words_are_in_the_rules() {
     let (sources, page) = (sources_of_the_rules(), read(&path("docs/troubleshooting.md")));

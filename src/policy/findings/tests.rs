@@ -451,6 +451,29 @@ fn the_released_issues_keep_their_ids() {
 }
 
 #[test]
+fn the_manual_lists_the_findings_that_may_be_ignored() {
+    let page = include_str!("../../../docs/troubleshooting.md");
+    let table = page.split("| Findings | The risk |").nth(1).unwrap().split("\n\n").next().unwrap();
+    let listed: std::collections::BTreeSet<_> = table.split('`').skip(1).step_by(2).collect();
+    assert_eq!(listed, TABLE.iter().filter(|row| row.may_be_ignored).map(|row| row.id).collect());
+}
+
+#[test]
+fn only_the_named_finding_is_ignored_and_only_if_its_row_allows_that() {
+    let target = node("srv2");
+    let refusal = |changes: &[Change], ids: &[&str]| {
+        let (facts, ids) = (facts(changes), Vec::from_iter(ids.iter().map(ToString::to_string)));
+        let verdict = permit(&Findings::of(&facts).ignoring(&ids), &facts.overview, Operation::TakeOver(&target));
+        verdict.err().map(|forbidden| forbidden.0.row.id)
+    };
+    let behind: Change = |it| server(it, 1).position.end = Lsn(1 << 20);
+    assert_eq!(refusal(&[behind], &["unreplayed"]), Some("behind"));
+    assert_eq!(refusal(&[behind], &["behind"]), Some("unreplayed"));
+    assert_eq!(refusal(&[behind], &["behind", "unreplayed"]), None);
+    assert_eq!(refusal(&[|it| server(it, 1).is_paused = true], &["replay-paused"]), Some("replay-paused"));
+}
+
+#[test]
 fn the_manual_lists_every_issue() {
     let page = include_str!("../../../docs/status.md");
     let table = page.split("### All issues").nth(1).unwrap().split("\n#").next().unwrap();
