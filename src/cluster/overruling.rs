@@ -12,6 +12,8 @@ use crate::policy::election::overruling::Overruling;
 use crate::sys::{Deadline, Program, now};
 use crate::types::{NodeName, Stored};
 
+const MARK: &str = "-for-loss-on-";
+
 /// How long the ban of a killed command lasts.
 const LIFETIME: Duration = Duration::from_secs(3600);
 
@@ -45,8 +47,8 @@ pub(crate) fn apply(
 /// The id begins like that of `crm_resource --ban`, so that `status` reports it if the command is killed. It is not the
 /// same, since an administrator's own ban has to stay.
 fn ban(clone: &str, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
-    lift_ban(clone, node, deadline)?;
-    let id = ban_id(clone, node);
+    let id = format!("cli-ban-{clone}{MARK}{node}");
+    delete(&format!("//rsc_location[@id='{id}']"), deadline)?;
     let there =
         [("id", &format!("{id}-node")[..]), ("attribute", "#uname"), ("operation", "eq"), ("value", node.as_str())];
     let mut rule =
@@ -57,11 +59,8 @@ fn ban(clone: &str, node: &NodeName, deadline: Deadline) -> Result<(), ClusterEr
     Ok(tool.run(bounded(deadline)).map(drop)?)
 }
 
-/// Lets an instance start again that [`apply`] has stopped.
-pub(crate) fn lift_ban(clone: &str, node: &NodeName, deadline: Deadline) -> Result<(), ClusterError> {
-    delete(&format!("//rsc_location[@id='{}']", ban_id(clone, node)), deadline)
-}
-
-fn ban_id(clone: &str, node: &NodeName) -> String {
-    format!("cli-ban-{clone}-on-{node}-for-loss")
+/// Lets the instances start again that [`apply`] has stopped.
+pub(crate) fn lift_bans(clone: &str, deadline: Deadline) -> Result<(), ClusterError> {
+    let path = format!("//rsc_location[starts-with(@id, 'cli-ban-{clone}{MARK}')]");
+    Ok(Program::new("cibadmin").args(["--delete-all", "--xpath", &path, "--force"]).run(bounded(deadline)).map(drop)?)
 }

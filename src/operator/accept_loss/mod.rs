@@ -8,7 +8,7 @@ use super::context::{Context, judge_all, named, no_quorum};
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused_unchanged};
 use super::options::{Options, duration};
-use crate::cluster::{decisions, overruling, scheduler, scores};
+use crate::cluster::{decisions, overruling, record, scheduler, scores};
 use crate::policy::election::overruling::Overruling;
 use crate::policy::election::scores::Scores;
 use crate::policy::findings::facts::Facts;
@@ -18,7 +18,7 @@ use crate::policy::overview::forecast::Election;
 use crate::policy::overview::loss::Loss;
 use crate::policy::overview::pacemaker::Planned;
 use crate::sys::now;
-use crate::types::{Decision, NodeName, Score};
+use crate::types::{Decision, NodeName, Score, Stored};
 use price::Price;
 
 /// How long a start, a stop or a promotion that is under way is waited for.
@@ -126,13 +126,15 @@ impl Plan {
         Ok(Some(Plan { context, facts, loss, promoted }))
     }
 
-    /// A stop comes alone, since only then is the final position known. Adds the nodes that it has stopped.
-    fn apply(&self, stopped: &mut Vec<NodeName>) -> Result<(), Error> {
+    /// A stop comes alone, since only then is the final position known.
+    fn apply(&self) -> Result<(), Error> {
         let Context { cluster, definition, options, out, .. } = &self.context;
         let stop = self.loss.overrulings().find(|it| matches!(it, Overruling::Stop(..)));
         for change in self.loss.overrulings().filter(|it| stop.is_none_or(|stop| stop == *it)) {
-            if let Overruling::Stop(node, _) = change {
-                stopped.push(node.clone());
+            // The record may be all that knows of the lost primary's timeline, whose ID must not be used again.
+            let used = self.facts.overview.durable.highest_timeline();
+            if let (Overruling::Remove(Stored::Record), Some(timeline)) = (change, used) {
+                record::announce(cluster, timeline, options.deadline(5))?;
             }
             overruling::apply(cluster, &definition.clone, change, options.deadline(10))?;
             out.step(&price::change_in_words(change));
@@ -161,22 +163,23 @@ fn is_busy(context: &Context, overview: &Overview) -> Result<bool, Error> {
 /// refusals are overruled as long as they cost no more.
 fn carry_out(plan: Plan, arguments: &Arguments) -> Result<NodeName, Error> {
     let Context { options, definition, out, .. } = &plan.context;
-    let (mut stopped, mut primary, mut awaited) = (Vec::new(), None, "a promotion".to_owned());
-    plan.apply(&mut stopped).map_err(|error| Exit::Attention.because(format!("{error}; repeat the command")))?;
+    let (mut is_lifted, mut primary, mut awaited) = (false, None, "a promotion".to_owned());
+    plan.apply().map_err(|error| Exit::Attention.because(format!("{error}; repeat the command")))?;
     let can_write = course::follow(arguments.wait, || {
         let now = plan.context.again()?.overview(options.deadline(5))?;
         let Some(leader) = now.leader().filter(|it| it.doing.is_none() && !it.has_failed) else {
             if let Some(next) = Plan::make(options, arguments)?.filter(|next| next.loss.is_within(&plan.loss)) {
-                next.apply(&mut stopped)?;
+                next.apply()?;
             }
             return Ok(false);
         };
         if primary.replace(leader.name.clone()).is_none() {
             out.step(&format!("{} is the primary", leader.name));
         }
-        while let Some(node) = stopped.last() {
-            overruling::lift_ban(&definition.clone, node, options.deadline(5))?;
-            stopped.pop();
+        // An earlier run may have been killed.
+        if !is_lifted {
+            overruling::lift_bans(&definition.clone, options.deadline(5))?;
+            is_lifted = true;
         }
         awaited = match now.stopped_followers().first() {
             Some(id) => format!("{id} to start"),
@@ -187,8 +190,8 @@ fn carry_out(plan: Plan, arguments: &Arguments) -> Result<NodeName, Error> {
         Ok(false)
     });
     let Some(primary) = primary.filter(|_| can_write) else {
-        let banned: String = stopped.iter().map(|node| format!("; {node} is still banned")).collect();
-        let why = format!("the loss is accepted, but clients cannot write yet: waiting for {awaited}{banned}");
+        let again = if is_lifted { "" } else { "; repeat the command" };
+        let why = format!("clients cannot write yet: waiting for {awaited}{again}");
         return Err(Exit::UnderWay.because(format!("{why}; see {} status", plan.context.program())));
     };
     out.step(&format!("clients can write on {primary}"));

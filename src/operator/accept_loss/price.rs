@@ -64,7 +64,9 @@ impl<'a> Price<'a> {
             Some(claim) => line(
                 Tone::Plain,
                 "acknowledged",
-                &format!("no such commit is lost, unless a standby has lost WAL: each is on {claim}"),
+                &format!(
+                    "no synchronous commit is lost, since each is on {claim}; those with synchronous_commit = local or off may be"
+                ),
             ),
             None => line(
                 Tone::Error,
@@ -110,8 +112,10 @@ impl<'a> Price<'a> {
         }
         let given_up = self.loss.given_up.iter().map(|(node, beyond)| self.beyond_in_words(node, *beyond));
         all.extend(given_up.map(|text| format!("given up: {text}")));
-        let acknowledged = if self.loss.covered_by.is_some() { "are not lost" } else { "may be lost" };
-        all.push(format!("acknowledged commits {acknowledged}"));
+        let is_covered = self.loss.covered_by.is_some();
+        all.push(
+            if is_covered { "no synchronous commit is lost" } else { "acknowledged commits may be lost" }.to_owned(),
+        );
         all
     }
 

@@ -55,7 +55,10 @@ pub(crate) enum Refusal {
     NoInstance,
     #[error("{0} runs no instance; name another node, or none")]
     NoVoter(NodeName),
-    #[error("the position of {0} is not known here; wait for its server, or run the command there")]
+    #[error(
+        "the position of {0} is not known here; wait for its server, stop it, or see \"WAL cannot be read\" in \
+        pgbaton-election(7)"
+    )]
     UnknownPosition(String),
     /// The election's words.
     #[error("{0}")]
@@ -95,6 +98,12 @@ impl Loss {
             let Some(overruling) = Overruling::of(&verdict, &candidate).filter(is_new) else {
                 return Err(Refusal::Stands(words));
             };
+            // An instance that has just been started will tell for itself.
+            if let Overruling::GiveUp(node, _) = &overruling {
+                if election.unknown().contains(&node) {
+                    return Err(Refusal::UnknownPosition(node.to_string()));
+                }
+            }
             suppose(&overruling, &mut now.0, &mut now.1);
             refusals.push((words, overruling));
         };
@@ -116,14 +125,26 @@ impl Loss {
 
     /// Whether consent to `accepted` covers this: no less survives, and no node has returned that could help.
     pub(crate) fn is_within(&self, accepted: &Loss) -> bool {
-        let is_online = |it: &&Member| it.presence == Presence::Online;
-        let was_online =
-            |it: &Member| accepted.afterwards.0.status.member(it.name.as_str()).filter(is_online).is_some();
+        let is_new = |it: &Member| match accepted.afterwards.0.status.member(it.name.as_str()) {
+            Some(was) => {
+                it.presence == Presence::Online
+                    && (was.presence != it.presence || (was.role.is_none() && it.role.is_some()))
+            }
+            None => true,
+        };
+        let was_shown = |it: &Overruling| match it {
+            Overruling::Stop(node, _) => {
+                accepted.overrulings().any(|shown| matches!(shown, Overruling::Stop(same, _) if same == node))
+                    || accepted.given_up.contains(&(node.clone(), Beyond::OwnTimeline))
+            }
+            Overruling::GiveUp(..) | Overruling::Reinstate(_) | Overruling::Remove(_) => true,
+        };
         // Positions on different timelines say nothing about each other's commits.
         self.survives.timeline == accepted.survives.timeline
             && self.survives >= accepted.survives
             && (self.covered_by.is_some() || accepted.covered_by.is_none())
-            && self.afterwards.0.status.members.iter().filter(is_online).all(was_online)
+            && !self.afterwards.0.status.members.iter().any(is_new)
+            && self.overrulings().all(was_shown)
     }
 
     fn holders(&self, before: &Overview, published: &Published) -> Vec<(NodeName, Beyond)> {
@@ -145,8 +166,6 @@ impl Loss {
                 (Vote::At(_), _) => None,
                 (_, Some(until)) if until > self.survives => Some(Beyond::Until(until)),
                 (Vote::Void, _) => Some(Beyond::Replaced),
-                // The last primary has had every commit, and so has told where they end.
-                (_, Some(_)) if durable.record.as_ref().is_some_and(|it| it.primary == member.name) => None,
                 _ => Some(Beyond::Unknown),
             }
         };
@@ -251,7 +270,7 @@ mod tests {
     use crate::policy::election::candidacy::Disqualification;
     use crate::policy::overview::facts::Silence;
     use crate::policy::overview::sample::{Change, changed, node, server, stop, two_of_three};
-    use crate::types::{Newer, Timeline};
+    use crate::types::{Newer, Role, Timeline};
 
     fn at(bytes: u64) -> Position {
         Position { timeline: Timeline(8), end: Lsn((1 << 30) + bytes) }
@@ -344,6 +363,14 @@ mod tests {
         assert_eq!(steps(&wished), [Overruling::Remove(Stored::Record), Overruling::Reinstate(node("srv3"))]);
         assert_eq!(wished.given_up, ["srv1", "srv2"].map(|name| (node(name), Beyond::Unknown)));
         assert!(!wished.is_within(&usual) && !usual.is_within(&wished));
+    }
+
+    #[test]
+    fn the_wal_of_an_instance_that_is_starting_is_not_given_up() {
+        let starting: Change = |it| {
+            (it.status.members[0].presence, it.status.members[0].role) = (Presence::Online, Some(Role::Standby));
+        };
+        assert_eq!(plan(&[stopped_with_more, starting]).unwrap_err(), Refusal::UnknownPosition("srv1".to_owned()));
     }
 
     #[test]

@@ -163,10 +163,12 @@ pub(crate) fn of_a_timeline(lab: &Lab) -> Verdict {
     lab.switch_over_to(second)?;
     client.wait_for_rows(ROWS)?;
     lab.stop_standby(first)?;
+    let lost_timeline = lab.timeline(second)?;
     lose_for_good(lab, second)?;
     lab.wait_until("the fencing", LIMIT, |state| state.promoted.is_empty())?;
     lab.standby_mode(away, false)?;
-    expect_loss(accept(lab, client, (away, ""), &["was the primary on timeline"])?)
+    expect_loss(accept(lab, client, (away, ""), &["was the primary on timeline"])?)?;
+    demand(lab.timeline(away)? > lost_timeline, "the lost primary's timeline ID is used again")
 }
 
 /// Somebody has lost patience, and the rows written since then are to stay.
