@@ -12,7 +12,6 @@ use serde_json::{Map, Value, json};
 use super::absence::{Examined, Handover, Resources};
 use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
-use super::ignoring;
 use super::options::{Options, duration};
 use super::output::Tone;
 use super::pgbouncer::plan::Pausing;
@@ -30,7 +29,6 @@ const MISWIRED: &str = "a device that is wired wrongly resets another machine, w
 /// Prove that fencing resets a node and no other, and that the node returns
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  pgbaton drill srv2")]
-#[command(arg = ignoring::option())]
 pub(super) struct Arguments {
     /// The node to fence; not this one
     node: String,

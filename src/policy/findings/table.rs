@@ -104,7 +104,7 @@ pub(crate) static TABLE: &[Row] = &[
     issue("disabled", leftovers::restore_or_target_role, "no unfinished restore, and no target-role against a primary")
         .forbids(&[TakeOver, Promote, Leave, GiveUp]),
     issue("disabled", instances::restore_unknown_to_cib, "no unfinished restore, and no target-role against a primary"),
-    issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]).unless_ignored(),
+    issue_under(CONSTRAINTS, "constraint", leftovers::constraints).forbids(&[Demote, Leave]),
     obstacle("banned", leftovers::bans).with(FirstOfNode).forbids(&[TakeOver, Restart, Clone, Change, Restore]),
     obstacle("unpromotable", leftovers::bans_of_the_primary).forbids(&[TakeOver, Restore]),
     issue("pgbouncer-paused", leftovers::pgbouncer, "no pause or checkpoint for PgBouncer under way"),

@@ -5,7 +5,7 @@ use crate::harness::operator::assert_says;
 use crate::harness::sites::demand;
 use crate::scenario::Verdict;
 
-/// The primary has to go, although its files would not let it return, and a colleague's ban is still there.
+/// The primary has to go, although its files would not let it return.
 pub(crate) fn switchover_despite_findings(lab: &Lab) -> Verdict {
     let [old, new, banned] = &lab.cast()?;
     let client = lab.writing_client()?;
@@ -19,25 +19,21 @@ pub(crate) fn switchover_despite_findings(lab: &Lab) -> Verdict {
 
     let switchover = format!("pgbaton switchover --to {new} --yes --reason 'dying disk'");
     lab.configure(old, "shared_preload_libraries = 'missing'")?;
-    says(&switchover, 107, &["[constraint, which --ignore overrules]"])?;
-    says(&format!("{switchover} --ignore constraint"), 107, &["[next-start, which --ignore overrules]"])?;
+    says(&format!("{switchover} --ignore next-start"), 107, &["[constraint]; next:"])?;
+    lab.change(&["crm_resource", "-r", "pgsql-clone", "--clear"])?;
+    says(&format!("{switchover} --ignore behind"), 107, &["[next-start, which --ignore overrules]"])?;
     says(&format!("{switchover} --ignore node-unclean"), 64, &["cannot be ignored"])?;
-    let both = format!("{switchover} --ignore constraint,next-start");
+    let both = format!("{switchover} --ignore behind,next-start");
     let before = lab.json(old, "history")?["overruled"].clone();
-    says(&format!("{both} --dry-run"), 0, &["ignored [constraint]", "ignored [next-start]"])?;
+    says(&format!("{both} --dry-run"), 0, &["ignored [next-start]"])?;
     demand(lab.json(old, "history")?["overruled"] == before, "a refusal or a dry run is in the history")?;
 
     // It does not end well for the old primary, as announced.
     assert_says(&lab.expect(old, &format!("{both} --wait 25s"), &[1, 124])?, &[&format!("{new} takes writes")])?;
     lab.assert_primary(new)?;
-    let entry = [
-        &format!("root@{old} ran switchover --to {new}: dying disk")[..],
-        "ignored [next-start]",
-        "ignored [constraint]",
-    ];
+    let entry = [&format!("root@{old} ran switchover --to {new}: dying disk")[..], "ignored [next-start]"];
     says("pgbaton history", 0, &entry)?;
     lab.configure(old, "").or_else(|_| lab.clean_up_failures())?;
-    lab.clear_moves()?;
     client.wait_for_rows(50)?;
     client.stop()?.assert_nothing_lost()
 }
