@@ -9,7 +9,7 @@ use crate::policy::secrets::{HIDDEN, Secrets, is_command, is_secret};
 use crate::types::{SharedSettings, is_false, is_true};
 
 /// Another agent may call a secret anything, so only these of its parameters are kept, and those of the fencer (`pcmk_`).
-const KEPT: [&str; 18] = [
+const KEPT: [&str; 21] = [
     "ip",
     "cidr_netmask",
     "nic",
@@ -26,6 +26,9 @@ const KEPT: [&str; 18] = [
     "directory",
     "fstype",
     "host_list",
+    "hostlist",
+    "hostname",
+    "nodename",
     "server",
     "OCF_CHECK_LEVEL",
 ];
@@ -45,6 +48,7 @@ enum Of {
 pub(crate) fn without_secrets(cib: &Cib, secrets: &mut Secrets) -> Cib {
     let (mut copy, own) = (cib.clone(), cib.resources());
     hide_values(&mut copy.root, (Of::Cluster, false), &own, secrets);
+    cib.root.all("node").iter().for_each(|node| secrets.forget(node.get("uname")));
     // Only now are all secrets known that an exit reason or a comment may quote.
     copy.root.edit(&mut |element| {
         for name in ["value", "exit-reason", "options"] {
@@ -71,7 +75,11 @@ fn hide_values(element: &mut Element, (mut of, is_parameter): (Of, bool), own: &
         _ => {}
     }
     let is_hidden = match element.tag.as_str() {
-        "nvpair" => is_private(&name, is_parameter && of == Of::OtherAgent),
+        "nvpair" => {
+            // A resource may be called `keycloak`.
+            let without_resource = own.iter().fold(name.clone(), |name, id| name.replace(&format!("-{id}"), "-"));
+            is_private(if is_parameter { &name } else { &without_resource }, is_parameter && of == Of::OtherAgent)
+        }
         tag => tag == "recipient",
     };
     if is_hidden && !value.is_empty() {

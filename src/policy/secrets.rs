@@ -6,7 +6,8 @@
 //! |---|---|
 //! | a [secret's name](is_secret) that is assigned, or is an option | `password=`, `PASSWORD '`, `--token`, `"x_key" changed to` |
 //! | a shell command's name, since that takes credentials in any form | `archive_command =`, `command was:` |
-//! | one of [`SIGNS`] | a change of the CIB in Pacemaker's log |
+//! | the name of an extension's parameter | `parameter "shop.licence"` |
+//! | a value of the CIB in Pacemaker's log, or one of [`SIGNS`] | `@value=`, `IDENTIFIED BY` |
 //!
 //! Single words are hidden too: the secrets that are known, the rest of a URI, and MD5 digests, from which a password
 //! could be guessed. Unlike in the debug log, a mere mention hides nothing: `token timed out` is what a reader looks for.
@@ -19,7 +20,27 @@ const NAMES: [&str; 10] =
 /// Endings of names that only look like those of secrets.
 const HARMLESS: [&str; 5] = ["file", "operation_key", "transition-key", "--no-password", "password_encryption"];
 
-const SIGNS: [&str; 6] = ["<nvpair", "<recipient", "@value=", "description=", "scram-sha-256$", "bearer "];
+/// A syntax error may quote a password. The parameter `settings` may have any extension's.
+const SIGNS: [&str; 7] =
+    ["<recipient", "description=", "scram-sha-256$", "bearer ", "identified by", "at or near", "settings="];
+
+/// What stands before a value of the CIB in Pacemaker's logs.
+const CHANGES: [&str; 2] = [" value=", "@value="];
+
+/// How the names of those attributes begin or end by which a failover is understood.
+const PLAIN_BEGINNINGS: [&str; 3] = ["master-", "fail-count-", "last-failure-"];
+const PLAIN_ENDINGS: [&str; 10] = [
+    "-state",
+    "target-role",
+    "standby",
+    "maintenance",
+    "maintenance-mode",
+    "is-managed",
+    "-record",
+    "-sync",
+    "-lacks",
+    "-left",
+];
 
 /// Whether a parameter, option or variable of this name holds a secret.
 pub(crate) fn is_secret(name: &str) -> bool {
@@ -45,11 +66,18 @@ impl Secrets {
         }
     }
 
+    /// For a value that is public after all, such as a node's name.
+    pub(crate) fn forget(&mut self, value: &str) {
+        self.0.retain(|it| it != value);
+    }
+
     /// Adds those of a `.pgpass`.
     pub(crate) fn add_password_file(&mut self, text: &str) {
         for line in text.lines().filter(|line| !line.starts_with('#')) {
             let line = line.replace("\\\\", "\0").replace("\\:", "\x01");
-            if let Some(password) = line.split(':').nth(4) {
+            let fields: Vec<_> = line.split(':').collect();
+            // To hide a name in all paths and messages would give such a password away.
+            if let Some(password) = fields.get(4).filter(|it| **it != fields[3] && **it != "postgres") {
                 self.add("password", &password.replace('\0', "\\").replace('\x01', ":"));
             }
         }
@@ -94,8 +122,8 @@ fn danger_in(message: &str) -> Option<usize> {
     let lower = message.to_ascii_lowercase();
     let is_of_name = |c: char| c.is_ascii_alphanumeric() || "_-.".contains(c);
     let signs = SIGNS.iter().filter_map(|sign| Some(lower.find(sign)? + sign.len()));
-    // The controller says which change has aborted a transition.
-    let change = lower.find(" doing ").and_then(|at| Some(at + lower[at..].find('=')? + 1));
+    // A statement that has failed may have any syntax.
+    let statement = lower.find("statement").and_then(|at| Some(at + lower[at..].find("password")? + "password".len()));
     let (mut end, mut named) = (0, None);
     for piece in lower.split_inclusive(|c| !is_of_name(c)) {
         let name = piece.trim_end_matches(|c| !is_of_name(c));
@@ -105,7 +133,39 @@ fn danger_in(message: &str) -> Option<usize> {
         }
         end += piece.len();
     }
-    signs.chain(change).chain(named).min()
+    signs.chain(statement).chain(value_of_cib(&lower)).chain(value_of_extension(&lower)).chain(named).min()
+}
+
+/// Where PostgreSQL's message about an extension's parameter goes on. Its name need not say that it holds a secret.
+fn value_of_extension(message: &str) -> Option<usize> {
+    // `jsonlog` and `csvlog` escape the quotes.
+    let is_quote = |c: char| c == '"' || c == '\\';
+    message.match_indices("parameter ").find_map(|(at, word)| {
+        let quoted = message[at + word.len()..].strip_prefix(is_quote)?.trim_start_matches(is_quote);
+        let name = quoted.split(is_quote).next()?;
+        name.contains('.').then(|| message.len() - quoted.len() + name.len())
+    })
+}
+
+/// Where a change of the CIB has its value, unless the attribute is known to hold no secret.
+fn value_of_cib(message: &str) -> Option<usize> {
+    let between = |begin: &str, end: char| Some(message.split_once(begin)?.1.split_once(end)?.0);
+    // The controller says which change has aborted a transition.
+    let of_controller = message.find(" doing ").and_then(|at| Some(at + message[at..].find('=')? + 1));
+    let name = match of_controller {
+        Some(at) => message[..at - 1].rsplit(' ').next(),
+        None => between(" name=\"", '"').or_else(|| between("nvpair[@id='", '\'')),
+    };
+    let is_plain = |name: &str| {
+        let begins = |it: &&str| name.starts_with(it) || (name.starts_with("status-") && name.contains(it));
+        PLAIN_BEGINNINGS.iter().any(begins) || PLAIN_ENDINGS.iter().any(|it| name.ends_with(it))
+    };
+    if name.is_some_and(is_plain) && message.matches("nvpair").count() <= 1 {
+        return None;
+    }
+    let is_of_cib = message.contains("nvpair") || message.contains("/cib/");
+    let of_difference = CHANGES.iter().filter(|_| is_of_cib).filter_map(|it| Some(message.find(it)? + it.len()));
+    of_difference.chain(of_controller).min()
 }
 
 fn is_followed_by_value(name: &str, rest: &str) -> bool {
@@ -113,6 +173,8 @@ fn is_followed_by_value(name: &str, rest: &str) -> bool {
     if !is_secret && !is_command(name) {
         return false;
     }
+    // As in `jsonlog`.
+    let rest = rest.chars().take(64).collect::<String>().replace("\\n", " ").replace("\\t", " ").replace('\\', "");
     let is_quoted = rest.starts_with(['"', '\'']);
     let next = rest[usize::from(is_quoted)..].trim_start();
     // Corosync's token is a time.
@@ -150,6 +212,12 @@ mod tests {
             "+  /cib/configuration/resources/primitive[@id='f']/nvpair[@id='f-x']:  @value=first\nhush",
             "Transition 4 aborted by f-x doing modify x=hush: Configuration change",
             "token=1hush",
+            r#"{"message":"parameter \"archive_command\" changed to \"put hush\""}"#,
+            "STATEMENT:  ALTER USER app PASSWORD hush;",
+            "ERROR:  syntax error at or near \"hush\"",
+            "parameters  pgport=5432 settings=shop.licence = 'hush'",
+            "LOG:  parameter \"shop.licence\" changed to \"hush\"",
+            r#"{"message":"invalid value for parameter \"shop.licence\": \"hush\""}"#,
             "für größere PASSWORD 'hush'",
         ] {
             let shown = Secrets::default().hide(message);
@@ -165,6 +233,9 @@ mod tests {
             "FATAL:  password authentication failed for user \"app\"",
             "LOG:  archive command failed with exit code 1",
             "restored log file \"000000020000000000000005\" from archive",
+            "++ <nvpair id=\"a-target-role\" name=\"target-role\" value=\"Stopped\"/>",
+            "+  /cib/status/node_state[@id='1']/nvpair[@id='status-1-master-pgsql']:  @value=1001",
+            "Transition 4 aborted by status-1-master-pgsql doing modify master-pgsql=-1: Transient attribute change",
             "@operation_key=pgsql_start_0, @transition-key=3:4:0",
             "passfile=/var/lib/postgresql/.pgpass, and no command: it has ended",
         ] {

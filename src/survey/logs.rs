@@ -11,7 +11,7 @@ use flate2::read::MultiGzDecoder;
 
 use crate::instance::Instance;
 use crate::policy::log_time::Calendar;
-use crate::sys::{Deadline, Owner, Program, open_untrusted, read_as};
+use crate::sys::{Deadline, Owner, Program, ProgramError, open_untrusted, read_as};
 use crate::types::{Moment, size};
 
 /// The most that is kept of one log. The end of the span counts most.
@@ -64,22 +64,32 @@ impl Span {
     /// What these programs have sent to syslog.
     pub(crate) fn of_syslog(&self, tags: &[String]) -> Log {
         // A journal may be volatile, or too small for the span.
-        let journal = self.of_journal(tags).unwrap_or_default();
+        let journal = self.of_journal(tags);
         let has_tag = |message: &str| {
             let mut words = message.split_whitespace().take(6);
             words.any(|word| tags.iter().any(|tag| word.split(['[', ':']).next() == Some(tag)))
         };
         let file = ["/var/log/syslog", "/var/log/messages"].into_iter().map(Path::new).find(|file| file.exists());
         let of_file = self.read(&file.map(with_rotated).unwrap_or_default(), &has_tag);
-        if of_file.messages.len() > journal.messages.len() { of_file } else { journal }
+        let (mut longer, other) =
+            if of_file.messages.len() > journal.messages.len() { (of_file, journal) } else { (journal, of_file) };
+        if other.messages.is_empty() {
+            longer.gaps.extend(other.gaps);
+        }
+        longer
     }
 
-    fn of_journal(&self, tags: &[String]) -> Option<Log> {
+    fn of_journal(&self, tags: &[String]) -> Log {
         let (since, until) =
             (format!("--since=@{}", self.times.start().0), format!("--until=@{}", self.times.end().0 + 1));
         let tool = Program::new("journalctl").args(["--quiet", "--utc", "--output=short-iso-precise", &since, &until]);
         let tool = tool.args(["--reverse", &format!("--lines={JOURNAL_ENTRIES}")]);
-        let text = tool.args(tags.iter().map(|tag| format!("--identifier={tag}"))).run(self.deadline).ok()?;
+        let tool = tool.args(tags.iter().map(|tag| format!("--identifier={tag}")));
+        let text = match tool.run(self.deadline.at_most(self.deadline.remaining() / 2)) {
+            Ok(text) => text,
+            Err(ProgramError::Start { .. }) => return Log::default(),
+            Err(error) => return Log { gaps: vec![error.to_string()], ..Log::default() },
+        };
         let (lines, mut log) = (Vec::from_iter(text.lines()), Log::default());
         let messages: Vec<_> = lines.chunk_by(|_, next| next.starts_with(' ')).collect();
         if messages.len() >= JOURNAL_ENTRIES {
@@ -88,7 +98,7 @@ impl Span {
             ));
         }
         messages.into_iter().rev().for_each(|message| log.add(message.join("\n")));
-        Some(log)
+        log
     }
 
     /// These files, with what logrotate has made of them.
@@ -96,21 +106,26 @@ impl Span {
         self.read(&Vec::from_iter(files.iter().flat_map(|file| with_rotated(Path::new(file)))), &|_| true)
     }
 
-    /// What the server writes until its logging collector runs, and what that writes.
+    /// What the server writes until its logging collector runs.
     pub(crate) fn of_server(&self, instance: &Instance) -> Log {
+        let mut files = with_rotated(instance.log_file());
+        // That of a major upgrade quotes the schema, with the passwords of roles and subscriptions.
+        files.retain(|file| !file.to_string_lossy().contains(".upgrade"));
+        self.read(&files, &|_| true)
+    }
+
+    /// The logging collector's files. Their directory may have others.
+    pub(crate) fn of_collector(&self, instance: &Instance) -> Log {
         let data = instance.data_directory();
         let listed =
             self.user.as_ref().and_then(|user| read_as(&data.join("current_logfiles"), user, 8192, self.deadline).ok());
         let listed = String::from_utf8_lossy(&listed.unwrap_or_default()).into_owned();
         let current =
             data.join(listed.lines().find_map(|line| line.split_once(' ')).map_or("log/x.log", |(_, path)| path));
-        let mut files = with_rotated(instance.log_file());
-        // That of a major upgrade quotes the schema, with the passwords of roles and subscriptions.
-        files.retain(|file| !file.to_string_lossy().contains(".upgrade"));
-        files.extend(beside(&current, |file| {
-            file == current || current.extension().is_some_and(|it| file.extension() == Some(it))
-        }));
-        self.read(&files, &|_| true)
+        let ending = format!(".{}", current.extension().unwrap_or_default().to_string_lossy());
+        let is_log = |name: &str| name.contains(".log") || (ending.len() > 1 && name.contains(&ending));
+        let is_meant = |file: &Path| file == current || is_log(&file.file_name().unwrap_or_default().to_string_lossy());
+        self.read(&beside(&current, is_meant), &|_| true)
     }
 
     fn read(&self, files: &[PathBuf], is_wanted: &dyn Fn(&str) -> bool) -> Log {

@@ -7,15 +7,15 @@ use crate::cluster::cib::{Cib, ON_DISK};
 use crate::cluster::redaction;
 use crate::instance::Instance;
 use crate::instance::files::control;
-use crate::operator::context::Context;
-use crate::operator::error::Error;
+use crate::operator::error::{Error, Exit};
 use crate::operator::options::Options;
 use crate::policy::log_time::{Calendar, offset_in};
+use crate::policy::overview::facts::Source;
 use crate::policy::secrets::Secrets;
 use crate::survey::logs::{Log, Span};
 use crate::survey::snapshot::Snapshot;
 use crate::sys::{Deadline, Program, calendar, in_time, now, read_as, read_text};
-use crate::types::{Moment, NodeName, VERSION};
+use crate::types::{Moment, NodeName, VERSION, excerpt};
 
 /// The time for one part. A disk or a daemon may hang.
 const PART: Duration = Duration::from_secs(20);
@@ -31,6 +31,7 @@ pub(super) struct Report {
     files: Vec<(String, String)>,
     /// What is missing, and why.
     pub(super) gaps: Vec<String>,
+    empty_logs: Vec<String>,
     times: RangeInclusive<Moment>,
     has_server_log: bool,
     secrets: Secrets,
@@ -42,8 +43,14 @@ impl Report {
         times: RangeInclusive<Moment>,
         has_server_log: bool,
     ) -> Result<Self, Error> {
-        let mut report =
-            Report { files: Vec::new(), gaps: Vec::new(), times, has_server_log, secrets: Secrets::default() };
+        let mut report = Report {
+            files: Vec::new(),
+            gaps: Vec::new(),
+            empty_logs: Vec::new(),
+            times,
+            has_server_log,
+            secrets: Secrets::default(),
+        };
         let cib = report.add_cib(options);
         let mut instances = Vec::new();
         if let Some(cib) = &cib {
@@ -55,9 +62,13 @@ impl Report {
                 .filter_map(|id| instance_of(cib, id))
                 .collect();
             instances.iter().for_each(|(_, instance)| report.learn_passwords(instance));
-            if options.named_resource().is_some() {
-                let meant = Context::to_look(options, options.deadline(5))?.definition.resource;
-                instances.retain(|(id, _)| *id == meant);
+            if let Some(name) = options.named_resource() {
+                instances
+                    .retain(|(id, _)| cib.definition(id).is_some_and(|it| it.resource == name || it.clone == name));
+                if instances.is_empty() {
+                    return Err(Exit::NoSuchResource
+                        .because(format!("pgbaton has no resource '{}'; leave out -r", excerpt(&name))));
+                }
             }
         }
         report.add_versions(&instances);
@@ -74,6 +85,9 @@ impl Report {
         report.add_log("pacemaker-detail.log", first, |span| span.of_files(&["/var/log/pacemaker/pacemaker.log"]));
         let corosync = ["/var/log/corosync/corosync.log", "/var/log/cluster/corosync.log"];
         report.add_log("corosync.log", first, move |span| span.of_files(&corosync));
+        if !report.empty_logs.is_empty() {
+            report.gaps.push(format!("no message of that time was found for {}", report.empty_logs.join(", ")));
+        }
         Ok(report)
     }
 
@@ -107,7 +121,11 @@ impl Report {
         // Pacemaker may hang rather than be down.
         let on_disk = || Snapshot::take(Some(ON_DISK.as_ref()), options.deadline(5));
         match Snapshot::take(None, options.deadline(5)).or_else(|why| on_disk().or(Err(why))) {
-            Ok(Snapshot { cib, .. }) => {
+            Ok(Snapshot { cib, source, .. }) => {
+                if source != Source::Live {
+                    self.gaps
+                        .push("cib.xml: Pacemaker does not answer, so it is from disk, without a status".to_owned());
+                }
                 let shown = redaction::without_secrets(&cib, &mut self.secrets).root.to_string();
                 self.files.push(("cib.xml".to_owned(), shown.replace("><", ">\n<") + "\n"));
                 Some(cib)
@@ -163,11 +181,10 @@ impl Report {
             None => self.gaps.push(format!("{name}: the instance's disk does not answer")),
         }
         if self.has_server_log {
-            let copy = instance.clone();
-            self.add_log(&format!("{id}/postgresql.log"), Some(instance), move |span| {
-                let (of_files, of_syslog) = (span.of_server(&copy), span.of_syslog(&["postgres".to_owned()]));
-                if of_syslog.messages.len() > of_files.messages.len() { of_syslog } else { of_files }
-            });
+            let (user, one, other) = (Some(instance), instance.clone(), instance.clone());
+            self.add_log(&format!("{id}/postgresql.log"), user, move |span| span.of_server(&one));
+            self.add_log(&format!("{id}/postgresql-collector.log"), user, move |span| span.of_collector(&other));
+            self.add_log(&format!("{id}/postgresql-syslog.log"), user, |span| span.of_syslog(&["postgres".to_owned()]));
         }
     }
 
@@ -193,7 +210,7 @@ impl Report {
         };
         self.gaps.extend(log.gaps.iter().map(|gap| format!("{name}: {gap}")));
         if log.messages.is_empty() {
-            return self.gaps.push(format!("{name}: no message of that time was found"));
+            return self.empty_logs.push(name.to_owned());
         }
         self.files
             .push((name.to_owned(), log.messages.iter().map(|message| self.secrets.hide(message) + "\n").collect()));

@@ -48,7 +48,7 @@ pub(crate) fn without_secrets(lab: &Lab) -> Verdict {
                   pgsql/explain.txt pgsql/doctor.txt pgsql/history.txt pgsql/pg_controldata.txt pgsql/postgresql.log";
     assert_says(&files, &Vec::from_iter(wanted.split_whitespace()))?;
     let has = |file: &str, words: &str| lab.expect(here, &format!("grep -q '{words}' /tmp/report/{file}"), &[0]);
-    has("pgsql/postgresql.log", "a row")?;
+    has("pgsql/postgresql*.log", "a row")?;
     has("pgbaton.log", "election of")?;
     has("README.txt", "may quote rows")?;
     has("pgsql/status.txt", "takes writes")?;
