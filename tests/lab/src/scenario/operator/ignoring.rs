@@ -18,8 +18,8 @@ pub(crate) fn switchover_despite_findings(lab: &Lab) -> Verdict {
     says("pgbaton status --ignore constrain", 64, &["lists the IDs"])?;
 
     let switchover = format!("pgbaton switchover --to {new} --yes --reason 'dying disk'");
-    lab.configure(old, "shared_preload_libraries = 'missing'")?;
-    says(&format!("{switchover} --ignore next-start"), 107, &["[constraint]; next:"])?;
+    says(&format!("pgbaton switchover --to {banned} --yes --ignore next-start"), 107, &["[unpromotable]"])?;
+    lab.configure(old, "max_connections = 'many'")?;
     lab.change(&["crm_resource", "-r", "pgsql-clone", "--clear"])?;
     says(&format!("{switchover} --ignore behind"), 107, &["[next-start, which --ignore overrules]"])?;
     says(&format!("{switchover} --ignore node-unclean"), 64, &["cannot be ignored"])?;

@@ -38,7 +38,8 @@ pub(crate) fn without_secrets(lab: &Lab) -> Verdict {
     // Most are meant to fail, so that the server logs them.
     IN_THE_DATABASE.iter().for_each(|statement| drop(lab.sql(here, statement)));
     lab.wait_until_idle()?;
-    let found = lab.expect(here, "grep -rhoE 'hush[0-9]+' /var/log /var/lib/pacemaker/cib/cib.xml | sort -u", &[0])?;
+    let places = format!("/var/log /var/lib/pacemaker/cib/cib.xml {}/log", lab.plan.pgdata().display());
+    let found = lab.expect(here, &format!("grep -rhoE 'hush[0-9]+' {places} | sort -u"), &[0])?;
     demand(found.lines().count() >= 18, format!("too few secrets have reached the logs and the CIB: {found}"))?;
 
     let epoch = lab.cib()?.epoch;
