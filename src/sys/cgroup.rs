@@ -1,7 +1,8 @@
 //! Control groups, which decide when systemd terminates a process.
 //!
 //! A server started from a shell is in the scope of that login. At shutdown systemd stops scopes and services at the
-//! same time, so the server would be signalled before Pacemaker has handed its role over.
+//! same time, so the server would be signalled before Pacemaker has handed its role over. One that was adopted is still
+//! in the group of its former unit, whose limits apply, and whose next start or stop may kill it.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -11,7 +12,10 @@ use super::small_file::read_text;
 /// The slice that holds the login sessions.
 const SESSIONS: &str = "/user.slice/";
 
-/// Moves these processes from a login's scope into this program's service. Returns whether any was moved.
+/// The services of Pacemaker and of Pacemaker Remote.
+const CLUSTER: &str = "/pacemaker";
+
+/// Moves these processes from a login's scope, or from another service than Pacemaker's, into this program's service. Returns whether any was moved.
 ///
 /// # Errors
 /// When the system refuses.
@@ -20,7 +24,7 @@ pub fn take_out_of_sessions(pids: &[i32]) -> io::Result<bool> {
     for pid in pids {
         // A process that has exited is in no group.
         let theirs = read_text(format!("/proc/{pid}/cgroup")).unwrap_or_default();
-        if !theirs.contains(SESSIONS) {
+        if !theirs.contains(SESSIONS) && !theirs.lines().any(is_other_service) {
             continue;
         }
         for group in moves(&read_text("/proc/self/cgroup")?, &theirs) {
@@ -29,6 +33,10 @@ pub fn take_out_of_sessions(pids: &[i32]) -> io::Result<bool> {
         }
     }
     Ok(moved)
+}
+
+fn is_other_service(group: &str) -> bool {
+    group.ends_with(".service") && !group.contains(CLUSTER)
 }
 
 fn enter(group: &Path, pid: i32) -> io::Result<()> {
@@ -42,8 +50,9 @@ fn enter(group: &Path, pid: i32) -> io::Result<()> {
 /// The groups to enter, in the hierarchies that systemd uses: the unified one, and the one named `systemd` in version 1
 /// (cgroups(7)).
 fn moves(own: &str, theirs: &str) -> Vec<PathBuf> {
-    let is_in_session = |hierarchy: &str| {
-        theirs.lines().any(|line| line.strip_prefix(hierarchy).is_some_and(|path| path.starts_with(SESSIONS)))
+    let is_astray = |hierarchy: &str, own: &str| {
+        let mut paths = theirs.lines().filter_map(|line| line.strip_prefix(hierarchy));
+        paths.any(|path| path.starts_with(SESSIONS) || (own.contains(CLUSTER) && is_other_service(path)))
     };
     let target = |line: &str| {
         let at = line.match_indices(':').nth(1)?.0 + 1;
@@ -53,7 +62,7 @@ fn moves(own: &str, theirs: &str) -> Vec<PathBuf> {
             _ if hierarchy.ends_with(":name=systemd:") => "/sys/fs/cgroup/systemd",
             _ => return None,
         };
-        let moves = is_in_session(hierarchy) && !path.starts_with(SESSIONS);
+        let moves = is_astray(hierarchy, path) && !path.starts_with(SESSIONS);
         moves.then(|| PathBuf::from(format!("{root}{path}")))
     };
     own.lines().filter_map(target).collect()
@@ -73,6 +82,8 @@ mod tests {
             assert_eq!(found.len(), expected, "{own} {theirs}");
             assert!(found.iter().all(|group| group.ends_with("system.slice/pacemaker.service")), "{found:?}");
         }
+        let (former, cron) = ("0::/system.slice/patroni.service\n", "0::/system.slice/cron.service\n");
+        assert_eq!((moves(&format!("0::{service}\n"), former).len(), moves(cron, former).len()), (1, 0));
         let of = |path: &str| format!("9:name=systemd:{path}\n4:memory:{path}\n0::{path}\n");
         assert_eq!(moves(&of(service), &of(scope)).len(), 2);
     }

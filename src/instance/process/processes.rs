@@ -45,10 +45,12 @@ pub fn take_out_of_session(instance: &Instance) {
     match moved {
         Ok(false) => {}
         Ok(true) => {
-            log::info!("this server was started in a login session; moved it to the cluster's service")
+            log::info!(
+                "this server was started in a login session, or by another unit; moved it to the cluster's service"
+            )
         }
         Err(error) => log::warn!(
-            "this server was started in a login session and will be terminated with it at node shutdown; it cannot be moved to the \
+            "this server was started in a login session, or by another unit, and may be terminated with it; it cannot be moved to the \
              cluster's service: {error}; restart it through the cluster"
         ),
     }
