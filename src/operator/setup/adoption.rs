@@ -82,6 +82,11 @@ impl Found {
         Ok(Found { values, has_role: is_ours == "t", rules: rules(server)? })
     }
 
+    /// The settings that must change, and take a restart.
+    pub(super) fn needs_restart(&self) -> Vec<&'static str> {
+        unmet(&self.values).iter().filter(|need| need.takes_restart).map(|need| need.name).collect()
+    }
+
     pub(super) fn value(&self, name: &str) -> &str {
         self.values.get(name).map_or("", String::as_str)
     }

@@ -9,7 +9,9 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use super::machine::{self, Machine};
+use super::manager::Manager;
 use super::runner::{Call, Runner, soon};
+use super::running_standby::Adoption;
 use super::server::{NODE_FILE, Server};
 use super::site;
 use super::source::{Description, Login, Source, dropping};
@@ -64,6 +66,12 @@ pub(super) fn prepare(
         .into_iter()
         .find(|it| it.config == copy.primary.config || it.data == copy.primary.data);
     let old = Server::at(known.unwrap_or_else(|| copy.server.paths.clone()))?;
+    if wish.site_address.is_none() && old.is_standby() && old.runs() {
+        copy.check_tls(machine)?;
+        let Plan { primary, conninfo, .. } = &copy;
+        return Adoption { machine, source, primary, server: &old, conninfo, identity: wish.identity }
+            .carry_out(runner);
+    }
     let is_done = copy.is_done();
     copy.check(&old, is_done)?;
     copy.check_tls(machine)?;
@@ -118,6 +126,7 @@ impl Plan<'_> {
     fn check(&self, old: &Server, is_done: bool) -> Result<(), Error> {
         let (Login { host, port, .. }, Description { data, config, .. }) = (self.source.login, &self.primary);
         old.check_unmanaged()?;
+        Manager::check_absent(old)?;
         self.server.check_unmanaged()?;
         self.server.check_fit()?;
         self.wish.site_address.map_or(Ok(()), |address| machine::check_address(address, port))?;

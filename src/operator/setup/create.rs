@@ -1,7 +1,7 @@
 //! `pgbaton create`: forms the cluster if there is none, and hands the prepared servers over to it.
 //!
-//! The first node's server runs until everything else is in place. The copies may not be promoted before they have
-//! caught up with it.
+//! A server with data is adopted as it runs, and so are its standbys. Any other runs until everything else is in place.
+//! No standby may be promoted before it has caught up with it.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,12 +10,13 @@ use super::copy_command::CopyCommand;
 use super::fencing::{Circumstances, Fence, NewDevices};
 use super::foundation::{Equipment, Foundation, Foundations};
 use super::machine::{self, Belonging, plain_name};
+use super::manager::Manager;
 use super::resources::{self, Addition, Layout, joining_ban};
 use super::runner::{Consent, Runner, soon};
 use super::server::{Location, SOCKETS, Server};
 use super::site::{self, Other, Shared};
 use super::stack::{self, Choice, Stack};
-use super::{existing, sbd, standbys};
+use super::{existing, sbd, standbys, takeover};
 use crate::cluster::cib::Cib;
 use crate::cluster::own_name;
 use crate::cluster::xml::Element;
@@ -84,6 +85,8 @@ struct Plan<'a> {
     stack: Stack,
     devices: NewDevices,
     database: Addition,
+    /// Whether the first node's server goes on running.
+    adopts: bool,
 }
 
 pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outcome {
@@ -109,17 +112,25 @@ pub(in crate::operator) fn run(options: &Options, arguments: &Arguments) -> Outc
         let all = [&members[..], &new_among(nodes, &members)].concat();
         let foundation = &arguments.foundations.check(runner, &all, arguments.fence.is_given())?;
         let cib = existing::running_cluster(runner, &arguments.tool, &first.name, foundation)?;
-        match cib.as_ref().filter(|cib| cib.resources().contains(&resource.as_str())) {
+        let is_paused = match cib.as_ref().filter(|cib| cib.resources().contains(&resource.as_str())) {
             Some(cib) => {
                 go_on(runner, options, arguments, (cib, &resource), first)?;
                 if !foundation.is_empty() {
                     add_fencing(runner, arguments, cib, &first.name, foundation)?;
                 }
                 standbys::await_server(runner, options, &first.name, arguments.wait)?;
+                cib.definition(&resource).is_some_and(|definition| takeover::is_unfinished(&definition))
             }
             None => {
-                Plan::check(runner, arguments, &resource, (first, foundation), cib)?.carry_out(runner, &resource)?
+                let plan = Plan::check(runner, arguments, &resource, (first, foundation), cib)?;
+                let adopts = plan.adopts;
+                plan.carry_out(runner, &resource)?;
+                adopts
             }
+        };
+        if is_paused {
+            Manager::check_absent(&first.server)?;
+            takeover::finish(runner, options, &first.server, &first.name, &first.streaming(nodes)?)?;
         }
         let awaited: Vec<_> = nodes.iter().filter(|node| first.follows || **node != first.name).cloned().collect();
         standbys::admit(runner, options, &format!("{resource}-clone"), (&awaited, first.follows), arguments.wait)?;
@@ -178,6 +189,14 @@ impl First {
             (None, None) => Layout::NoAddress,
         };
         Ok(First { server, name, conninfo, layout, follows })
+    }
+
+    /// The nodes whose standbys were adopted.
+    fn streaming(&self, nodes: &[NodeName]) -> Result<Vec<NodeName>, Error> {
+        if !self.server.runs() {
+            return Ok(Vec::new());
+        }
+        takeover::streaming(&self.server, self.conninfo.get("user").unwrap_or_default(), nodes)
     }
 
     fn other_site(&self) -> Option<Other<'_>> {
@@ -248,11 +267,14 @@ fn go_on(
 
 fn parameters(
     First { server, layout, .. }: &First,
-    sync: &str,
+    (sync, has_standbys): (&str, bool),
     Shared { mut settings, hba }: Shared,
 ) -> Result<Vec<(&'static str, String)>, Error> {
+    // Adopted standbys name the primary, since the address does not exist yet.
+    let follow = if has_standbys && matches!(layout, Layout::Address(_)) { "promoted" } else { "" };
+    let count = if has_standbys { takeover::synchronous_standbys(server)?.max(1) } else { 1 };
     // Without an address to lose, a server that restarts by itself would show commits that no standby has.
-    if sync != "off" && !matches!(layout, Layout::Address(_)) {
+    if sync != "off" && (has_standbys || !matches!(layout, Layout::Address(_))) {
         settings.set("restart_after_crash=off").map_err(refused)?;
     }
     let (host, port) = server.socket();
@@ -260,6 +282,8 @@ fn parameters(
         ("pghost", host, SOCKETS),
         ("pgport", port.to_string(), "5432"),
         ("sync", sync.to_owned(), "off"),
+        ("sync_standbys", count.to_string(), "1"),
+        ("follow", follow.to_owned(), ""),
         ("settings", settings.stored(""), ""),
         ("hba", hba, ""),
     ];
@@ -325,6 +349,7 @@ impl<'a> Plan<'a> {
     ) -> Result<Self, Error> {
         let (nodes, First { server, name: here, layout, follows, .. }) = (&arguments.nodes, first);
         server.check_unmanaged()?;
+        Manager::check_absent(server)?;
         server.check_fit()?;
         server.check_unit()?;
         nodes.iter().try_for_each(machine::check_name)?;
@@ -343,7 +368,11 @@ impl<'a> Plan<'a> {
         if !server.runs() {
             server.start(runner)?;
         }
-        let parameters = parameters(first, &arguments.sync, shared)?;
+        let has_standbys = !first.streaming(nodes)?.is_empty();
+        // A site's primary needs the ticket, and its leader another upstream.
+        let adopts =
+            server.runs() && (has_standbys || server.paths.has_user_data()) && !matches!(layout, Layout::Site(..));
+        let parameters = parameters(first, (&arguments.sync, has_standbys), shared)?;
         let others = || nodes.iter().filter(|node| *node != here);
         if server.runs() {
             others().try_for_each(|node| check_copy(first, node))?;
@@ -358,10 +387,12 @@ impl<'a> Plan<'a> {
         let mut database = resources::database(resource, &parameters, *layout, &outsiders);
         database.constraints.extend(others().map(|node| joining_ban(&format!("{resource}-clone"), node)));
         database.check_ids(&cib)?;
-        if server.paths.has_user_data() && !follows {
+        if adopts {
+            database.resources[0] = takeover::paused(&database.resources[0], resource);
+        } else if server.paths.has_user_data() && !follows {
             runner.confirm("Stop the server, for Pacemaker to start it? Its clients lose their connections.")?;
         }
-        Ok(Plan { arguments, first, foundation, cib, members, stack, devices, database })
+        Ok(Plan { arguments, first, foundation, cib, members, stack, devices, database, adopts })
     }
 
     fn carry_out(mut self, runner: &Runner, resource: &str) -> Result<(), Error> {
@@ -386,6 +417,10 @@ impl<'a> Plan<'a> {
         for (name, value) in resources::PROPERTIES {
             resources::set_property(runner, &self.cib, name, value)?;
         }
+        if self.adopts {
+            server.release(runner)?;
+            return self.add_database(runner, resource);
+        }
         runner.run("shorten the shutdown by a checkpoint", server.psql().args(["-c", "CHECKPOINT"]))?;
         runner.may_go_on("stop the server")?;
         runner.in_one_piece(|| {
@@ -409,6 +444,10 @@ impl<'a> Plan<'a> {
         if let Some(address) = layout.address().filter(|_| *follows) {
             site::stop_following(runner, server, conninfo, address)?;
         }
+        self.add_database(runner, resource)
+    }
+
+    fn add_database(&self, runner: &Runner, resource: &str) -> Result<(), Error> {
         runner.run(&format!("create {resource} and what belongs to it"), resources::add().input(&self.database.xml()))
     }
 }

@@ -5,18 +5,25 @@ use std::path::PathBuf;
 
 use super::adoption::{self, Found};
 use super::machine::{self, Machine};
-use super::runner::{Call, Runner};
+use super::manager::Manager;
+use super::runner::{Call, Runner, soon};
 use super::server::{NODE_FILE, Server};
 use super::tls::Identity;
 use crate::instance::installation;
 use crate::instance::prepared::{filled_tls_directory, tls_directory};
 use crate::operator::error::{Error, refused};
+use crate::policy::overview::commits::OwnSetting;
 use crate::policy::overview::definition::Pairs;
 use crate::policy::setup::admission::{Admission, Request, admit, own_beginnings};
 use crate::policy::setup::configuration::{Encryption, TLS_FILES, conninfo, setting_line, unmet, without_lines};
-use crate::types::quoted;
+use crate::sys::Program;
+use crate::types::{Conninfo, quoted};
 
 const CONNINFO: &str = "primary_conninfo";
+const NAMES: &str = "synchronous_standby_names";
+/// The name and the address of each physical standby.
+const STANDBYS: &str = "SELECT application_name, host(client_addr) FROM pg_stat_replication JOIN pg_stat_activity \
+    USING (pid, application_name, client_addr) WHERE datname IS NULL AND replay_lsn IS NOT NULL";
 const INCLUDE: &str = "include_dir = 'conf.d'\n";
 
 pub(super) struct Wish<'a> {
@@ -30,7 +37,7 @@ pub(super) struct Wish<'a> {
 
 pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Error> {
     check(machine, server, wish)?;
-    let was_running = server.runs();
+    let (was_running, manager) = (server.runs(), Manager::paused(server)?);
     runner.writes_in(&server.paths.data);
     if !server.paths.exists() {
         runner.run("create a database", initdb(server))?;
@@ -42,8 +49,11 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
     let found =
         if was_running || !runner.is_dry() { Found::asked(server, wish.role)? } else { Found::in_files(server)? };
     let (admission, encryption) = plan_access(machine, server, wish, &found)?;
-    let at_start: Vec<_> =
-        unmet(&found.values).iter().filter(|need| need.takes_restart).map(|need| need.name).collect();
+    let mut at_start = found.needs_restart();
+    // They are in use as they are, and must have some of these values before their primary.
+    if was_running && !server.query(STANDBYS)?.is_empty() {
+        warn_of_pending(runner, &std::mem::take(&mut at_start));
+    }
     let widenings = found.widenings(&admission, wish.role, wish.networks);
     widenings.iter().for_each(|widening| runner.warn(widening));
     let question = match (widenings.is_empty(), at_start.is_empty() || !was_running) {
@@ -55,6 +65,10 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
     if let Some(question) = question.filter(|_| server.paths.has_user_data()) {
         runner.confirm(&question)?;
     }
+    if let Some(manager) = &manager {
+        runner.confirm(&manager.question())?;
+        manager.stop(runner)?;
+    }
 
     machine.prepare(runner)?;
     // The rules that are loaded may admit the role in plain text, or from anywhere, until the reload.
@@ -62,13 +76,75 @@ pub(super) fn prepare(runner: &Runner, machine: &Machine, server: &Server, wish:
         if let Some(identity) = wish.identity {
             identity.install(runner, server, server.socket().1)?;
         }
-        configure(runner, machine, server, wish, (&admission, &encryption))?;
+        // Without an address the agent names each primary in turn, and this node is the first.
+        let host = wish.address.map_or(machine.name.to_string(), |address| address.to_string());
+        let conninfo = conninfo(&host, server.socket().1, wish.role, &machine.name).map_err(refused)?;
+        if was_running {
+            remove_settings(runner, server, &["primary_slot_name"])?;
+            admit_new_names(runner, server)?;
+        }
+        configure(runner, server, (wish.role, &admission.lines), &encryption, &encryption.added_to(&conninfo))?;
         match at_start.is_empty() {
             true => runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))?,
             false => server.restart(runner)?,
         }
         create_role(runner, server, wish, found.has_role)
     })
+}
+
+pub(super) fn warn_of_pending(runner: &Runner, settings: &[&str]) {
+    if !settings.is_empty() {
+        let settings = settings.join(", ");
+        runner.warn(&format!("a restart is pending for {settings}; after create, run pgbaton restart --pending"));
+    }
+}
+
+/// A standby will stream under its node's name. Commits that wait for it must accept that name before it does.
+fn admit_new_names(runner: &Runner, server: &Server) -> Result<(), Error> {
+    let text = server.query(&format!("SHOW {NAMES}"))?;
+    let Some(setting) = OwnSetting::parse(&text) else { return Ok(()) };
+    let mut new = Vec::new();
+    for (name, address) in server.query(STANDBYS)?.lines().filter_map(|row| row.rsplit_once('|')) {
+        let hosts = Program::new("getent").args(["hosts", address]).run(soon()).unwrap_or_default();
+        let hosts = hosts.split_whitespace().skip(1).flat_map(|host| [host, host.split('.').next().unwrap_or(host)]);
+        for host in
+            hosts.filter(|host| setting.admits(name) && !setting.admits(host) && machine::plain_name(host).is_ok())
+        {
+            if !new.iter().any(|it| it == host) {
+                new.push(host.to_owned());
+            }
+        }
+    }
+    if new.is_empty() {
+        return Ok(());
+    }
+    // In its own file: ALTER SYSTEM would override Patroni, should that take over again.
+    let file = PathBuf::from(server.query(&format!("SELECT sourcefile FROM pg_settings WHERE name = '{NAMES}'"))?);
+    let line = setting_line(NAMES, &OwnSetting::extended(&text, &new));
+    server.edit(runner, &file, &line, |before| [&without_lines(before, &[NAMES]), line.as_bytes()].concat())
+}
+
+/// Removes these settings from all files but the one that `node prepare` writes. An override would not do: the agent
+/// resets them.
+pub(super) fn remove_settings(runner: &Runner, server: &Server, names: &[&str]) -> Result<(), Error> {
+    let list = names.join("', '");
+    let files = server.query(&format!("SELECT DISTINCT sourcefile FROM pg_file_settings WHERE name IN ('{list}')"))?;
+    for file in files.lines().map(PathBuf::from).filter(|file| !file.ends_with(NODE_FILE)) {
+        server
+            .edit(runner, &file, &format!("(without {})", names.join(", ")), |before| without_lines(before, names))?;
+    }
+    Ok(())
+}
+
+/// What [`configure`] needs.
+pub(super) fn check_files(server: &Server) -> Result<(), Error> {
+    // A configuration with an error would keep the server from starting again.
+    server.settings(&["port"])?;
+    if !includes_conf_d(server)? && server.conf_d().read_dir().is_ok_and(|mut it| it.next().is_some()) {
+        let directory = server.conf_d();
+        return Err(refused(format!("postgresql.conf does not include {}; include or rename it", directory.display())));
+    }
+    Ok(())
 }
 
 fn check(machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Error> {
@@ -82,12 +158,7 @@ fn check(machine: &Machine, server: &Server, wish: &Wish<'_>) -> Result<(), Erro
     if !paths.exists() && (paths.config.exists() || paths.data.read_dir().is_ok_and(|mut it| it.next().is_some())) {
         return Err(refused(format!("{data} is neither a database nor new; mount it, or name another with --pgdata")));
     }
-    // A configuration with an error would keep the server from starting again.
-    server.settings(&["port"])?;
-    if !includes_conf_d(server)? && server.conf_d().read_dir().is_ok_and(|mut it| it.next().is_some()) {
-        let directory = server.conf_d();
-        return Err(refused(format!("postgresql.conf does not include {}; include or rename it", directory.display())));
-    }
+    check_files(server)?;
     if let Some(identity) = wish.identity {
         identity.check_names(&machine.name, wish.address, paths.major)?;
     }
@@ -142,7 +213,12 @@ fn includes_conf_d(server: &Server) -> Result<bool, Error> {
     if !server.paths.exists() {
         return Ok(server.paths.debian_name().is_some());
     }
-    let text = installation::read(&server.instance, &server.paths.config).map_err(refused)?;
+    let mut text = installation::read(&server.instance, &server.paths.config).map_err(refused)?;
+    // Patroni gives the administrator's file that name, and includes it.
+    const BASE: &str = "postgresql.base.conf";
+    if String::from_utf8_lossy(&text).lines().any(|line| line.starts_with("include ") && line.contains(BASE)) {
+        text.extend(installation::read(&server.instance, &server.paths.config.with_file_name(BASE)).map_err(refused)?);
+    }
     let text = String::from_utf8_lossy(&text);
     let mut included =
         text.lines().filter_map(|line| line.trim_start().strip_prefix("include_dir")?.split('\'').nth(1));
@@ -171,17 +247,18 @@ fn lacking(values: &Pairs, encryption: &Encryption) -> Vec<(&'static str, String
     lacking
 }
 
-fn configure(
+/// Writes the role's `rules`, the settings that are lacking, and `primary_conninfo`. The server is not reloaded.
+pub(super) fn configure(
     runner: &Runner,
-    machine: &Machine,
     server: &Server,
-    wish: &Wish<'_>,
-    (admission, encryption): (&Admission, &Encryption),
+    (role, rules): (&str, &str),
+    encryption: &Encryption,
+    conninfo: &Conninfo,
 ) -> Result<(), Error> {
     let names = [adoption::names(), vec![CONNINFO, "ssl_key_file", "hba_file"]].concat();
-    let (values, rules) = (server.settings(&names)?, &admission.lines);
+    let values = server.settings(&names)?;
     let hba = values.get("hba_file").map_or_else(|| server.paths.config.with_file_name("pg_hba.conf"), PathBuf::from);
-    let earlier = own_beginnings(wish.role);
+    let earlier = own_beginnings(role);
     server.edit(runner, &hba, rules, |before| [rules.as_bytes(), &without_lines(before, &earlier)].concat())?;
 
     if !includes_conf_d(server)? {
@@ -193,9 +270,6 @@ fn configure(
     let replaced: Vec<_> = settings.iter().map(|(name, _)| format!("{name} ")).collect();
     let append = |before: &[u8]| [&without_lines(before, &replaced), lines.as_bytes()].concat();
     server.edit(runner, &server.conf_d().join("pgbaton.conf"), &lines, append)?;
-    // Without an address the agent names each primary in turn, and this node is the first.
-    let host = wish.address.map_or(machine.name.to_string(), |address| address.to_string());
-    let conninfo = encryption.added_to(&conninfo(&host, server.socket().1, wish.role, &machine.name).map_err(refused)?);
     let (conninfo, line) = (conninfo.expose().to_owned(), setting_line(CONNINFO, conninfo.expose()));
     server.edit(runner, &server.conf_d().join(NODE_FILE), &line, |_| line.clone().into_bytes())?;
     if runner.is_dry() {

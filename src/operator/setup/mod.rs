@@ -14,10 +14,12 @@ mod fencing;
 mod first;
 mod foundation;
 mod machine;
+mod manager;
 mod prepare;
 mod remove;
 mod resources;
 mod runner;
+mod running_standby;
 #[cfg(test)]
 mod sample;
 mod sbd;
@@ -27,6 +29,7 @@ mod site;
 mod source;
 mod stack;
 mod standbys;
+mod takeover;
 mod tls;
 
 use super::drain::{self, comeback};

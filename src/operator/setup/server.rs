@@ -62,7 +62,7 @@ impl Server {
         Ok(Server { owner: instance.configured_owner().map_err(refused)?, instance, paths })
     }
 
-    /// Refuses an instance that a cluster manager would start again.
+    /// Refuses an instance that Pacemaker would start again.
     pub(super) fn check_unmanaged(&self) -> Result<(), Error> {
         let (data, service) = (&self.paths.data, self.service().unwrap_or_default());
         let is_in_cib = machine::saved_cib().is_some_and(|cib| {
@@ -76,10 +76,7 @@ impl Server {
                 data.display()
             )));
         }
-        match service.starts_with("patroni") {
-            true => Err(refused(format!("{service} runs the server; stop and disable that first"))),
-            false => Ok(()),
-        }
+        Ok(())
     }
 
     /// What the agent needs of this machine. It renames the data directory for a clone, and keeps files next to it.
@@ -112,8 +109,9 @@ impl Server {
 
     /// Refuses a unit that runs another server than this one, or gives it variables that Pacemaker would not.
     pub(super) fn check_unit(&self) -> Result<(), Error> {
-        const OF_PACKAGES: [&str; 4] = ["PGDATA", "PGSTARTTIMEOUT", "PG_OOM_", "POSTGRES_"];
-        let Some(name) = self.own_service().or_else(|| self.paths.unit()) else { return Ok(()) };
+        const OF_PACKAGES: [&str; 5] = ["PGDATA", "PGSTARTTIMEOUT", "PG_OOM_", "POSTGRES_", "PATRONI_"];
+        let of_patroni = || self.service().filter(|unit| unit.starts_with("patroni"));
+        let Some(name) = self.own_service().or_else(of_patroni).or_else(|| self.paths.unit()) else { return Ok(()) };
         if !self.runs() && unit::property(&name, "MainPID").parse().is_ok_and(|pid: u32| pid > 0) {
             let data = self.paths.data.display();
             return Err(refused(format!("{name} runs a server whose data is not in {data}; give its --pgdata")));
@@ -148,7 +146,7 @@ impl Server {
     }
 
     /// The service whose control group has the postmaster.
-    fn service(&self) -> Option<String> {
+    pub(super) fn service(&self) -> Option<String> {
         let groups = read_text(format!("/proc/{}/cgroup", processes::postmaster(&self.paths.instance())?)).ok()?;
         groups.lines().filter_map(|line| line.rsplit('/').next()).find(|it| it.ends_with(".service")).map(str::to_owned)
     }
@@ -206,7 +204,9 @@ impl Server {
         if action == "stop" {
             return call;
         }
-        let options = self.paths.start_opts().into_iter().flat_map(|options| ["-o".to_owned(), options]);
+        // Otherwise a restart keeps Patroni's options, which override the files.
+        let instead = self.service().filter(|unit| unit.starts_with("patroni")).map(|_| String::new());
+        let options = self.paths.start_opts().or(instead).into_iter().flat_map(|options| ["-o".to_owned(), options]);
         call.arg("-l").arg(self.owner.home().join("pgbaton-prepare.log")).args(options)
     }
 
@@ -245,6 +245,18 @@ impl Server {
             None if self.runs() => runner.run("stop the server", self.pg_ctl("stop"))?,
             None => {}
         }
+        self.keep_from_systemd(runner)
+    }
+
+    /// The same, but it goes on running. An active unit would stop it at a shutdown, and after each restart by the agent.
+    pub(super) fn release(&self, runner: &Runner) -> Result<(), Error> {
+        if let Some(unit) = self.own_service() {
+            stop_unit(runner, &unit, "ExecStop=\nExecStopPost=\nKillMode=none\n")?;
+        }
+        self.keep_from_systemd(runner)
+    }
+
+    fn keep_from_systemd(&self, runner: &Runner) -> Result<(), Error> {
         let Some(unit) = self.paths.unit() else { return Ok(()) };
         // A mask would have to replace the administrator's own copy of the unit.
         let verb = if Path::new("/etc/systemd/system").join(&unit).is_file() { "disable" } else { "mask" };
@@ -299,4 +311,21 @@ impl Server {
         let new = |before: &[u8]| [line.into_bytes(), without_lines(before, &[&key])].concat();
         self.edit(runner, &self.owner.home().join(".pgpass"), &format!("{key}{HIDDEN}"), new)
     }
+}
+
+/// Stops and disables a unit under these options, which keep it from stopping the server.
+pub(super) fn stop_unit(runner: &Runner, unit: &str, options: &str) -> Result<(), Error> {
+    let path = format!("/run/systemd/system/{unit}.d/zz-pgbaton.conf");
+    // PostgreSQL before 15 may have its statistics in the unit's directory.
+    let text = format!("[Service]\n{options}RuntimeDirectoryPreserve=yes\n");
+    runner.in_one_piece(|| {
+        let install = Call::of("install -D -m 644 /dev/stdin").arg(&path).input(&text);
+        runner.run(&format!("keep {unit} from stopping the server"), install)?;
+        runner.run("reload systemd", Call::of("systemctl daemon-reload"))?;
+        // `disable --now` would not stop an init script, such as Debian's for `repmgrd`.
+        runner.run(&format!("disable {unit}"), Call::of("systemctl disable").arg(unit))?;
+        runner.run(&format!("stop {unit}"), Call::of("systemctl stop").arg(unit))?;
+        runner.run(&format!("leave {unit} as it was"), Call::of("rm").arg(&path))?;
+        runner.run("reload systemd", Call::of("systemctl daemon-reload"))
+    })
 }

@@ -130,7 +130,7 @@ impl<'a> Source<'a> {
         Err(output.stderr.lines().next().unwrap_or_default().trim_start_matches("psql: error: ").to_owned())
     }
 
-    fn query(&self, sql: &str) -> Result<String, Error> {
+    pub(super) fn query(&self, sql: &str) -> Result<String, Error> {
         self.ask(sql).map_err(|cause| self.login.failed(&cause))
     }
 

@@ -85,7 +85,7 @@ pub(crate) fn is_meant_to_confirm(overview: &Overview, primary: &NodeName, node:
 /// An administrator's `synchronous_standby_names` that makes commits wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OwnSetting {
-    count: usize,
+    pub(crate) count: usize,
     names: Vec<String>,
 }
 
@@ -99,7 +99,7 @@ impl OwnSetting {
     }
 
     /// The forms of syncrep_gram.y: `a, b`, `2 (a, b)`, `FIRST 2 (a, b)` and `ANY 2 (a, b)`.
-    fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let (head, list) = text.split_once('(').unwrap_or(("1", text));
         let count = head.split_whitespace().last().and_then(|count| count.parse().ok()).unwrap_or(1);
         let names = list.split(',').map(|name| name.trim_matches([' ', '"', ')']).to_owned());
@@ -109,6 +109,20 @@ impl OwnSetting {
 
     pub(crate) fn names(&self, node: &NodeName) -> bool {
         self.names.iter().any(|name| is_match(node, name))
+    }
+
+    /// Whether a standby with this `application_name` can confirm commits.
+    pub(crate) fn admits(&self, standby: &str) -> bool {
+        self.has_wildcard() || self.names.iter().any(|name| name.eq_ignore_ascii_case(standby))
+    }
+
+    /// The text of a setting, with these names last.
+    pub(crate) fn extended(text: &str, names: &[String]) -> String {
+        let added: String = names.iter().map(|name| format!(", \"{name}\"")).collect();
+        match text.trim_end().strip_suffix(')') {
+            Some(open) => format!("{open}{added})"),
+            None => format!("{text}{added}"),
+        }
     }
 
     fn has_wildcard(&self) -> bool {

@@ -1,0 +1,114 @@
+//! The program that has managed a server so far: Patroni, or repmgr's daemon.
+//!
+//! Its whole cluster has to be paused, so that no node fails over while another is prepared. Then it is stopped, since it
+//! would rewrite the files. Its own state stays as it is, so it can take over again.
+
+use serde_json::Value;
+
+use super::runner::{Runner, soon};
+use super::server::{Server, stop_unit};
+use crate::instance::{installation, unit};
+use crate::operator::error::{Error, refused};
+use crate::sys::Program;
+
+/// Patroni's copy of the configuration that its cluster shares, in the data directory.
+const SHARED: &str = "patroni.dynamic.json";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Patroni,
+    Repmgr,
+}
+
+pub(super) struct Manager {
+    kind: Kind,
+    unit: String,
+}
+
+impl Manager {
+    /// One whose unit runs, or would at the next boot.
+    fn of(server: &Server) -> Result<Option<Self>, Error> {
+        let is_in_use = |unit: &String| {
+            unit::property(unit, "ActiveState") == "active" || unit::property(unit, "UnitFileState") == "enabled"
+        };
+        if let Some(unit) = server.service().filter(|unit| unit.starts_with("patroni")) {
+            return Ok(is_in_use(&unit).then_some(Manager { kind: Kind::Patroni, unit }));
+        }
+        let libraries = server.settings(&["shared_preload_libraries"]).unwrap_or_default();
+        let (kind, pattern) = if libraries.values().any(|list| list.contains("repmgr")) {
+            (Kind::Repmgr, "repmgr*")
+        } else if server.paths.data.join(SHARED).exists() {
+            (Kind::Patroni, "patroni*")
+        } else {
+            return Ok(None);
+        };
+        let list = Program::new("systemctl").args([
+            "list-units",
+            "--plain",
+            "--no-legend",
+            "--type=service",
+            "--state=active",
+        ]);
+        let listed = list.arg(pattern).run(soon()).map_err(refused)?;
+        match listed.lines().filter_map(|line| line.split_whitespace().next()).collect::<Vec<_>>()[..] {
+            [] => Ok(None),
+            [unit] => Ok(Some(Manager { kind, unit: unit.to_owned() })),
+            ref units => Err(refused(format!(
+                "any of {} may manage {}; pause its cluster, and stop and disable that unit",
+                units.join(", "),
+                server.paths.data.display()
+            ))),
+        }
+    }
+
+    /// The manager, unless it could still fail over.
+    pub(super) fn paused(server: &Server) -> Result<Option<Self>, Error> {
+        let Some(manager) = Self::of(server)? else { return Ok(None) };
+        let (is_paused, cure) = match manager.kind {
+            Kind::Patroni => (is_patroni_paused(server)?, "patronictl pause --wait"),
+            Kind::Repmgr => (is_repmgr_paused(server)?, "repmgr service pause"),
+        };
+        if !is_paused {
+            let unit = &manager.unit;
+            return Err(refused(format!(
+                "{unit} manages the server, and could fail over; first run {cure}, see pgbaton-moving-in(7)"
+            )));
+        }
+        Ok(Some(manager))
+    }
+
+    /// For a step that must not be taken beside a manager.
+    pub(super) fn check_absent(server: &Server) -> Result<(), Error> {
+        match Self::of(server)? {
+            Some(Manager { unit, .. }) => Err(refused(format!(
+                "{unit} manages the server; see pgbaton-moving-in(7), or stop and disable that first"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn question(&self) -> String {
+        format!("Stop {}, and leave the server running without it?", self.unit)
+    }
+
+    /// In a pause it ends without stopping the server, and Patroni disarms its watchdog.
+    pub(super) fn stop(&self, runner: &Runner) -> Result<(), Error> {
+        stop_unit(runner, &self.unit, "KillMode=process\n")
+    }
+}
+
+fn is_patroni_paused(server: &Server) -> Result<bool, Error> {
+    let text = installation::read(&server.instance, &server.paths.data.join(SHARED)).map_err(refused)?;
+    Ok(serde_json::from_slice::<Value>(&text).is_ok_and(|shared| shared["pause"] == true))
+}
+
+/// The flags are in shared memory, and the functions in whichever database has the extension.
+fn is_repmgr_paused(server: &Server) -> Result<bool, Error> {
+    const IS_HARMLESS: &str = "SELECT repmgr.repmgrd_is_paused() OR NOT repmgr.repmgrd_is_running()";
+    for database in server.query("SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")?.lines() {
+        if !server.query_in(database, "SELECT 1 FROM pg_extension WHERE extname = 'repmgr'")?.is_empty() {
+            return Ok(server.query_in(database, IS_HARMLESS)? == "t");
+        }
+    }
+    Ok(true)
+}

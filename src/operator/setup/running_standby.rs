@@ -1,0 +1,212 @@
+//! A further node whose standby streams from the primary already. It is neither copied nor restarted.
+//!
+//! It gets what a copy has: the role's rules and password, the settings, and the slot `joining_<node>`. Then it streams as
+//! that role under its node's name, and its former slot goes.
+
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use super::adoption::Found;
+use super::first;
+use super::machine::Machine;
+use super::manager::Manager;
+use super::runner::{Runner, soon};
+use super::server::Server;
+use super::source::{Description, Login, Source, dropping};
+use super::tls::Identity;
+use crate::instance::prepared::tls_directory;
+use crate::operator::error::{Error, Exit, refused};
+use crate::policy::overview::commits::OwnSetting;
+use crate::policy::setup::admission::own_beginnings;
+use crate::policy::setup::configuration::{Encryption, joining_slot};
+use crate::types::{Conninfo, quoted};
+
+const UPSTREAM: [&str; 2] = ["primary_conninfo", "primary_slot_name"];
+
+/// How the standby streams so far.
+struct Stream {
+    conninfo: String,
+    /// As the primary knows it.
+    name: String,
+    slot: String,
+}
+
+pub(super) struct Adoption<'a> {
+    pub(super) machine: &'a Machine,
+    pub(super) source: &'a Source<'a>,
+    pub(super) primary: &'a Description,
+    pub(super) server: &'a Server,
+    /// The primary's, with this node's name.
+    pub(super) conninfo: &'a Conninfo,
+    pub(super) identity: Option<&'a Identity>,
+}
+
+impl Adoption<'_> {
+    pub(super) fn carry_out(&self, runner: &Runner) -> Result<(), Error> {
+        let Adoption { machine, source, server, identity, .. } = self;
+        let Login { port, role, password, .. } = source.login;
+        server.check_unmanaged()?;
+        server.check_fit()?;
+        server.check_unit()?;
+        first::check_files(server)?;
+        let stream = self.check_belongs()?;
+        self.check_commits(&stream)?;
+        let (manager, found, rules) = (Manager::paused(server)?, Found::asked(server, role)?, self.rules()?);
+        first::warn_of_pending(runner, &found.needs_restart());
+        if let Some(manager) = &manager {
+            runner.confirm(&manager.question())?;
+            manager.stop(runner)?;
+        }
+
+        runner.writes_in(&server.paths.data);
+        machine.prepare(runner)?;
+        server.store_password(runner, port, role, password.unwrap_or_default())?;
+        identity.map_or(Ok(()), |identity| identity.install(runner, server, port))?;
+        let conninfo = self.conninfo_for_now();
+        let trial =
+            conninfo.with("replication", "true").with("application_name", "pgbaton").with("connect_timeout", "10");
+        runner.run(
+            "try the replication role",
+            server.call("psql").args(["-Xw", "-c", "IDENTIFY_SYSTEM", "-d", trial.expose()]),
+        )?;
+        runner.in_one_piece(|| self.switch(runner, &stream, &rules, &conninfo))?;
+        server.release(runner)?;
+        let slots = server.query(
+            "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE NOT active AND slot_type = 'physical'",
+        )?;
+        if !slots.is_empty() {
+            runner.warn(&format!(
+                "nobody uses these slots here, and they retain WAL: {slots}; drop those of the former manager"
+            ));
+        }
+        Ok(())
+    }
+
+    fn check_belongs(&self) -> Result<Stream, Error> {
+        let (Adoption { primary, server, .. }, host) = (self, self.source.login.host);
+        let refuse = |why: String| {
+            refused(format!("{why}; nothing was changed. To have it set aside and copied anew, stop it first"))
+        };
+        let (data, system) =
+            (server.paths.data.display(), server.query("SELECT system_identifier FROM pg_control_system()")?);
+        if system != primary.system {
+            return Err(refuse(format!(
+                "the standby in {data} has another database than {host}: system {system}, not {}",
+                primary.system
+            )));
+        }
+        if primary.is_standby || !primary.offers_files {
+            return Err(refused(format!(
+                "{host} is a standby, or was not prepared; name the primary, after pgbaton node prepare there"
+            )));
+        }
+        if (&server.paths.data, &server.paths.config) != (&primary.data, &primary.config) {
+            let (own, theirs) = (server.paths.config.display(), (primary.data.display(), primary.config.display()));
+            return Err(refuse(format!(
+                "all nodes need the same paths, but {data} and {own} are {} and {} on {host}",
+                theirs.0, theirs.1
+            )));
+        }
+        let Some(stream) = self.stream()? else {
+            return Err(refuse(format!("the standby in {data} does not stream; its log says why")));
+        };
+        if !self.is_served(&stream.name, None)? {
+            let upstream = server.query("SELECT sender_host FROM pg_stat_wal_receiver")?;
+            return Err(refuse(format!("the standby in {data} streams from {upstream}, which is not {host} itself")));
+        }
+        Ok(stream)
+    }
+
+    /// A receiver that has diverged stays connected, but does not stream.
+    fn stream(&self) -> Result<Option<Stream>, Error> {
+        let received = self.server.query("SELECT conninfo FROM pg_stat_wal_receiver WHERE status = 'streaming'")?;
+        let Some(received) = received.parse::<Conninfo>().ok().filter(|_| !received.is_empty()) else {
+            return Ok(None);
+        };
+        let name = received.get("application_name").or(received.get("fallback_application_name")).unwrap_or_default();
+        let [conninfo, slot] = UPSTREAM.map(|setting| self.server.query(&format!("SHOW {setting}")));
+        Ok(Some(Stream { conninfo: conninfo?, name: name.to_owned(), slot: slot? }))
+    }
+
+    /// Whether the primary sends to a standby of this name, and role.
+    fn is_served(&self, name: &str, role: Option<&str>) -> Result<bool, Error> {
+        let of_role = role.map(|role| format!("AND usename = {}", quoted(role))).unwrap_or_default();
+        let sql = format!(
+            "SELECT 1 FROM pg_stat_replication WHERE application_name = {} AND flush_lsn IS NOT NULL {of_role}",
+            quoted(name)
+        );
+        Ok(!self.source.query(&sql)?.trim().is_empty())
+    }
+
+    fn check_commits(&self, stream: &Stream) -> Result<(), Error> {
+        let (text, node) = (self.source.query("SHOW synchronous_standby_names")?, self.machine.name.as_str());
+        match OwnSetting::parse(text.trim()) {
+            Some(setting) if setting.admits(&stream.name) && !setting.admits(node) => Err(refused(format!(
+                "commits on {} wait for this standby as {}, and would not accept it as {node}; there, set synchronous_standby_names = {}",
+                self.source.login.host,
+                stream.name,
+                quoted(&OwnSetting::extended(text.trim(), &[node.to_owned()]))
+            ))),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// The primary's rules for the role. All others stay this node's own.
+    fn rules(&self) -> Result<String, Error> {
+        let (beginnings, mut rules) = (own_beginnings(self.source.login.role), String::new());
+        for (_, content) in self.source.files()? {
+            let text = String::from_utf8_lossy(&content);
+            rules.extend(text.split_inclusive('\n').filter(|line| beginnings.iter().any(|it| line.starts_with(it))));
+        }
+        Ok(rules)
+    }
+
+    /// Before `create` nobody has the virtual address, so the primary is named. The agent names each later one.
+    fn conninfo_for_now(&self) -> Conninfo {
+        let Login { host, port, .. } = self.source.login;
+        let mut places = (self.conninfo.get("host").unwrap_or(host), port).to_socket_addrs().into_iter().flatten();
+        let answers = places.any(|place| TcpStream::connect_timeout(&place, Duration::from_secs(1)).is_ok());
+        if answers { self.conninfo.clone() } else { self.conninfo.with("host", host) }
+    }
+
+    /// Commits that depend on this standby wait while it reconnects, so they never have fewer copies.
+    fn switch(&self, runner: &Runner, before: &Stream, rules: &str, conninfo: &Conninfo) -> Result<(), Error> {
+        let (Adoption { machine, source, server, .. }, Login { host, port, role, .. }) = (self, self.source.login);
+        let slot = joining_slot(&machine.name);
+        let retain = format!(
+            "{}SELECT pg_create_physical_replication_slot('{slot}', true);\n",
+            dropping(std::slice::from_ref(&slot))
+        );
+        runner.run(&format!("have {host} retain WAL in the slot {slot}"), source.psql().input(&retain))?;
+        let encryption = match self.identity {
+            Some(_) => Encryption::Verified {
+                directory: tls_directory(server.owner.home(), port).display().to_string(),
+                is_mutual: false,
+            },
+            None => Encryption::Optional,
+        };
+        first::remove_settings(runner, server, &UPSTREAM)?;
+        first::configure(runner, server, (role, rules), &encryption, conninfo)?;
+        runner.run("reload the server", server.psql().args(["-c", "SELECT pg_reload_conf()"]))?;
+        let streams = runner.wait(&format!("it streams as {role}"), soon().remaining(), || {
+            let is_through = self.is_served(machine.name.as_str(), Some(role))?
+                && self.stream()?.is_some_and(|it| it.slot.is_empty());
+            Ok((!is_through).then(|| format!("the standby does not stream from {host} as {role}")))
+        });
+        if let Err(error) = streams {
+            let back = |conninfo: &str| {
+                let (conninfo, slot) = (quoted(conninfo), quoted(&before.slot));
+                format!(
+                    "ALTER SYSTEM SET primary_conninfo = {conninfo};\nALTER SYSTEM SET primary_slot_name = {slot};\nSELECT pg_reload_conf();\n"
+                )
+            };
+            runner.run("let it stream as before", server.psql().secret_input(Some(&before.conninfo), back))?;
+            return Err(Exit::Attention.because(error.message));
+        }
+        if before.slot.is_empty() {
+            return Ok(());
+        }
+        let former = dropping(std::slice::from_ref(&before.slot));
+        runner.run(&format!("drop its former slot {}", before.slot), source.psql().input(&former))
+    }
+}
