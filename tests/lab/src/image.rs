@@ -44,6 +44,7 @@ const PACKAGES: &[&str] = &[
     "prometheus",
     "python3-etcd",
     "python3-pexpect",
+    "repmgr",
     "resource-agents",
     "resource-agents-paf",
     "rsync",

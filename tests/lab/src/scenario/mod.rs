@@ -15,6 +15,7 @@ mod empty_data_directory;
 mod encrypted;
 mod fencing;
 mod layouts;
+mod moving_in;
 mod names_that_are_prefixes;
 mod node_in_maintenance;
 mod operator;
@@ -184,7 +185,7 @@ const fn at_two_sites(name: &'static str, tell: fn(&Lab) -> Verdict) -> Scenario
     Scenario { prepare: Some(harness::sites::reach), ..scenario(name, tell) }
 }
 
-/// What `--short` runs, in this order: the promises of the README. All but the last six share one cluster.
+/// What `--short` runs, in this order: the promises of the README. All but the last seven share one cluster.
 const SHORT: &[&str] = &[
     "status_of_a_healthy_cluster",
     "doctor_accepts_what_create_makes",
@@ -197,6 +198,7 @@ const SHORT: &[&str] = &[
     "sigstop_of_the_primarys_postmaster",
     "sigkill_of_a_standbys_processes",
     "settings_mistakes",
+    "accept_loss_of_a_stopped_node",
     "broken_nobody_may_be_promoted",
     "power_loss_while_a_standby_is_behind",
     "best_node_is_banned",
@@ -217,6 +219,7 @@ const SHORT: &[&str] = &[
     "sites_swap",
     "sites_disaster",
     "readme_from_bare_machines",
+    "moving_in_of_plain_servers",
 ];
 
 /// All of them, in the order in which they run. Those that need a cluster of their own come last.
@@ -666,6 +669,9 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     spoiling("remote_node", remote_node::remote_node, Version::AtLeast("13")),
     on_bare_machines("create_adopts_a_server", setup::create_adopts_a_server),
+    on_bare_machines("moving_in_of_plain_servers", moving_in::of_plain_servers),
+    on_bare_machines("moving_in_from_patroni", moving_in::from_patroni),
+    on_bare_machines("moving_in_from_repmgr", moving_in::from_repmgr),
     on_bare_machines("create_with_crmsh", setup::create_with_crmsh),
     on_bare_machines("create_with_tls", encrypted::from_the_start),
     on_bare_machines("create_without_an_address", layouts::without_an_address),
