@@ -22,10 +22,18 @@ const COMMITTING: &str = "select (extract(epoch from pg_postmaster_start_time())
 
 /// Whether this node has the address. A `bind` would not tell under `ip_nonlocal_bind`.
 pub(crate) fn is_local(address: IpAddr) -> bool {
-    is_here(address, Deadline::after(ANSWER)) == Some(true)
+    let deadline = Deadline::after(ANSWER);
+    is_here(address, deadline) == Some(true) || has_local_route(address, deadline)
 }
 
-/// The same, or `None` if that cannot be found out. All of 127.0.0.0/8 is local, though only one address is listed.
+/// An alias address in Google's cloud may be on no interface, and only have such a route. No packet is sent.
+fn has_local_route(address: IpAddr, deadline: Deadline) -> bool {
+    let route = Program::new("ip").args(["route", "get", &address.to_string()]).run(deadline);
+    route.is_ok_and(|route| route.starts_with("local "))
+}
+
+/// Whether an interface has it, or `None` if that cannot be found out. All of 127.0.0.0/8 is local, though only one
+/// address is listed.
 pub(crate) fn is_here(address: IpAddr, deadline: Deadline) -> Option<bool> {
     let ip = Program::new("ip").args(["-o", "address", "show", "to", &address.to_string()]);
     Some(address.is_loopback() || !ip.run(deadline).ok()?.trim().is_empty())
