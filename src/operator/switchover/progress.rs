@@ -126,10 +126,10 @@ impl Run<'_> {
     /// quickest way to a primary is forward, so only a second interrupt is obeyed.
     fn await_promotion(&mut self) -> Result<Option<String>, Error> {
         let (Plan { from, to, before, .. }, mut interrupts) = (self.plan, 0);
-        let mut rest = FIRST_LOOK;
+        let (mut rest, mut awaited) = (FIRST_LOOK, format!("the promotion of {to}"));
         loop {
             if self.deadline.has_passed() {
-                return Err(self.under_way(&format!("the promotion of {to}")));
+                return Err(self.under_way(&awaited));
             }
             interrupts += usize::from(self.interrupts.comes_before(self.deadline.at_most(rest)));
             rest = WHILE_SWITCHING;
@@ -141,6 +141,13 @@ impl Run<'_> {
             let can_stop = interrupts > 0 && seen.leader().is_some_and(|it| it.name == *from && it.doing.is_none());
             if setback.is_some() || can_stop || (is_established(&seen, to) && is_at_rest(&now)) {
                 return Ok(setback.or(interrupted));
+            }
+            // A cloud may take a minute to move an address.
+            if let Some(id) = late_follower(&seen, to) {
+                awaited = format!("{id} to follow {to}");
+                if self.last.elapsed() > QUIET {
+                    self.tell(format!("waiting for {awaited}"));
+                }
             }
             if interrupts > 0 {
                 self.tell("too late to stop; interrupt again to remove the constraint regardless".to_owned());
@@ -247,6 +254,13 @@ pub(super) fn is_at_rest(now: &Context) -> bool {
     let Ok(mut plan) = now.plan_of(&now.snapshot.cib) else { return false };
     plan.retain(|step| now.definition.concerns(&step.resource) && !step.is_blocked);
     plan.iter().all(|step| step.resource == now.definition.resource && !step.ends_promoted && step.verb != "demote")
+}
+
+/// A resource that has yet to follow `to`, if that takes writes.
+fn late_follower<'a>(seen: &'a Overview, to: &NodeName) -> Option<&'a String> {
+    seen.leader().filter(|it| it.name == *to && it.doing.is_none())?;
+    let places = seen.dependents();
+    seen.definition.followers.iter().find(|id| !places.contains(&(id.as_str(), Some(to))))
 }
 
 /// What has happened so far, as far as one look shows it.
