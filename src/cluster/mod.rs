@@ -3,6 +3,7 @@
 //! It owns the format of every text that agents exchange; `table` lists them, and [`formats`] has the rules for other
 //! versions.
 
+pub(crate) mod address;
 pub mod attributes;
 pub mod ballots;
 pub(crate) mod booth;

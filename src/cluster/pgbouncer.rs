@@ -5,15 +5,12 @@
 //!
 //! `pgbaton-<resource>-checkpoint` is `asked` or `begun`, and is removed when the primary has made the checkpoint.
 
-use std::net::IpAddr;
-
-use super::cib::{Cib, Index, delete, found_nothing};
+use super::cib::{delete, found_nothing};
 pub(crate) use super::table::Checkpoint;
 use super::table::{CHECKPOINT, Codec, PAUSED, Row};
 use super::xml::Element;
 use super::{Cluster, ClusterError, bounded, formats};
 use crate::parameters::Endpoint;
-use crate::policy::overview::definition::Definition;
 use crate::policy::pgbouncer::{Pause, Target};
 use crate::sys::{Deadline, Program, ProgramError};
 use crate::types::joined;
@@ -23,16 +20,6 @@ use crate::types::joined;
 pub(crate) struct Pending {
     pub(crate) pause: Option<Pause>,
     pub(crate) checkpoint: Option<Checkpoint>,
-}
-
-/// The virtual addresses that go with the primary, each with its resource.
-pub(crate) fn addresses(cib: &Cib, definition: &Definition) -> Vec<(String, IpAddr)> {
-    let (index, of_site) = (Index::of(&cib.root), definition.parameters().site_address.parse().ok());
-    let address = |id: &String| {
-        let ip = index.attributes(index.get(id)?, "instance_attributes").get("ip")?.trim().parse().ok()?;
-        (definition.followers.contains(id) || Some(ip) == of_site).then(|| (id.clone(), ip))
-    };
-    definition.dependents.iter().filter_map(address).collect()
 }
 
 /// Asks the running cluster.

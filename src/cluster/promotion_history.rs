@@ -27,7 +27,7 @@ use super::formats::{from_stored_words, stored_words};
 use super::record::{property_words, property_xml, record_name, set_name, write_properties};
 pub use super::table::Promotions;
 use super::table::{Codec, Decoded, HANDOVER, Handover, INTENT, LEDGER};
-use super::{Cluster, ClusterError, attributes, bounded, complete, pgbouncer};
+use super::{Cluster, ClusterError, address, attributes, bounded, complete};
 use crate::policy::overview::definition::Definition;
 use crate::policy::succession::Causes;
 use crate::sys::{Deadline, Program};
@@ -209,7 +209,7 @@ pub fn write_with_record(
 pub(crate) fn followers_started(cib: &Cib, definition: &Definition, node: &NodeName) -> Option<Duration> {
     let state = cib.root.at("status/node_state").into_iter().find(|state| state.get("uname") == node.as_str())?;
     let (results, mut last) = (state.all("lrm_rsc_op"), Duration::ZERO);
-    let addresses: Vec<_> = pgbouncer::addresses(cib, definition).into_iter().map(|(id, _)| id).collect();
+    let addresses: Vec<_> = address::of_primary(cib, definition).into_iter().map(|part| part.id).collect();
     for id in definition.followers.iter().filter(|id| addresses.is_empty() || addresses.contains(id)) {
         // A group has no results of its own.
         if !cib.root.all("primitive").iter().any(|primitive| primitive.get("id") == id) {

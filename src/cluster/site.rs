@@ -26,11 +26,11 @@ pub(crate) fn read(cib: &Cib, definition: &Definition) -> Site {
     Site { ticket: ticket(cib, definition), address: resource_with_ip(cib, &parameters.site_address) }
 }
 
-/// The primitive whose parameter `ip` is this address.
-pub(crate) fn resource_with_ip(cib: &Cib, address: &str) -> Option<String> {
-    let is_meant = |pair: &&Element| pair.get("name") == "ip" && pair.get("value").trim().eq_ignore_ascii_case(address);
-    let has_it = |primitive: &&Element| primitive.at("instance_attributes/nvpair").iter().any(is_meant);
-    cib.root.all("primitive").into_iter().find(has_it).map(|primitive| primitive.get("id").to_owned())
+/// The primitive that has this address. Of several parts it is the one on the interface.
+pub(crate) fn resource_with_ip(cib: &Cib, ip: &str) -> Option<String> {
+    let mut parts = super::address::all(cib);
+    parts.retain(|part| part.host.as_ref().is_some_and(|host| host.eq_ignore_ascii_case(ip)));
+    parts.into_iter().min_by_key(|part| part.kind.is_of_cloud()).map(|part| part.id)
 }
 
 fn ticket(cib: &Cib, definition: &Definition) -> Option<Ticket> {

@@ -5,13 +5,14 @@ use std::time::Duration;
 use super::context::Context;
 use super::course;
 use super::error::{Error, Exit};
-use crate::cluster::{ClusterError, retry, site};
+use crate::cluster::{ClusterError, address, retry, site};
+use crate::policy::address::patience;
 use crate::policy::overview::facts::Overview;
 use crate::policy::overview::pacemaker::Presence;
 use crate::policy::sync::target;
 use crate::types::Recorded;
 
-/// How long the virtual address may take to follow the primary.
+/// How long the virtual address may take to follow the primary, unless a cloud moves it.
 const FOLLOWERS: Duration = Duration::from_secs(10);
 
 pub(super) fn is_disabled(context: &Context) -> bool {
@@ -84,7 +85,8 @@ pub(super) fn start_all(
         Ok(primary.is_some() || course::is_given_up())
     });
     let Some(primary) = primary else { return Ok(Started::NoPrimaryYet) };
-    course::wait_for(FOLLOWERS, || Ok(context.again()?.glance()?.stopped_followers().is_empty()));
+    let parts = address::of_primary(&released.snapshot.cib, &released.definition);
+    course::wait_for(patience(&parts, FOLLOWERS), || Ok(context.again()?.glance()?.stopped_followers().is_empty()));
     context.out.step(&format!("{primary} is the primary"));
     Ok(Started::Primary)
 }

@@ -2,6 +2,7 @@
 //! out. One file per subject, which opens with its rules.
 
 pub(crate) mod absence;
+pub(crate) mod address;
 pub mod change;
 pub mod condition;
 pub(crate) mod constraints;

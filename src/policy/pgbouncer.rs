@@ -19,6 +19,7 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::parameters::Endpoint;
+use crate::policy::address::Part;
 use crate::types::{excerpt, joined, span};
 
 /// How long transactions get to end. The other clients are waiting meanwhile.
@@ -27,8 +28,20 @@ pub(crate) const DRAIN: Duration = Duration::from_secs(5);
 /// No command ends the wait after a failed login without dropping clients, so `server_login_retry` is lowered to this.
 pub(crate) const QUICK_RETRY: Duration = Duration::from_millis(125);
 
-pub(crate) const NO_ADDRESS: &str = "the parameter pgbouncer needs a virtual address that runs with the primary, and \
-    there is none; add one, or remove the parameter";
+const NO_ADDRESS: &str = "the parameter pgbouncer needs a virtual address that runs with the primary, and there is \
+    none; add one, or remove the parameter";
+
+/// Why no database can be told to be this cluster's, if these parts follow the primary and no IP address runs.
+pub(crate) fn no_address(parts: &[Part]) -> String {
+    match parts.first() {
+        Some(part) if part.kind.is_of_cloud() && parts.iter().all(|it| it.host.is_none()) => format!(
+            "the parameter pgbouncer needs the IP address that clients use, and {} names none; group it with an \
+             IPaddr2 for that address, or remove the parameter",
+            part.id
+        ),
+        _ => NO_ADDRESS.to_owned(),
+    }
+}
 
 /// What one PgBouncer's console shows.
 #[derive(Clone, Debug)]

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::cluster::cib::{Cib, Index};
 use crate::cluster::xml::Element;
-use crate::cluster::{Cluster, promotion_history};
+use crate::cluster::{Cluster, address, promotion_history};
+use crate::policy::address::Part;
 use crate::policy::doctor::facts::{Address, Configuration, Device, Run};
 use crate::policy::overview::definition::{Definition, Operation};
 use crate::types::pacemaker_score;
@@ -24,7 +25,7 @@ pub(super) fn read(cib: &Cib, definition: &Definition) -> Configuration {
     };
     Configuration {
         earlier_clone: orders.iter().find_map(earlier),
-        addresses: addresses(index, root, definition),
+        addresses: addresses(index, cib, definition),
         properties: index.properties(),
         is_master: root.all("master").iter().any(|it| it.get("id") == clone),
         default_timeout: index.get(&definition.resource).and_then(|primitive| index.default_timeout(primitive, None)),
@@ -56,22 +57,21 @@ fn later<'a>(index: &Index<'a>, order: &Element, first: &str, action: &str) -> V
     steps.skip_while(|step| *step != (first, action)).skip(1).map(|(id, _)| id).collect()
 }
 
-fn addresses<'a>(index: &Index<'a>, root: &'a Element, of: &Definition) -> Vec<Address> {
-    let orders = root.at("configuration/constraints/rsc_order");
+fn addresses(index: &Index<'_>, cib: &Cib, of: &Definition) -> Vec<Address> {
+    let orders = cib.root.at("configuration/constraints/rsc_order");
     let after = |action| orders.iter().flat_map(|order| later(index, order, &of.clone, action)).collect::<HashSet<_>>();
     let (promotion, demotion, followers) = (after("promote"), after("demote"), HashSet::<_>::from_iter(&of.followers));
-    let address = |primitive: &'a Element| {
-        let (id, outer) = (primitive.get("id").to_owned(), index.outermost(primitive).get("id"));
+    let address = |Part { id, host, .. }| {
+        let outer = index.outermost(index.get(&id)?).get("id");
         Some(Address {
-            ip: index.attributes(primitive, "instance_attributes").remove("ip")?,
+            ip: host.unwrap_or_default(),
             is_colocated: followers.contains(&id),
             after_promotion: promotion.contains(outer),
             after_demotion: demotion.contains(outer),
             id,
         })
     };
-    let primitives = root.all("primitive").into_iter();
-    primitives.filter(|it| index.agent(it).get("type").starts_with("IPaddr")).filter_map(address).collect()
+    address::all(cib).into_iter().filter(|part| part.kind.is_known()).filter_map(address).collect()
 }
 
 fn device<'a>(index: &Index<'a>, primitive: &'a Element) -> Option<Device> {

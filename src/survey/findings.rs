@@ -18,6 +18,7 @@ use crate::cluster::cib::Cib;
 use crate::cluster::parameter::probes::{self, Marks};
 use crate::cluster::{self, Cluster, ClusterError, parameter, reports, schedule, zones};
 use crate::instance::server::connect;
+use crate::policy::address;
 use crate::policy::condition::Reasons;
 use crate::policy::findings::facts::{Facts, HeldClients, UnfinishedChange};
 use crate::policy::listening::has_wildcard_for;
@@ -42,10 +43,13 @@ pub(crate) fn from_cib(cib: &Cib, overview: Overview, program: String) -> Facts 
         order: parameter::standing_order(cib, &definition.resource),
         has_marks: Marks::are_left(definition) || !probes::with_added_count(cib, &definition.resource).is_empty(),
     };
+    let address_parts = cluster::address::of_primary(cib, definition);
     Facts {
         unfinished_change,
         configuration: configuration::read(cib, definition),
-        addresses: cluster::pgbouncer::addresses(cib, definition).into_iter().map(|(_, address)| address).collect(),
+        addresses: address::ips(&address_parts),
+        address_parts,
+        all_address_parts: cluster::address::all(cib),
         zones: zones::in_use(cib, &definition.parameters()),
         scheduled: schedule::read(cib, cluster),
         drain: cluster::drain::read(cib),

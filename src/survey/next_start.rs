@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use super::node::Node;
 use super::{hba, requirements};
+use crate::cluster::address;
 use crate::cluster::cib::Cib;
-use crate::cluster::pgbouncer;
 use crate::instance::Session;
 use crate::instance::files::settings::{self, SettingsError};
 use crate::instance::files::validity;
@@ -55,7 +55,7 @@ pub(crate) fn examine_all(node: &Node, session: Option<&Session>, deadline: Dead
 pub(crate) fn virtual_addresses(node: &Node, deadline: Deadline) -> Vec<IpAddr> {
     let Ok(cib) = Cib::query(deadline) else { return Vec::new() };
     let Some(definition) = cib.definition(node.cluster.resource()) else { return Vec::new() };
-    pgbouncer::addresses(&cib, &definition).into_iter().map(|(_, address)| address).collect()
+    address::ips_of_primary(&cib, &definition)
 }
 
 /// Whether this machine lets a server listen on those addresses while they are elsewhere. The other nodes are taken to

@@ -11,7 +11,7 @@ use crate::sys::{Deadline, each_concurrently};
 /// Asks all at once. `None` without the parameter.
 pub(crate) fn gather(snapshot: &Snapshot, definition: &Definition, deadline: Deadline) -> Option<Poolers> {
     let parameters = Some(definition.parameters()).filter(|it| it.has_pgbouncer())?;
-    let addresses: Vec<_> = cluster::pgbouncer::addresses(&snapshot.cib, definition).iter().map(|it| it.1).collect();
+    let addresses = cluster::address::ips_of_primary(&snapshot.cib, definition);
     let answers = parameters.pgbouncer().map_err(|error| error.to_string()).and_then(|endpoints| {
         let instance = overview::instance(snapshot.source, definition);
         let instance = instance.map_err(|silence| format!("PgBouncer is not asked: {}", silence.why()))?;

@@ -6,9 +6,9 @@ use super::error::{Error, Exit, Outcome};
 use super::layout;
 use super::options::Options;
 use super::output::{Output, Tone};
-use crate::cluster::cib::Cib;
-use crate::cluster::scheduler;
+use crate::cluster::cib::{Cib, Index};
 use crate::cluster::xml::Element;
+use crate::cluster::{address, scheduler};
 use crate::ocf::ADVISED;
 use crate::policy::convert::{self, Agent, Fate, afterwards, fate};
 use crate::policy::overview::definition::{Definition, Pairs};
@@ -140,14 +140,14 @@ impl<'a> Resource<'a> {
 
     /// The mandatory orders that stop an address after the demotion. Those of anything else may have to stay so.
     fn address_orders(&self) -> Vec<&Element> {
-        let is_address = |primitive: &&Element| matches!(primitive.get("type"), "IPaddr" | "IPaddr2" | "IPv6addr");
+        let index = Index::of(&self.cib.root);
         let mut orders = self.cib.root.all("rsc_order");
         orders.retain(|order| {
             ["first", "first-action", "then-action"].map(|name| order.get(name))
                 == [self.definition.clone.as_str(), "demote", "stop"]
                 && matches!(order.get("kind"), "" | "Mandatory")
                 && order.get("score") != "0"
-                && self.cib.outermost(order.get("then")).is_some_and(|it| it.all("primitive").iter().all(is_address))
+                && self.cib.outermost(order.get("then")).is_some_and(|it| address::is_only_addresses(&index, it))
         });
         orders
     }

@@ -6,15 +6,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::cluster::pgbouncer;
+use crate::cluster::{self, pgbouncer};
 use crate::operator::context::Context;
 use crate::operator::course;
 use crate::operator::error::{Error, refused_unchanged};
 use crate::operator::output::Tone;
 use crate::parameters::Endpoint;
+use crate::policy::address::{ips, outlasts_pause};
 use crate::policy::doctor::facts::Poolers;
 use crate::policy::overview::facts::Overview;
-use crate::policy::pgbouncer::{Access, DRAIN, NO_ADDRESS, Pooler, Target};
+use crate::policy::pgbouncer::{Access, DRAIN, Pooler, Target, no_address};
 use crate::survey::overview;
 use crate::survey::pgbouncer::gather;
 use crate::types::{joined, span};
@@ -60,10 +61,10 @@ impl PausePlan {
         let found = (pausing != Pausing::No).then(|| gather(snapshot, definition, context.options.deadline(5)));
         let Some(Poolers { addresses: moving, pause, answers }) = found.flatten() else { return Ok(Self::default()) };
         let runs = |id: &str| !seen.dependents().contains(&(id, None));
-        let running = pgbouncer::addresses(&snapshot.cib, definition).into_iter().filter(|(id, _)| runs(id));
-        let mut addresses: Vec<_> = running.map(|(_, address)| address).collect();
+        let parts = cluster::address::of_primary(&snapshot.cib, definition);
+        let mut addresses = ips(parts.iter().filter(|part| runs(&part.id)));
         if addresses.is_empty() {
-            return Err(refusal(NO_ADDRESS));
+            return Err(refusal(no_address(&parts)));
         }
         let longest = definition.parameters().pgbouncer_timeout().map_err(refusal)?;
         if pausing == Pausing::Supposed && overview::instance(snapshot.source, definition).is_err() {
@@ -82,7 +83,7 @@ impl PausePlan {
         if addresses.iter().any(is_used) {
             addresses.retain(is_used);
         }
-        let warnings = poolers.iter().flat_map(left_paused).collect();
+        let warnings = poolers.iter().flat_map(left_paused).chain(outlasts_pause(&parts, longest)).collect();
         let targets = poolers.iter().filter_map(Pooler::target).collect();
         let filled = poolers.iter().filter(|pooler| pooler.min_pool_size() > 0);
         let min_pool_sizes = filled.map(|pooler| (pooler.endpoint.clone(), pooler.min_pool_size())).collect();

@@ -11,15 +11,17 @@ use crate::instance::{Instance, address, pgbouncer};
 use crate::operator::context::Context;
 use crate::operator::course::wait_for;
 use crate::parameters::Endpoint;
+use crate::policy::address::{ips, patience};
 use crate::policy::pgbouncer::{Access, Database, Pooler, QUICK_RETRY, Repair, Target};
 use crate::sys::{Deadline, Pace, concurrently, each_concurrently};
 
-/// How long the virtual address may take to follow the promotion.
+/// How long the virtual address may take to follow the promotion, unless a cloud moves it.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(super) fn after_promotion(context: &Context, instance: &Instance) {
     let Context { cluster, snapshot, definition, .. } = context;
-    let moving: Vec<_> = cluster::pgbouncer::addresses(&snapshot.cib, definition).iter().map(|it| it.1).collect();
+    let parts = cluster::address::of_primary(&snapshot.cib, definition);
+    let (moving, arrival) = (ips(&parts), patience(&parts, PATIENCE));
     let paused = cluster::pgbouncer::read(cluster, &snapshot.cib.root).pause.map(|it| it.targets).unwrap_or_default();
     let is_paused = |targets: &[Target], endpoint: &Endpoint| targets.iter().any(|it| it.endpoint == *endpoint);
     let look_after = |endpoint: &Endpoint| {
@@ -28,9 +30,9 @@ pub(super) fn after_promotion(context: &Context, instance: &Instance) {
         if was_paused {
             std::thread::sleep(resume::FIRST_LOOK);
             let pending = || cluster::pgbouncer::query(cluster, Deadline::after(ANSWER));
-            wait_for(PATIENCE, || Ok(pending()?.pause.is_none_or(|it| !is_paused(&it.targets, endpoint))));
+            wait_for(arrival, || Ok(pending()?.pause.is_none_or(|it| !is_paused(&it.targets, endpoint))));
         }
-        if let Err(why) = (Visit { instance, endpoint, moving: &moving }).reconnect(was_paused) {
+        if let Err(why) = (Visit { instance, endpoint, moving: &moving }).reconnect(was_paused, arrival) {
             log::warn!("{why}; PgBouncer {endpoint} has to find the new primary by its own timeouts");
         }
     };
@@ -43,7 +45,7 @@ pub(super) fn after_promotion(context: &Context, instance: &Instance) {
 /// warning for each PgBouncer that was not reached.
 pub(in crate::operator) fn forget_version(context: &Context, instance: &Instance) -> Vec<String> {
     let Context { snapshot, definition, .. } = context;
-    let moving: Vec<_> = cluster::pgbouncer::addresses(&snapshot.cib, definition).iter().map(|it| it.1).collect();
+    let moving = cluster::address::ips_of_primary(&snapshot.cib, definition);
     let forget = |endpoint: &Endpoint| {
         let pooler = pgbouncer::look(instance, endpoint, &moving, Deadline::after(ANSWER))?;
         for database in pooler.ours() {
@@ -70,9 +72,9 @@ impl Visit<'_> {
     }
 
     /// A connection is dead if PgBouncer has it both before and after the server has been found to lack its process.
-    fn reconnect(&self, was_paused: bool) -> Result<(), String> {
+    fn reconnect(&self, was_paused: bool, arrival: Duration) -> Result<(), String> {
         let before = self.look().or_else(|_| self.look())?;
-        let (deadline, mut pace) = (Deadline::after(PATIENCE), Pace::up_to(Duration::from_millis(50)));
+        let (deadline, mut pace) = (Deadline::after(arrival), Pace::up_to(Duration::from_millis(50)));
         let used: BTreeSet<_> = before.ours().filter_map(|database| database.leads_to).collect();
         let has_arrived = || match used.is_empty() {
             true => self.moving.iter().copied().any(address::is_local),

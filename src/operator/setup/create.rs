@@ -17,6 +17,7 @@ use super::server::{Location, SOCKETS, Server};
 use super::site::{self, Other, Shared};
 use super::stack::{self, Choice, Stack};
 use super::{existing, sbd, standbys, takeover};
+use crate::cluster::address::ips_of_primary;
 use crate::cluster::cib::Cib;
 use crate::cluster::own_name;
 use crate::cluster::xml::Element;
@@ -159,8 +160,7 @@ impl First {
         // Once the resource exists, the agent may have changed `primary_conninfo`.
         let (name, address, follows) = match defined {
             Some((definition, cib)) => {
-                let of_followers =
-                    || definition.followers.iter().find_map(|id| cib.definition(id)?.values.get("ip")?.parse().ok());
+                let of_followers = || ips_of_primary(&cib, &definition).first().copied();
                 let address = definition.parameters().site_address.parse().ok().or_else(of_followers);
                 let is_without_ticket =
                     crate::cluster::site::read(&cib, &definition).ticket.is_some_and(|it| !it.is_granted);

@@ -57,7 +57,7 @@ pub struct Configuration {
 pub struct Address {
     /// Its id.
     pub id: String,
-    /// Its parameter `ip`.
+    /// Its IP address; empty if it has none, like a load balancer's health probe.
     pub ip: String,
     /// Whether colocations keep it with the primary.
     pub is_colocated: bool,

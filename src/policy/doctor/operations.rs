@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::facts::get;
+use crate::policy::address::Part;
 use crate::policy::findings::cures::{add_operation, modify};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet, Skip};
@@ -18,7 +19,21 @@ pub(crate) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
         compare_with_advice(facts, action, Duration::ZERO, "", sheet);
     }
     facts.overview.definition.monitors().for_each(|op| compare_with_advice(facts, "monitor", op.interval, "", sheet));
+    facts.address_parts.iter().for_each(|part| address_timeouts(part, sheet));
     Ok(())
+}
+
+/// crmsh leaves an operation at Pacemaker's 20 s, and a node is fenced for a stop that takes longer.
+fn address_timeouts(part: &Part, sheet: &mut Sheet) {
+    for (action, limit, advised) in part.short_timeouts() {
+        let seconds = format!("{}s", advised.as_secs());
+        let cure = match &limit.operation {
+            Some(op) => modify("op", op, "timeout", &seconds),
+            None => add_operation(&part.id, action, "0s", &[("timeout", &seconds)]),
+        };
+        let (id, timeout, advised) = (&part.id, span(limit.timeout), span(advised));
+        sheet.warn(format!("the timeout of {action} of {id} is {timeout}, and its agent advises {advised}")).cure(cure);
+    }
 }
 
 pub(crate) fn reload_timeout(facts: &Facts, sheet: &mut Sheet) -> Checked {

@@ -1,5 +1,7 @@
 //! The clone, the cluster's properties, and the constraints.
 
+use std::collections::BTreeSet;
+
 use super::corosync::two_nodes;
 use super::facts::Address;
 use crate::policy::constraints;
@@ -7,6 +9,7 @@ use crate::policy::findings::cures::{modify, set_meta, set_property};
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Grade, Sheet};
 use crate::policy::settings::{advice_on_order, complaints_of_clone};
+use crate::types::Follow;
 use crate::types::{excerpt, is_false, is_true, pacemaker_interval, pacemaker_score};
 
 pub(crate) fn clone(facts: &Facts, sheet: &mut Sheet) -> Checked {
@@ -92,18 +95,40 @@ pub(crate) fn orders(facts: &Facts, sheet: &mut Sheet) -> Checked {
             ))
             .cure(modify("rsc_order", id, name, value));
     }
-    let is_the_primarys = |it: &&Address| it.is_colocated || it.after_promotion || facts.is_upstream(&it.ip);
-    facts.configuration.addresses.iter().filter(is_the_primarys).for_each(|it| missing_constraints(facts, it, sheet));
+    let is_the_primarys = |it: &&Address| it.is_colocated || it.after_promotion || is_upstream(facts, it);
+    let mut addresses: Vec<_> = facts.configuration.addresses.iter().filter(is_the_primarys).collect();
+    // One part speaks for its group, and the standbys' address has the gravest findings.
+    addresses.sort_by_key(|it| !is_upstream(facts, it));
+    let mut judged = BTreeSet::new();
+    for address in addresses {
+        let part = facts.all_address_parts.iter().find(|part| part.id == address.id);
+        let whole = part.map_or(&address.id, |part| &part.whole);
+        if judged.insert(whole) {
+            missing_constraints(facts, address, whole, sheet);
+        }
+        if part.is_some_and(|part| part.lacks_interface(&facts.all_address_parts)) {
+            let (id, ip) = (&address.id, excerpt(&address.ip));
+            sheet.warn(format!(
+                "{id} assigns {ip} to the machine, but no resource puts it on an interface, so clients may get no \
+                 answer; add an IPaddr2 with ip={ip} after it in a group"
+            ));
+        }
+    }
     Ok(())
 }
 
-fn missing_constraints(facts: &Facts, address: &Address, sheet: &mut Sheet) {
-    let (id, clone) = (address.id.as_str(), facts.overview.definition.clone.as_str());
+fn is_upstream(facts: &Facts, address: &Address) -> bool {
+    !address.ip.is_empty() && facts.is_upstream(&address.ip)
+}
+
+/// `id` is the address or its group.
+fn missing_constraints(facts: &Facts, address: &Address, id: &str, sheet: &mut Sheet) {
+    let clone = facts.overview.definition.clone.as_str();
     if !address.is_colocated {
         // A chain or a set of colocations may do the same.
         let grade = if facts.overview.definition.concerns(&address.id) { Grade::Warning } else { Grade::Error };
         let finding = sheet.add(grade, format!("no colocation keeps {id} directly with the primary"));
-        if grade == Grade::Error && facts.is_upstream(&address.ip) {
+        if grade == Grade::Error && is_upstream(facts, address) {
             // The standbys' address would stay behind on the old primary's node.
             finding.about_all_nodes();
         }
@@ -115,9 +140,16 @@ fn missing_constraints(facts: &Facts, address: &Address, sheet: &mut Sheet) {
             .cure(constraints::order(("promote", clone), ("start", id), "Mandatory"));
     }
     if !address.after_demotion {
-        sheet
-            .warn(format!("no order stops {id} after the demotion: standbys that stream through it miss the last WAL"))
-            .cure(constraints::order(("demote", clone), ("stop", id), "Optional"));
+        let harm = if facts.parameters.follow() == Ok(Follow::Promoted) {
+            "its clients are not told that their server stops"
+        } else {
+            "standbys that stream through it miss the last WAL"
+        };
+        sheet.warn(format!("no order stops {id} after the demotion: {harm}")).cure(constraints::order(
+            ("demote", clone),
+            ("stop", id),
+            "Optional",
+        ));
     }
 }
 

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
+use crate::policy::address::{CLOUD_PAUSE, outlasts_pause};
+use crate::policy::findings::cures::set_parameter;
 use crate::policy::findings::facts::Facts;
 use crate::policy::findings::sheet::{Checked, Sheet, Skip};
-use crate::policy::pgbouncer::{Access, NO_ADDRESS, Pooler};
+use crate::policy::pgbouncer::{Access, Pooler, no_address};
 use crate::types::span;
 
 pub(crate) fn pausable(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let poolers = facts.poolers.as_ref().ok_or(Skip::Inapplicable)?;
     if poolers.addresses.is_empty() {
-        sheet.error(NO_ADDRESS);
+        sheet.error(no_address(&facts.address_parts));
         return Ok(());
     }
     let answers = poolers.answers.as_ref()?;
@@ -40,6 +42,9 @@ pub(crate) fn pausable(facts: &Facts, sheet: &mut Sheet) -> Checked {
 pub(crate) fn timeouts(facts: &Facts, sheet: &mut Sheet) -> Checked {
     let poolers = facts.poolers.as_ref().ok_or(Skip::Inapplicable)?;
     let longest = facts.parameters.pgbouncer_timeout().unwrap_or_default();
+    if let Some(why) = outlasts_pause(&facts.address_parts, longest) {
+        sheet.warn(why).cure(set_parameter(facts, "pgbouncer_timeout", &CLOUD_PAUSE.as_secs().to_string()));
+    }
     for answer in poolers.answers.as_ref()? {
         let Ok(pooler @ Pooler { endpoint, .. }) = answer else {
             sheet.unchecked("a PgBouncer cannot be asked");

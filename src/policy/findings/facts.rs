@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::sheet::{Checked, Grade, Sheet, Skip};
 use crate::parameters::Parameters;
+use crate::policy::address::Part;
 use crate::policy::condition::Reasons;
 use crate::policy::doctor::facts::{Answers, Configuration, Corosync, Known, Local, Poolers, Sites, Systemd, Unlogged};
 use crate::policy::doctor::facts::{get, silent};
@@ -36,6 +37,10 @@ pub(crate) struct Facts {
     pub(crate) configuration: Configuration,
     /// The virtual addresses that go with the primary.
     pub(crate) addresses: Vec<IpAddr>,
+    /// The resources that make up those.
+    pub(crate) address_parts: Vec<Part>,
+    /// The same with those that no colocation ties to the primary.
+    pub(crate) all_address_parts: Vec<Part>,
     pub(crate) zones: Option<Zones>,
     pub(crate) scheduled: Vec<Scheduled>,
     pub(crate) drain: Option<Drain>,
@@ -108,6 +113,8 @@ impl Facts {
             program,
             configuration: Configuration::default(),
             addresses: Vec::new(),
+            address_parts: Vec::new(),
+            all_address_parts: Vec::new(),
             zones: None,
             scheduled: Vec::new(),
             drain: None,

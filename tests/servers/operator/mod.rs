@@ -1,5 +1,6 @@
 //! The administrator's commands, and the agent as the cluster's tools see it.
 
+mod addresses;
 mod convert;
 mod history;
 mod monitoring;
