@@ -1,0 +1,57 @@
+#!/bin/bash
+# A virtual address that a cloud moves, with pcs. It has not run in a cloud. See pgbaton-cloud(7).
+# Run it as root on one node; every setting can be given in the environment:
+#     VIP=192.0.2.100 ./cloud-address.sh AGENT [PARAMETER=VALUE...]
+#
+# Before: a cluster that runs the resource pgsql with follow=promoted, as `pgbaton node prepare --no-address` with
+# `pgbaton create`, or three-nodes-without-vip.sh, makes it. Every node has the agent's tools and its rights in the cloud.
+set -euo pipefail
+
+VIP=${VIP:?set VIP to the address that clients use}
+VIP_PREFIX=${VIP_PREFIX:-24}
+NIC=${NIC:-eth0}
+agent=${1:-}
+cloud=pgsql-$agent
+
+# The cloud's part comes first, so that a node has the address only once it gets its packets. A health probe comes last,
+# so that the load balancer sends nothing to a node without the address.
+case $agent in
+awsvip) parameters=(secondary_private_ip="$VIP") members=("$cloud" pgsql-vip) ;;
+aws-vpc-move-ip) parameters=(ip="$VIP" interface="$NIC") members=("$cloud") ;;
+gcp-vpc-move-vip) parameters=(alias_ip="$VIP/32") members=("$cloud" pgsql-vip) VIP_PREFIX=32 ;;
+azure-lb) parameters=() members=(pgsql-vip "$cloud") ;;
+*)
+    echo "unknown agent '$agent': name awsvip, aws-vpc-move-ip, gcp-vpc-move-vip or azure-lb" >&2
+    exit 1 ;;
+esac
+shift
+
+if [ "$(crm_resource --resource pgsql --get-parameter follow 2>/dev/null)" != promoted ]; then
+    echo "there is no resource pgsql with follow=promoted, so standbys would wait for the address: see pgbaton-cloud(7)" >&2
+    exit 1
+fi
+
+# Everything below becomes one change, so that the address does not start before its constraints are there.
+cib=$(mktemp)
+trap 'rm -f "$cib" "$cib.before"' EXIT
+pcs cluster cib "$cib"
+cp "$cib" "$cib.before"
+
+# These timeouts are the longest that any of the four agents advises. A node is fenced if a stop times out.
+pcs -f "$cib" resource create "$cloud" "ocf:heartbeat:$agent" "${parameters[@]}" "$@" \
+    op start timeout=300s \
+    op stop timeout=180s \
+    op monitor interval=60s timeout=60s
+# aws-vpc-move-ip puts the address on the interface itself.
+if [ "$agent" != aws-vpc-move-ip ]; then
+    pcs -f "$cib" resource create pgsql-vip ocf:heartbeat:IPaddr2 ip="$VIP" cidr_netmask="$VIP_PREFIX" nic="$NIC" \
+        op monitor interval=10s
+fi
+pcs -f "$cib" resource group add pgsql-address "${members[@]}"
+
+# The constraints of three-nodes-vip.sh, which gives their reasons.
+pcs -f "$cib" constraint colocation add pgsql-address with Promoted pgsql-clone
+pcs -f "$cib" constraint order promote pgsql-clone then start pgsql-address symmetrical=false kind=Mandatory
+pcs -f "$cib" constraint order demote pgsql-clone then stop pgsql-address symmetrical=false kind=Optional
+
+pcs cluster cib-push "$cib" diff-against="$cib.before"
