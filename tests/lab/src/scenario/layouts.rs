@@ -122,7 +122,7 @@ pub(super) fn without_an_address(lab: &Lab) -> Verdict {
     assert_orders(lab, 2)
 }
 
-fn without_vip(lab: &Lab) -> Lab {
+pub(super) fn without_vip(lab: &Lab) -> Lab {
     let mut lab = lab.clone();
     lab.plan.example += "-without-vip";
     lab

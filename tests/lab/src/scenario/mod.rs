@@ -5,6 +5,7 @@ mod agent_killed;
 mod ansible;
 mod best_may_not_be_promoted;
 mod clone_interrupted_by_power_loss;
+mod cloud_address;
 mod cold_start;
 mod cold_start_after_power_loss_of_all;
 mod crash_while_a_standbys_node_is_cut;
@@ -675,6 +676,7 @@ pub(crate) const ALL: &[Scenario] = &[
     on_bare_machines("create_with_crmsh", setup::create_with_crmsh),
     on_bare_machines("create_with_tls", encrypted::from_the_start),
     on_bare_machines("create_without_an_address", layouts::without_an_address),
+    on_bare_machines("cloud_address", cloud_address::cloud_address),
     on_bare_machines("layout_of_red_hat", layouts::red_hat),
     on_bare_machines("layout_of_pgdg", layouts::pgdg),
     on_bare_machines("interrupted_setup", operator::interrupted::on_bare_machines),

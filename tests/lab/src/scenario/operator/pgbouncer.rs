@@ -295,7 +295,11 @@ pub(crate) fn login_during_a_failover(lab: &Lab) -> Verdict {
 }
 
 /// With 16 clients in all. Each transaction that pgbench has counted is in the database, once.
-pub(super) fn under_pgbench(lab: &Lab, poolers: &[Pgbouncer<'_>], work: impl FnOnce() -> Verdict) -> Verdict {
+pub(in crate::scenario) fn under_pgbench(
+    lab: &Lab,
+    poolers: &[Pgbouncer<'_>],
+    work: impl FnOnce() -> Verdict,
+) -> Verdict {
     lab.fill_pgbench(1)?;
     poolers.iter().try_for_each(|pooler| pooler.start_pgbench(16 / poolers.len() as u32))?;
     work()?;
