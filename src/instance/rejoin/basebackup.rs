@@ -17,13 +17,13 @@ use super::from_backup;
 use super::hold::Hold;
 use super::marker::{Marker, Phase};
 use super::source::Source;
+use super::space::{self, SIZE_OF_ALL};
 use crate::instance::Instance;
 use crate::instance::directories::kept::{self, SPARE, remove_oldest};
 use crate::instance::directories::lock::Lock;
 use crate::instance::directories::outside::{self, Move, Outside};
 use crate::instance::directories::paths::{self, resolve};
 use crate::instance::directories::staging::{self, Staging};
-use crate::instance::directories::tree::size_of;
 use crate::instance::directories::{own_files, restored, tablespaces};
 use crate::instance::files::io::sync_directory;
 use crate::instance::files::{control, layout, settings, signal_file, volume};
@@ -37,8 +37,6 @@ use crate::sys::{Deadline, Owner, now};
 use crate::types::{Conninfo, Lsn, Timeline};
 
 const SHORT: Duration = Duration::from_secs(60);
-
-const SIZE_OF_ALL: &str = "select coalesce(sum(pg_database_size(oid)), 0) from pg_database where datallowconn";
 
 /// Everything that a clone works with.
 pub(super) struct Clone<'a> {
@@ -260,26 +258,9 @@ impl Clone<'_> {
         }
     }
 
-    /// Refuses a copy that would fill its volume hours later and start over. Where the role may not query a size, the
-    /// local size is the estimate.
     fn require_space(&self, marker: &Marker) -> Result<(), String> {
-        let size = |sql: &str, place: &Path| {
-            // An empty answer means that it no longer exists on the source.
-            self.ask(sql).map_or_else(|_| size_of(place), |size| size.parse().unwrap_or(0))
-        };
-        let spaces: Vec<_> = marker.outside.0.iter().filter_map(|at| Some((at.tablespace()?, &at.place))).collect();
-        // A tablespace that the source has dropped takes no space.
-        let listed = self.ask("select coalesce(string_agg(oid::text, ' '), '') from pg_tablespace");
-        let is_copied = |oid: &str| listed.as_ref().is_ok_and(|listed| listed.split(' ').any(|listed| listed == oid));
-        for (oid, place) in spaces.iter().filter(|(oid, _)| is_copied(oid)) {
-            volume::require_space(place, size(&format!("select pg_tablespace_size({oid}::oid)"), place))?;
-        }
-        let inside = match spaces.is_empty() {
-            true => SIZE_OF_ALL,
-            false => "select pg_tablespace_size('pg_default') + pg_tablespace_size('pg_global')",
-        };
-        let data = self.instance.data_directory();
-        volume::require_space(data, size(inside, &data.join("base")))
+        let needs = space::needs(self.instance.data_directory(), &marker.outside, &|sql| self.ask(sql));
+        needs.iter().try_for_each(|(place, bytes)| volume::require_space(place, *bytes))
     }
 
     fn ask(&self, sql: &str) -> Result<String, String> {

@@ -15,6 +15,7 @@ pub mod own_wal;
 pub mod rewind;
 pub mod shape;
 pub mod source;
+mod space;
 pub mod supervisor;
 pub mod target_archive;
 pub mod worker;
