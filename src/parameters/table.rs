@@ -12,7 +12,7 @@ use super::entry::{Content, Entry, Field, parameters, value};
 use super::parsers::{limit, malformed, one_of, positive, seconds};
 use crate::types::{
     Degraded, ExitCode, Failure, Follow, LogFormat, NodeOrder, Order, Priorities, Rejoin, SharedHba, SharedSettings,
-    SyncMethod, SyncMode, UseSlots, stable_hash, start_option,
+    SyncMethod, SyncMode, Transfer, UseSlots, stable_hash, start_option,
 };
 
 parameters! {
@@ -172,6 +172,28 @@ parameters! {
         long: "A shell command that restores a base backup into the empty directory `%p`, as the system user. A clone \
             tries it before `pg_basebackup`, and `pgbaton restore` uses it. It needs a `restore_command`. Keep \
             secrets out of it. See pgbaton-backups(7).",
+        worker: true,
+    }
+
+    clone_max_rate: String => Option<u64> {
+        parser: Transfer::parse_rate,
+        expected: "a size per second from 32kB to 1GB, or 0 for no limit",
+        default: Value("0"),
+        reloadable: true,
+        short: "Highest rate of a clone, as `50MB` per second; 0 for no limit",
+        long: "The most that a clone by `pg_basebackup` sends per second, for example `50MB`. It counts compressed \
+            bytes, and no WAL. The value 0 means no limit. See pgbaton-rejoin(7).",
+        worker: true,
+    }
+
+    clone_compression: String => Option<String> {
+        parser: Transfer::parse_compression,
+        expected: "none, gzip, lz4 or zstd, optionally with a level as in zstd:3",
+        default: Value("none"),
+        reloadable: true,
+        short: "Compression of a clone on its way: `none`, `gzip`, `lz4` or `zstd`",
+        long: "The method by which the source compresses a clone for the network, optionally with a level as in \
+            `zstd:3`. It needs PostgreSQL 15 or newer. See pgbaton-rejoin(7).",
         worker: true,
     }
 
@@ -604,7 +626,8 @@ mod tests {
             pairs.collect::<Vec<_>>().join(" ").replace("OCF_RESKEY_", "")
         };
         let expected = "system_user=postgres bindir=/usr/bin pgdata=/var/lib/pgsql/data pghost=/var/run/postgresql \
-            pgport=x pgdatabase=postgres start_opts= clone_command= other_site= log_format=text";
+            pgport=x pgdatabase=postgres start_opts= clone_command= clone_max_rate=0 clone_compression=none \
+            other_site= log_format=text";
         assert_eq!(variables(&[("pgport", "x"), ("pguser", "monitor"), ("maxlag", "1")]), expected);
         assert!(variables(&[("datadir", "/data")]).contains(" datadir=/data "));
     }

@@ -24,6 +24,7 @@ mod slot;
 mod state;
 mod sync;
 mod text;
+mod transfer;
 mod vote;
 
 pub use choice::{Degraded, Follow, LogFormat, Rejoin, SyncMethod, SyncMode, UseSlots};
@@ -51,6 +52,7 @@ pub use state::{ControlState, PostmasterStatus, Role, SenderState, State};
 pub use sync::{Claim, Nodes, Rank, Recorded, StandbyNames, listed};
 pub(crate) use text::{PSQL_OPTIONS, as_user, from_hex, is_false, joined};
 pub use text::{excerpt, for_shell, for_xml, is_true, parse_size, parse_span, quoted, size, span, stable_hash};
+pub(crate) use transfer::Transfer;
 pub use vote::{Ballot, Reach, Vote};
 
 #[doc(hidden)]

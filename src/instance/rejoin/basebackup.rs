@@ -13,11 +13,11 @@ use nix::unistd::{AccessFlags, access};
 
 use super::abandon::keep_from_start;
 use super::complaints::{CloneFailure, Complaints};
-use super::from_backup;
 use super::hold::Hold;
 use super::marker::{Marker, Phase};
 use super::source::Source;
 use super::space::{self, SIZE_OF_ALL};
+use super::{from_backup, transfer};
 use crate::instance::Instance;
 use crate::instance::directories::kept::{self, SPARE, remove_oldest};
 use crate::instance::directories::lock::Lock;
@@ -34,7 +34,7 @@ use crate::policy::rejoin::placing::{NewSite, Next, refusal_of_new};
 use crate::policy::restore::{backup_time, expanded, unusable};
 use crate::policy::upgrade::plan::Method;
 use crate::sys::{Deadline, Owner, now};
-use crate::types::{Conninfo, Lsn, Timeline};
+use crate::types::{Conninfo, Lsn, Timeline, Transfer};
 
 const SHORT: Duration = Duration::from_secs(60);
 
@@ -52,6 +52,7 @@ impl Clone<'_> {
         self.refuse_if_somebody_filled(marker)?;
         if !marker.whole {
             self.source.refuse_unless_it_serves(self.instance, &self.owner, marker)?;
+            self.transfer()?;
         }
         if marker.phase == Phase::Planned {
             let kept = self.keep_aside(marker);
@@ -263,6 +264,10 @@ impl Clone<'_> {
         needs.iter().try_for_each(|(place, bytes)| volume::require_space(place, *bytes))
     }
 
+    fn transfer(&self) -> Result<Transfer, String> {
+        transfer::checked(self.instance, &self.owner, &self.source)
+    }
+
     fn ask(&self, sql: &str) -> Result<String, String> {
         self.source.ask(self.instance, &self.owner, sql, Deadline::after(SHORT))
     }
@@ -333,7 +338,7 @@ impl Clone<'_> {
         // With a slot it reports its flush position, which makes it a synchronous standby if
         // `synchronous_standby_names` has `*` (ReceiveXlogStream in receivelog.c): commits would be acknowledged by a
         // copy that may be discarded.
-        let program = program.arg("--no-slot");
+        let program = program.arg("--no-slot").args(self.transfer()?.options());
         let mut hold = Hold::begin(&self.source, self.instance, &self.owner, marker.ticket, self.lock);
         let program = program.args(places(marker, staging, spaces));
         let mut command = program.command();

@@ -18,6 +18,7 @@ pub mod source;
 mod space;
 pub mod supervisor;
 pub mod target_archive;
+mod transfer;
 pub mod worker;
 
 pub use marker::{Found, Marker, Phase, Task};

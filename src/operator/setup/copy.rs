@@ -8,6 +8,7 @@ use std::net::{IpAddr, TcpListener};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use super::fetching::Fetching;
 use super::machine::{self, Machine};
 use super::manager::Manager;
 use super::runner::{Call, Runner, soon};
@@ -35,6 +36,7 @@ pub(super) struct Wish<'a> {
     pub(super) identity: Option<&'a Identity>,
     /// On the first node of a second site: that site's address.
     pub(super) site_address: Option<IpAddr>,
+    pub(super) fetching: &'a Fetching,
 }
 
 struct Plan<'a> {
@@ -78,6 +80,7 @@ pub(super) fn prepare(
     let files = if copy.primary.offers_files { source.files()? } else { Vec::new() };
     if !is_done {
         copy.check_room()?;
+        wish.fetching.check(copy.primary.major)?;
         if !copy.primary.bounds_slots {
             runner.warn(&format!("{host} has no {SLOT_BOUND}, so it retains all WAL until this node has joined"));
         }
@@ -300,6 +303,7 @@ impl Plan<'_> {
         let backup =
             backup.args(["--checkpoint=fast", "--progress", "--no-manifest", "--slot", slot, "-D"]).arg(&unfinished);
         let backup = backup.args(self.wish.waldir.map(|it| format!("--waldir={}", it.display())));
+        let backup = backup.args(self.wish.fetching.transfer().options());
         let copied = runner.run(&format!("copy {host}"), backup.with_progress());
         if copied.is_err() {
             let dropped =

@@ -11,6 +11,7 @@ pub(super) mod create;
 mod crmsh;
 mod existing;
 mod fencing;
+mod fetching;
 mod first;
 mod foundation;
 mod machine;

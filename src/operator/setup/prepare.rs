@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use super::copy_command::{CopyCommand, DEFAULT_ROLE};
+use super::fetching::Fetching;
 use super::machine::{Machine, plain_name};
 use super::runner::{Consent, Runner};
 use super::server::{Location, Server};
@@ -45,6 +46,8 @@ pub(super) struct Arguments {
     /// This node's name in the cluster [default: the host name]
     #[arg(long, value_parser = plain_name)]
     name: Option<NodeName>,
+    #[command(flatten)]
+    fetching: Fetching,
     #[command(flatten)]
     tls: tls::Files,
     #[command(flatten)]
@@ -89,14 +92,14 @@ fn prepare_first(runner: &Runner, arguments: &Arguments) -> Result<String, Error
 }
 
 fn prepare_copy(runner: &Runner, arguments: &Arguments, host: &str) -> Result<String, Error> {
-    let Arguments { role, port, address, waldir, .. } = arguments;
+    let Arguments { role, port, address, waldir, fetching, .. } = arguments;
     let (machine, password) = (Machine::check(arguments.name.as_ref())?, secrets::REPLICATION.read()?);
     let installed = arguments.location.installed()?;
     let client = Server::at(installed.last().cloned().ok_or_else(|| refused(not_installed(None)))?)?;
     let identity = arguments.tls.stage(&client.owner)?;
     let source =
         Source::reach(&client, Login { host, port: *port, role, password: Some(&password) }, identity.as_ref())?;
-    let wish = copy::Wish { waldir: waldir.as_deref(), identity: identity.as_ref(), site_address: *address };
+    let wish = copy::Wish { waldir: waldir.as_deref(), identity: identity.as_ref(), site_address: *address, fetching };
     copy::prepare(runner, &machine, &source, &installed, wish)?;
     Ok(match address {
         Some(_) => for_the_others(&machine.name, *port, role, identity.as_ref()),
