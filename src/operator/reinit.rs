@@ -13,8 +13,9 @@ use super::course::{self, Repeated};
 use super::error::{Error, Exit, Outcome, refused};
 use super::options::{Options, duration};
 use super::output::Tone;
-use crate::cluster::{retry, state};
+use crate::cluster::{reports, retry, state};
 use crate::policy::change::orders::VALID_FOR;
+use crate::policy::condition::BEING_CLONED;
 use crate::policy::instance_state::{Activity, InstanceState};
 use crate::policy::overview::pacemaker::{Member, Planned};
 use crate::policy::overview::reinit::{Permit, is_steady, judge};
@@ -58,7 +59,7 @@ fn reinit(options: &Options, arguments: &Arguments) -> Outcome {
     let context = Context::to_change(options)?;
     let seen = context.glance()?;
     let target = named(&seen, &arguments.node)?;
-    if target.instance_state().is_some_and(|state| matches!(state.activity(), Activity::Cloning(_))) {
+    if target.instance_state().is_some_and(|state| state.is_cloning()) {
         if arguments.from.is_some() {
             return Err(refused(format!("{} is being cloned already; leave out --from to follow that", target.name)));
         }
@@ -215,7 +216,7 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
             Ok(Some(state)) => {
                 // With a remark, the agent still expects the archive to help.
                 let is_over = [Activity::CloningFails, Activity::TooFarBehind].into_iter().any(|it| state == it.into());
-                (state.to_string(), is_over)
+                (with_progress(context, node, &state), is_over)
             }
             Ok(None) => ("stopped".to_owned(), true),
         };
@@ -234,6 +235,19 @@ fn follow(context: &Context, node: &NodeName, patience: Deadline) -> Result<(), 
                 Exit::UnderWay.because(format!("still under way on {node}: {shown}; follow it with pgbaton status"))
             );
         }
+    }
+}
+
+/// The state, and a clone's rate and time left if the node tells them.
+fn with_progress(context: &Context, node: &NodeName, state: &InstanceState) -> String {
+    let words = state.to_string();
+    if !state.is_cloning() {
+        return words;
+    }
+    let mut reasons = reports::read_reasons(&context.cluster, context.options.deadline(5)).unwrap_or_default();
+    match reasons.remove(node) {
+        Some((of, reason)) if of == words && reason != BEING_CLONED => format!("{words}; {reason}"),
+        Some(_) | None => words,
     }
 }
 

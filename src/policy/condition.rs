@@ -103,10 +103,16 @@ pub(crate) enum Interruption {
     },
 }
 
+/// The reason of a clone that has no progress to tell.
+pub(crate) const BEING_CLONED: &str = "the instance is being cloned and will stream afterwards";
+
 impl Condition {
     /// Why it is degraded, for a result that is reported only while two monitors in a row give the same reason. A WAL
-    /// receiver's words may differ at each attempt.
+    /// receiver's words may differ at each attempt, and a clone's tell its progress.
     pub(crate) fn lasting_reason(&self) -> Option<String> {
+        if self.state().is_cloning() {
+            return Some(BEING_CLONED.to_owned());
+        }
         let plain = Self::of_standby(false, false, 0);
         if self.state() == plain.state() {
             return plain.degraded;

@@ -371,6 +371,11 @@ impl InstanceState {
             Group::Streams | Group::Unusable | Group::Rebuilds => false,
         }
     }
+
+    /// Whether a clone is under way, and not known to fail.
+    pub(crate) fn is_cloning(&self) -> bool {
+        matches!(self.activity, Activity::Cloning(_))
+    }
 }
 
 #[cfg(test)]

@@ -78,17 +78,21 @@ pub(crate) fn publish(cx: &Context, condition: &Condition) -> ExitCode {
     let reported = report_if_degraded(cx, condition, &mut notes);
     // The state was published, or checked as it is once a minute, or its reason has changed or may have.
     let is_due = notes.report != before.report || condition.lasting_reason() != condition.degraded;
-    if is_due && notes.report.state_shown.as_ref() == Some(&condition.words) {
-        publish_reason(cx, condition);
+    if let (true, Some(shown)) = (is_due, &notes.report.state_shown) {
+        // The percentage that is shown lags behind while it changes with every monitor.
+        if *shown == condition.words || (condition.state().is_cloning() && InstanceState::parse(shown).is_cloning()) {
+            publish_reason(cx, shown, condition);
+        }
     }
     cx.notes.save(&notes, &before);
     reported.unwrap_or(healthy(condition.role))
 }
 
-/// For `status` on any node.
-fn publish_reason(cx: &Context, condition: &Condition) {
-    let Condition { words, degraded: Some(reason), .. } = condition else { return };
-    if !condition.state().needs_reason() || !cx.request.in_cluster() {
+/// For `status` on any node, as long as this one shows these `words`.
+pub(crate) fn publish_reason(cx: &Context, words: &str, condition: &Condition) {
+    let Some(reason) = &condition.degraded else { return };
+    let state = condition.state();
+    if !(state.needs_reason() || state.is_cloning()) || !cx.request.in_cluster() {
         return;
     }
     let published = reports::publish_reason(cx.cluster(), words, reason, cx.deadline().at_most(CALL));

@@ -15,6 +15,7 @@ use super::abandon::keep_from_start;
 use super::complaints::{CloneFailure, Complaints};
 use super::hold::Hold;
 use super::marker::{Marker, Phase};
+use super::progress::Recorder;
 use super::source::Source;
 use super::space::{self, SIZE_OF_ALL};
 use super::{from_backup, transfer};
@@ -31,6 +32,7 @@ use crate::instance::upgrade::link;
 use crate::instance::upgrade::marker::{Upgrade, awaits_database};
 use crate::instance::wal::unarchived;
 use crate::policy::rejoin::placing::{NewSite, Next, refusal_of_new};
+use crate::policy::rejoin::speed::Copied;
 use crate::policy::restore::{backup_time, expanded, unusable};
 use crate::policy::upgrade::plan::Method;
 use crate::sys::{Deadline, Owner, now};
@@ -224,12 +226,12 @@ impl Clone<'_> {
         let check = || unusable(command, has_tablespaces, from_backup::lacks_archive(instance, &configured));
         check().map_or(Ok(()), Err)?;
         log::info!("restoring a backup with clone_command");
-        let total = self.ask(SIZE_OF_ALL).ok().and_then(|size| size.parse::<u64>().ok());
-        from_backup::run(instance, &expanded(command, &copy, &backup_time(None, now())), || {
-            if let Some(percent) = total.and_then(|total| (staging.size() * 100).checked_div(total)) {
-                note_progress(marker, u8::try_from(percent.min(99)).unwrap_or_default(), instance.data_directory());
-            }
-        })?;
+        let estimate = self.ask(SIZE_OF_ALL).ok().and_then(|size| size.parse().ok()).unwrap_or(0);
+        let mut progress = Recorder::of(instance.data_directory());
+        let mut report = || progress.note(marker, Copied::so_far(staging.size(), estimate));
+        // The rate counts from here.
+        report();
+        from_backup::run(instance, &expanded(command, &copy, &backup_time(None, now())), report)?;
         let outside = from_backup::adopt(instance.data_directory(), staging, &marker.outside, &marker.system)?;
         // An empty node has a configuration only now.
         check().map_or(Ok(()), Err)?;
@@ -344,14 +346,14 @@ impl Clone<'_> {
         let mut command = program.command();
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut child = command.spawn().map_err(|cause| program.not_started(cause).to_string())?;
-        let mut complaints = Complaints::default();
+        let (mut complaints, mut progress) = (Complaints::default(), Recorder::of(data));
         let lines =
             child.stderr.take().into_iter().flat_map(|pipe| BufReader::new(pipe).split(b'\n').map_while(Result::ok));
         for line in lines {
             let line = String::from_utf8_lossy(&line).into_owned();
             hold.iter_mut().for_each(|hold| hold.leave_what_is_in(&copy.join("pg_wal")));
-            match percent(&line) {
-                Some(percent) => note_progress(marker, percent, data),
+            match Copied::in_line(&line) {
+                Some(copied) => progress.note(marker, copied),
                 None => complaints.hear(&line),
             }
         }
@@ -455,31 +457,4 @@ fn places(marker: &Marker, staging: &Staging, spaces: &[(String, PathBuf)]) -> V
         .chain(reported)
         .chain(here.map(|outside| mapping(&outside.place, staging.of(&outside.place))))
         .collect()
-}
-
-/// `12345/67890 kB (18%), 0/1 tablespace`
-fn percent(line: &str) -> Option<u8> {
-    let (_, rest) = line.split_once(" kB (")?;
-    rest.split_once('%')?.0.trim().parse().ok().filter(|percent| *percent <= 100)
-}
-
-/// Records the progress in steps of five percent. A failure to record it does not stop the copy.
-fn note_progress(marker: &mut Marker, percent: u8, data: &Path) {
-    let step = percent - percent % 5;
-    if marker.percent != Some(step) {
-        marker.percent = Some(step);
-        let _ = marker.write(data);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_progress_as_version_15_prints_it() {
-        assert_eq!(percent("  23124/ 31190 kB (74%), 0/1 tablespace"), Some(74));
-        assert_eq!(percent("waiting for checkpoint"), None);
-        assert_eq!(percent("1/0 kB (999%)"), None);
-    }
 }

@@ -12,6 +12,7 @@ pub mod hold;
 pub mod inventory;
 pub mod marker;
 pub mod own_wal;
+pub(crate) mod progress;
 pub mod rewind;
 pub mod shape;
 pub mod source;

@@ -16,8 +16,9 @@ use crate::operator::course::{self, Reach, Repeated};
 use crate::operator::error::{Error, Exit, Outcome};
 use crate::operator::options::Options;
 use crate::operator::output::{Output, Tone};
+use crate::policy::rejoin::speed::{Copied, Meter};
 use crate::survey::snapshot::is_root;
-use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress, sync_filesystem_of};
+use crate::sys::{Deadline, Group, MemoryFile, Owner, Program, Progress, since_boot, sync_filesystem_of};
 use crate::types::{as_user, for_shell};
 
 const AGAIN: &str = "run the same command again to go on";
@@ -128,6 +129,7 @@ impl Call {
     fn follow(&self, out: Output) -> io::Result<(ExitStatus, String)> {
         let output = MemoryFile::with("")?;
         let (mut reader, mut said) = (File::open(output.path())?, Vec::new());
+        let mut meter = Meter::begin(since_boot(), 0);
         let mut group = self.start(&output)?.terminated_on_interrupt();
         if !self.shows_progress && self.deadline.is_none() {
             group = group.finished_on_interrupt();
@@ -141,7 +143,7 @@ impl Call {
             };
             reader.read_to_end(&mut said)?;
             if self.shows_progress && status.is_none_or(|it| it.success()) {
-                String::from_utf8_lossy(&said).lines().next_back().into_iter().for_each(|line| out.step(line.trim()));
+                print_progress(out, &String::from_utf8_lossy(&said), &mut meter);
             }
             if let Some(status) = status {
                 return Ok((status, String::from_utf8_lossy(&said).into_owned()));
@@ -152,6 +154,18 @@ impl Call {
             }
         }
     }
+}
+
+/// Prints the last line, or what it tells of a base backup. Its rate counts from the last look without any progress.
+fn print_progress(out: Output, said: &str, meter: &mut Meter) {
+    let Some(line) = said.lines().next_back() else { return };
+    if let Some(copied) = Copied::in_line(line) {
+        return out.step(&meter.speed(since_boot(), copied).to_string());
+    }
+    if !said.lines().any(|line| Copied::in_line(line).is_some()) {
+        *meter = Meter::begin(since_boot(), 0);
+    }
+    out.step(line.trim());
 }
 
 // clap would show a doc comment as the command's description.

@@ -12,6 +12,7 @@ pub mod repair;
 pub mod requested;
 pub(crate) mod rewind_failure;
 pub(crate) mod shown;
+pub(crate) mod speed;
 pub mod standing;
 
 // The paths of earlier releases.

@@ -4,8 +4,9 @@
 //! shown as failing from its second failure on, or as soon as it is known to be stuck.
 
 use super::plan::{Plan, Work};
+use super::speed::Speed;
 use super::standing::Trouble;
-use crate::policy::condition::Condition;
+use crate::policy::condition::{BEING_CLONED, Condition};
 use crate::policy::instance_state::Activity;
 
 /// The state of an instance with this plan.
@@ -32,11 +33,19 @@ pub(crate) fn condition_of(plan: &Plan) -> Condition {
     let reason = match plan.work {
         Work::AwaitPrimary => "the data directory is empty and waits for a primary to be cloned from".to_owned(),
         Work::Rewind(_) if gets_on => "the instance is being rewound and will stream afterwards".to_owned(),
-        Work::Clone(_) if gets_on => "the instance is being cloned and will stream afterwards".to_owned(),
+        Work::Clone(_) if gets_on => BEING_CLONED.to_owned(),
         Work::Rewind(_) => format!("the instance cannot be rewound: {failure}"),
         Work::Clone(_) => format!("the instance cannot be cloned: {failure}"),
     };
     Condition::degraded_standby(activity, reason)
+}
+
+/// The same while a worker may copy. Its speed is the reason then.
+pub(crate) fn condition_with(plan: &Plan, speed: Option<Speed>) -> Condition {
+    match (activity_of(plan), speed) {
+        (cloning @ Activity::Cloning(_), Some(speed)) => Condition::degraded_standby(cloning, speed.to_string()),
+        _ => condition_of(plan),
+    }
 }
 
 /// The state of an instance that cannot follow and is not repaired.

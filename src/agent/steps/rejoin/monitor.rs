@@ -16,14 +16,14 @@ use crate::agent::steps::server::takeover::Check;
 use crate::instance::files::data_directory;
 use crate::instance::process::processes;
 use crate::instance::rejoin::marker::{Found, find};
-use crate::instance::rejoin::supervisor;
+use crate::instance::rejoin::{progress, supervisor};
 use crate::instance::upgrade::marker::{Upgrade, awaits_database};
 use crate::policy::condition::Condition;
 use crate::policy::instance_state::Activity;
 use crate::policy::rejoin::attempt::Attempt;
 use crate::policy::rejoin::marker::{AtMonitor, at_monitor, is_due, started_by_hand};
 use crate::policy::rejoin::plan::Plan;
-use crate::policy::rejoin::shown::condition_of;
+use crate::policy::rejoin::shown::condition_with;
 use crate::policy::rejoin::standing::{Prospect, Trouble, prospect};
 use crate::policy::upgrade::plan::Method;
 use crate::survey::directory::change_of;
@@ -151,7 +151,7 @@ fn recovering() -> Condition {
 
 /// Publishes the state of the rejoin, and returns the monitor's exit code.
 fn report_progress(cx: &Context, plan: &Plan) -> ExitCode {
-    report::publish(cx, &condition_of(plan))
+    report::publish(cx, &condition_with(plan, progress::speed(cx.instance(), plan.ticket)))
 }
 
 /// Begins the clone once there is a primary. The monitor reports "running" in any case: a recovery would change

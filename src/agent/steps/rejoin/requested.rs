@@ -19,7 +19,7 @@ use crate::policy::rejoin::attempt::{self, Attempt};
 use crate::policy::rejoin::marker::Stage;
 use crate::policy::rejoin::plan::{OldDirectory, Plan, Purpose, Work};
 use crate::policy::rejoin::requested::{Facts, permit};
-use crate::policy::rejoin::shown::activity_of;
+use crate::policy::rejoin::shown::condition_of;
 use crate::survey::node::ONE_LOOK;
 use crate::sys::Pace;
 use crate::types::{Failure, NodeName, Order, Record, Recorded, Rejoin, Reply, Role, State, SyncMode, Task};
@@ -144,7 +144,10 @@ fn set_to_work(cx: &Context, plan: &Plan) -> Result<(), Failure> {
     }
     worker::start(cx, plan)?;
     await_checks(cx)?;
-    report::show_at_once(cx, &InstanceState::from(activity_of(plan)));
+    let condition = condition_of(plan);
+    // Or the progress of an earlier clone would pass for this one's.
+    report::publish_reason(cx, &condition.words, &condition);
+    report::show_at_once(cx, &condition.state());
     Ok(())
 }
 
