@@ -35,7 +35,7 @@ pub fn was_abandoned(data: &Path) -> bool {
 pub(in crate::instance) const PREFIX: &str = ".pgbaton-copy-";
 
 /// Whether this is the name of a staging directory.
-pub(in crate::instance) fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     name.strip_prefix(PREFIX).is_some_and(|rest| !rest.is_empty() && rest.bytes().all(|b| b.is_ascii_hexdigit()))
 }
 

@@ -174,18 +174,24 @@ fn move_wal(copy: &Path, to: &Path) -> io::Result<()> {
 
 /// Refuses a backup from which no WAL leads to the primary, and notes how far the copy has to catch up.
 pub(super) fn compare_with(source: &Source, instance: &Instance, owner: &Owner, copy: &Path) -> Result<(), String> {
-    let identified = source.identify(instance, owner)?;
+    let theirs = require_history(copy, &|command| source.command(instance, owner, command))?;
+    restored::write(instance.data_directory(), Some(theirs)).map_err(|e| format!("cannot note the restore: {e}"))
+}
+
+/// Refuses such a backup, and returns the primary's position. `ask` runs a replication command there.
+pub(super) fn require_history(copy: &Path, ask: &dyn Fn(&str) -> Result<String, String>) -> Result<Position, String> {
+    let identified = ask("IDENTIFY_SYSTEM")?;
     let mut fields = identified.split('|').skip(1);
     let mut parse = || Some(Position { timeline: fields.next()?.parse().ok()?, end: fields.next()?.parse().ok()? });
     let theirs = parse().ok_or("the primary names no position")?;
     let label = read_small(&copy.join("backup_label")).unwrap_or_default();
     let (timeline, start) = start_of(&label).ok_or("its backup_label names no position")?;
     if timeline != theirs.timeline {
-        let answer = source.command(instance, owner, &format!("TIMELINE_HISTORY {}", theirs.timeline))?;
+        let answer = ask(&format!("TIMELINE_HISTORY {}", theirs.timeline))?;
         let history = answer.split_once('|').and_then(|(_, text)| History::of_file(theirs.timeline, text).ok());
         if !history.is_some_and(|history| is_on_history(&history, (timeline, start))) {
             return Err(format!("the backup at {start} on timeline {timeline} is not of the primary's history"));
         }
     }
-    restored::write(instance.data_directory(), Some(theirs)).map_err(|e| format!("cannot note the restore: {e}"))
+    Ok(theirs)
 }

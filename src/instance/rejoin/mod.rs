@@ -7,6 +7,7 @@
 pub mod abandon;
 pub mod basebackup;
 mod complaints;
+pub(crate) mod first_copy;
 pub(super) mod from_backup;
 pub mod hold;
 pub mod inventory;

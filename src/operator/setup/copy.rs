@@ -8,7 +8,7 @@ use std::net::{IpAddr, TcpListener};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use super::fetching::Fetching;
+use super::fetching::{Backup, Fetching};
 use super::machine::{self, Machine};
 use super::manager::Manager;
 use super::runner::{Call, Runner, soon};
@@ -18,7 +18,7 @@ use super::site;
 use super::source::{Description, Login, Source, dropping};
 use super::tls::Identity;
 use crate::instance::files::control;
-use crate::instance::files::layout::entries;
+use crate::instance::files::layout::{entries, is_name};
 use crate::instance::installation::{self, Paths};
 use crate::instance::prepared::tls_directory;
 use crate::operator::error::{Error, refused};
@@ -80,7 +80,7 @@ pub(super) fn prepare(
     let files = if copy.primary.offers_files { source.files()? } else { Vec::new() };
     if !is_done {
         copy.check_room()?;
-        wish.fetching.check(copy.primary.major)?;
+        wish.fetching.check(source, &copy.primary, &copy.server)?;
         if !copy.primary.bounds_slots {
             runner.warn(&format!("{host} has no {SLOT_BOUND}, so it retains all WAL until this node has joined"));
         }
@@ -210,6 +210,8 @@ impl Plan<'_> {
         let own = format!("PG_{}_", self.primary.major);
         let is_own = |path: &PathBuf| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&own));
         let mut leftovers: Vec<_> = self.primary.tablespaces.iter().flat_map(|it| below(it)).filter(is_own).collect();
+        let is_staged = |path: &PathBuf| path.file_name().is_some_and(|name| is_name(&name.to_string_lossy()));
+        leftovers.extend(self.outside().flat_map(below).filter(is_staged));
         let wal = unfinished.join("pg_wal").read_link().ok();
         leftovers.extend(self.wish.waldir.filter(|it| wal.as_deref() == Some(it)).map(below).unwrap_or_default());
         leftovers
@@ -304,7 +306,11 @@ impl Plan<'_> {
             backup.args(["--checkpoint=fast", "--progress", "--no-manifest", "--slot", slot, "-D"]).arg(&unfinished);
         let backup = backup.args(self.wish.waldir.map(|it| format!("--waldir={}", it.display())));
         let backup = backup.args(self.wish.fetching.transfer().options());
-        let copied = runner.run(&format!("copy {host}"), backup.with_progress());
+        let instead = Backup { runner, source, primary: &self.primary, server: &self.server, waldir: self.wish.waldir };
+        let copied = match self.wish.fetching.command() {
+            Some(command) => instead.restore(command, &unfinished),
+            None => runner.run(&format!("copy {host}"), backup.with_progress()),
+        };
         if copied.is_err() {
             let dropped =
                 runner.in_one_piece(|| runner.run(&format!("drop the slot {slot}"), source.psql().input(&release)));

@@ -120,9 +120,18 @@ impl<'a> Source<'a> {
     }
 
     fn ask(&self, sql: &str) -> Result<String, String> {
+        self.ask_in(&self.session, sql)
+    }
+
+    /// The answer to a replication command.
+    pub(super) fn command(&self, command: &str) -> Result<String, String> {
+        self.ask_in(&self.session.with("replication", "true"), command).map(|answer| answer.trim().to_owned())
+    }
+
+    fn ask_in(&self, session: &Conninfo, sql: &str) -> Result<String, String> {
         let psql = Program::new(self.client.instance.program("psql")).owned_by(&self.client.owner);
         let psql = self.login.password.iter().fold(psql, |psql, password| psql.variable("PGPASSWORD", *password));
-        let psql = psql.variable("PGCONNECT_TIMEOUT", "10").args(["-XAtq", "-d", self.session.expose(), "-c", sql]);
+        let psql = psql.variable("PGCONNECT_TIMEOUT", "10").args(["-XAtq", "-d", session.expose(), "-c", sql]);
         let output = psql.args(self.options()).output(soon()).map_err(|error| error.to_string())?;
         if output.status.success() {
             return Ok(output.stdout);
